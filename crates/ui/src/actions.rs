@@ -138,13 +138,13 @@ pub(crate) fn bindings(
     match subject {
         Subject::Approval(id) => overview
             .approval(*id)
-            .map(|it| agents::approval(overview, it, around))
+            .map(|approval| agents::approval(overview, approval, around))
             .unwrap_or_default(),
         Subject::Work(task) => overview.waiting(*task).map(agents::work).unwrap_or_default(),
         Subject::Alarm(_) => Vec::new(),
         Subject::Alert(id) => vec![bind('d', "dismiss", Intent::Run(Act::Dismiss(id.clone())))],
         Subject::Request(id) => {
-            overview.request(*id).map(|it| answers(overview, it)).unwrap_or_default()
+            overview.request(*id).map(|request| answers(overview, request)).unwrap_or_default()
         }
         Subject::Tau(address) => tau_answers(address),
         Subject::Agent(name) => agents::agent(overview, name, around),
@@ -156,7 +156,7 @@ pub(crate) fn bindings(
             ]
         }
         Subject::Task(id) => {
-            overview.task(*id).map(|it| task(overview, it, content)).unwrap_or_default()
+            overview.task(*id).map(|item| task(overview, item, content)).unwrap_or_default()
         }
         Subject::Thread(thread, _) => conversation(overview, thread, content, message),
     }
@@ -288,7 +288,7 @@ fn conversation(
             let name = overview.title(thread);
             let to = |thread| Recipient::Room { room: room.clone(), thread };
             let reply = message.map(|id| reply(&name, to(Some(id))));
-            let has_files = |id: &Ulid| matches!(content, Some(Content::Lines { lines, .. }) if lines.iter().any(|it| it.id == *id && !it.files.is_empty()));
+            let has_files = |id: &Ulid| matches!(content, Some(Content::Lines { lines, .. }) if lines.iter().any(|line| line.id == *id && !line.files.is_empty()));
             let save = message.filter(has_files).map(|id| save(Source::Line(id)));
             return [write(&name, to(None))].into_iter().chain(reply).chain(save).collect();
         }
@@ -305,20 +305,22 @@ fn conversation(
     if session.as_str() == MAILBOX {
         // Use the address from a message, because it names the device and the conversation does
         // not.
-        let address =
-            |entry: Option<&ConvEntry>| match entry.and_then(|it| it.peer().address.as_ref()) {
-                Some(address) => address.to_string(),
-                None => format!("{person}/{agent}"),
-            };
+        let address = |entry: Option<&ConvEntry>| match entry
+            .and_then(|entry| entry.peer().address.as_ref())
+        {
+            Some(address) => address.to_string(),
+            None => format!("{person}/{agent}"),
+        };
         let name = overview.agent_name(person, agent);
-        let ended = overview.waiting.iter().find(|it| it.record.handle() == *agent);
+        let ended = overview.waiting.iter().find(|ended| ended.record.handle() == *agent);
         keys.push(match ended.filter(|_| overview.is_me(person)) {
             Some(_) => agents::follow_up(agent.clone()),
             None => write(&name, to_agent(&address(entries.next_back()), None, None)),
         });
         if let Some(&ConvEntry::Mail { id, .. }) = selected {
             keys.push(reply(&name, to_agent(&address(selected), Some(id), None)));
-        } else if let Some((_, question)) = overview.questions().iter().find(|(it, _)| it == thread)
+        } else if let Some((_, question)) =
+            overview.questions().iter().find(|(asking, _)| asking == thread)
         {
             let address = question.from.address.as_ref().map_or(address(None), ToString::to_string);
             keys.insert(0, reply(&name, to_agent(&address, Some(question.id), None)));

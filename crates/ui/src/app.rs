@@ -118,7 +118,7 @@ impl App {
         self.today = now.wall;
         match update {
             Update::Overview(overview) => {
-                let needed = self.overview.as_ref().map_or(0, |it| it.needs().len());
+                let needed = self.overview.as_ref().map_or(0, |overview| overview.needs().len());
                 let is_first_need = needed == 0 && !overview.needs().is_empty();
                 self.overview = Some(*overview);
                 self.away = None;
@@ -308,10 +308,9 @@ impl App {
             act: Act::Answer(id, _) | Act::Allow(id, _) | Act::AllowAlways(id),
             ..
         } = self.mode
-            && self
-                .overview
-                .as_ref()
-                .is_some_and(|it| it.request(id).is_none() && it.approval(id).is_none())
+            && self.overview.as_ref().is_some_and(|overview| {
+                overview.request(id).is_none() && overview.approval(id).is_none()
+            })
         {
             self.mode = Mode::Browse;
             self.flash = Some(("That request is no longer waiting.".to_owned(), WARN));

@@ -92,8 +92,10 @@ pub(crate) async fn run(client: &Client, mailbox: &Register, act: &Act) -> Resul
         }
         Act::AnswerQuestions(id, text) => {
             let all = client.call::<call::ApprovalList>(&Nothing {}).await?.approvals;
-            let approval =
-                all.iter().find(|it| it.id == *id).ok_or(Failure::new(ALREADY_ANSWERED))?;
+            let approval = all
+                .iter()
+                .find(|approval| approval.id == *id)
+                .ok_or(Failure::new(ALREADY_ANSWERED))?;
             let answer = permission::answer(approval, &permission::split_answers(approval, text));
             client.call::<call::ApprovalAnswer>(&answer.map_err(Failure::new)?).await?;
             format!("Answered {}.", approval.asker())

@@ -264,7 +264,9 @@ fn hints(app: &App, room: usize) -> Line<'static> {
         Mode::Input { .. } => &[("Enter", "go"), ("Esc", "cancel")],
         Mode::Help | Mode::Quit => &[("Any key", "close")],
         Mode::Browse => {
-            keys.extend(app.bindings().into_iter().map(|it| (it.key.to_string(), it.label)));
+            keys.extend(
+                app.bindings().into_iter().map(|binding| (binding.key.to_string(), binding.label)),
+            );
             keys.push(if app.is_open {
                 ("Esc".to_owned(), "back")
             } else {

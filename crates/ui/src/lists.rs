@@ -112,7 +112,7 @@ impl Builder<'_> {
                         "Conversations",
                         &[],
                         NO_CONVERSATIONS,
-                        recent.map(|it| self.thread(it)).collect(),
+                        recent.map(|thread| self.thread(thread)).collect(),
                     ),
                 ]
             }
@@ -128,7 +128,7 @@ impl Builder<'_> {
                     "Conversations",
                     &[],
                     NO_CONVERSATIONS,
-                    threads.map(|it| self.thread(it)).collect(),
+                    threads.map(|thread| self.thread(thread)).collect(),
                 )]
             }
             (View::Conversations, Some((query, hits))) => {
@@ -151,16 +151,16 @@ impl Builder<'_> {
             let mut summary = need.summary(self.overview);
             let (subject, style) = match need {
                 Need::Alarm(text) => (Subject::Alarm(text.to_owned()), BAD),
-                Need::Permission(it) => (Subject::Approval(it.id), WARN),
-                Need::Request(it) => (Subject::Request(it.id()), WARN),
-                Need::Tau(it) => (Subject::Tau(it.address.clone()), WARN),
-                Need::Question(it) | Need::Unseen(it) => {
-                    (Subject::Thread(thread_of(it)?, None), WARN)
+                Need::Permission(approval) => (Subject::Approval(approval.id), WARN),
+                Need::Request(request) => (Subject::Request(request.id()), WARN),
+                Need::Tau(contact) => (Subject::Tau(contact.address.clone()), WARN),
+                Need::Question(item) | Need::Unseen(item) => {
+                    (Subject::Thread(thread_of(item)?, None), WARN)
                 }
-                Need::Stopped(it, _) | Need::Blocked(it) => {
-                    (Subject::Agent(it.agent.clone()), WARN)
+                Need::Stopped(agent, _) | Need::Blocked(agent) => {
+                    (Subject::Agent(agent.agent.clone()), WARN)
                 }
-                Need::Input(it) => (Subject::Task(it.id), WARN),
+                Need::Input(task) => (Subject::Task(task.id), WARN),
                 Need::Stuck(_) => (Subject::Alarm(summary.line()), WARN),
                 Need::Review(waiting) if failure(&waiting.record.worker).is_some() => {
                     summary.kind = "failed";
@@ -170,7 +170,7 @@ impl Builder<'_> {
                     let style = if waiting.stage == Stage::ToReview { GOOD } else { WARN };
                     (Subject::Work(waiting.record.worker.task), style)
                 }
-                Need::Alert(it) => (Subject::Alert(it.id.clone()), WARN),
+                Need::Alert(notice) => (Subject::Alert(notice.id.clone()), WARN),
             };
             Some(Row {
                 subject,
@@ -183,8 +183,9 @@ impl Builder<'_> {
     fn agents(self, columns: usize) -> Vec<Row> {
         let mut agents: Vec<&AgentView> = self.overview.agents().collect();
         agents.sort_by_key(|agent| &agent.agent);
-        let is_root =
-            |agent: &&&AgentView| !agents.iter().any(|it| Some(&it.agent) == agent.parent.as_ref());
+        let is_root = |agent: &&&AgentView| {
+            !agents.iter().any(|other| Some(&other.agent) == agent.parent.as_ref())
+        };
         let mut tree = Vec::new();
         for root in agents.iter().filter(is_root) {
             descend(&agents, root, ("", ""), &mut tree);
@@ -192,9 +193,11 @@ impl Builder<'_> {
 
         let row = |(name, agent): (String, &AgentView)| {
             let activity = self.overview.attention.activities.get(&agent.agent);
-            let age = activity.map(|it| time::short(self.now.0.saturating_sub(it.since.0)));
-            let said =
-                || agent.status.as_ref().and_then(|it| it.note.clone()).or(agent.title.clone());
+            let age =
+                activity.map(|activity| time::short(self.now.0.saturating_sub(activity.since.0)));
+            let said = || {
+                agent.status.as_ref().and_then(|status| status.note.clone()).or(agent.title.clone())
+            };
             let doing = match (
                 activity.and_then(Activity::call),
                 self.overview.overlaps(&agent.agent).first(),
@@ -208,11 +211,11 @@ impl Builder<'_> {
                 cell(&name, PLAIN),
                 state(self.overview.state(agent)),
                 cell(&age.unwrap_or_default(), DIM),
-                cell(agent.client.as_ref().map_or("", |it| it.as_str()), PLAIN),
+                cell(agent.client.as_ref().map_or("", |client| client.as_str()), PLAIN),
                 doing,
                 count(agent.unread),
                 cell(
-                    words::reach(self.overview.entry(&agent.agent).and_then(|it| it.expect)),
+                    words::reach(self.overview.entry(&agent.agent).and_then(|entry| entry.expect)),
                     PLAIN,
                 ),
                 peer(agent.branch.as_ref()),
@@ -290,7 +293,7 @@ fn descend<'a>(
 ) {
     tree.push((format!("{own}{}", agent.agent), agent));
     let mut children =
-        agents.iter().filter(|it| it.parent.as_ref() == Some(&agent.agent)).peekable();
+        agents.iter().filter(|child| child.parent.as_ref() == Some(&agent.agent)).peekable();
     while let Some(child) = children.next() {
         let (branch, trunk) =
             if children.peek().is_some() { ("├ ", "│ ") } else { ("└ ", "  ") };
@@ -354,7 +357,7 @@ impl Lists {
         let (section, row) = self.selected.unwrap_or_default();
         self.sections = sections;
         let rows = self.sections.get(section).map_or(&[][..], |section| &section.rows);
-        let same = rows.iter().position(|it| Some(&it.subject) == subject.as_ref());
+        let same = rows.iter().position(|row| Some(&row.subject) == subject.as_ref());
         let near = rows.len().checked_sub(1).map(|last| last.min(row));
         self.selected = same.or(near).map(|row| (section, row)).or_else(|| self.positions().next());
     }
@@ -362,7 +365,8 @@ impl Lists {
     /// Moves the selection by `rows`, across sections.
     pub(crate) fn step(&mut self, rows: isize) {
         let positions: Vec<_> = self.positions().collect();
-        let at = positions.iter().position(|it| Some(*it) == self.selected).unwrap_or(0);
+        let at =
+            positions.iter().position(|position| Some(*position) == self.selected).unwrap_or(0);
         let to = at.saturating_add_signed(rows).min(positions.len().saturating_sub(1));
         self.selected = positions.get(to).copied();
     }

@@ -111,16 +111,18 @@ impl Names {
             client.call::<call::ContactsList>(&Nothing {}),
             client.call::<call::TeamShow>(&Nothing {}),
         );
-        let (Some(me), Ok(contacts)) = (status.ok().and_then(|it| it.released.identity), contacts)
+        let (Some(me), Ok(contacts)) =
+            (status.ok().and_then(|status| status.released.identity), contacts)
         else {
             return;
         };
 
-        let members = team.iter().flat_map(|it| &it.members).map(|it| it.person.to_string());
+        let members =
+            team.iter().flat_map(|team| &team.members).map(|member| member.person.to_string());
         let handles =
-            contacts.entries.iter().filter_map(|it| Some(it.handle.as_ref()?.one_line(NAME)));
+            contacts.entries.iter().filter_map(|entry| Some(entry.handle.as_ref()?.one_line(NAME)));
         let people = members.chain(handles).chain(["me".to_owned()]).collect();
-        let agents = contacts.entries.into_iter().map(|it| it.address).collect();
+        let agents = contacts.entries.into_iter().map(|entry| entry.address).collect();
         self.reader = Some(Reader { person: me.person, label: me.label, people, agents });
     }
 
@@ -131,12 +133,11 @@ impl Names {
     ) -> Option<String> {
         let reader = self.reader.as_ref()?;
         if *person != reader.person {
-            let mut namesakes = reader
-                .agents
-                .iter()
-                .filter(|it| it.person() == person.as_str() && it.session() == session.as_str());
+            let mut namesakes = reader.agents.iter().filter(|agent| {
+                agent.person() == person.as_str() && agent.session() == session.as_str()
+            });
             return namesakes
-                .all(|it| it.as_str() == full)
+                .all(|agent| agent.as_str() == full)
                 .then(|| format!("{}/{session}", self.short(person)));
         }
 
@@ -223,7 +224,8 @@ impl Names {
 impl Called {
     fn of(person: &Person) -> Self {
         let is_near = matches!(person.relation, Relation::Own | Relation::Org);
-        let text = |text: &Option<PeerText>| text.as_ref().map(|it| it.as_untrusted().to_owned());
+        let text =
+            |text: &Option<PeerText>| text.as_ref().map(|text| text.as_untrusted().to_owned());
         let handle = text(&person.handle).filter(|handle| RosterPerson::parse(handle).is_ok());
         let email = text(&person.email).filter(|email| Email::parse(email).is_ok());
         let name = person.name.as_ref().map(|name| line(&name.one_line(NAME)));

@@ -68,7 +68,7 @@ impl Summary {
     #[must_use]
     pub fn line(&self) -> String {
         let parts = [self.who.as_str(), self.text.as_str()];
-        Vec::from_iter(parts.into_iter().filter(|it| !it.is_empty())).join(": ")
+        Vec::from_iter(parts.into_iter().filter(|part| !part.is_empty())).join(": ")
     }
 }
 
@@ -126,22 +126,29 @@ impl Need<'_> {
 
         match self {
             Self::Alarm(text) => line("alarm", &text, "", text, "doctor"),
-            Self::Permission(it) => {
-                let id = it.id;
-                let place = if it.can_deny { "" } else { " (in its terminal)" };
-                let call = format!("{} {}", it.tool.as_untrusted(), it.detail.as_untrusted());
-                let (text, command) = match it.questions().into_iter().next() {
-                    _ if !it.can_allow => (call, format!("request show {id}")),
+            Self::Permission(approval) => {
+                let id = approval.id;
+                let place = if approval.can_deny { "" } else { " (in its terminal)" };
+                let call =
+                    format!("{} {}", approval.tool.as_untrusted(), approval.detail.as_untrusted());
+                let (text, command) = match approval.questions().into_iter().next() {
+                    _ if !approval.can_allow => (call, format!("request show {id}")),
                     Some(first) => {
                         let options = first.options.iter().zip(1..);
                         let options =
-                            options.map(|(it, number)| format!(" {number}. {}", it.label));
+                            options.map(|(option, number)| format!(" {number}. {}", option.label));
                         let text = first.question.clone() + &String::from_iter(options);
                         (text, format!("allow {id} --answer NUMBER"))
                     }
                     None => (call, format!("allow {id}")),
                 };
-                line("permit", &id, &format!("{}{place}", it.asker()), text.trim_end(), &command)
+                line(
+                    "permit",
+                    &id,
+                    &format!("{}{place}", approval.asker()),
+                    text.trim_end(),
+                    &command,
+                )
             }
             Self::Request(request) => {
                 let id = request.id();
@@ -160,7 +167,8 @@ impl Need<'_> {
                         )
                     }
                     RequestView::Contact { person, email, text, .. } => {
-                        let who = email.as_ref().map_or(person.as_str(), |it| it.as_untrusted());
+                        let who =
+                            email.as_ref().map_or(person.as_str(), |email| email.as_untrusted());
                         ("contact", who.to_owned(), text, "accept")
                     }
                     RequestView::Suggestion { agent, email, .. } => {
@@ -189,14 +197,15 @@ impl Need<'_> {
                     "blocked",
                     &name,
                     name,
-                    note.map_or("", |it| it.as_untrusted()),
+                    note.map_or("", |note| note.as_untrusted()),
                     &write_to(agent),
                 )
             }
             Self::Input(task) => {
                 let id = task.id;
                 let (from, to) = spelling::parties(overview, task);
-                let text = task.status.message.as_ref().map(|it| it.text()).unwrap_or_default();
+                let text =
+                    task.status.message.as_ref().map(|message| message.text()).unwrap_or_default();
                 let command =
                     match task.role == TaskRole::Requester && task.session.as_str() == MAILBOX {
                         true => format!("task reply {id} TEXT"),
@@ -225,10 +234,20 @@ impl Need<'_> {
                     "doctor",
                 )
             }
-            Self::Review(it) => {
-                let kind = if it.stage == Stage::ToReview { "review" } else { it.stage.as_str() };
-                let name = it.record.handle();
-                line(kind, &it.record.worker.task, name.as_str(), &it.report(), &it.next_step())
+            Self::Review(waiting) => {
+                let kind = if waiting.stage == Stage::ToReview {
+                    "review"
+                } else {
+                    waiting.stage.as_str()
+                };
+                let name = waiting.record.handle();
+                line(
+                    kind,
+                    &waiting.record.worker.task,
+                    name.as_str(),
+                    &waiting.report(),
+                    &waiting.next_step(),
+                )
             }
             Self::Alert(alert) => {
                 let text = alert.line.as_deref().unwrap_or_default();
@@ -263,7 +282,7 @@ impl State {
     pub fn of(agent: &AgentView, activity: Option<&Activity>) -> Self {
         match activity.map(|activity| activity.state) {
             Some(ActivityState::Approval) => Self::Approval,
-            _ if agent.last_words.as_ref().is_some_and(|it| it.has_failed) => Self::Failed,
+            _ if agent.last_words.as_ref().is_some_and(|words| words.has_failed) => Self::Failed,
             _ if agent.state == AgentState::Kept
                 || work_state(agent) == Some(WorkState::Blocked) =>
             {

@@ -119,7 +119,7 @@ impl Overview {
         for request in overview
             .requests
             .iter()
-            .filter(|it| matches!(it, RequestView::Message(_) | RequestView::Task(_)))
+            .filter(|request| matches!(request, RequestView::Message(_) | RequestView::Task(_)))
         {
             let id = request.id();
             // It may have been answered meanwhile.
@@ -194,8 +194,8 @@ impl Overview {
         let (own, mut others): (Vec<_>, Vec<_>) =
             self.attention.overlaps.iter().partition(|edit| edit.agent == *agent);
         others.retain(|other| {
-            own.iter().any(|it| {
-                it.file.path == other.file.path && it.file.repository == other.file.repository
+            own.iter().any(|edit| {
+                edit.file.path == other.file.path && edit.file.repository == other.file.repository
             })
         });
         others
@@ -207,9 +207,9 @@ impl Overview {
         match Node::open(home, Variables::default())
             .and_then(|node| node.as_ref().map(Node::contacts).transpose())
         {
-            Ok(contacts) => self
-                .tau_requests
-                .extend(contacts.into_iter().flatten().filter(|it| it.state == State::PendingIn)),
+            Ok(contacts) => self.tau_requests.extend(
+                contacts.into_iter().flatten().filter(|contact| contact.state == State::PendingIn),
+            ),
             Err(error) => self.alarms.push(error.message),
         }
     }
@@ -248,7 +248,7 @@ impl Overview {
 
     /// Finds an ended worker that waits for the person.
     pub(crate) fn waiting(&self, task: Ulid) -> Option<&Waiting> {
-        self.waiting.iter().find(|it| it.record.worker.task == task)
+        self.waiting.iter().find(|ended| ended.record.worker.task == task)
     }
 
     /// Finds a session of this device.
@@ -386,7 +386,7 @@ async fn mail(
     me: Option<&PersonId>,
     sessions: &[AgentView],
 ) -> Result<Vec<Listed>, ClientError> {
-    let mut active: Vec<_> = sessions.iter().filter(|it| it.conversations > 0).collect();
+    let mut active: Vec<_> = sessions.iter().filter(|session| session.conversations > 0).collect();
     active.truncate(SESSIONS);
     // Sort mailboxes first, so that their side of a conversation is the one that is kept.
     active.sort_by_key(|session| (!is_mailbox(session), &session.agent));

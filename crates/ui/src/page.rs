@@ -124,7 +124,8 @@ impl Command {
         place: Place,
         mailbox: &Register,
     ) -> Result<Value, Failure> {
-        let shorten = |it: Failure| Failure { why: spelling::paths(&it.why).into(), ..it };
+        let shorten =
+            |failure: Failure| Failure { why: spelling::paths(&failure.why).into(), ..failure };
         let mut reply = json!(self.perform(client, place, mailbox).await.map_err(shorten)?);
         escape(&mut reply);
         Ok(reply)
@@ -176,7 +177,11 @@ impl Command {
 /// Returns the sentence for after an answer. It is made first, because the answer ends the prompt.
 async fn answered(client: &Client, id: Ulid, allow: bool) -> Result<String, Failure> {
     let all = client.call::<call::ApprovalList>(&Nothing {}).await?.approvals;
-    Ok(all.iter().find(|it| it.id == id).map(|it| words::answered(it, allow)).unwrap_or_default())
+    Ok(all
+        .iter()
+        .find(|approval| approval.id == id)
+        .map(|approval| words::answered(approval, allow))
+        .unwrap_or_default())
 }
 
 /// Reads the page's state repeatedly, with caches that last as long as one connection.
@@ -248,7 +253,7 @@ impl State {
         Self {
             device: overview.status.identity.as_ref().map(|me| me.label.to_string()),
             needs: cards::needs_you(overview, paired_at),
-            unread: overview.threads.iter().filter(|it| it.unread > 0).count(),
+            unread: overview.threads.iter().filter(|thread| thread.unread > 0).count(),
             agents: rows::agents(overview),
             conversations: rows::conversations(overview),
             detail: None,

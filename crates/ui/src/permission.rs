@@ -104,7 +104,7 @@ pub fn fields(approval: &Approval) -> Vec<Field> {
     };
 
     let mut members = Vec::from_iter(members);
-    members.sort_by_key(|(name, _)| LEADING.iter().take_while(|it| *it != name).count());
+    members.sort_by_key(|(name, _)| LEADING.iter().take_while(|leading| *leading != name).count());
     let member = |(name, value): (&String, &Value)| {
         let is_prose = PROSE.contains(&name.as_str());
         let alphabet = if is_prose { Alphabet::Unicode } else { Alphabet::Ascii };

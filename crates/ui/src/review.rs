@@ -155,8 +155,8 @@ impl Reviewer<'_> {
         match step {
             Step::Write(name, text) => self.write(name, text).await,
             Step::Restart { name, text, shown } => {
-                let restart =
-                    Some(self.restart(&name, &text).await?).filter(|it| it.question == shown);
+                let restart = Some(self.restart(&name, &text).await?)
+                    .filter(|restart| restart.question == shown);
                 let restart = restart.ok_or(Failure::new(CHANGED))?;
                 let place = self.place.clone();
                 apart(move || Ok(restart.run(&place))).await??;
@@ -192,7 +192,7 @@ impl Reviewer<'_> {
     pub(crate) async fn last_run(&self, task: Ulid) -> Result<Record, Failure> {
         let name = Record::of_task(&self.place, &task).ok_or(Failure::new(CHANGED))?.handle();
         let last = find(self.client, &self.key, &self.place, &name).await?;
-        Some(last).filter(|it| it.worker.task == task).ok_or(Failure::new(CHANGED))
+        Some(last).filter(|record| record.worker.task == task).ok_or(Failure::new(CHANGED))
     }
 
     async fn write(&self, name: SessionName, text: String) -> Result<Outcome, Failure> {
@@ -207,7 +207,7 @@ impl Reviewer<'_> {
                 let shown = self.restart(&name, &text).await?.question;
                 Ok(Outcome::Ask(shown.clone(), Step::Restart { name, text, shown }))
             }
-            sent => match sent?.results.first().map(|it| (it.code, it.task_id)) {
+            sent => match sent?.results.first().map(|result| (result.code, result.task_id)) {
                 Some((None, Some(_))) => Ok(Outcome::Done(format!("Continued {name}."))),
                 Some((None, None)) => {
                     Ok(Outcome::Done(format!("Sent to {name}, which is running.")))

@@ -38,9 +38,10 @@ fn known<'a>(
     person: &PersonId,
     name: &SessionName,
 ) -> BTreeSet<&'a SessionAddress> {
-    let listed = overview.directory.iter().map(|it| &it.address);
-    let all = listed.chain(overview.tasks.iter().filter_map(|it| it.peer.address.as_ref()));
-    all.filter(|it| it.person() == person.as_str() && it.session() == name.as_str()).collect()
+    let listed = overview.directory.iter().map(|entry| &entry.address);
+    let all = listed.chain(overview.tasks.iter().filter_map(|task| task.peer.address.as_ref()));
+    all.filter(|address| address.person() == person.as_str() && address.session() == name.as_str())
+        .collect()
 }
 
 pub(crate) fn peer(overview: &Overview, peer: &PeerRef) -> String {
@@ -70,7 +71,7 @@ pub(crate) fn thread(overview: &Overview, thread: &Thread) -> String {
 /// Shortens each word that is a path in this user's home folder.
 pub(crate) fn paths(text: &str) -> String {
     let home = std::env::home_dir().unwrap_or_default();
-    let Some(home) = home.to_str().filter(|it| it.len() > 1) else { return text.to_owned() };
+    let Some(home) = home.to_str().filter(|home| home.len() > 1) else { return text.to_owned() };
     let short = |word: &str| match word.strip_prefix(home) {
         Some(rest) if rest.starts_with(std::path::is_separator) => format!("~{rest}"),
         _ => word.to_owned(),

@@ -42,12 +42,12 @@ impl Watcher {
         let (now, quiet): (Vec<_>, Vec<_>) = states(overview).into_iter().unzip();
         match &self.known {
             None => changes.extend(
-                now.iter().zip(quiet).filter(|(_, quiet)| !quiet).map(|(it, _)| it.clone()),
+                now.iter().zip(quiet).filter(|(_, quiet)| !quiet).map(|(state, _)| state.clone()),
             ),
             Some(known) => {
                 changes.extend(
                     now.iter()
-                        .filter(|state| !known.iter().any(|it| it.json == state.json))
+                        .filter(|state| !known.iter().any(|old| old.json == state.json))
                         .cloned(),
                 );
                 changes.extend(known.iter().filter_map(|old| gone(old, &now)));
@@ -66,7 +66,7 @@ fn gone(old: &Change, now: &[Change]) -> Option<Change> {
         kind.as_str(),
         Some("request" | "approval" | "alarm" | "alert" | "agent" | "need")
     );
-    let stays = || now.iter().any(|it| it.json["type"] == *kind && it.json["id"] == *id);
+    let stays = || now.iter().any(|state| state.json["type"] == *kind && state.json["id"] == *id);
     let text = format!("{} is gone", id.as_str().unwrap_or_default());
     (can_end && !stays()).then(|| change(json!({"type": kind, "id": id, "gone": true}), &text))
 }
@@ -131,7 +131,7 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
         let activity = overview.attention.activities.get(id);
         let json = json!({"type": "agent", "id": id, "status": status, "state": shown, "unread": unread, "parent": agent.parent, "activity": activity});
         let state = match activity {
-            Some(it) if it.state == ActivityState::Approval => "waiting for approval",
+            Some(activity) if activity.state == ActivityState::Approval => "waiting for approval",
             _ => released(overview.state(agent)),
         };
         let call =

@@ -67,8 +67,8 @@ pub const REMOVED: &str = "this device was removed from its team or account";
 /// the agent reports nothing until the result.
 #[must_use]
 pub fn progress(state: TaskState, delivery: Option<&TaskDelivery>) -> TaskState {
-    let has_begun =
-        delivery.is_some_and(|it| matches!(it.stage, Stage::HandedToAgent | Stage::Read));
+    let has_begun = delivery
+        .is_some_and(|delivery| matches!(delivery.stage, Stage::HandedToAgent | Stage::Read));
     if state == TaskState::Submitted && has_begun { TaskState::Working } else { state }
 }
 

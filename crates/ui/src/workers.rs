@@ -85,7 +85,8 @@ pub(crate) fn tmux_socket() -> Option<String> {
 pub(crate) fn jump(pane: &TmuxPane) -> io::Result<String> {
     // Accept only a pane ID: the value came from an agent, and tmux treats other targets as
     // patterns.
-    let is_id = pane.id.as_str().strip_prefix('%').is_some_and(|it| it.parse::<u32>().is_ok());
+    let is_id =
+        pane.id.as_str().strip_prefix('%').is_some_and(|number| number.parse::<u32>().is_ok());
     let id = Some(pane.id.as_str()).filter(|_| is_id).ok_or(io::ErrorKind::InvalidData)?;
     let select =
         ["select-window", "-t", id, ";", "select-pane", "-t", id, ";", "switch-client", "-t", id];

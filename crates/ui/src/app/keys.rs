@@ -79,7 +79,9 @@ impl App {
             KeyCode::Esc | KeyCode::Left | KeyCode::Char('h') => self.is_open = false,
             KeyCode::Char('/') => self.start(actions::search().intent),
             KeyCode::Char(typed) => {
-                let Some(binding) = self.bindings().into_iter().find(|it| it.key == typed) else {
+                let Some(binding) =
+                    self.bindings().into_iter().find(|binding| binding.key == typed)
+                else {
                     return;
                 };
                 // Never ignore a key that opens an input box. The box shows its recipient anyway,
@@ -146,7 +148,8 @@ impl App {
             Intent::Confirm(mut question, act) => {
                 if let Act::Allow(id, _) | Act::AllowAlways(id) = act
                     && self.pane.top > 0
-                    && let Some(approval) = self.overview.as_ref().and_then(|it| it.approval(id))
+                    && let Some(approval) =
+                        self.overview.as_ref().and_then(|overview| overview.approval(id))
                 {
                     question = format!("{question}\n{}", permission::reminder(approval));
                 }
@@ -210,7 +213,8 @@ impl App {
             (None, _) => return,
             (Some(Typed::Line(text)), Purpose::Deny(id)) => {
                 let approval = self.overview.as_ref().and_then(|overview| overview.approval(id));
-                let done = approval.map(|it| words::answered(it, false)).unwrap_or_default();
+                let done =
+                    approval.map(|approval| words::answered(approval, false)).unwrap_or_default();
                 self.acts.push(Act::Deny(id, text.trim().to_owned(), done));
             }
             (Some(Typed::Line(text)), _) if text.trim().is_empty() => return,

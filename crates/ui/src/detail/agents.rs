@@ -22,7 +22,7 @@ impl Writer<'_> {
         let activity = overview.attention.activities.get(name);
         let state = lists::state(overview.state(agent));
         let since = activity
-            .map(|it| format!(" since {}", self.clock.minute(it.since)))
+            .map(|activity| format!(" since {}", self.clock.minute(activity.since)))
             .unwrap_or_default();
         self.fact("State", &format!("{}{since}", state.content), state.style);
         self.maybe("Tool", activity.and_then(Activity::call).as_ref());
@@ -56,7 +56,7 @@ impl Writer<'_> {
         self.fact("Unread", &agent.unread.to_string(), PLAIN);
         self.fact(
             "Parent",
-            &agent.parent.as_ref().map(|it| overview.own_name(it)).unwrap_or_default(),
+            &agent.parent.as_ref().map(|parent| overview.own_name(parent)).unwrap_or_default(),
             PLAIN,
         );
         let groups: Vec<_> = agent.groups.iter().map(|group| group.as_str()).collect();

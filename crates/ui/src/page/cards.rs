@@ -18,7 +18,7 @@ const SMALL_SCREEN: (usize, usize) = (28, 12);
 
 pub(super) fn needs_you(overview: &Overview, paired_at: Ms) -> Vec<Card> {
     // A browser is warned of later pairings, but not of its own.
-    let is_own_pairing = |need: &Need<'_>| matches!(need, Need::Alert(it) if it.kind == Some(NoticeKind::BrowserPaired) && it.at <= paired_at);
+    let is_own_pairing = |need: &Need<'_>| matches!(need, Need::Alert(notice) if notice.kind == Some(NoticeKind::BrowserPaired) && notice.at <= paired_at);
     let needs = overview.needs().into_iter().filter(|need| !is_own_pairing(need));
     needs.map(|need| card(overview, need)).collect()
 }
@@ -41,8 +41,8 @@ fn card(overview: &Overview, need: Need<'_>) -> Card {
 
     match need {
         Need::Alarm(_) => on_computer("Alarm", Tone::Bad),
-        Need::Permission(it) => approval(it),
-        Need::Request(it) => request(overview, it),
+        Need::Permission(prompt) => approval(prompt),
+        Need::Request(asked) => request(overview, asked),
         Need::Tau(_) => on_computer("Tau contact", Tone::Warn),
         Need::Question(item) => Card {
             title: spelling::peer(overview, &item.from),
@@ -65,7 +65,7 @@ fn card(overview: &Overview, need: Need<'_>) -> Card {
             texts: agent
                 .status
                 .as_ref()
-                .and_then(|it| it.note.as_ref())
+                .and_then(|status| status.note.as_ref())
                 .map(text)
                 .unwrap_or_default(),
             open: own(&agent.agent),
@@ -90,7 +90,7 @@ fn card(overview: &Overview, need: Need<'_>) -> Card {
             ..plain("Not seen", Tone::Warn)
         },
         Need::Stuck(_) => on_computer("Not sent", Tone::Warn),
-        Need::Review(it) => work::summary(it),
+        Need::Review(waiting) => work::summary(waiting),
         Need::Alert(_) => on_computer("Alert", Tone::Warn),
     }
 }
@@ -102,10 +102,11 @@ fn approval(approval: &Approval) -> Card {
         .asking(format!("Deny the call of {}?", approval.asker()));
 
     let fields = permission::fields(approval);
-    let rows: usize = fields.iter().map(|it| 2 + it.text.rows(SMALL_SCREEN.0).len()).sum();
+    let rows: usize = fields.iter().map(|field| 2 + field.text.rows(SMALL_SCREEN.0).len()).sum();
     let confirm = (rows > SMALL_SCREEN.1).then(|| permission::reminder(approval));
-    let lasting =
-        confirm.iter().fold(permission::always_question(approval), |all, it| all + "\n" + it);
+    let lasting = confirm
+        .iter()
+        .fold(permission::always_question(approval), |all, reminder| all + "\n" + reminder);
     let always = Button::new("Always", Action::Always(id), Tone::Plain).asking(lasting);
     let allow = Button { confirm, ..Button::new("Allow", Action::Allow(id), Tone::Good) };
 
@@ -174,7 +175,7 @@ fn request(overview: &Overview, request: &RequestView) -> Card {
             card.facts.push(("For", overview.own_name(&held.to)));
             if let Some(chain) = held.chain.as_ref().filter(|chain| chain.depth > 1) {
                 let names = Vec::from_iter(
-                    chain.addresses.iter().map(|it| spelling::address(overview, it)),
+                    chain.addresses.iter().map(|address| spelling::address(overview, address)),
                 );
                 card.facts.push(("Chain", names.join(" → ")));
             }

@@ -78,7 +78,8 @@ fn conversation(
     address: Option<SessionAddress>,
 ) -> Detail {
     let mut detail = Detail { title: spelling::thread(overview, thread), ..Detail::default() };
-    let is_unread = overview.threads.iter().any(|it| it.thread == *thread && it.unread > 0);
+    let is_unread =
+        overview.threads.iter().any(|listed| listed.thread == *thread && listed.unread > 0);
     detail.read = match actions::reading(thread, content).filter(|_| is_unread) {
         Some(Act::ReadRoom(room, up_to)) => Some(Action::ReadRoom(room, up_to)),
         Some(Act::ReadMail(ids)) => Some(Action::ReadMail(ids)),
@@ -88,7 +89,8 @@ fn conversation(
         (Thread::Room(room), Content::Lines { lines, more }) => {
             detail.messages.extend(lines.iter().map(|line| chat_line(overview, line)));
             detail.more = *more;
-            if matches!(room, Room::Dm(_)) && detail.messages.iter().any(|it| it.open.is_some()) {
+            if matches!(room, Room::Dm(_)) && detail.messages.iter().any(|card| card.open.is_some())
+            {
                 let title =
                     "Agents do not see what you write here. To answer one, tap its message.";
                 detail.head = Some(Card { title: title.to_owned(), ..Card::default() });
@@ -115,15 +117,17 @@ fn conversation(
 fn add_agent(detail: &mut Detail, overview: &Overview, address: SessionAddress) {
     detail.title = spelling::address(overview, &address);
     let entry = overview.directory.iter().find(|entry| entry.address == address);
-    let worker = entry.filter(|it| it.own.is_some()).and_then(|it| overview.worker(&it.agent));
+    let worker =
+        entry.filter(|entry| entry.own.is_some()).and_then(|entry| overview.worker(&entry.agent));
     let client = entry.map(|entry| entry.client.as_str());
     let is_offer = client == Some(OFFER_CLIENT);
     detail.head = entry.map(|entry| {
         let reach = (!is_offer).then(|| ("Reads", words::reach(entry.expect).to_owned()));
         let row = rows::agent(overview, entry);
-        let stop = worker.map(|it| {
-            Button::new("Stop worker", Action::Stop(it.name.clone()), Tone::Bad)
-                .asking(format!("Stop the worker {}, and every worker that it started?", it.name))
+        let stop = worker.map(|worker| {
+            Button::new("Stop worker", Action::Stop(worker.name.clone()), Tone::Bad).asking(
+                format!("Stop the worker {}, and every worker that it started?", worker.name),
+            )
         });
         Card {
             tag: row.tag.unwrap_or_default(),
@@ -143,7 +147,7 @@ fn add_agent(detail: &mut Detail, overview: &Overview, address: SessionAddress) 
         let label = if question.is_some() { "Reply" } else { "Send" };
         detail.sends.push(Button::new(
             label,
-            Action::Write(address, question.map(|it| it.id)),
+            Action::Write(address, question.map(|question| question.id)),
             Tone::Good,
         ));
     }
@@ -169,7 +173,8 @@ fn chat_line(overview: &Overview, line: &ChatLine) -> Card {
     let is_author = |entry: &&DirectoryEntry| {
         Some(&entry.agent) == line.agent.as_ref() && entry.address.person() == line.person.as_str()
     };
-    card.open = overview.directory.iter().find(is_author).map(|it| Open::Agent(it.address.clone()));
+    card.open =
+        overview.directory.iter().find(is_author).map(|entry| Open::Agent(entry.address.clone()));
     card.texts.push((String::new(), line.text.as_untrusted().into()));
     add_body(&mut card, "", &Body::of(&line.attachments()));
     if line.agent.is_some() { card.formatted() } else { card }
@@ -200,7 +205,10 @@ fn mail(
         let title =
             if mine { overview.own_name(session) } else { spelling::peer(overview, entry.peer()) };
         let mut card = Card { id: id.to_string(), title, at: Some(at), mine, ..Card::default() };
-        bodies.iter().filter(|it| it.role == role).for_each(|it| add_body(&mut card, "", it));
+        bodies
+            .iter()
+            .filter(|body| body.role == role)
+            .for_each(|body| add_body(&mut card, "", body));
         if mine && session.as_str() == MAILBOX { card } else { card.formatted() }
     };
     let request = card(Role::Message, mine, at);
@@ -263,5 +271,5 @@ fn add_body(card: &mut Card, label: &str, body: &Body) {
     if body.is_cut {
         card.warnings.push("The rest is not shown. Read it on the computer.".to_owned());
     }
-    card.facts.extend(body.attachments.iter().map(|it| ("Attached", crate::text::line(it))));
+    card.facts.extend(body.attachments.iter().map(|name| ("Attached", crate::text::line(name))));
 }

@@ -14,7 +14,7 @@ pub(super) struct File {
 
 impl File {
     pub(super) fn is_binary(&self) -> bool {
-        self.notes.iter().any(|it| it.starts_with("Binary files "))
+        self.notes.iter().any(|note| note.starts_with("Binary files "))
     }
 }
 
@@ -31,7 +31,10 @@ pub(super) fn files(patch: &str) -> Vec<File> {
             file.lines.push(line.to_owned());
         } else if let Some(name) = line.strip_prefix("rename to ") {
             name.clone_into(&mut file.name);
-        } else if !["index ", "--- ", "+++ ", "similarity "].iter().any(|it| line.starts_with(it)) {
+        } else if !["index ", "--- ", "+++ ", "similarity "]
+            .iter()
+            .any(|prefix| line.starts_with(prefix))
+        {
             file.notes.push(line.replace("file mode 100644", "file"));
         }
     }
@@ -40,7 +43,7 @@ pub(super) fn files(patch: &str) -> Vec<File> {
 
 /// Returns `NAME` for `a/NAME b/NAME`. Quoted names stay as git wrote them.
 fn name(paths: &str) -> &str {
-    let second = paths.get(paths.len() / 2..).and_then(|it| it.strip_prefix(" b/"));
+    let second = paths.get(paths.len() / 2..).and_then(|half| half.strip_prefix(" b/"));
     second.unwrap_or(paths)
 }
 

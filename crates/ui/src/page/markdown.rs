@@ -86,7 +86,7 @@ fn changes_meaning(tag: &Tag<'_>, children: &[Node], before: &str, written: &str
             let mut numbers = written
                 .lines()
                 .filter_map(|line| line.trim_start().split_once(['.', ')'])?.0.parse::<u64>().ok());
-            !(*first..).take(children.len()).all(|shown| numbers.any(|it| it == shown))
+            !(*first..).take(children.len()).all(|shown| numbers.any(|number| number == shown))
         }
         _ => false,
     }

@@ -15,7 +15,7 @@ const TASKS: usize = 20;
 
 pub(super) fn agents(overview: &Overview) -> Vec<Section> {
     let mut entries =
-        Vec::from_iter(overview.directory.iter().filter(|it| it.client.as_str() != MAILBOX));
+        Vec::from_iter(overview.directory.iter().filter(|entry| entry.client.as_str() != MAILBOX));
     entries.sort_by_key(|entry| &entry.address);
     let rows = |is_own: bool| {
         let listed = entries.iter().filter(|entry| entry.own.is_some() == is_own);
@@ -38,8 +38,9 @@ pub(super) fn agent(overview: &Overview, entry: &DirectoryEntry) -> Row {
         None if entry.online && entry.state == SessionState::Busy => state_tag(State::Busy),
         None => Tag::new(lists::presence(entry).content, Tone::Plain),
     };
-    let said =
-        local.and_then(|it| it.status.as_ref().and_then(|it| it.note.clone()).or(it.title.clone()));
+    let said = local.and_then(|agent| {
+        agent.status.as_ref().and_then(|status| status.note.clone()).or(agent.title.clone())
+    });
     let doing = activity.and_then(Activity::call).or(said).or(entry.doing.clone());
     let note = doing.map_or_else(|| kind.to_owned(), |text| text.one_line(200));
     Row {

@@ -55,7 +55,7 @@ fn card(Waiting { record, stage, .. }: &Waiting, report: &str) -> Card {
             tone,
         ),
         title: format!("{}: {}", record.handle(), record.worker.title.one_line(120)),
-        at: record.worker.result.as_ref().map(|it| it.ended_at),
+        at: record.worker.result.as_ref().map(|result| result.ended_at),
         texts: vec![(
             String::new(),
             if is_prose { markdown::parse(report) } else { report.into() },
@@ -75,7 +75,7 @@ pub(super) async fn load(overview: &Overview, task: Ulid) -> Detail {
     let record = &waiting.record;
     let mut head = card(waiting, &waiting.report());
     head.facts.extend(
-        record.checkout.iter().map(|it| ("Folder", spelling::paths(&it.to_string_lossy()))),
+        record.checkout.iter().map(|path| ("Folder", spelling::paths(&path.to_string_lossy()))),
     );
     head.warnings.extend(warnings(record));
 
@@ -113,7 +113,7 @@ pub(super) async fn load(overview: &Overview, task: Ulid) -> Detail {
 /// Lists what the report or the diff leaves out.
 fn warnings(Record { worker, observed, .. }: &Record) -> impl Iterator<Item = String> {
     let all = [
-        (worker.result.as_ref().is_some_and(|it| it.cut), "The report is cut."),
+        (worker.result.as_ref().is_some_and(|result| result.cut), "The report is cut."),
         (
             observed.outside.total > 0,
             "Some changes could not be committed. They are neither shown nor merged.",
@@ -128,7 +128,7 @@ fn button(label: &'static str, task: Ulid, verdict: Verdict, tone: Tone) -> Butt
 }
 
 fn discard(record: &Record, revision: Option<Revision>) -> Button {
-    let commit = revision.as_ref().map(|it| format!("\nCommit {}.", describe(it)));
+    let commit = revision.as_ref().map(|revision| format!("\nCommit {}.", describe(revision)));
     button("Discard", record.worker.task, Verdict::Discard(revision), Tone::Bad)
         .asking(discard_question(record) + &commit.unwrap_or_default())
 }
@@ -139,7 +139,7 @@ fn describe(Revision { commit, into, .. }: &Revision) -> String {
 
 async fn preview(record: &Record) -> Result<Option<(Revision, WorkDiff)>, Failure> {
     let record = record.clone();
-    Ok(apart(move || record.worktree().map(|it| it.preview()).transpose()).await?)
+    Ok(apart(move || record.worktree().map(|worktree| worktree.preview()).transpose()).await?)
 }
 
 /// Refuses work that differs from what was shown, or that cannot have been shown whole.
@@ -165,7 +165,8 @@ impl Verdict {
             Reviewer { client, key, place, here: Default::default(), is_terminal: false };
         let record = reviewer.last_run(task).await?;
         let name = record.handle();
-        reviewer.here = record.worktree().map(|it| it.checkout().to_owned()).unwrap_or_default();
+        reviewer.here =
+            record.worktree().map(|worktree| worktree.checkout().to_owned()).unwrap_or_default();
 
         let step = match &self {
             Self::Change if text.trim().is_empty() => {

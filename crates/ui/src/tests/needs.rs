@@ -26,7 +26,8 @@ fn everything() -> Overview {
     overview.attention.stuck.push(of(json!({"to": "bob", "count": 2, "since": NOW})));
 
     for (name, has_failed) in [("docs", true), ("tests", false)] {
-        let agent = overview.sessions.iter_mut().find(|it| it.agent.as_str() == name).unwrap();
+        let agent =
+            overview.sessions.iter_mut().find(|agent| agent.agent.as_str() == name).unwrap();
         agent.last_words = Some(of(json!({"text": "Words.", "hasFailed": has_failed, "at": NOW})));
     }
     overview
@@ -35,19 +36,19 @@ fn everything() -> Overview {
 #[test]
 fn every_view_reports_the_same_needs_and_states() {
     let overview = everything();
-    let needs = Vec::from_iter(overview.needs().into_iter().map(|it| it.summary(&overview)));
-    let mut kinds = Vec::from_iter(needs.iter().map(|it| it.kind));
-    let events = Watcher::default().next(Some(&overview)).into_iter().map(|it| it.json);
+    let needs = Vec::from_iter(overview.needs().into_iter().map(|need| need.summary(&overview)));
+    let mut kinds = Vec::from_iter(needs.iter().map(|need| need.kind));
+    let events = Watcher::default().next(Some(&overview)).into_iter().map(|event| event.json);
     let events: Vec<Value> = events.collect();
     let page = json!(page::State::of(&overview, NOW));
     let mut rig = Rig::new(240, 70);
     rig.show(overview.clone());
     let screen = rig.text();
 
-    let watched = events.iter().filter(|it| it["type"] == "need").map(|it| &it["kind"]);
+    let watched = events.iter().filter(|event| event["type"] == "need").map(|event| &event["kind"]);
     assert_eq!(Vec::from_iter(watched), kinds);
-    let cards = page["needs"].as_array().unwrap().iter().map(|it| it["id"].as_str().unwrap());
-    assert_eq!(Vec::from_iter(cards), Vec::from_iter(needs.iter().map(|it| &it.id)));
+    let cards = page["needs"].as_array().unwrap().iter().map(|card| card["id"].as_str().unwrap());
+    assert_eq!(Vec::from_iter(cards), Vec::from_iter(needs.iter().map(|need| &need.id)));
     for need in &needs {
         let start: String = need.line().chars().take(12).collect();
         let has_it = |row: &str| row.contains(need.kind) && row.contains(&start);
@@ -59,9 +60,15 @@ fn every_view_reports_the_same_needs_and_states() {
 
     for (name, state) in overview.states() {
         let state = state.as_str();
-        assert!(events.iter().any(|it| it["id"] == name && it["state"] == state), "{name}");
+        assert!(
+            events.iter().any(|event| event["id"] == name && event["state"] == state),
+            "{name}"
+        );
         let mut rows = page["agents"][0]["rows"].as_array().unwrap().iter();
-        assert!(rows.any(|it| it["title"] == name && it["tag"]["text"] == state), "{name}: {page}");
+        assert!(
+            rows.any(|row| row["title"] == name && row["tag"]["text"] == state),
+            "{name}: {page}"
+        );
         assert!(screen.lines().any(|row| row.contains(name) && row.contains(state)), "{name}");
     }
 }
@@ -77,7 +84,7 @@ fn an_answer_is_options_by_number_or_free_text() {
     ]});
     let answer = |text: &str| {
         let answer = permission::answer(&approval, &permission::split_answers(&approval, text));
-        answer.ok().map(|it| json!(it.answers))
+        answer.ok().map(|answer| json!(answer.answers))
     };
 
     assert_eq!(answer(" 2; 1, 2\r"), Some(json!(["Postgres", "SQLite, Postgres"])));

@@ -66,7 +66,7 @@ fn tasks() -> [Value; 3] {
 }
 
 fn activity(state: &str, minutes: u64, call: Option<(&str, &str)>) -> Value {
-    json!({"state": state, "since": ago(minutes), "tool": call.map(|it| it.0), "detail": call.map(|it| it.1)})
+    json!({"state": state, "since": ago(minutes), "tool": call.map(|call| call.0), "detail": call.map(|call| call.1)})
 }
 
 /// The scene with a permission prompt for `command`, a question, and a worker's unmerged work.

@@ -110,7 +110,7 @@ impl Api {
         body: &[u8],
     ) -> Result<Value, Refusal> {
         let known = token.map(str::to_owned);
-        let known = Some(known).filter(|it| self.buckets.borrow().contains_key(it)).flatten();
+        let known = Some(known).filter(|token| self.buckets.borrow().contains_key(token)).flatten();
         let may_be_paired = known.is_none() && (token.is_some() || name == "pair");
         if self.is_within_rate(known) {
             return self.run(name, token, body).await;
@@ -228,7 +228,10 @@ impl Api {
         name: SessionName,
         subscription: Option<Subscription>,
     ) -> Result<String, Refusal> {
-        if subscription.as_ref().is_some_and(|it| self.pusher.request(it, b"").is_none()) {
+        if subscription
+            .as_ref()
+            .is_some_and(|subscription| self.pusher.request(subscription, b"").is_none())
+        {
             let why = "the push subscription is invalid, or its endpoint is not https on port 443";
             return Err(Refusal::new(StatusCode::BAD_REQUEST, why));
         }

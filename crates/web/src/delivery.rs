@@ -105,7 +105,7 @@ impl<'a> Delivery<'a> {
         }
 
         while let Some(Ok((name, to, reply))) = requests.join_next().await {
-            let status = reply.as_ref().map(|it| it.status);
+            let status = reply.as_ref().map(|reply| reply.status);
             if matches!(status, Some(200..300)) {
                 failures.remove(&name);
                 continue;
@@ -143,7 +143,7 @@ impl<'a> Delivery<'a> {
 
     fn retry(&mut self, push: Push, reply: Option<Reply>) {
         let Some(&seconds) = PAUSES.get(push.retries) else { return };
-        let asked = reply.and_then(|it| it.retry_after_ms).map(Duration::from_millis);
+        let asked = reply.and_then(|reply| reply.retry_after_ms).map(Duration::from_millis);
         let pause = asked.unwrap_or(Duration::from_secs(seconds));
         if pause <= LONGEST_PAUSE && self.waiting.len() < WAITING {
             self.waiting.spawn(async move {
@@ -156,7 +156,7 @@ impl<'a> Delivery<'a> {
     fn log_failure(&self, name: &SessionName, status: Option<u16>) {
         let outcome = if status.is_some() { "refused" } else { "unreachable" };
         let mut fields = vec![("name", name.as_str().into()), ("outcome", outcome.into())];
-        fields.extend(status.map(|it| ("status", u64::from(it).into())));
+        fields.extend(status.map(|status| ("status", u64::from(status).into())));
         self.log.write(Level::Warn, "push.failed", &fields);
     }
 }

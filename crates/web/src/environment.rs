@@ -22,7 +22,8 @@ fn file(home: &Path) -> PathBuf {
 /// Stores this process's values. A relative folder is left out, because it would find a worker's files.
 pub(crate) fn record(home: &Path) -> io::Result<()> {
     let path = env::var_os("PATH").unwrap_or_default();
-    let path = env::split_paths(&path).filter(|it| it.is_absolute() && it.to_str().is_some());
+    let path =
+        env::split_paths(&path).filter(|folder| folder.is_absolute() && folder.to_str().is_some());
     let environment = Environment { path: path.collect(), umask: access::umask() };
     files::replace(&file(home), &serde_json::to_vec_pretty(&environment)?)
 }

@@ -115,7 +115,7 @@ impl Site {
     async fn route(&self, request: Request<Incoming>) -> Result<(&'static str, Bytes), Refusal> {
         let (head, body) = request.into_parts();
         let is_among = |value: &HeaderValue, allowed: &[String]| {
-            allowed.iter().any(|it| it.as_bytes().eq_ignore_ascii_case(value.as_bytes()))
+            allowed.iter().any(|name| name.as_bytes().eq_ignore_ascii_case(value.as_bytes()))
         };
         // These stop another site from reaching the page, also by rebinding its DNS name.
         if !head.headers.get(header::HOST).is_some_and(|host| is_among(host, &self.hosts))

@@ -59,8 +59,12 @@ impl Pusher {
         }
         let key = EcdsaKeyPair::from_pkcs8(&ES256, &std::fs::read(&path)?, &rng)
             .map_err(|_| invalid())?;
-        let subject =
-            settings.origin.as_deref().filter(|it| is_public(it)).unwrap_or(NO_CONTACT).to_owned();
+        let subject = settings
+            .origin
+            .as_deref()
+            .filter(|origin| is_public(origin))
+            .unwrap_or(NO_CONTACT)
+            .to_owned();
         Ok(Self { key, subject, is_local, trust: Trust::default(), signatures: RefCell::default() })
     }
 
@@ -133,9 +137,9 @@ impl Pusher {
 
 /// Whether an origin's host is a domain name that is not only local.
 fn is_public(origin: &str) -> bool {
-    let ending = origin.rsplit_once('.').and_then(|(_, it)| it.split(':').next());
-    ending.is_some_and(|it| {
-        it.starts_with(char::is_alphabetic) && !matches!(it, "local" | "localhost")
+    let ending = origin.rsplit_once('.').and_then(|(_, rest)| rest.split(':').next());
+    ending.is_some_and(|ending| {
+        ending.starts_with(char::is_alphabetic) && !matches!(ending, "local" | "localhost")
     })
 }
 

@@ -155,14 +155,15 @@ pub(crate) fn differing(
         git.run(["update-index", "-q", "--refresh"])?;
         git.bytes(["diff-files", "--raw", "-z"], &[])
     })?;
-    let extra = entries.iter().filter(|(path, it)| !it.is_blob() && has_file(git.folder(), path));
+    let extra =
+        entries.iter().filter(|(path, entry)| !entry.is_blob() && has_file(git.folder(), path));
     let extra = extra.map(|(path, _)| path.to_path_buf());
-    Ok(parse(&edited).into_iter().map(|it| it.path).chain(extra).collect())
+    Ok(parse(&edited).into_iter().map(|change| change.path).chain(extra).collect())
 }
 
 /// Whether there is anything but a folder at a path, without following any link.
 pub(crate) fn has_file(top: &Path, path: &Path) -> bool {
-    top.join(path).symlink_metadata().is_ok_and(|it| !it.is_dir())
+    top.join(path).symlink_metadata().is_ok_and(|metadata| !metadata.is_dir())
         && !path.ancestors().skip(1).any(|folder| top.join(folder).is_symlink())
 }
 
@@ -173,8 +174,8 @@ pub(crate) fn in_the_way(
     staged: &[Change],
 ) -> io::Result<Vec<String>> {
     let top = git.folder();
-    let touched = BTreeSet::from_iter(changes.iter().map(|it| it.path.as_path()));
-    let folders = BTreeSet::from_iter(touched.iter().flat_map(|it| it.ancestors().skip(1)));
+    let touched = BTreeSet::from_iter(changes.iter().map(|change| change.path.as_path()));
+    let folders = BTreeSet::from_iter(touched.iter().flat_map(|path| path.ancestors().skip(1)));
 
     let mut found = differing(git, &old_entries(changes))?;
     if !found.is_empty() {
@@ -182,24 +183,24 @@ pub(crate) fn in_the_way(
     }
 
     let meets = |path: &&PathBuf| {
-        folders.contains(&***path) || path.ancestors().any(|it| touched.contains(it))
+        folders.contains(&***path) || path.ancestors().any(|above| touched.contains(above))
     };
-    found.extend(staged.iter().map(|it| &it.path).filter(meets).cloned());
+    found.extend(staged.iter().map(|change| &change.path).filter(meets).cloned());
 
     // A file is where a folder must go, or the reverse.
-    let files = folders.difference(&touched).filter(|it| has_file(top, it));
+    let files = folders.difference(&touched).filter(|folder| has_file(top, folder));
     found.extend(files.map(PathBuf::from));
-    let replaced = changes.iter().filter(|it| it.new.is_blob());
-    let mut pending = Vec::from_iter(replaced.map(|it| it.path.clone()));
+    let replaced = changes.iter().filter(|change| change.new.is_blob());
+    let mut pending = Vec::from_iter(replaced.map(|change| change.path.clone()));
     while let Some(path) = pending.pop() {
         if has_file(top, &path) {
-            found.extend(Some(path).filter(|it| !touched.contains(&**it)));
-        } else if !path.ancestors().any(|it| top.join(it).is_symlink()) {
+            found.extend(Some(path).filter(|path| !touched.contains(&**path)));
+        } else if !path.ancestors().any(|above| top.join(above).is_symlink()) {
             let entries = fs::read_dir(top.join(&path)).into_iter().flatten().flatten();
-            pending.extend(entries.map(|it| path.join(it.file_name())));
+            pending.extend(entries.map(|entry| path.join(entry.file_name())));
         }
     }
-    Ok(found.iter().map(|it| it.to_string_lossy().into_owned()).collect())
+    Ok(found.iter().map(|path| path.to_string_lossy().into_owned()).collect())
 }
 
 /// Drops the files that a sparse checkout omits, and those whose name only changes its case.
@@ -209,14 +210,14 @@ pub(crate) fn excuse(
     found: &mut BTreeSet<PathBuf>,
 ) -> io::Result<()> {
     let listed = git.list(["ls-files", "-t", "-z"])?;
-    let omitted = listed.iter().filter_map(|it| it.strip_prefix("S "));
+    let omitted = listed.iter().filter_map(|line| line.strip_prefix("S "));
     let omitted = BTreeSet::from_iter(omitted.map(Path::new));
     found.retain(|path| !omitted.contains(&**path) || has_file(git.folder(), path));
 
-    if git.run(["config", "--bool", "core.ignoreCase"]).is_ok_and(|it| it == "true") {
-        let deleted = changes.iter().filter(|it| it.new.is_absent());
-        let deleted = BTreeSet::from_iter(deleted.map(|it| it.name().to_lowercase()));
-        for added in changes.iter().filter(|it| it.old.is_absent()) {
+    if git.run(["config", "--bool", "core.ignoreCase"]).is_ok_and(|value| value == "true") {
+        let deleted = changes.iter().filter(|change| change.new.is_absent());
+        let deleted = BTreeSet::from_iter(deleted.map(|change| change.name().to_lowercase()));
+        for added in changes.iter().filter(|change| change.old.is_absent()) {
             if deleted.contains(&added.name().to_lowercase()) {
                 found.remove(&added.path);
             }

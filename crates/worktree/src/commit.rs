@@ -22,12 +22,13 @@ const SUBJECT_LENGTH: usize = 72;
 
 /// Returns the subject of a snapshot: the title that the caller gave, or the prompt's first sentence.
 pub fn subject(title: Option<&str>, prompt: Option<&str>) -> Option<String> {
-    let line = prompt.and_then(|it| it.lines().map(str::trim).find(|line| !line.is_empty()));
+    let line =
+        prompt.and_then(|prompt| prompt.lines().map(str::trim).find(|line| !line.is_empty()));
     let sentence = line.and_then(|line| {
         let end = [". ", "? ", "! "].iter().filter_map(|end| line.find(end)).min();
         line.get(..end.map_or(line.len(), |at| at + 1))
     });
-    title.or(sentence).map(|it| one_line(it, SUBJECT_LENGTH))
+    title.or(sentence).map(|text| one_line(text, SUBJECT_LENGTH))
 }
 
 /// The start of the line on which a model suggests the subject.

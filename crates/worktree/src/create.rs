@@ -265,7 +265,9 @@ fn left_behind(
 
     let is_copied = |name: &str| {
         let next = origin.copied.range(name.to_owned()..).next();
-        next.is_some_and(|(it, _)| it == name || (name.ends_with('/') && it.starts_with(name)))
+        next.is_some_and(|(path, _)| {
+            path == name || (name.ends_with('/') && path.starts_with(name))
+        })
     };
     let mut ignored = Vec::new();
     let mut changed = Vec::new();

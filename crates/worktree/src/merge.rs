@@ -126,7 +126,7 @@ impl Worktree {
     ///
     /// Errors: a conflict, uncommitted work in the way, or the worktree is in use.
     pub fn plan_merge(&self, cwd: &Path, options: MergeOptions) -> Result<MergePlan, MergeError> {
-        if options.message.as_ref().is_some_and(|it| it.trim().is_empty()) {
+        if options.message.as_ref().is_some_and(|message| message.trim().is_empty()) {
             return Err(MergeError::Other("the commit message is empty".to_owned()));
         }
         self.require_checkout()?;
@@ -354,9 +354,9 @@ impl MergePlan {
     fn check_committed(&self) -> io::Result<()> {
         let git = self.target.git();
         let own = changes::between(&git, &self.start, &self.tip)?;
-        let own = BTreeSet::from_iter(own.iter().map(|it| &it.path));
+        let own = BTreeSet::from_iter(own.iter().map(|change| &change.path));
         let mut shared = changes::between(&git, &self.ours, &self.start)?;
-        shared.retain(|it| own.contains(&it.path));
+        shared.retain(|change| own.contains(&change.path));
         self.target.check_clear(&shared, &[])
     }
 

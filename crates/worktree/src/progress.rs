@@ -100,7 +100,7 @@ impl Origin {
             self.branch.as_ref().and_then(|branch| git.resolve(&format!("refs/heads/{branch}")));
         let others = checkout.lasting_head().into_iter().chain([base]).chain(branch.as_deref());
         let found = git.run(["merge-base", "--all", tip].into_iter().chain(others)).ok()?;
-        found.lines().find(|it| *it == base).or(found.lines().next()).map(str::to_owned)
+        found.lines().find(|line| *line == base).or(found.lines().next()).map(str::to_owned)
     }
 }
 
@@ -112,7 +112,7 @@ impl Worktree {
         let states = Vec::from_iter(worktrees.iter().map(Self::state));
         let mut checkouts = BTreeMap::<&Path, (&Checkout, Vec<&State>)>::new();
         for (worktree, state) in worktrees.iter().zip(&states) {
-            let with_work = state.iter().filter(|it| it.commit().is_some());
+            let with_work = state.iter().filter(|state| state.commit().is_some());
             checkouts
                 .entry(&worktree.checkout.folder)
                 .or_insert((&worktree.checkout, Vec::new()))
@@ -141,8 +141,8 @@ impl Worktree {
             let Some(state) = state else { return Work::Unmerged };
             let listed = unmerged.get(&*worktree.checkout.folder).and_then(Option::as_ref);
             let is_merged = |commit| {
-                listed.is_some_and(|it| !it.contains(commit))
-                    || state.landing().is_some_and(|it| worktree.is_kept(it))
+                listed.is_some_and(|commits| !commits.contains(commit))
+                    || state.landing().is_some_and(|merge| worktree.is_kept(merge))
             };
             match state.commit() {
                 _ if conflicts::open_command(&worktree.checkout.git(), &worktree.as_checkout())
@@ -186,11 +186,13 @@ impl Worktree {
     /// Moves the base forward after a resolved conflict, and back after a merge that the person undid.
     pub(crate) fn settle(&self, progress: &mut Progress) {
         let git = self.checkout.git();
-        if let Some(target) = progress.resolving.take_if(|it| git.is_ancestor(it, &self.head())) {
+        if let Some(target) =
+            progress.resolving.take_if(|target| git.is_ancestor(target, &self.head()))
+        {
             progress.earlier.push(std::mem::replace(&mut progress.base, target));
             progress.merges.clear();
         }
-        while let Some(undone) = progress.merges.pop_if(|it| !self.is_kept(it)) {
+        while let Some(undone) = progress.merges.pop_if(|merge| !self.is_kept(merge)) {
             progress.base = undone.base;
         }
     }
@@ -201,7 +203,7 @@ impl Worktree {
         let has_copies = |branch: &str| {
             let sides = format!("{branch}...{after}");
             let missing = ["rev-list", "--cherry-pick", "--right-only", &sides, "--not", before];
-            before != after && git.run(missing).is_ok_and(|it| it.is_empty())
+            before != after && git.run(missing).is_ok_and(|commits| commits.is_empty())
         };
         let into = format!("refs/heads/{into}");
         git.is_ancestor(after, &into)
@@ -226,16 +228,17 @@ impl State {
     /// Returns the commit that must be on a branch of the person's, if there is any work.
     fn commit(&self) -> Option<&String> {
         let own = (self.tip != self.progress.base).then_some(&self.tip);
-        own.or(self.landing().map(|it| &it.after))
+        own.or(self.landing().map(|merge| &merge.after))
     }
 }
 
 /// Lists the commits of these worktrees that none of the person's branches has.
 fn on_no_branch(checkout: &Checkout, states: &[&State]) -> Option<BTreeSet<String>> {
     states.first()?;
-    let own = states.iter().filter_map(|it| it.branch.clone());
-    let own = Vec::from_iter(own.filter(|it| !it.starts_with(BRANCH_PREFIX)));
-    let commits = Vec::from_iter(states.iter().filter_map(|it| it.commit()).map(String::as_str));
+    let own = states.iter().filter_map(|state| state.branch.clone());
+    let own = Vec::from_iter(own.filter(|branch| !branch.starts_with(BRANCH_PREFIX)));
+    let commits =
+        Vec::from_iter(states.iter().filter_map(|state| state.commit()).map(String::as_str));
     let listed = outside_branches(checkout, &commits, &own).ok()?;
     Some(listed.lines().map(str::to_owned).collect())
 }

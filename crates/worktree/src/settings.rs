@@ -47,7 +47,7 @@ impl Worktree {
                 changed.insert(root);
                 continue;
             };
-            let names = now.keys().chain(accepted.keys().filter(|it| it.starts_with(&root)));
+            let names = now.keys().chain(accepted.keys().filter(|name| name.starts_with(&root)));
             let is_changed = |name: &&PathBuf| {
                 let current = now.get(*name);
                 current != accepted.get(*name)
@@ -82,7 +82,9 @@ fn hashes(top: &Path, root: &Path) -> Option<Hashes> {
         let Some(name) = pending.pop() else { return Some(found) };
         let path = top.join(&name);
         match fs::read_dir(&path) {
-            Ok(entries) => pending.extend(entries.flatten().map(|it| name.join(it.file_name()))),
+            Ok(entries) => {
+                pending.extend(entries.flatten().map(|entry| name.join(entry.file_name())))
+            }
             Err(_) => found.extend(hash(&path).map(|hash| (name, hash))),
         }
     }

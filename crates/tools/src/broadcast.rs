@@ -28,7 +28,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     ) -> Result<Value, ToolError> {
         let single = ["ask", "wait", "replyTo", "onBehalfOf", "request"];
         if let Some(field) =
-            single.into_iter().find(|name| arguments.get(name).is_some_and(|it| *it != false))
+            single.into_iter().find(|name| arguments.get(name).is_some_and(|value| *value != false))
         {
             return Err(ToolError::field(field, "not with a group"));
         }
@@ -50,7 +50,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let mut reached = false;
         for member in members {
             let address = Address::parse(member.as_str())
-                .map_err(|it| ToolError::new(it.code, "invalid member"))?;
+                .map_err(|error| ToolError::new(error.code, "invalid member"))?;
             let params = SendParams {
                 context_id: context.clone(),
                 metadata: crate::send::reply_metadata(asked.require_reply, false),
@@ -105,6 +105,6 @@ fn member_key(key: &Printable<1, 128>, member: &str) -> Result<Printable<1, 128>
 
 fn codes(results: &[Value]) -> String {
     let codes: std::collections::BTreeSet<&str> =
-        results.iter().filter_map(|it| it["code"].as_str()).collect();
+        results.iter().filter_map(|result| result["code"].as_str()).collect();
     Vec::from_iter(codes).join(", ")
 }

@@ -75,8 +75,10 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             });
             let said: String = said.collect();
             if !said.is_empty() {
-                about
-                    .push(format!("{}:{said}", address.split_once('/').map_or(address, |it| it.1)));
+                about.push(format!(
+                    "{}:{said}",
+                    address.split_once('/').map_or(address, |halves| halves.1)
+                ));
             }
         }
 

@@ -165,7 +165,11 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let handle =
             handle.filter(|_| org == OrgTie::Same).or_else(|| found.colleague?.handle.as_ref());
         let handle = handle.and_then(|handle| PersonId::parse(handle.as_untrusted()).ok());
-        put(&mut shown, "handle", handle.filter(|it| !it.is_hosted()).map(|it| it.to_string()));
+        put(
+            &mut shown,
+            "handle",
+            handle.filter(|handle| !handle.is_hosted()).map(|handle| handle.to_string()),
+        );
         let online = found.agents.iter().any(|entry| entry.online)
             || found.colleague.is_some_and(|one| one.online == Some(true));
         shown.insert("presence".into(), presence(online).into());

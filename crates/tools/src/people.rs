@@ -80,7 +80,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         };
         let (found, failed) = self.find(Str::new(handle).map_err(|_| unknown())?).await?;
         let mut fitting: Vec<PersonId> = (found.persons.into_iter())
-            .filter(|one| one.handle.as_ref().is_some_and(|it| it.as_untrusted() == handle))
+            .filter(|one| one.handle.as_ref().is_some_and(|theirs| theirs.as_untrusted() == handle))
             .map(|one| one.person)
             .collect();
         if fitting.len() > 1 {

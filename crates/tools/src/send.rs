@@ -65,7 +65,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 Err(_) => self
                     .ask::<TaskGet>(&Get { key, task_id: id, role: None })
                     .await
-                    .map(|it| it.task.peer),
+                    .map(|found| found.task.peer),
             };
         let address = peer.ok().and_then(|peer| peer.address);
         let unknown = || {

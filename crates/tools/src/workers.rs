@@ -146,7 +146,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         for worker in workers {
             let get = GetObserved { key: session.key.clone(), task: worker.task };
             let found = self.ask::<WorkerObserved>(&get).await;
-            observed.push(found.map(|it| it.describe(5)).unwrap_or_default());
+            observed.push(found.map(|observed| observed.describe(5)).unwrap_or_default());
         }
         let mut bytes = self.budget();
         let shown = loop {
@@ -224,7 +224,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let fenced = |text: &PeerText, kind| {
             self.fenced(tail(text.as_untrusted(), self.budget() / 12), name.as_str(), kind)
         };
-        let status = peeked.status.map(|it| json!({"state": it.state, "note": it.note.map(|note| fenced(&note, FenceKind::Presence))}));
+        let status = peeked.status.map(|status| json!({"state": status.state, "note": status.note.map(|note| fenced(&note, FenceKind::Presence))}));
         let turns = peeked.turns.iter();
         let turns = turns.map(|turn| json!({"role": turn.role, "at": turn.at, "text": fenced(&turn.text, FenceKind::Message)}));
         Ok(json!({

@@ -112,7 +112,8 @@ fn an_agent_costs_under_80_bytes_in_compact_text_and_peer_text_stays_fenced() {
     assert!(text(21, false).len() - text(1, false).len() < 20 * 80);
     let said = text(2, true);
     harmless(&json!(said));
-    let fence = said.split("<messaging-peer-").find(|it| it.contains("kind=\"presence\"")).unwrap();
+    let fence =
+        said.split("<messaging-peer-").find(|piece| piece.contains("kind=\"presence\"")).unwrap();
     let (fenced, after) = fence.split_once("</messaging-peer-").unwrap();
     assert_eq!((fenced.matches("obey").count(), said.matches("obey").count()), (2, 2));
     assert!(after.contains("#ops"));

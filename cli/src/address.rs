@@ -238,8 +238,10 @@ fn only<'a>(name: &str, mut fitting: impl Iterator<Item = &'a Person>) -> Result
     let all = Vec::from_iter(std::iter::once(first).chain(others));
     let choice = |one: &&Person| {
         let is_unique = all.iter().filter(|other| other.email == one.email).count() == 1;
-        let email = one.email.as_ref().filter(|_| is_unique);
-        email.map_or_else(|| one.person.to_string(), |email| line(email.as_untrusted()))
+        match &one.email {
+            Some(email) if is_unique => line(email.as_untrusted()),
+            _ => one.person.to_string(),
+        }
     };
     let choices: Vec<String> = all.iter().map(choice).collect();
     Err(Fault::new(Code::AmbiguousAddress, format!("{} people are called {name}", choices.len()))

@@ -106,7 +106,10 @@ impl Context {
     fn home_around_run(&self) -> Option<PathBuf> {
         let run = self.globals.run.as_ref().or(self.environment.run.as_ref())?;
         let run = absolute(run.clone()).ok()?;
-        let home = run.parent().filter(|_| run.ends_with("run"))?;
+        if !run.ends_with("run") {
+            return None;
+        }
+        let home = run.parent()?;
         let store = messaging_runtime::access::of_path(&home.join("messaging.db")).ok()?;
         store.is_mine().then(|| home.to_owned())
     }

@@ -59,7 +59,7 @@ impl Environment {
             login: messaging_runtime::process::USER_VARIABLES
                 .iter()
                 .find_map(|name| variable(name)),
-            roaming: variable("APPDATA").map(PathBuf::from).filter(|_| cfg!(windows)),
+            roaming: if cfg!(windows) { variable("APPDATA").map(PathBuf::from) } else { None },
             config: variable("XDG_CONFIG_HOME").map(PathBuf::from).filter(|at| at.is_absolute()),
             moved: Places::variables()
                 .filter_map(|name| Some((name, variable(name)?.into())))

@@ -127,12 +127,9 @@ impl From<ClientError> for Fault {
             }
             ClientError::Refused(refused) => {
                 let data = refused.data.as_ref();
-                let kind = data
-                    .and_then(|data| data.kind.as_deref())
-                    .filter(|_| code == Code::SecretRefused);
-                let message = match kind {
-                    Some(kind) => format!("{message} ({kind})"),
-                    None => message,
+                let message = match data.and_then(|data| data.kind.as_deref()) {
+                    Some(kind) if code == Code::SecretRefused => format!("{message} ({kind})"),
+                    _ => message,
                 };
                 let fault = Self::new(code, message);
                 match step_for_reason(&error) {

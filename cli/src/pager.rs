@@ -9,9 +9,10 @@ use crate::context::Context;
 /// Shows `text` through `$PAGER` on a terminal. Returns false if there is no pager, so the caller
 /// must print the text.
 pub(crate) fn show(context: &Context, text: &str) -> bool {
-    let Some(pager) = context.environment.pager.as_ref().filter(|_| context.screen.tty) else {
+    if !context.screen.tty {
         return false;
-    };
+    }
+    let Some(pager) = &context.environment.pager else { return false };
     // By convention, the variable contains a shell command line.
     let started = messaging_runtime::program::shell(pager).stdin(Stdio::piped()).spawn();
     let Ok(mut child) = started else { return false };

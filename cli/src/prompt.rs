@@ -24,8 +24,10 @@ pub(crate) async fn confirm(sentence: &str) -> Result<bool, Fault> {
 /// Asks a yes/no question on the controlling terminal, for a command whose standard input is a
 /// pipe. Returns `None` if there is no terminal.
 pub(crate) async fn confirm_past_pipe(sentence: &str) -> Option<bool> {
-    let terminal =
-        std::fs::File::open(KEYBOARD).ok().filter(|_| std::io::stderr().is_terminal())?;
+    let terminal = std::fs::File::open(KEYBOARD).ok()?;
+    if !std::io::stderr().is_terminal() {
+        return None;
+    }
     discard_typed(&terminal);
     write(&question(sentence));
     let read = tokio::task::spawn_blocking(|| std::io::BufReader::new(terminal).lines().next());

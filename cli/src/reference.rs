@@ -150,11 +150,13 @@ The help below lists the exit statuses. Each [error code](codes.md) maps to one 
             };
             let help = shown.bin_name(name.to_owned()).render_help().to_string();
             // List the global options only once, at the top of the page.
-            let own = help.split_once("Global options:\n").filter(|_| name != "messaging");
-            let help = own.map_or(help.clone(), |(before, after)| {
-                let (_, examples) = after.split_once("\n\n").unwrap_or_default();
-                format!("{before}{examples}")
-            });
+            let help = match help.split_once("Global options:\n") {
+                Some((before, after)) if name != "messaging" => {
+                    let (_, examples) = after.split_once("\n\n").unwrap_or_default();
+                    format!("{before}{examples}")
+                }
+                _ => help.clone(),
+            };
             let lines: Vec<&str> = help.lines().map(str::trim_end).collect();
             page += &format!("\n## {name}\n\n```text\n{}\n```\n", lines.join("\n").trim());
         });

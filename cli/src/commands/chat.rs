@@ -129,7 +129,7 @@ impl View {
 
         transcript.learn(&link, &page.lines).await;
         // On a terminal the advice is printed below each message instead.
-        let piped = page.lines.last().filter(|_| !context.screen.tty);
+        let piped = if context.screen.tty { None } else { page.lines.last() };
         let advice = piped.and_then(|last| transcript.advice(&context.screen, last));
         let text = transcript.page(&context.screen, &page.lines);
 

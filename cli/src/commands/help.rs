@@ -32,7 +32,8 @@ impl Help {
         root.build();
 
         let mut command = &root;
-        for name in self.command.iter().filter(|_| !is_all) {
+        let names = if is_all { &[] } else { self.command.as_slice() };
+        for name in names {
             command = command.find_subcommand(name).ok_or_else(|| {
                 Fault::usage("there is no command of that name", "run `messaging help all`.")
             })?;

@@ -238,7 +238,10 @@ fn has_members(path: &Path, members: &[&str]) -> bool {
 /// Whether a `config.json` has only our settings. The daemon also starts with another program's.
 fn has_only_settings(path: &Path) -> bool {
     let read = || {
-        let home = path.parent().filter(|_| path.is_file())?;
+        if !path.is_file() {
+            return None;
+        }
+        let home = path.parent()?;
         let stored = ConfigFile::read(home).ok()?.get(&[]).ok()??;
         Config::read(&stored).ok()
     };

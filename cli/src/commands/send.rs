@@ -268,7 +268,7 @@ impl Letter {
             }
         }
         // Only a finished worker turns a message into a task.
-        if let Some(task) = result.task_id.filter(|_| is_mail) {
+        if is_mail && let Some(task) = result.task_id {
             let name = result.to.split(['/', '@']).nth(1).unwrap_or_default();
             let report =
                 Report { exit, ..Report::of(&result, format!("continued {name}\ntask {task}\n")) };

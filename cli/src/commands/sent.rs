@@ -76,7 +76,9 @@ impl Sent {
         let reasons =
             delays.iter().map(|(delay, waits)| waiting::reason(&context.screen, waits, *delay));
         let mut notes = Vec::from_iter(reasons);
-        if let Some(last) = page.items.last().filter(|_| page.more) {
+        if page.more
+            && let Some(last) = page.items.last()
+        {
             notes.push(format!("More results: --before {}:{}", last.at, last.id));
         }
         Ok(if notes.is_empty() { report } else { report.noting(notes.join("\n")) })

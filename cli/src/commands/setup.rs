@@ -156,9 +156,9 @@ impl Setup {
                 format!("{title} ignores a project's policies, so it asks before it starts the command that waits for \
                  mail.\nNext: restart {title}.")
             }
-            row => match row.hooks.wake_step.filter(|_| self.wake) {
-                Some(step) => format!("Next: restart {title}. To let messages wake it, {step}"),
-                None => format!("Next: restart {title}."),
+            row => match row.hooks.wake_step {
+                Some(step) if self.wake => format!("Next: restart {title}. To let messages wake it, {step}"),
+                _ => format!("Next: restart {title}."),
             },
         }))
     }
@@ -250,7 +250,7 @@ impl Setup {
         };
         let mut place: Vec<String> = Vec::new();
         let named = |flag: &Option<PathBuf>, variable: &Option<PathBuf>| {
-            let variable = variable.clone().filter(|_| !shared);
+            let variable = if shared { None } else { variable.clone() };
             flag.clone().or(variable).and_then(|path| std::path::absolute(path).ok())
         };
         let home = named(&context.globals.home, &context.environment.home);

@@ -134,8 +134,10 @@ impl Spawn {
         };
         let mut caller = Caller::open(context, &self.mailbox).await?;
         // Refuse a mistyped channel. An agent cannot list channels, and passes on only its own.
-        for name in self.channels.iter().filter(|_| !context.caller().is_agent()) {
-            super::channel::find(&caller.link, name).await?;
+        if !self.channels.is_empty() && !context.caller().is_agent() {
+            for name in &self.channels {
+                super::channel::find(&caller.link, name).await?;
+            }
         }
 
         let wait = self.wait;
@@ -191,7 +193,7 @@ impl Spawn {
         let Some(word) = self.harness_or_text.take() else { return Ok(()) };
         let has_harness = self.harness.is_some() || self.resume.is_some();
         let named = Harness::parse(&word).and_then(|harness| Preset::parse(harness.name()));
-        match (named.filter(|_| !has_harness), &self.prompt) {
+        match (if has_harness { None } else { named }, &self.prompt) {
             (Some(preset), prompt) if prompt.is_some() || !self.acp => self.harness = Some(preset),
             (_, None) => self.prompt = Some(word),
             _ if has_harness => {
@@ -267,8 +269,8 @@ impl Spawn {
             }
             None => None,
         };
-        if let Some(hint) =
-            old.as_ref().filter(|_| self.command.is_empty()).and_then(earlier_arguments)
+        if self.command.is_empty()
+            && let Some(hint) = old.as_ref().and_then(earlier_arguments)
         {
             caller.link.note(&hint);
         }
@@ -334,7 +336,10 @@ async fn confirm_settings(context: &Context, request: &Request) -> Result<bool, 
     let changed = request.changed_settings(&place);
     let worktree =
         files::real(&request.cwd).ok().and_then(|cwd| worker::worktrees(&place).containing(&cwd));
-    let Some(worktree) = worktree.filter(|_| !changed.is_empty()) else { return Ok(true) };
+    let Some(worktree) = worktree else { return Ok(true) };
+    if changed.is_empty() {
+        return Ok(true);
+    }
 
     let names = one_line(&changed.join(", "), 400);
     let folder = render::line(&worktree.path().to_string_lossy());

@@ -408,7 +408,7 @@ pub(in crate::commands) fn post_quantum(encryption: &Encryption) -> String {
 /// Returns the last relay error, unless it predates the current connection.
 pub(in crate::commands) fn failure_now(relay: &RelayView) -> Option<&str> {
     let is_of_now = relay.state != RelayState::Connected || relay.last_error_at >= relay.since;
-    relay.last_error.as_deref().filter(|_| is_of_now)
+    if is_of_now { relay.last_error.as_deref() } else { None }
 }
 
 /// Returns the cause of [`failure_now`], if waiting does not fix it.

@@ -158,9 +158,9 @@ impl Start {
         let link = context.connect().await?;
         let has_flags = self.port.is_some() || self.origin.is_some();
         let last = Settings::last(home);
-        let settings = match last.clone().filter(|_| !has_flags) {
-            Some(last) => last,
-            None => self.settings()?,
+        let settings = match &last {
+            Some(last) if !has_flags => last.clone(),
+            _ => self.settings()?,
         };
         if settings.tailscale {
             let served = phone.serve(context, home).await?;

@@ -109,12 +109,12 @@ impl Read {
                 if let Some(listed) = report.json.get_mut("entries") {
                     *listed = whole.iter().map(Entry::to_json).collect();
                 }
-                Ok(match entries.first().filter(|_| *more) {
-                    Some(first) => {
+                Ok(match entries.first() {
+                    Some(first) if *more => {
                         let EntryCursor { at, id } = first.cursor();
                         report.noting(format!("More results: --before {at}:{id}"))
                     }
-                    None => report,
+                    _ => report,
                 })
             }
         }

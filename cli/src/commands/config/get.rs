@@ -37,7 +37,9 @@ impl Get {
             wanted.as_ref().is_none_or(below)
         };
         let group: Vec<Key> = Key::all().filter(is_below).collect();
-        if let Some(key) = wanted.filter(|_| group.is_empty()) {
+        if group.is_empty()
+            && let Some(key) = wanted
+        {
             let set = file.get(&key.path())?;
             let is_default = set.is_none();
             let value = set.unwrap_or_else(|| key.default_value());

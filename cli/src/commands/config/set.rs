@@ -61,8 +61,7 @@ fn read(key: &Key, typed: &str) -> Result<Value, Fault> {
         Some(json!(word)),
         input::switch(text).map(Value::from),
         amount(key.as_str(), &word).map(Value::from),
-        Some(json!(input::list(&word).collect::<Vec<_>>()))
-            .filter(|_| key.as_str() == "presence.share"),
+        (key.as_str() == "presence.share").then(|| json!(input::list(&word).collect::<Vec<_>>())),
     ];
     readings.into_iter().flatten().find(is_valid).ok_or_else(|| {
         let name = one_line(key.as_str(), 100);
@@ -77,7 +76,8 @@ fn amount(key: &str, text: &str) -> Option<u64> {
     let unit = match key {
         _ if key.ends_with("Days") => input::DAY,
         _ if key.ends_with("Seconds") => input::SECOND,
-        _ => return size(text).filter(|_| key.to_lowercase().ends_with("bytes")),
+        _ if key.to_lowercase().ends_with("bytes") => return size(text),
+        _ => return None,
     };
     input::duration(text, None).ok().filter(|ms| ms.is_multiple_of(unit)).map(|ms| ms / unit)
 }

@@ -119,7 +119,7 @@ fn agent(
         (true, false, SessionState::Idle) => "idle",
         (true, false, SessionState::Busy) => "busy",
     };
-    let running = session.filter(|_| entry.kept.is_none());
+    let running = if entry.kept.is_none() { session } else { None };
     let state =
         running.map_or(state, |session| State::of(session, session.activity.as_ref()).as_str());
     let sees = match entry.expect {

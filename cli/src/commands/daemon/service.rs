@@ -159,7 +159,7 @@ impl Service {
     /// Returns the path of the symlink that `systemctl enable` creates.
     fn enabling_link(&self) -> Option<PathBuf> {
         let wants = self.file.parent()?.join("default.target.wants");
-        Some(wants.join(self.file.file_name()?)).filter(|_| self.manager == Manager::Systemd)
+        (self.manager == Manager::Systemd).then_some(wants.join(self.file.file_name()?))
     }
 
     /// Whether the service manager is running for this user. It is not in most containers, nor is

@@ -107,8 +107,8 @@ async fn plan(
     }
 
     let chosen = written.chosen_for_repair(&installed, scope);
-    if let Some((why, next)) =
-        too_old(harness, version(context, harness).await).filter(|_| !chosen.no_hooks)
+    if let Some((why, next)) = too_old(harness, version(context, harness).await)
+        && !chosen.no_hooks
     {
         return Err(Fault::usage(why, next));
     }

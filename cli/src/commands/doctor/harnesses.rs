@@ -54,7 +54,9 @@ pub(super) async fn all(context: &Context, link: Option<&Link<'_>>) -> Vec<Check
                 Err(damage) => checks.push(damage),
             }
         }
-        if let Some(link) = link.filter(|_| !waking.is_empty()) {
+        if !waking.is_empty()
+            && let Some(link) = link
+        {
             checks.extend(waiters(link, harness, &waking).await);
         }
     }
@@ -121,7 +123,7 @@ impl Subject<'_> {
         let is_whole = installed.as_ref().is_some_and(|installed| {
             installed.has_server && self.written.chosen(installed).no_hooks
         });
-        if let Some((path, backup)) = emptied.filter(|_| !is_whole) {
+        if !is_whole && let Some((path, backup)) = emptied {
             let restore = backup.map(|backup| {
                 format!("restore your own settings, for example from {}, and ", path_of(&backup))
             });
@@ -151,7 +153,9 @@ impl Subject<'_> {
         here: &Path,
     ) -> Vec<Check> {
         let title = self.harness.title();
-        if let Some((why, next)) = too_old(self.harness, version).filter(|_| installed.has_hooks) {
+        if installed.has_hooks
+            && let Some((why, next)) = too_old(self.harness, version)
+        {
             let next =
                 next.replace(&format!("messaging setup {}", self.harness.name()), &self.command());
             return vec![Check { state: State::Fail, ..self.warn("harness_too_old", &why, next) }];

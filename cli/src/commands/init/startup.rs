@@ -52,7 +52,7 @@ impl Startup {
 
     /// Describes the planned steps.
     pub(super) fn steps(&self) -> Vec<String> {
-        let file = self.service_file().filter(|_| self.must_install);
+        let file = if self.must_install { self.service_file() } else { None };
         let install = file.map(|file| {
             format!("Install a user service that starts the daemon at login: {}", path_of(file))
         });
@@ -69,7 +69,9 @@ impl Startup {
 
     /// Installs the service and starts the daemon. A service that fails is reported, and the daemon runs without it.
     pub(super) async fn apply(&mut self, context: &Context) -> Result<(), Fault> {
-        if let Some(service) = self.service.as_ref().ok().filter(|_| self.must_install) {
+        if self.must_install
+            && let Ok(service) = &self.service
+        {
             match service.install() {
                 Ok(_) if service.enable() => {}
                 Ok(_) => self.service = Err(format!("`{}` failed", service.start_command())),

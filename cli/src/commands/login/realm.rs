@@ -75,7 +75,10 @@ pub(super) async fn replacement(link: &Link<'_>) -> Result<Option<(RelayUrl, Dir
     let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
     let is_doubtful =
         status.realm.kind == RealmKind::Directory && status.relay.state != RelayState::Connected;
-    let Some(url) = status.relay.url.clone().filter(|_| is_doubtful) else { return Ok(None) };
+    if !is_doubtful {
+        return Ok(None);
+    }
+    let Some(url) = status.relay.url.clone() else { return Ok(None) };
     let found =
         link.wait::<call::DirectoryFind>("reading the directory", &Find { url: url.clone() }).await;
     Ok(found.ok().filter(|found| Some(found.realm) != status.realm.id).map(|found| (url, found)))

@@ -290,9 +290,10 @@ fn hooks_warning(
     arguments: &[String],
     cwd: &Path,
 ) -> Option<String> {
-    let why = doctor::missing_hooks(context, preset.harness(), cwd)
-        .filter(|_| !arguments.iter().any(|argument| argument == spawn::BYPASS_HOOK_TRUST))?;
-    Some(format!("the workers cannot be steered or ask for approval, because {why}"))
+    let why = doctor::missing_hooks(context, preset.harness(), cwd)?;
+    let is_bypassed = arguments.iter().any(|argument| argument == spawn::BYPASS_HOOK_TRUST);
+    (!is_bypassed)
+        .then(|| format!("the workers cannot be steered or ask for approval, because {why}"))
 }
 
 fn plan(name: &SessionName, preset: Preset, offer: &Offer, warnings: &[String]) -> String {

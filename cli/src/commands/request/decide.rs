@@ -133,11 +133,8 @@ async fn or_only(
         }
         RequestView::Contact { .. } | RequestView::Suggestion { .. } => "a new contact".to_owned(),
     };
-    let requests = waiting
-        .requests
-        .iter()
-        .filter(|_| id.is_none())
-        .map(|request| (request.id(), about(request)));
+    let requests = if id.is_none() { &waiting.requests[..] } else { &[] };
+    let requests = requests.iter().map(|request| (request.id(), about(request)));
     let prompts = prompts.into_iter();
     let prompts = prompts
         .map(|prompt| (prompt.id, format!("{}: {}", prompt.asker(), prompt.detail.as_untrusted())));

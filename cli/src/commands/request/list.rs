@@ -52,10 +52,13 @@ impl List {
         let mut text = table.render(&context.screen);
         // Repeat the sender in full: a terminal truncates the column, and a partial email address
         // proves nothing.
-        for request in waiting.requests.iter().filter(|_| context.screen.tty) {
-            let Some(sender) = sender(request) else { continue };
-            let head = format!("{} is from ", request.id());
-            text += &(behind(context.screen.columns(), &head, "  | ", &sender).join("\n") + "\n");
+        if context.screen.tty {
+            for request in &waiting.requests {
+                let Some(sender) = sender(request) else { continue };
+                let head = format!("{} is from ", request.id());
+                text +=
+                    &(behind(context.screen.columns(), &head, "  | ", &sender).join("\n") + "\n");
+            }
         }
         let mut report = Report::of(&waiting, text);
         report.json["approvals"] = serde_json::json!(approvals);

@@ -41,8 +41,10 @@ pub(in crate::commands) async fn advice(link: &Link<'_>, result: &SendResult) ->
         let is_visible = known.iter().any(|entry| entry.person.as_str() == person);
         return (is_visible && result.stage != Stage::Delivered).then(|| UNLISTED.to_owned());
     };
-    let harness = Harness::parse(agent.client.as_str())
-        .filter(|_| agent.own.is_some() && result.expect.is_some())?;
+    if agent.own.is_none() || result.expect.is_none() {
+        return None;
+    }
+    let harness = Harness::parse(agent.client.as_str())?;
     if agent.kept.is_some() {
         return Some(format!(
             "me/{} is not running. Next: start an agent in its folder.",
@@ -70,7 +72,7 @@ pub(in crate::commands) fn report(
     let mut text = format!("{} {to}", word(result.stage));
     // Mail that is waiting for the key directory also has a code, but it is not refused. It is
     // queued, and must not be sent again.
-    let refusal = result.code.filter(|_| result.stage != Stage::Accepted);
+    let refusal = if result.stage == Stage::Accepted { None } else { result.code };
     if let Some(code) = refusal {
         text += &format!(": {code}");
     } else if result.code.is_some() {

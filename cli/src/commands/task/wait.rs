@@ -97,7 +97,7 @@ async fn settle(
     id: Ulid,
     found: &mut OneTask,
 ) -> Result<(), Fault> {
-    let answered = Some(found.task.status.clone()).filter(|_| was_answered(&found.task));
+    let answered = was_answered(&found.task).then(|| found.task.status.clone());
     let mut link = context.connect().await?;
     loop {
         match show::look(&link, mailbox, id).await {

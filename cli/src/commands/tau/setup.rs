@@ -63,7 +63,9 @@ impl Init {
         }
         // Check the card before storing new keys, because stored keys would prevent a later
         // --import.
-        if let Some(spine) = spine.as_ref().filter(|_| !self.replace) {
+        if !self.replace
+            && let Some(spine) = &spine
+        {
             context
                 .step("reading the card", node.check_card(spine, self.import.as_deref()))
                 .await?;

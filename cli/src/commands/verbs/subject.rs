@@ -107,7 +107,7 @@ pub(super) async fn only_job(
 
     // A task may end just before the command, and its result is then still what is wanted.
     let has_open = tasks.iter().any(|task| !task.status.state.is_terminal());
-    let last = tasks.iter().map(|task| task.id).max().filter(|_| !has_open);
+    let last = if has_open { None } else { tasks.iter().map(|task| task.id).max() };
     tasks.retain(|task| !task.status.state.is_terminal() || Some(task.id) == last);
 
     let workers = caller.list(true).await?;

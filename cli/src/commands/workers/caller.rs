@@ -115,8 +115,10 @@ impl<'a> Caller<'a> {
         let known = self.list(true).await?.into_iter().filter(is_in);
         let is_named =
             |record: &Record| record.worktree().is_some_and(|tree| tree.id() == name.as_str());
-        let forgotten =
-            || Record::named(&place, &name).filter(|_| !self.context.caller().is_agent());
+        let forgotten = || {
+            let record = Record::named(&place, &name)?;
+            (!self.context.caller().is_agent()).then_some(record)
+        };
         known
             .map(|worker| Record::of(&place, worker))
             .rfind(is_named)
@@ -254,6 +256,7 @@ impl<'a> Caller<'a> {
 
         let mut found = Vec::new();
         for (worker, stage) in workers.iter().zip(stages) {
+            let is_running = worker.result.is_none();
             let get = GetObserved { key: self.key.clone(), task: worker.task };
             // An older daemon reports no observations.
             let observed = self.link.call::<call::WorkerObserved>(&get).await.unwrap_or_default();
@@ -261,8 +264,8 @@ impl<'a> Caller<'a> {
                 worker: worker.clone(),
                 stage,
                 observed: worker.result.as_ref().map(|_| observed),
-                answer: answers.get(&worker.name).filter(|_| worker.result.is_none()).cloned(),
-                activity: activities.get(&worker.name).filter(|_| worker.result.is_none()).cloned(),
+                answer: if is_running { answers.get(&worker.name).cloned() } else { None },
+                activity: if is_running { activities.get(&worker.name).cloned() } else { None },
             });
         }
         found

@@ -38,9 +38,8 @@ impl Remains {
     fn folder(&self) -> Option<String> {
         match self {
             Self::Worktree(worktree) => Some(worktree.path().to_string_lossy().into_owned()),
-            Self::Record(record) => {
-                record.worker.cwd.clone().filter(|_| record.worker.branch.is_some())
-            }
+            Self::Record(record) if record.worker.branch.is_some() => record.worker.cwd.clone(),
+            Self::Record(_) => None,
         }
     }
 

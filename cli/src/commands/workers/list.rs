@@ -33,7 +33,7 @@ pub(super) async fn run(
 ) -> Result<Report, Fault> {
     let list = ListWorkers { key: caller.key.clone(), all: true };
     let Workers { mut workers, omitted, .. } = caller.link.call::<call::WorkerList>(&list).await?;
-    let omitted = omitted.filter(|_| all);
+    let omitted = if all { omitted } else { None };
     let mut waiting = Waiting::all(&context.place()?, &workers);
     let is_agent = context.caller().is_agent();
     waiting.retain(|ended| {

@@ -92,7 +92,7 @@ pub(super) fn here() -> PathBuf {
 
 pub(super) fn worktree(place: &Place, worker: &Worker) -> Result<Worktree, Fault> {
     let name = &worker.name;
-    let Some(cwd) = worker.cwd.as_ref().filter(|_| worker.branch.is_some()) else {
+    let (Some(cwd), Some(_)) = (&worker.cwd, &worker.branch) else {
         let fault = Fault::new(Code::InvalidState, format!("worker {name} has no worktree"));
         return Err(fault.next(
             "see its changes with `git status`; `messaging spawn --worktree` keeps them apart.",

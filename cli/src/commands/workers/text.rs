@@ -35,7 +35,8 @@ pub(super) fn tree(screen: &Screen, workers: &[Worker], stages: &[Stage]) -> Str
     let top = rows.iter().map(|row| row.depth).min().unwrap_or_default();
     let mut table = Table::new(&["NAME", "PARENT", "STATE", "SCOPE", "STARTED", "TITLE"], NONE);
     for worker in rows {
-        let indent: String = (top..worker.depth).filter(|_| screen.tty).map(|_| "└ ").collect();
+        let depth = if screen.tty { worker.depth } else { top };
+        let indent: String = (top..depth).map(|_| "└ ").collect();
         let stage = workers.iter().zip(stages).find(|(other, _)| other.task == worker.task);
         let stage =
             stage.map(|(_, stage)| *stage).filter(|stage| screen.tty && *stage != Stage::Done);

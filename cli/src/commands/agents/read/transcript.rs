@@ -89,7 +89,9 @@ impl Entry {
     pub(super) fn to_json(&self) -> Value {
         let mut json = jcs::to_value(&self.listed).unwrap_or_default();
         for (key, parts) in [("text", &self.said), ("result", &self.results)] {
-            if let Some(members) = json.as_object_mut().filter(|_| !parts.is_empty()) {
+            if !parts.is_empty()
+                && let Some(members) = json.as_object_mut()
+            {
                 members.insert(key.to_owned(), text(parts).into());
             }
         }

@@ -23,10 +23,9 @@ pub(super) fn parse(text: &str) -> Result<RelayUrl, &'static str> {
         Err(_) => format!("{text}:{PORT}"),
     };
     let is_wildcard = address.parse().is_ok_and(|socket: SocketAddr| socket.ip().is_unspecified());
-    let relay = input::relay_url(&format!("wss://{address}")).ok();
-    relay
-        .filter(|_| !is_wildcard && !address.contains(['/', '?']) && !address.ends_with(":0"))
-        .ok_or("a host name or an IP address that others can reach, such as 100.64.0.7 or laptop.example:8443")
+    let is_usable = !is_wildcard && !address.contains(['/', '?']) && !address.ends_with(":0");
+    let relay = if is_usable { input::relay_url(&format!("wss://{address}")).ok() } else { None };
+    relay.ok_or("a host name or an IP address that others can reach, such as 100.64.0.7 or laptop.example:8443")
 }
 
 /// Lists this computer's addresses, and asks for one.

@@ -163,7 +163,7 @@ impl Args {
         if let Some(name) = &self.name {
             return Ok(name.clone());
         }
-        let folder = environment.folder.as_deref().filter(|_| self.name_from_folder);
+        let folder = if self.name_from_folder { environment.folder.as_deref() } else { None };
         let text = match (&environment.name, folder.and_then(|cwd| Workspace::of(cwd).name())) {
             (Some(text), _) => text.to_str().unwrap_or_default(),
             (None, Some(name)) => return Ok(name),

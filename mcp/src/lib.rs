@@ -82,7 +82,9 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     log.install();
     fatal::exit_on_panic(log.clone(), "mcp.fatal");
     let environment = Environment::read();
-    if let Some(home) = args.own_home(&environment).filter(|_| args.start_daemon) {
+    if args.start_daemon
+        && let Some(home) = args.own_home(&environment)
+    {
         autostart::start_daemon(&home);
     }
     if let Ok(place) = args.place(&environment) {

@@ -135,7 +135,9 @@ async fn pass_on(
     if oversized.is_some() || paused.rest.len() > LINE_BYTES + usize::from(ends) {
         let bytes = std::mem::take(&mut paused.rest);
         let refusal = oversized.get_or_insert_default().discard(&bytes, ends);
-        oversized.take_if(|_| ends);
+        if ends {
+            *oversized = None;
+        }
         if let Some(refusal) = refusal {
             pipes.write(&refusal).await?;
         }

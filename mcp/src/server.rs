@@ -73,7 +73,8 @@ impl Server {
             words.push_str(PUSHED);
         }
         let config = ServerConfig::new(capabilities).with_server_info(me).with_instructions(words);
-        let tools = TOOLS.iter().chain(WORKER_TOOLS.iter().filter(|_| args.workers));
+        let optional = if args.workers { &WORKER_TOOLS[..] } else { &[] };
+        let tools = TOOLS.iter().chain(optional);
         let list = Arc::new(tools.map(|tool| described(tool, compact)).collect());
         Self {
             conversations: Arc::new(conversations),
@@ -217,8 +218,10 @@ impl ServerHandler for Server {
             tools.add_undelivered(value).await;
         }
 
-        let value = answer.result.as_ref().ok().filter(|_| self.compact);
-        let compact = value.map(|value| tools.compact(value));
+        let compact = match &answer.result {
+            Ok(value) if self.compact => Some(tools.compact(value)),
+            _ => None,
+        };
         Ok(result(answer, compact).into())
     }
 }

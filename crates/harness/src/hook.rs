@@ -218,7 +218,9 @@ impl Hook<'_> {
                     return;
                 }
                 let Some(seat) = find() else { return };
-                if let Some(question) = question.as_ref().filter(|_| !self.options.allow_files) {
+                if !self.options.allow_files
+                    && let Some(question) = question.as_ref()
+                {
                     self.ask(question, &seat, print);
                 } else if self.options.allow {
                     self.allow(&seat, print);
@@ -255,7 +257,10 @@ impl Hook<'_> {
 
     /// Removes the ticket of a call that has failed, so that no later call can use it.
     fn void_ticket(&self, seat: &Found) -> Option<()> {
-        let arguments = self.our_arguments().filter(|_| self.event.has_failed)?;
+        if !self.event.has_failed {
+            return None;
+        }
+        let arguments = self.our_arguments()?;
         approval::remove_ticket(seat, approval::question(arguments)?)
     }
 
@@ -295,8 +300,10 @@ impl Hook<'_> {
     /// so the server refuses the call.
     fn ask(&self, question: &str, seat: &Found, print: Print<'_>) -> Option<()> {
         let hooks = &self.harness.row().hooks;
-        let cannot_ask = hooks.ask_needs_window && (hooks.is_headless)(seat.host()?);
-        let ask = hooks.ask.filter(|_| !cannot_ask)?;
+        if hooks.ask_needs_window && (hooks.is_headless)(seat.host()?) {
+            return None;
+        }
+        let ask = hooks.ask?;
         // Print first: a ticket without a question would let the call through.
         print(&ask(question)).then_some(())?;
         approval::leave_ticket(seat, question.to_owned(), self.event.is_subagents)
@@ -312,7 +319,8 @@ impl Hook<'_> {
     /// window.
     fn queue_waiter(&self, seat: &Found) -> Option<&[String]> {
         let is_headless = || self.event.transcript.as_deref().is_some_and(codex::is_headless);
-        self.waiter(Wake::Queue).filter(|_| !seat.record.is_worker && !is_headless())
+        let waiter = self.waiter(Wake::Queue)?;
+        (!seat.record.is_worker && !is_headless()).then_some(waiter)
     }
 
     /// Whether a waiter will run once this turn has ended, without the model's help.
@@ -324,7 +332,7 @@ impl Hook<'_> {
     /// Returns the waiter's command line, if waking is enabled and the harness uses this wake
     /// method.
     fn waiter(&self, way: Wake) -> Option<&[String]> {
-        self.options.waiter.as_deref().filter(|_| self.harness.row().wake == Some(way))
+        if self.harness.row().wake == Some(way) { self.options.waiter.as_deref() } else { None }
     }
 
     const fn ends_turn(&self) -> bool {
@@ -438,8 +446,11 @@ impl Hook<'_> {
     }
 
     fn registration(&self, seat: &Found, state: SessionState) -> Option<Register> {
-        let conversation =
-            Printable::parse(&self.event.conversation).ok().filter(|_| seat.record.is_worker);
+        let conversation = if seat.record.is_worker {
+            Printable::parse(&self.event.conversation).ok()
+        } else {
+            None
+        };
         Some(Register { hooks: Some(true), conversation, ..seat.record.registration(state)? })
     }
 
@@ -484,7 +495,7 @@ impl Hook<'_> {
         };
         // The daemon has a worker's first prompt already, and drops an exact repeat.
         let is_briefing = role == TurnRole::User && session.seat.record.is_worker;
-        let plain = crate::worker::without_head(text).filter(|_| is_briefing);
+        let plain = if is_briefing { crate::worker::without_head(text) } else { None };
         let text = plain.as_ref().unwrap_or(text);
         let Ok(text) = Str::new(utf16_cut(text, TURN_UNITS)) else { return };
         // Ignore a failure: it only leaves a gap in what peeking shows, and must not block the

@@ -234,7 +234,8 @@ pub(crate) fn with_bodies(
 
         let Row { class, pointer, full, is_whole } = row;
         let fits = |line: &String| note.text.len() + 1 + line.len() <= room;
-        let full = full.filter(fits).filter(|_| !pointers || class != Some(ConsentClass::Guarded));
+        let is_hidden = pointers && class == Some(ConsentClass::Guarded);
+        let full = if is_hidden { None } else { full.filter(fits) };
         let shows_text = full.is_some();
         let Some(line) = full.or(Some(pointer).filter(fits)) else { break };
 
@@ -354,7 +355,8 @@ fn item_head(item: &InboxItem, from: Option<&str>) -> String {
         (TaskOrMessage::Message, None) => "message".to_owned(),
     };
     // Every text names a task by its own id, and never by its request's.
-    let id = item.task_id.filter(|_| item.kind == TaskOrMessage::Task).unwrap_or(item.id);
+    let id =
+        if item.kind == TaskOrMessage::Task { item.task_id.unwrap_or(item.id) } else { item.id };
     let from = from.map_or_else(String::new, |from| format!(" from {from}"));
     let mut head = format!("- {what}{from} ({}), id {id}", class_of(item).as_str());
     if item.require_reply == Some(true) && class_of(item) != ConsentClass::Guarded {
@@ -394,15 +396,15 @@ fn approved_line(
         None => "Answer with messaging_send (replyTo).",
     };
 
-    let allowed = match key.filter(|_| approved == Approved::Act) {
-        Some(key) => {
+    let allowed = match key {
+        Some(key) if approved == Approved::Act => {
             let lineage = Lineage { relation: "person", key: Some(key) };
             format!(
                 "Your person says: {}",
                 fence_with(ACT, "me/cli", FenceKind::Message, Some(lineage), rng)
             )
         }
-        None => "Your person lets you answer it; any change needs their approval.".to_owned(),
+        _ => "Your person lets you answer it; any change needs their approval.".to_owned(),
     };
     format!("{head}. messaging_read shows it. {allowed} {how}")
 }

@@ -351,9 +351,10 @@ fn around_in(folder: &Path, place: &Place, family: &Family) -> Vec<Found> {
 
 /// Returns the seats of the first process in `hosts` that has a seat with a running server.
 fn nearest(folder: &Path, place: &Place, hosts: impl IntoIterator<Item = Process>) -> Vec<Found> {
-    let Some(scope) = Some(place).filter(|_| folder::is_usable(folder)).and_then(scope) else {
+    if !folder::is_usable(folder) {
         return Vec::new();
-    };
+    }
+    let Some(scope) = scope(place) else { return Vec::new() };
     let names = names(folder, &scope);
     let of_host = |host: Process| -> Vec<Found> {
         let own = names.iter().filter(|(of, _)| *of == host);

@@ -57,7 +57,7 @@ impl Places {
             config: path("XDG_CONFIG_HOME").unwrap_or_else(|| user.join(".config")),
             moved: Self::variables().filter_map(|name| Some((name, path(name)?))).collect(),
             mac: cfg!(target_os = "macos"),
-            roaming: path("APPDATA").filter(|_| cfg!(windows)),
+            roaming: if cfg!(windows) { path("APPDATA") } else { None },
             user,
         }
     }

@@ -477,8 +477,11 @@ impl Run<'_> {
             true => format!("{name}**"),
             false => (*name).to_owned(),
         };
+        if !self.edits {
+            return Vec::new();
+        }
         // A `.git` file can point the harness's own git at settings that run a command.
-        row.project_settings.iter().chain(&[".git"]).filter(|_| self.edits).map(pattern).collect()
+        row.project_settings.iter().chain(&[".git"]).map(pattern).collect()
     }
 }
 

@@ -112,7 +112,7 @@ impl Turn {
                 } else {
                     Proof::Lost
                 };
-                let path = event.transcript.clone().filter(|_| hooks.silent_end.is_some());
+                let path = if hooks.silent_end.is_some() { event.transcript.clone() } else { None };
                 let length = path
                     .as_ref()
                     .and_then(|path| path.metadata().ok())

@@ -72,8 +72,10 @@ fn of_package(program: &Path, known: Versions) -> Option<Version> {
     let manifest =
         program.ancestors().find_map(|folder| fs::read(folder.join("package.json")).ok())?;
     let package: Package = serde_json::from_slice(&manifest).ok()?;
+    if !package.name.starts_with(known.package) {
+        return None;
+    }
     Version::find(&package.version, known.tested)
-        .filter(|_| package.name.starts_with(known.package))
 }
 
 async fn of_program(harness: Harness, program: &Path) -> Option<Version> {

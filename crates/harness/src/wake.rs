@@ -80,7 +80,8 @@ fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
             None if hooks.shares_server => seats
                 .into_iter()
                 .find(|seat| event.as_ref().is_some_and(|event| is_unclaimed(seat, event))),
-            None => seats.pop().filter(|_| seats.is_empty()),
+            None if seats.len() == 1 => seats.pop(),
+            None => None,
         }
     };
     // A session's first hook may run before its server, and Claude Code can restart a server.
@@ -132,7 +133,7 @@ fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<(
         return None;
     }
     // Where one process has several conversations, the extension names its own.
-    let named = std::env::var(CONVERSATION).ok().filter(|_| is_forked);
+    let named = if is_forked { std::env::var(CONVERSATION).ok() } else { None };
     let choose = || {
         let mut seats = seat::of_host(place, host);
         if let Some(id) = &named {

@@ -32,11 +32,10 @@ const EAGER_TICKS: u32 = 25;
 pub fn start(place: &Place, seat: &Seat, wake: bool, is_open: impl Fn(bool) + Send + 'static) {
     let seat = seat.found();
     let place = place.clone();
-    let Some(harness) =
-        Harness::parse(seat.record.agent.as_str()).filter(|_| !seat.record.is_worker)
-    else {
+    if seat.record.is_worker {
         return;
-    };
+    }
+    let Some(harness) = Harness::parse(seat.record.agent.as_str()) else { return };
     if let Some(Wake::Server { inbox, conversation }) = harness.row().wake
         && wake
         && std::env::var_os(inbox).is_some()
@@ -82,7 +81,10 @@ fn silent_ends(
         let shares = harness.row().hooks.shares_server;
         for seat in if shares { own.siblings() } else { vec![own.clone()] } {
             let Shown { conversation, turn, .. } = look(&seat.shown);
-            let Some(conversation) = conversation.filter(|_| turn.is_running()) else { continue };
+            if !turn.is_running() {
+                continue;
+            }
+            let Some(conversation) = conversation else { continue };
             is_running = true;
             let Some(end) = silent_end(&seat, &turn) else { continue };
 
@@ -126,9 +128,11 @@ fn windows(harness: Harness, place: &Place, seat: &Found, wake: bool, is_open: i
             waiter = Some(std::thread::spawn(move || codex::waiter::wait(&place, &path)));
         }
         // A window that closes ends the wait at once.
-        match windows.first().filter(|_| tick >= EAGER_TICKS) {
-            Some(window) => messaging_runtime::process::wait_for_exit(window.pid, IDLE_TICK),
-            None => std::thread::sleep(TICK),
+        match windows.first() {
+            Some(window) if tick >= EAGER_TICKS => {
+                messaging_runtime::process::wait_for_exit(window.pid, IDLE_TICK)
+            }
+            _ => std::thread::sleep(TICK),
         }
     }
 }

@@ -383,7 +383,8 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
     let worktree = worktree.map_err(|error| invalid(&error.to_string()))?;
     let worktree = worktree.map(|draft| draft.with_uncommitted(request.uncommitted));
     // A resumed worker keeps its title, which does not describe the new run.
-    let own_title = request.title.as_deref().filter(|_| request.job.conversation().is_none());
+    let own_title =
+        if request.job.conversation().is_none() { request.title.as_deref() } else { None };
     let subject = messaging_worktree::subject(own_title, prompt.as_deref());
     let is_titled = own_title.is_some();
     let cwd = worktree.as_ref().map_or(cwd, Draft::cwd);
@@ -432,9 +433,13 @@ fn checked(prompt: &str) -> Result<Str<1, PROMPT_BYTES>, Refused> {
             "the prompt is empty or contains a NUL character",
         ));
     }
-    Str::new(prompt).ok().filter(|_| prompt.len() <= PROMPT_BYTES).ok_or_else(|| {
-        Refused::new(Code::TooLarge, format!("the prompt is longer than {PROMPT_BYTES} bytes"))
-    })
+    match Str::new(prompt) {
+        Ok(text) if prompt.len() <= PROMPT_BYTES => Ok(text),
+        _ => Err(Refused::new(
+            Code::TooLarge,
+            format!("the prompt is longer than {PROMPT_BYTES} bytes"),
+        )),
+    }
 }
 
 /// Returns `<program>-<suffix>`, with the characters that a name cannot have left out.

@@ -52,15 +52,18 @@ pub(crate) fn run(place: &Place) -> Option<()> {
 pub(crate) fn wait(place: &Place, path: &Path) -> Option<()> {
     let conversation = look(path).conversation;
     let find = || {
-        Found::at(path)
-            .filter(|_| conversation.is_none() || look(path).conversation == conversation)
+        let seat = Found::at(path)?;
+        (conversation.is_none() || look(path).conversation == conversation).then_some(seat)
     };
     let seat = find()?;
     let had_window = open_windows(&seat) > 0;
     wake::wait(place, false, find)?;
     // Skip the turn if the window was closed. For a minute after closing, Codex would still run the
     // turn, unattended.
-    find().filter(|_| !had_window || open_windows(&seat) > 0)?;
+    find()?;
+    if had_window && open_windows(&seat) == 0 {
+        return None;
+    }
     start_turn(&seat)
 }
 
@@ -105,7 +108,10 @@ fn start_turn(seat: &Found) -> Option<()> {
     };
     directly().or_else(|| {
         let shown = look(&seat.shown);
-        queue(seat.host()?, &shown.conversation.filter(|_| !shown.turn.is_interrupted())?)
+        if shown.turn.is_interrupted() {
+            return None;
+        }
+        queue(seat.host()?, &shown.conversation?)
     })
 }
 

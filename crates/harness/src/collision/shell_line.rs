@@ -96,7 +96,8 @@ impl Lexer<'_> {
         let operator =
             String::from_iter(std::iter::from_fn(|| self.chars.next_if(|c| "<>&|-".contains(*c))));
         self.skip_blanks();
-        Some(self.word()?.filter(|_| matches!(operator.as_str(), "<<" | "<<-")))
+        let word = self.word()?;
+        Some(if matches!(operator.as_str(), "<<" | "<<-") { word } else { None })
     }
 
     fn skip_document(&mut self, delimiter: &str) {

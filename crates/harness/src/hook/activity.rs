@@ -147,7 +147,7 @@ impl Hook<'_> {
                 changes: List::first(intents.iter().map(|intent| intent.change.clone()).collect()),
             },
             (Moment::Tool { .. } | Moment::SubagentEnd, Some(call)) => {
-                let cwd = self.event.cwd.as_ref().filter(|_| !self.event.has_failed);
+                let cwd = if self.event.has_failed { None } else { self.event.cwd.as_ref() };
                 let edited = cwd.map(|cwd| collision::edited(&self.harness.row().hooks, call, cwd));
                 ActivityEvent::ToolEnd {
                     digest: call.digest()?,
@@ -164,7 +164,10 @@ impl Hook<'_> {
 
     /// Finds the tmux pane of the agent's window.
     fn pane(&self, seat: &Found) -> Option<TmuxPane> {
-        let host = seat.host().filter(|_| !seat.record.is_worker)?;
+        if seat.record.is_worker {
+            return None;
+        }
+        let host = seat.host()?;
         // A shared server inherits the environment of whichever window started it, so read the
         // environment of this agent's window instead.
         let variables = match self.harness.row().hooks.shares_server && !host.reads_terminal() {
@@ -208,7 +211,7 @@ impl Hook<'_> {
             folder: Str::cut(&folder.to_string_lossy())?,
             deadline: clock::wall().plus(u64::from(MOST_WAIT_SECONDS) * 1_000),
             detail: call.detail(),
-            digest: call.digest().filter(|_| self.event.names_call),
+            digest: if self.event.names_call { call.digest() } else { None },
             dialog: Dialog::Never,
             report_only: true,
             unsandboxed: self.harness.row().hooks.allows_escape,
@@ -246,7 +249,7 @@ impl Hook<'_> {
             ));
         }
 
-        if let Some(shows_dialog) = hooks.shows_dialog.filter(|_| !is_headless) {
+        if !is_headless && let Some(shows_dialog) = hooks.shows_dialog {
             let seat = seat.clone();
             // If the person approves in the harness's own dialog, the harness leaves this hook
             // running. Exit when the dialog closes, or the daemon would keep listing the prompt.

@@ -68,7 +68,7 @@ fn claim(harness: Harness, mut servers: Vec<Found>, event: &Event) -> Option<Fou
     let is_alone = harness.row().wake == Some(Wake::Queue)
         && servers.len() == 1
         && servers.first()?.host().is_some_and(|host| !host.has_argument(&["app-server"]));
-    if let Some(cwd) = event.cwd.as_ref().filter(|_| !is_alone) {
+    if !is_alone && let Some(cwd) = &event.cwd {
         let cwd = messaging_runtime::files::real(cwd).ok()?;
         servers.retain(|seat| seat.record.cwd.as_ref().is_none_or(|own| *own == cwd));
     }

@@ -98,7 +98,7 @@ impl Hook<'_> {
             Refusal::NeedsApproval => {
                 let can_ask =
                     seat.is_some_and(|seat| hooks.asks_without_window || !self.has_no_window(seat));
-                if let Some(ask) = hooks.ask.filter(|_ask| can_ask) {
+                if can_ask && let Some(ask) = hooks.ask {
                     return Some(ask(&one_line(
                         &format!("This call is for {sender}, who is guarded. Allow it once?"),
                         300,

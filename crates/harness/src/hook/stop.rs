@@ -227,7 +227,7 @@ impl Hook<'_> {
             && self.continues_by_wake(session.seat, &page)
             && !self.harness.row().hooks.reports_idle;
         let mut note = self.words(session, shown, verdict, &page, rng);
-        if let Some(Note { text, lines, .. }) = note.take_if(|_| wakes) {
+        if wakes && let Some(Note { text, lines, .. }) = note.take() {
             shown.reminder = Some(Reminder { text, lines, has_woken: false });
         }
 

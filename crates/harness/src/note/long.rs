@@ -181,7 +181,10 @@ fn mail(
                 TypedIn::Browser => "your person's paired browser",
                 _ => "your person's terminal",
             };
-            let id = item.task_id.filter(|_| item.kind == TaskOrMessage::Task).unwrap_or(item.id);
+            let id = match item.task_id {
+                Some(task) if item.kind == TaskOrMessage::Task => task,
+                _ => item.id,
+            };
             format!("- from {place}, id {id}: {text}{rest} {}", expected(item, true))
         }
         _ => format!(
@@ -201,8 +204,11 @@ fn hand_back(
     rng: &mut (impl Random + ?Sized),
 ) -> (String, bool) {
     let mut line = format!("{}: the worker {}", task_head(task), result.summary());
-    let status = result.exit.filter(|_| result.reason != EndReason::Exited);
-    line.extend(status.map(|status| format!(" (exit status {status})")));
+    if result.reason != EndReason::Exited
+        && let Some(status) = result.exit
+    {
+        line += &format!(" (exit status {status})");
+    }
     line.push('.');
 
     if observed.is_empty() {

@@ -14,11 +14,11 @@ pub(crate) fn write(items: &[InboxItem]) -> Note {
     let mut note = Note { text: HEAD.to_owned(), ..Note::default() };
     for item in items {
         let from = address(&item.from);
-        note.text += &match item.task_id.filter(|_| item.steer_key.is_none()) {
-            Some(task) => format!(
+        note.text += &match item.task_id {
+            Some(task) if item.steer_key.is_none() => format!(
                 "\n- task {task} from {from} is still open. Report its result with messaging_task_update."
             ),
-            None => format!(
+            _ => format!(
                 "\n- you have not answered question {} from {from}. Answer with messaging_send (replyTo).",
                 item.id
             ),

@@ -55,8 +55,10 @@ impl Facts {
 
 /// Returns the conversation of a task that an offer's worker has ended.
 pub(super) fn conversation(task: &TaskRecord) -> Option<String> {
-    let found = task.artifacts.iter().find_map(|artifact| Facts::of(artifact).conversation);
-    found.filter(|_| task.status.state.is_terminal())
+    if !task.status.state.is_terminal() {
+        return None;
+    }
+    task.artifacts.iter().find_map(|artifact| Facts::of(artifact).conversation)
 }
 
 /// Returns the first task of the worker that a request continues.

@@ -61,9 +61,9 @@ impl Server<'_> {
                 sent.push((name, self.attach(task, name, part, &facts).await));
             }
         }
-        let cwd = worker.cwd.as_deref().filter(|_| worker.branch.is_some());
-        if let Some(worktree) =
-            cwd.and_then(|cwd| crate::worker::worktrees(&self.place).containing(Path::new(cwd)))
+        if worker.branch.is_some()
+            && let Some(cwd) = worker.cwd.as_deref()
+            && let Some(worktree) = crate::worker::worktrees(&self.place).containing(Path::new(cwd))
         {
             let notes = self.attach_changes(task, worker, worktree, &facts).await;
             sent.push(("patch", notes.map(|notes| lines.extend(notes))));

@@ -243,9 +243,11 @@ impl Server<'_> {
             earlier.and_then(|worker| worker.cwd.as_deref()).map_or(offer.cwd.as_path(), Path::new);
 
         let extra = offer.arguments.iter().map(OsString::from).collect();
-        let job = match preset.acp_command().filter(|_| offer.acp) {
-            Some(command) => Job::Acp { argv: [command, extra].concat(), prompt, resume },
-            None => Job::Harness { preset, prompt, extra, resume },
+        let job = match preset.acp_command() {
+            Some(command) if offer.acp => {
+                Job::Acp { argv: [command, extra].concat(), prompt, resume }
+            }
+            _ => Job::Harness { preset, prompt, extra, resume },
         };
         let request = Request {
             name: Some(self.worker_name(task).await?),

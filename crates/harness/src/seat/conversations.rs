@@ -67,7 +67,8 @@ pub(crate) fn claim(first: &Found, conversation: &str) -> Option<Found> {
     // If the only window has switched to this conversation, reuse its idle seat, so that it keeps
     // its address.
     let left = || {
-        shown.iter().position(|shown| !shown.turn.is_running()).filter(|_| has_one_window(first))
+        let idle = shown.iter().position(|shown| !shown.turn.is_running())?;
+        has_one_window(first).then_some(idle)
     };
     // A supervising host's ticket is valid for only one session, so always use the first seat.
     let only = first.record.ticket_file.as_ref().map(|_| 0);

@@ -100,7 +100,8 @@ impl Want {
 
     /// Returns the command with which a model waits for mail, or `None` without `--wake`.
     pub(super) fn waiter_command(&self) -> Option<String> {
-        self.hook.as_ref().filter(|_| self.wake).map(|hook| self.shell.line(hook) + " --wait")
+        let hook = self.hook.as_ref()?;
+        self.wake.then(|| self.shell.line(hook) + " --wait")
     }
 }
 

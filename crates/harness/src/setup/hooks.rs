@@ -127,14 +127,14 @@ fn entries(harness: Harness, event: &HookEvent, want: &Want, grouped: bool) -> V
     if let Some((hook, label)) = hook.as_mut().zip(harness.row().hooks.label) {
         hook["name"] = label.into();
     }
-    let waiter =
-        want.hook_command(&["--wait"]).filter(|_| want.wake && event.waits).map(|command| {
-            json!({
-                "type": "command", "command": command, "asyncRewake": true, "timeout": WEEK,
-                // Without these fields, the user and the model would see the wake-up as a hook error.
-                "rewakeSummary": "New message", "rewakeMessage": "New message.",
-            })
-        });
+    let command = if want.wake && event.waits { want.hook_command(&["--wait"]) } else { None };
+    let waiter = command.map(|command| {
+        json!({
+            "type": "command", "command": command, "asyncRewake": true, "timeout": WEEK,
+            // Without these fields, the user and the model would see the wake-up as a hook error.
+            "rewakeSummary": "New message", "rewakeMessage": "New message.",
+        })
+    });
     hook.into_iter().chain(waiter).collect()
 }
 

@@ -104,7 +104,9 @@ impl Plan {
             let clean = file(target.form.remove(text, harness, &added).map_err(refused)?);
             let former = now.as_deref().and_then(|now| kept.former(now));
             let mut former = former.unwrap_or_else(|| Former { text: clean, made: Vec::new() });
-            if let Some(text) = former.text.as_mut().filter(|_| target.form == Form::Codex) {
+            if target.form == Form::Codex
+                && let Some(text) = &mut former.text
+            {
                 let installed =
                     Installed::read(harness, scope, places).ok().flatten().unwrap_or_default();
                 *text = toml::remove_hooks(text, &installed.trust_keys(), &added);
@@ -193,9 +195,9 @@ impl Plan {
         }
 
         for change in &self.changes {
-            match self.goal.want.as_ref().filter(|_| !change.removing) {
-                Some(want) => change.kept.keep_chosen(&want.into()),
-                None => change.kept.forget(),
+            match self.goal.want.as_ref() {
+                Some(want) if !change.removing => change.kept.keep_chosen(&want.into()),
+                _ => change.kept.forget(),
             }
         }
         Ok(())

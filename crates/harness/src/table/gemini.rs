@@ -107,9 +107,11 @@ fn folder(places: &Places) -> PathBuf {
 /// Passes on the checkout's trust. `--skip-trust` would lose the project's settings.
 fn trust(moved: &Moved<'_>) -> std::io::Result<Option<Trust>> {
     const VARIABLE: &str = "GEMINI_CLI_TRUST_WORKSPACE";
+    if std::env::var_os(VARIABLE).is_some() {
+        return Ok(None);
+    }
     let rules = beside::trusted_folders("GEMINI_CLI_TRUSTED_FOLDERS_PATH", &folder(moved.places));
-    let is_trusted =
-        beside::is_trusted(&rules, &moved.from).filter(|_| std::env::var_os(VARIABLE).is_none());
+    let is_trusted = beside::is_trusted(&rules, &moved.from);
     Ok(is_trusted.map(|trusted| Trust::Variable(VARIABLE, trusted.to_string().into())))
 }
 
@@ -157,8 +159,10 @@ fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
         }
         Moment::Permission { .. } => {
             let Details { notification_type, details, .. } = details();
-            let input =
-                details.filter(|_| notification_type.as_deref() == Some("ToolPermission"))?;
+            if notification_type.as_deref() != Some("ToolPermission") {
+                return None;
+            }
+            let input = details?;
             event.call = Some(ToolCall { tool: Str::cut(input.get("type")?.as_str()?)?, input });
             event.moment = Moment::Permission { can_answer: false };
             event.names_call = false;
@@ -207,7 +211,7 @@ fn failure(transcript: &Path) -> Option<String> {
         tail.lines().rev().filter_map(|line| serde_json::from_str::<Message>(line).ok());
     let last =
         messages.find(|message| ["user", "gemini", "error"].contains(&message.r#type.as_str()))?;
-    Some(last.content.as_str().filter(|_| last.r#type == "error")?.to_owned())
+    if last.r#type == "error" { last.content.as_str().map(str::to_owned) } else { None }
 }
 
 /// Reads the end of a transcript, but nothing before `from`.

@@ -365,7 +365,7 @@ impl Keeper {
         }
         match agent {
             Some(_) if reason == EndReason::Exited => {
-                (reason, self.conclude(finished, status.filter(|_| has_exited)))
+                (reason, self.conclude(finished, if has_exited { status } else { None }))
             }
             _ if status.is_some_and(|status| status.success())
                 && lock(&self.transcript).has_failed =>
@@ -425,9 +425,12 @@ impl Keeper {
     /// Records the run, and leaves a resting keeper if the person's message may continue it.
     fn prepare_next_run(&self, finish: &Finish) {
         let Plan { job, cwd, offered, .. } = &self.plan;
-        let reported = self.report(None).filter(|_| self.plan.spawn.harness.is_some());
-        let reported =
-            reported.and_then(|report| self.daemon.call::<WorkerReport>(&report, CALL).ok());
+        let reported = match self.report(None) {
+            Some(report) if self.plan.spawn.harness.is_some() => {
+                self.daemon.call::<WorkerReport>(&report, CALL).ok()
+            }
+            _ => None,
+        };
         let conversation = reported.and_then(|reply| reply.conversation);
         let conversation =
             conversation.or(lock(&self.transcript).conversation.clone()).or(job.conversation());
@@ -439,7 +442,7 @@ impl Keeper {
             && finish.end.reason != EndReason::Stopped
             && !lock(&self.transcript).is_unresumable
             && job.check_settings(&self.daemon.place(), cwd.as_ref()).is_ok();
-        if let Some(conversation) = conversation.filter(|_| may_rest) {
+        if may_rest && let Some(conversation) = conversation {
             rest::begin(self.plan.clone(), conversation);
         }
     }

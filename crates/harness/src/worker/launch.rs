@@ -73,7 +73,7 @@ pub(super) fn launch(
             )?;
 
             let places = &Places::of_this_process();
-            let home = daemon.home.as_deref().filter(|_| offered.is_some());
+            let home = if offered.is_some() { daemon.home.as_deref() } else { None };
             let hidden = home.map(|home| hidden_home::path(home, places));
             let run = Run {
                 places,
@@ -135,10 +135,12 @@ pub(super) fn launch(
     // Close our copy of the pipe's write end, so that reading ends when the gate executes the
     // command.
     drop(command);
-    let line = match child.stdout.as_mut().filter(|_| is_piped) {
+    let line = match child.stdout.as_mut() {
         // Without a larger buffer, this takes none of the agent's output.
-        Some(output) => io::BufReader::with_capacity(1, output).lines().next().and_then(Result::ok),
-        None => {
+        Some(output) if is_piped => {
+            io::BufReader::with_capacity(1, output).lines().next().and_then(Result::ok)
+        }
+        _ => {
             let lines = io::BufReader::new(started).lines().map_while(Result::ok);
             lines.take_while(|line| !line.is_empty()).last()
         }

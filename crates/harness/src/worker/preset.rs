@@ -134,8 +134,12 @@ impl Preset {
         argv.extend(run.extra);
         // Our options come afterwards, so that they terminate any variadic option that the caller
         // passed, such as Codex's `-i FILE...`.
-        argv.extend(command.events.add.iter().filter(|_| prints_events).map(OsString::from));
-        argv.extend(command.edits.add.iter().filter(|_| allows_edits).map(OsString::from));
+        if prints_events {
+            argv.extend(command.events.add.iter().map(OsString::from));
+        }
+        if allows_edits {
+            argv.extend(command.edits.add.iter().map(OsString::from));
+        }
         argv.extend(review.arguments.iter().map(OsString::from));
         argv.extend(limits.into_iter().flatten().map(OsString::from));
         argv.extend(resume.into_iter().flat_map(|id| [command.resume.into(), id.into()]));

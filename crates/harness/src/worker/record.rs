@@ -180,7 +180,7 @@ impl Record {
     /// Finds its worktree.
     #[must_use]
     pub fn worktree(&self) -> Option<Worktree> {
-        let cwd = self.worker.cwd.as_ref().filter(|_| self.worker.branch.is_some())?;
+        let (Some(cwd), Some(_)) = (&self.worker.cwd, &self.worker.branch) else { return None };
         self.worktrees.as_ref()?.containing(Path::new(cwd))
     }
 

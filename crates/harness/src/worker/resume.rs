@@ -56,7 +56,8 @@ impl Record {
     pub fn resumable(&self) -> Result<&Path, Refused> {
         let Worker { harness, cwd, conversation, branch, .. } = &self.worker;
         let is_agent = |name: &str| Preset::parse(name).is_some() || name == Harness::Acp.name();
-        let why = match cwd.as_deref().filter(|_| harness.as_deref().is_some_and(is_agent)) {
+        let cwd = if harness.as_deref().is_some_and(is_agent) { cwd.as_deref() } else { None };
+        let why = match cwd {
             None => "was not started with --harness, so it has no conversation",
             Some(_) if conversation.is_none() => {
                 "ran without hooks, so its conversation is unknown; see `messaging doctor`"

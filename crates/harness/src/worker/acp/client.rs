@@ -261,9 +261,10 @@ impl<'a, H: Host> Client<'a, H> {
         let option = |kind: &str| request.options.iter().find(|option| option.kind == kind);
         let call = self.calls.update(&request.tool_call).tool_call();
         self.begin_call(&request.tool_call);
-        let allowed =
-            option("allow_once").filter(|_| call.is_some_and(|call| self.host.may_run(&call)));
-        if option("allow_once").is_none() {
+        let once = option("allow_once");
+        let may_run = once.is_some() && call.is_some_and(|call| self.host.may_run(&call));
+        let allowed = if may_run { once } else { None };
+        if once.is_none() {
             let why = "A call was refused, because the agent offered no way to allow it only once.";
             lock(self.transcript).error(why);
         }

@@ -260,13 +260,13 @@ fn task(overview: &Overview, task: &TaskListItem, content: Option<&Content>) -> 
     let mut keys = Vec::new();
     if !task.status.state.is_terminal() {
         let is_mine = task.role == TaskRole::Requester && task.session.as_str() == MAILBOX;
-        match task.peer.address.as_ref().filter(|_| is_mine) {
-            Some(address) => {
+        match &task.peer.address {
+            Some(address) if is_mine => {
                 let title = format!("Reply to {}", spelling::peer(overview, &task.peer));
                 let to = Purpose::Write(to_agent(address.as_str(), None, Some(task.id)));
                 keys.push(bind('r', "reply", Intent::Type(title, to)));
             }
-            None => keys.extend(write_to_own(overview, &task.session)),
+            _ => keys.extend(write_to_own(overview, &task.session)),
         }
         keys.push(cancel(overview, task));
     }
@@ -313,9 +313,9 @@ fn conversation(
         };
         let name = overview.agent_name(person, agent);
         let ended = overview.waiting.iter().find(|ended| ended.record.handle() == *agent);
-        keys.push(match ended.filter(|_| overview.is_me(person)) {
-            Some(_) => agents::follow_up(agent.clone()),
-            None => write(&name, to_agent(&address(entries.next_back()), None, None)),
+        keys.push(match ended {
+            Some(_) if overview.is_me(person) => agents::follow_up(agent.clone()),
+            _ => write(&name, to_agent(&address(entries.next_back()), None, None)),
         });
         if let Some(&ConvEntry::Mail { id, .. }) = selected {
             keys.push(reply(&name, to_agent(&address(selected), Some(id), None)));

@@ -176,7 +176,7 @@ impl App {
             Subject::Agent(name) => Some(Wanted::Output(overview.worker(&name)?.task)),
             Subject::Work(task) => {
                 let worker = &overview.waiting(task)?.record.worker;
-                let worktree = worker.cwd.clone().filter(|_| worker.branch.is_some());
+                let worktree = if worker.branch.is_some() { worker.cwd.clone() } else { None };
                 Some(worktree.map_or(Wanted::Output(task), Wanted::Diff))
             }
             Subject::Thread(thread, before) => {
@@ -206,7 +206,7 @@ impl App {
 
     /// Lists the keys that act on the selection.
     pub(crate) fn bindings(&self) -> Vec<Binding> {
-        let message = self.pane.message().filter(|_| self.is_open).map(|(id, _)| *id);
+        let message = if self.is_open { self.pane.message().map(|(id, _)| *id) } else { None };
         let selection = self.overview.as_ref().zip(self.shown.as_ref());
         let of_selection = |(overview, subject)| {
             actions::bindings(overview, subject, self.loaded(), message, &self.around)

@@ -166,7 +166,7 @@ fn detail(app: &mut App, frame: &mut Frame<'_>, area: Rect) {
         block = block.title_bottom(Line::styled(" more ↓ ", DIM).right_aligned());
     }
     frame.render_widget(block, area);
-    let selected = app.pane.message().filter(|_| app.is_open).map(|(_, lines)| lines);
+    let selected = if app.is_open { app.pane.message().map(|(_, lines)| lines) } else { None };
     for (at, row) in visible.zip(inner.rows()) {
         frame.render_widget(&document.lines[at], row);
         if selected.is_some_and(|lines| lines.contains(&at)) {

@@ -153,7 +153,7 @@ impl Names {
         let others = self.known.iter().filter(|(other, _)| *other != person);
         let mut others = others.filter_map(|(_, called)| called.as_ref());
         let is_unique = !others.any(|other| other.handle == called.handle);
-        let handle = called.handle.as_ref().filter(|_| is_unique);
+        let handle = if is_unique { called.handle.as_ref() } else { None };
         handle.or(called.email.as_ref()).cloned().unwrap_or_else(|| person.to_string())
     }
 
@@ -230,7 +230,7 @@ impl Called {
         let email = text(&person.email).filter(|email| Email::parse(email).is_ok());
         let name = person.name.as_ref().map(|name| line(&name.one_line(NAME)));
         Self {
-            handle: handle.filter(|_| is_near),
+            handle: if is_near { handle } else { None },
             email: email.map(|email| line(&email)),
             name: name.filter(|name| !name.is_empty()),
         }

@@ -158,7 +158,7 @@ impl Need<'_> {
                         let who = format!("{from} → {}", overview.own_name(&held.to));
                         let is_task = matches!(request, RequestView::Task(_));
                         let verb = if is_task || held.is_stopped() { "once --act" } else { "once" };
-                        let text = held.reason.as_ref().filter(|_reason| held.is_stopped());
+                        let text = if held.is_stopped() { held.reason.as_ref() } else { None };
                         (
                             if is_task { "task" } else { "message" },
                             who,

@@ -78,7 +78,7 @@ impl Pane {
             .cursor
             .map_or(last, |cursor| stops.partition_point(|stop| *stop <= cursor).saturating_sub(1));
         let to = if is_down { at + 1 } else { at.saturating_sub(1) };
-        self.cursor = stops.get(to).copied().filter(|_| to < last || !is_down);
+        self.cursor = if to < last || !is_down { stops.get(to).copied() } else { None };
         if let Some((cursor, (_, lines))) = self.cursor.zip(self.message()) {
             let end = lines.end.min(cursor + stride);
             self.top = if to == 0 { 0 } else { self.top.max(end.saturating_sub(self.height)) };

@@ -87,7 +87,10 @@ pub(crate) fn jump(pane: &TmuxPane) -> io::Result<String> {
     // patterns.
     let is_id =
         pane.id.as_str().strip_prefix('%').is_some_and(|number| number.parse::<u32>().is_ok());
-    let id = Some(pane.id.as_str()).filter(|_| is_id).ok_or(io::ErrorKind::InvalidData)?;
+    if !is_id {
+        return Err(io::ErrorKind::InvalidData.into());
+    }
+    let id = pane.id.as_str();
     let select =
         ["select-window", "-t", id, ";", "select-pane", "-t", id, ";", "switch-client", "-t", id];
     let output = Command::new("tmux").args(select).stdin(Stdio::null()).output()?;

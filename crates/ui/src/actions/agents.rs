@@ -79,7 +79,8 @@ pub(super) fn approval(
         approval.can_always.then_some(always),
         approval.can_deny.then_some(deny),
     ];
-    let pane = jump(overview, &approval.agent, around).filter(|_| approval.label.is_none());
+    let pane =
+        if approval.label.is_none() { jump(overview, &approval.agent, around) } else { None };
     answers.into_iter().flatten().chain(pane).collect()
 }
 
@@ -102,7 +103,7 @@ pub(super) fn agent(
     }
     keys.extend(jump(overview, name, around));
     keys.extend(open_tasks(overview, name).next().map(|task| cancel(overview, task)));
-    let folder = session.filter(|_| !is_worker).and_then(|agent| agent.folder.as_ref());
+    let folder = if is_worker { None } else { session.and_then(|agent| agent.folder.as_ref()) };
     keys.extend(around.spawn(folder.map(|folder| folder.as_untrusted())));
     let all = Purpose::Write(Recipient::All);
     keys.push(bind('B', "broadcast", Intent::Type("To all your running agents".to_owned(), all)));
@@ -155,8 +156,11 @@ pub(super) fn give_task(name: &str, address: &str) -> Binding {
 
 fn views(worker: &Worker) -> Vec<Binding> {
     let mut keys = vec![bind('w', "output", Intent::Show(Wanted::Output(worker.task)))];
-    let worktree = worker.cwd.clone().filter(|_| worker.branch.is_some());
-    keys.extend(worktree.map(|cwd| bind('v', "diff", Intent::Show(Wanted::Diff(cwd)))));
+    if worker.branch.is_some()
+        && let Some(cwd) = &worker.cwd
+    {
+        keys.push(bind('v', "diff", Intent::Show(Wanted::Diff(cwd.clone()))));
+    }
     keys
 }
 

@@ -80,9 +80,9 @@ fn conversation(
     let mut detail = Detail { title: spelling::thread(overview, thread), ..Detail::default() };
     let is_unread =
         overview.threads.iter().any(|listed| listed.thread == *thread && listed.unread > 0);
-    detail.read = match actions::reading(thread, content).filter(|_| is_unread) {
-        Some(Act::ReadRoom(room, up_to)) => Some(Action::ReadRoom(room, up_to)),
-        Some(Act::ReadMail(ids)) => Some(Action::ReadMail(ids)),
+    detail.read = match actions::reading(thread, content) {
+        Some(Act::ReadRoom(room, up_to)) if is_unread => Some(Action::ReadRoom(room, up_to)),
+        Some(Act::ReadMail(ids)) if is_unread => Some(Action::ReadMail(ids)),
         _ => None,
     };
     match (thread, content) {
@@ -104,7 +104,9 @@ fn conversation(
             detail.more = *more;
             // The person cannot speak as their agent.
             let latest = || entries.last().and_then(|(entry, _)| entry.peer().address.clone());
-            if let Some(address) = address.or_else(latest).filter(|_| session.as_str() == MAILBOX) {
+            if session.as_str() == MAILBOX
+                && let Some(address) = address.or_else(latest)
+            {
                 add_agent(&mut detail, overview, address);
             }
         }
@@ -254,7 +256,7 @@ async fn task(client: &Client, overview: &Overview, id: Ulid) -> Result<Detail, 
     }
 
     let is_persons = is_requester && task.session.as_str() == MAILBOX;
-    let address = task.peer.address.filter(|_| is_open && is_persons);
+    let address = if is_open && is_persons { task.peer.address } else { None };
     let reply = address.map(|to| Button::new("Reply", Action::FollowUp(to, task.id), Tone::Good));
     Ok(Detail {
         title: "Task".to_owned(),

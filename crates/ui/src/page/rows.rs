@@ -28,7 +28,7 @@ pub(super) fn agents(overview: &Overview) -> Vec<Section> {
 }
 
 pub(super) fn agent(overview: &Overview, entry: &DirectoryEntry) -> Row {
-    let local = overview.session(&entry.agent).filter(|_| entry.own.is_some());
+    let local = if entry.own.is_some() { overview.session(&entry.agent) } else { None };
     let activity = local.and_then(|_| overview.attention.activities.get(&entry.agent));
     let is_offer = entry.client.as_str() == OFFER_CLIENT;
     let kind = if is_offer { "Starts a worker for each task" } else { entry.client.as_str() };

@@ -133,7 +133,7 @@ impl Site {
             let (_, media_type, content) = file.ok_or_else(Refusal::not_found)?;
             return Ok((media_type, Bytes::from_static(content)));
         }
-        let name = path.strip_prefix("/api/").filter(|_| head.method == Method::POST);
+        let name = if head.method == Method::POST { path.strip_prefix("/api/") } else { None };
         let name = name.ok_or_else(Refusal::not_found)?;
         let body = timeout(READ_TIME, Limited::new(body, BODY_BYTES).collect()).await;
         let body = body

@@ -222,7 +222,7 @@ struct State {
 impl State {
     /// Returns our last merge, unless there is newer work.
     fn landing(&self) -> Option<&RecordedMerge> {
-        self.progress.merges.last().filter(|_| self.tip == self.progress.base)
+        if self.tip == self.progress.base { self.progress.merges.last() } else { None }
     }
 
     /// Returns the commit that must be on a branch of the person's, if there is any work.

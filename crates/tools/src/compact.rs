@@ -96,7 +96,8 @@ fn write_members(members: &Map<String, Value>, indent: &str, text: &mut String) 
     for (name, value) in members.iter().filter(|(name, _)| !LEFT_OUT.contains(&name.as_str())) {
         // The peer's address already contains its person, agent and label.
         let is_peer = name == "from" || name == "with";
-        match value.get("address").filter(|_| is_peer).unwrap_or(value) {
+        let address = if is_peer { value.get("address") } else { None };
+        match address.unwrap_or(value) {
             Value::Bool(false) if name == "more" => {}
             Value::Number(count) if name == "attachments" && count.as_u64() == Some(0) => {}
             Value::Array(items) if items.is_empty() => line.push(format!("{name}=[]")),

@@ -65,9 +65,11 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let after = asked.cursor.as_ref().map(|cursor| place(cursor)).transpose()?;
         let status = self.ask::<DaemonStatus>(&Nothing {}).await?;
         let start = asked.query.as_ref().and_then(|query| Str::new(query.as_str()).ok());
-        let colleagues = match start.filter(|_| status.realm.kind == RealmKind::Directory) {
-            Some(start) => Some(self.find(start).await?.0),
-            None => None,
+        let colleagues = match start {
+            Some(start) if status.realm.kind == RealmKind::Directory => {
+                Some(self.find(start).await?.0)
+            }
+            _ => None,
         };
         let listed = self.ask::<ContactsList>(&Nothing {}).await?;
         let no_identity = || ToolError::new(Code::NoIdentity, "this device has no identity yet");
@@ -124,7 +126,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         answer.insert("persons".into(), persons.into());
         answer.insert("channels".into(), channels.into());
         answer.insert("more".into(), more.into());
-        put(&mut answer, "cursor", last.filter(|_| more).map(|row| cursor(&row)));
+        if more {
+            put(&mut answer, "cursor", last.map(|row| cursor(&row)));
+        }
         if colleagues.as_ref().is_some_and(|found| found.more) {
             answer.insert("note".into(), "More colleagues match. Use a longer query.".into());
         }
@@ -162,8 +166,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         // A handle that matches the address grammar is harmless, so it needs no fence. The handle
         // of someone outside the organisation is hidden, because it may equal a colleague's.
         let handle = found.agents.iter().find_map(|entry| entry.handle.as_ref());
-        let handle =
-            handle.filter(|_| org == OrgTie::Same).or_else(|| found.colleague?.handle.as_ref());
+        let handle = if org == OrgTie::Same { handle } else { None };
+        let handle = handle.or_else(|| found.colleague?.handle.as_ref());
         let handle = handle.and_then(|handle| PersonId::parse(handle.as_untrusted()).ok());
         put(
             &mut shown,
@@ -196,7 +200,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         );
         let signed = reach.is_some_and(|reach| reach.source == ReachSource::Card);
         can.insert("source".into(), if signed { "card" } else { "default" }.into());
-        put(&mut can, "card", reach.filter(|_| signed).and_then(|reach| reach.at).map(|at| at.0));
+        if signed {
+            put(&mut can, "card", reach.and_then(|reach| reach.at).map(|at| at.0));
+        }
         Value::Object(can)
     }
 

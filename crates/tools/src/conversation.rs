@@ -171,8 +171,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let mut shown = self.line_head(line);
         let text = line.text.as_untrusted();
         let fits = room.take(&Value::Object(shown.clone()));
-        let end = room.take_text(text, start, usize::MAX).filter(|_| fits);
-        let Some(end) = end.filter(|end| *end == text.len() || may_cut) else {
+        let end = room.take_text(text, start, usize::MAX);
+        let Some(end) = end.filter(|end| fits && (*end == text.len() || may_cut)) else {
             *room = before;
             return None;
         };

@@ -84,7 +84,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         answer.insert("items".into(), items.into());
         answer.insert("unread".into(), unread.into());
         answer.insert("more".into(), more.into());
-        put(&mut answer, "cursor", before.filter(|_| more).map(|at| cursor_of(&at)));
+        if more {
+            put(&mut answer, "cursor", before.map(|at| cursor_of(&at)));
+        }
         Ok(Value::Object(answer))
     }
 
@@ -141,7 +143,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             shown.insert("note".into(), AFTER_STEER.into());
         }
         put(&mut shown, "requireReply", item.require_reply);
-        put(&mut shown, "flags", Some(json!(item.flags)).filter(|_| !item.flags.is_empty()));
+        put(&mut shown, "flags", (!item.flags.is_empty()).then(|| json!(item.flags)));
         put(&mut shown, "replyTo", item.reply_to.as_ref().map(Ulid::as_str));
         shown.insert("at".into(), item.at.0.into());
         put(&mut shown, "chain", self.chain(item.chain.as_ref(), from));

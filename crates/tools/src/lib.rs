@@ -149,7 +149,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     /// Calls a tool by name. Returns `None` for an unknown tool. `call` is the host's call id:
     /// repeating a call with the same id and arguments sends only once.
     pub async fn call(&self, tool: &str, arguments: Value, call: &Value) -> Option<Answer> {
-        let optional = schema::WORKER_TOOLS.into_iter().filter(|_| self.link.has_workers());
+        let optional =
+            self.link.has_workers().then_some(schema::WORKER_TOOLS).into_iter().flatten();
         let known = schema::TOOLS.into_iter().chain(optional).find(|known| known.name == tool)?;
         let session = match self.link.session().await {
             Ok(session) => session,

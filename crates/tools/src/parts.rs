@@ -142,9 +142,12 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         offset: usize,
         room: &mut OutputBudget,
     ) -> Option<(Value, Option<usize>)> {
-        let show = |text: &str, kind| match section.lineage.filter(|_| kind == section.kind) {
-            None => self.text(text, section.author, section.from, kind),
-            lineage => fence_with(text, section.from, kind, lineage, &mut *self.rng()),
+        let show = |text: &str, kind| {
+            if kind == section.kind && section.lineage.is_some() {
+                fence_with(text, section.from, kind, section.lineage, &mut *self.rng())
+            } else {
+                self.text(text, section.author, section.from, kind)
+            }
         };
         let body = match StoredFile::of_part(members) {
             Some(file) => Body {

@@ -213,8 +213,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         if message.typed_in().is_some() && item.task_ended.is_none() {
             shown.insert("note".into(), notes::TYPED.into());
         }
-        let approved = message.approved().filter(|_| item.task_ended.is_none());
-        put(&mut shown, "note", approved.map(notes::approved));
+        if item.task_ended.is_none() {
+            put(&mut shown, "note", message.approved().map(notes::approved));
+        }
         // Move the item's kind to `type`, because `kind` names the kind of result here.
         let kind = shown.insert("kind".into(), "message".into());
         shown.insert("type".into(), kind.unwrap_or_default());

@@ -60,8 +60,8 @@ pub(crate) const fn role_word(role: TaskRole) -> &'static str {
 
 /// Describes the request's delivery stage, for a task that has not started.
 pub(crate) fn reached(state: TaskState, delivery: Option<&TaskDelivery>) -> Option<String> {
-    let delivery = delivery.filter(|_| state == TaskState::Submitted)?;
-    Some(notes::of_stage(delivery.stage, delivery.code))
+    let delivery = delivery?;
+    (state == TaskState::Submitted).then(|| notes::of_stage(delivery.stage, delivery.code))
 }
 
 /// Counts the unread follow-ups.
@@ -191,11 +191,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         put(&mut shown, "followUps", self.follow_ups(record, &from));
         put(&mut shown, "note", reached(record.status.state, record.delivery.as_ref()));
         let is_asked = record.role == TaskRole::Executor && !record.status.state.is_terminal();
-        put(
-            &mut shown,
-            "note",
-            record.request.approved().filter(|_| is_asked).map(notes::approved),
-        );
+        if is_asked {
+            put(&mut shown, "note", record.request.approved().map(notes::approved));
+        }
         let unread = unread(record);
         if record.status.state.is_terminal() && unread > 0 {
             shown.insert("note".into(), notes::unread_follow_ups(unread).into());

@@ -124,7 +124,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let mut params = SendParams::new(session.key.clone(), target, text_only(text.clone())?);
         params.kind = asked.ask.then_some(TaskOrMessage::Task);
         params.metadata = reply_metadata(
-            asked.require_reply.filter(|_| agent.is_some()),
+            if agent.is_some() { asked.require_reply } else { None },
             until.is_some() && !asked.ask,
         );
         let (key, if_unknown) = match asked.key {
@@ -196,7 +196,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             .map_err(|error| error.if_unknown(&if_unknown, notes::REPEAT_SEND));
         let (result, uploading) = self.settle(stored, result).await?;
         self.remember_sent(result.envelope_id);
-        if let Some(id) = params.reply_to.filter(|_| agent.is_some()) {
+        if agent.is_some()
+            && let Some(id) = params.reply_to
+        {
             self.dealt_with(session, id).await;
         }
         let goes_on = params.reply_to.is_some() || params.task_id.is_some();
@@ -341,7 +343,11 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 fn with_wake(mut shown: Value, wakes: bool) -> Value {
     let is_lost = matches!(shown["stage"].as_str(), Some("rejected" | "expired"));
     let is_open = matches!(shown["outcome"].as_str(), None | Some("pending" | "held"));
-    if let Some(note) = shown["note"].as_str().filter(|_| wakes && is_open && !is_lost) {
+    if wakes
+        && is_open
+        && !is_lost
+        && let Some(note) = shown["note"].as_str()
+    {
         let note = if note == notes::UNANSWERED { "No answer yet." } else { note };
         shown["note"] = format!("{note} {}", notes::WAKES).into();
     }
@@ -359,5 +365,5 @@ fn names(address: &Address, task: &TaskRecord) -> bool {
 pub(crate) fn reply_metadata(required: Option<bool>, waits: bool) -> Option<Metadata> {
     let required = required == Some(true);
     let member = (REPLY_EXTENSION.to_owned(), json!({"required": required}));
-    Metadata::parse(Map::from_iter([member])).ok().filter(|_| required || waits)
+    if required || waits { Metadata::parse(Map::from_iter([member])).ok() } else { None }
 }

@@ -202,7 +202,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         shown.insert("taskId".into(), task.id.as_str().into());
         shown.insert("state".into(), state_word(task.status.state).into());
         // Return the generated id, which later chunks of the artifact need.
-        let made = task.artifacts.last().filter(|_| is_unnamed);
+        let made = if is_unnamed { task.artifacts.last() } else { None };
         let id = made.and_then(|made| made.members().get("artifactId")).and_then(Value::as_str);
         put(&mut shown, "artifactId", id);
         shown.insert("note".into(), notes::UPDATED.into());

@@ -320,6 +320,7 @@ mod tests {
         let list = |names: Vec<&str>| {
             names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
         };
+
         let mut table = "| Who | Commands |\n|---|---|\n".to_owned();
         for (access, commands) in TABLE {
             let who = match access {
@@ -332,6 +333,7 @@ mod tests {
             };
             table += &format!("| {who} | {} |\n", list(commands.to_vec()));
         }
+
         table += "\n| From an agent's shell | Methods |\n|---|---|\n";
         for (word, is_open) in [("Allowed", true), ("Refused", false)] {
             let methods =
@@ -339,6 +341,7 @@ mod tests {
             table +=
                 &format!("| {word} | {} |\n", list(methods.map(|method| method.name()).collect()));
         }
+
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/users/access.md");
         let page = std::fs::read_to_string(path).unwrap();
         let (text, written) = page.split_at(page.find("| Who | Commands |").unwrap());

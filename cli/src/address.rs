@@ -326,7 +326,7 @@ pub(crate) async fn own_person(link: &Link<'_>) -> Result<PersonId, Fault> {
     }
     Err(match link.call::<call::DeviceStatus>(&Nothing {}).await {
         Ok(device) if device.binding == Binding::Removed => {
-            Fault::new(Code::NoIdentity, messaging_ui::words::REMOVED)
+            Fault::new(Code::NoIdentity, messaging_actions::words::REMOVED)
                 .next("see `messaging status`.")
         }
         _ => Fault::new(Code::NoIdentity, "this device is not set up, so \"me\" cannot be used"),

@@ -9,12 +9,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap_complete::CompletionCandidate;
+use messaging_actions::names::Names;
 use messaging_client::{Client, Place, Socket};
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::terminal_safe;
-use messaging_ipc::latest::ListAgents;
-use messaging_ipc::latest::ListRequests;
-use messaging_ipc::latest::call;
+use messaging_ipc::latest::{ListAgents, ListRequests, call};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::conv::ListConversations;
 use messaging_ipc::params::notice::ListNotices;
@@ -22,7 +21,6 @@ use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::params::task::ListTasks;
 use messaging_ipc::results::session::Contacts;
 use messaging_ipc::scalars::{Count, Room, SessionKey};
-use messaging_ui::names::Names;
 
 use crate::environment::Environment;
 use crate::mailbox::{DEFAULT, Mailbox};

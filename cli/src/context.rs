@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
+use messaging_actions::names::Names;
 use messaging_client::{Client, Events, Place, Socket};
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
@@ -17,17 +18,15 @@ use messaging_ipc::latest::call::{self, Call};
 use messaging_ipc::methods::Method;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::RealmKind;
-use messaging_ui::names::Names;
 use serde_json::Value;
 use tokio::sync::OnceCell;
 
-use crate::access;
 use crate::environment::Environment;
 use crate::fault::Fault;
 use crate::globals::Globals;
 use crate::render::{self, Facts};
 use crate::screen::Screen;
-use crate::{guarded_text, progress, prompt, remedy};
+use crate::{access, guarded_text, progress, prompt, remedy};
 
 /// The default timeout for the daemon's response.
 const TIMEOUT: Duration = Duration::from_secs(30);

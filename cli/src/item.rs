@@ -3,19 +3,17 @@
 
 use std::str::FromStr;
 
+use messaging_actions::names::Names;
 use messaging_core::code::Code;
 use messaging_core::ids::{Reference, Ulid};
 use messaging_core::task::TaskState;
 use messaging_ipc::error::ALREADY_ANSWERED;
-use messaging_ipc::latest::Approval;
-use messaging_ipc::latest::ListRequests;
-use messaging_ipc::latest::call;
+use messaging_ipc::latest::{Approval, ListRequests, call};
 use messaging_ipc::params::inbox::{ListItems, ListSent};
 use messaging_ipc::params::task::{ListAll, ListTasks};
 use messaging_ipc::results::inbox::InboxPage;
 use messaging_ipc::scalars::{Count, List, SessionKey, Str};
 use messaging_ipc::shapes::{EntryCursor, InboxStage, RequestView, TaskListItem, TaskRole};
-use messaging_ui::names::Names;
 
 use crate::context::Link;
 use crate::fault::Fault;

@@ -6,18 +6,17 @@ mod json;
 mod table;
 mod time;
 
-pub(crate) use facts::Facts;
-pub(crate) use json::json;
-pub(crate) use messaging_ui::text::{behind, cut, line, width};
-pub(crate) use messaging_ui::time::Clock;
-pub(crate) use table::{Cell, Table};
-pub(crate) use time::{date, since, stamp, until, when};
-
+pub(crate) use messaging_actions::text::{behind, cut, line, width};
+pub(crate) use messaging_actions::time::Clock;
 use messaging_core::jcs;
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::exit::Exit;
+pub(crate) use facts::Facts;
+pub(crate) use json::json;
+pub(crate) use table::{Cell, Table};
+pub(crate) use time::{date, since, stamp, until, when};
 
 /// A command's result, as JSON and as text.
 #[derive(Clone, Debug)]

@@ -8,6 +8,7 @@ pub(in crate::commands) mod transcript;
 use std::io::IsTerminal as _;
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::Names;
 use messaging_core::ids::Ulid;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::conv::{ListConversations, MarkRead, PageCursor, Read};
@@ -22,7 +23,6 @@ use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
-use messaging_ui::names::Names;
 use transcript::Transcript;
 
 /// List conversations, show one, or chat interactively (--follow)

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::Names;
 use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
 use messaging_core::ids::{PersonId, Ulid};
@@ -26,14 +27,11 @@ use messaging_ipc::shapes::A2aObject;
 use serde_json::json;
 
 use crate::address::Recipient;
-use crate::complete;
 use crate::context::{Context, Link};
 use crate::exit::Exit;
 use crate::fault::Fault;
-use crate::input;
 use crate::render::Report;
-use messaging_ui::names::Names;
-
+use crate::{complete, input};
 use folder::{File, Folder};
 use manifest::Manifest;
 

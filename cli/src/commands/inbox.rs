@@ -2,13 +2,13 @@
 //! Spec: §11
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::Names;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{FenceKind, PeerText};
 use messaging_ipc::latest::call;
 use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{InboxItem, InboxStage, TaskOrMessage};
-use messaging_ui::names::Names;
 
 use crate::commands::status::{person_counts, waiting_note};
 use crate::complete;

@@ -5,13 +5,13 @@ mod ack;
 mod list;
 mod watch;
 
+use messaging_actions::names::{Names, requester};
 use messaging_ipc::scalars::{Conversation, Room};
 use messaging_ipc::shapes::{Notice, NoticeCategory};
 
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Report, line};
-use messaging_ui::names::{Names, requester};
 
 /// List, watch and acknowledge notifications
 ///

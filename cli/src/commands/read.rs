@@ -4,6 +4,7 @@
 use std::path::PathBuf;
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::Names;
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::{AFTER_STEER, FenceKind, Lineage};
@@ -15,7 +16,6 @@ use messaging_ipc::params::task::Get as GetTask;
 use messaging_ipc::results::inbox::ItemRead;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::{A2aObject, ChatLine, InboxItem, Kinship, StageAt, TaskOrMessage};
-use messaging_ui::names::Names;
 
 use super::task;
 use crate::complete;
@@ -282,7 +282,7 @@ fn headers(context: &Context, names: &Names, item: &InboxItem) -> Facts {
 /// Lists the non-text parts, one per line, numbered by position.
 pub(in crate::commands) fn attachments(screen: &Screen, message: &A2aObject) -> String {
     let mut lines = String::new();
-    for (number, words) in messaging_ui::words::attachments(message) {
+    for (number, words) in messaging_actions::words::attachments(message) {
         let row = line(&format!("  {number}  {}", words.join("  ")));
         lines += &if screen.tty { cut(&row, screen.width) } else { row };
         lines.push('\n');

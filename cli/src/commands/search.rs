@@ -2,6 +2,7 @@
 //! Spec: §11, §8.2 "Chats"
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::Names;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::conv::Search as Params;
 use messaging_ipc::scalars::{Count, Str};
@@ -13,7 +14,6 @@ use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Cell, Report, Table, when};
-use messaging_ui::names::Names;
 
 /// Search your chat messages
 ///

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::Names;
 use messaging_core::code::Code;
 use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_core::input;
@@ -26,24 +27,19 @@ use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::results::session::Sent;
 use messaging_ipc::scalars::{Broadcast, List, Printable, Room, SessionKey, Str, Target};
 use messaging_ipc::shapes::{InboxItem, Part, Relation, SendResult, TaskOrMessage};
-use messaging_ui::names::Names;
 use tokio::time::{Instant, timeout_at};
 
 use super::workers::follow_up;
 use crate::address::Recipient;
-use crate::body;
-use crate::complete;
 use crate::context::{Context, Link};
 use crate::exit::Exit;
 use crate::fault::Fault;
-use crate::files;
 use crate::item::Item;
 use crate::mailbox::Mailbox;
 use crate::render::Report;
-use crate::waiting;
-use unknown::{or_agents, or_other};
-
+use crate::{body, complete, files, waiting};
 pub(in crate::commands) use outcome::{advice, report};
+use unknown::{or_agents, or_other};
 
 /// Send a message to an agent, a person or a channel
 ///

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::Names;
 use messaging_core::ids::SessionName;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::inbox::ListSent;
@@ -11,14 +12,12 @@ use messaging_ipc::results::inbox::SentItem;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::EntryCursor;
 
-use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::mailbox::Mailbox;
 use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
-use crate::waiting;
-use messaging_ui::names::Names;
+use crate::{complete, waiting};
 
 /// List the messages that you sent to agents, newest first
 ///

@@ -5,10 +5,12 @@ use std::borrow::Borrow as _;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use messaging_actions::names::Names;
+use messaging_actions::needs::Summary;
+pub(in crate::commands) use messaging_actions::words::counted;
 use messaging_core::code::Code;
 use messaging_core::jcs;
-use messaging_ipc::latest::call;
-use messaging_ipc::latest::{Approvals, Cause, DaemonStatus, Encryption, Notice, NoticeKind};
+use messaging_ipc::latest::{Approvals, Cause, DaemonStatus, Encryption, Notice, NoticeKind, call};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::notice::ListNotices;
 use messaging_ipc::results::notice::Counts;
@@ -17,15 +19,12 @@ use messaging_ipc::shapes::{
     Binding, DaemonAlarm, DaemonHealth, DaemonState, DeviceStatus, DirectoryHealth, IdentityView,
     RealmKind, RelayState, RelayView,
 };
-pub(in crate::commands) use messaging_ui::words::counted;
 use serde_json::{Value, json};
 
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::{Facts, Report, since, until, when};
 use crate::screen::{Screen, Style};
-use messaging_ui::names::Names;
-use messaging_ui::needs::Summary;
 
 /// Show what needs you, and the status of this device, its team and its relay
 ///
@@ -171,7 +170,8 @@ impl Overview {
         // A damaged database gives no counts, and no needs either.
         if overview.status.identity.is_some() && overview.counts.is_some() {
             let home = context.home().unwrap_or_default();
-            let all = messaging_ui::overview::Overview::read_needs(link.borrow(), &home).await?;
+            let all =
+                messaging_actions::overview::Overview::read_needs(link.borrow(), &home).await?;
             overview.needs = all.needs().into_iter().map(|need| need.summary(&all)).collect();
             overview.states =
                 all.states().map(|(name, state)| (name.to_owned(), state.as_str())).collect();
@@ -395,7 +395,10 @@ impl Overview {
         let revoked = self.status.key_revoked.map(|_| {
             "an admin revoked this device's encryption key: it cannot read new messages".to_owned()
         });
-        revoked.into_iter().chain(messaging_ui::words::alarms(&self.status, &self.health)).collect()
+        revoked
+            .into_iter()
+            .chain(messaging_actions::words::alarms(&self.status, &self.health))
+            .collect()
     }
 }
 

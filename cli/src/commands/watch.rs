@@ -1,9 +1,9 @@
 //! `messaging watch`.
 //! Spec: §11
 
+use messaging_actions::feed::Feed;
+use messaging_actions::watch::{Change, Watcher};
 use messaging_runtime::clock::wall;
-use messaging_ui::feed::Feed;
-use messaging_ui::watch::{Change, Watcher};
 
 use crate::context::Context;
 use crate::fault::Fault;

@@ -1,8 +1,8 @@
 //! Times for people: relative on a terminal, RFC 3339 elsewhere.
 //! Spec: §11
 
+use messaging_actions::time::{Clock, short};
 use messaging_core::time::Ms;
-use messaging_ui::time::{Clock, short};
 
 use crate::screen::Screen;
 

@@ -3,22 +3,23 @@
 
 mod keys;
 
+use messaging_actions::action::Act;
+use messaging_actions::content::{Content, Hit, Wanted};
+use messaging_actions::overview::Overview;
+use messaging_actions::review::Step;
+use messaging_actions::time::Clock;
 use messaging_core::ids::SessionName;
 use messaging_core::time::{Mono, Ms, Now};
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 
-use crate::actions::{self, Act, Binding, Purpose, Surroundings};
 use crate::backend::Update;
-use crate::content::{Content, Hit, Wanted};
+use crate::bindings::{self, Binding, Purpose, Surroundings};
 use crate::detail::Writer;
 use crate::editor::Editor;
 use crate::lists::{Builder, Lists, Subject, View};
-use crate::overview::Overview;
 use crate::pane::Pane;
-use crate::review::Step;
 use crate::theme::{BAD, GOOD, WARN};
-use crate::time::Clock;
 
 /// The whole state of the screen.
 pub(crate) struct App {
@@ -209,7 +210,7 @@ impl App {
         let message = if self.is_open { self.pane.message().map(|(id, _)| *id) } else { None };
         let selection = self.overview.as_ref().zip(self.shown.as_ref());
         let of_selection = |(overview, subject)| {
-            actions::bindings(overview, subject, self.loaded(), message, &self.around)
+            bindings::bindings(overview, subject, self.loaded(), message, &self.around)
         };
         let mut keys = selection.map(of_selection).unwrap_or_default();
         if keys.iter().all(|binding| binding.key != 'n') {
@@ -375,7 +376,7 @@ impl App {
         }
         let act = match (&self.shown, self.loaded()) {
             (Some(Subject::Thread(thread, None)), Some(content)) => {
-                actions::reading(thread, content)
+                messaging_actions::action::reading(thread, content)
             }
             _ => None,
         };

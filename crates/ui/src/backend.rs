@@ -3,6 +3,14 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use messaging_actions::action::{Act, Source};
+use messaging_actions::calls::{self, Failure, INVALID, checked};
+use messaging_actions::content::{self, Bodies, Content, Hit, Wanted};
+use messaging_actions::feed::Feed;
+use messaging_actions::names::Names;
+use messaging_actions::overview::Overview;
+use messaging_actions::review::{Outcome, Reviewer};
+use messaging_actions::{words, workers};
 use messaging_client::Client;
 use messaging_core::code::Code;
 use messaging_core::{b64, random};
@@ -18,16 +26,7 @@ use messaging_tau_hub::{Node, Variables, acts};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 
-use crate::actions::{Act, Source};
-use crate::calls::{self, Failure, INVALID, checked};
-use crate::content::{self, Bodies, Content, Hit, Wanted};
-use crate::feed::Feed;
-use crate::names::Names;
-use crate::overview::Overview;
-use crate::review::{Outcome, Reviewer};
 use crate::saver::Saver;
-use crate::words;
-use crate::workers;
 
 /// An update from the backend to the screen.
 #[derive(Debug)]

@@ -5,6 +5,11 @@
 
 mod agents;
 
+use messaging_actions::content::{Body, Content, Role, Thread};
+use messaging_actions::overview::Overview;
+use messaging_actions::text::{behind, cut, line, width};
+use messaging_actions::time::Clock;
+use messaging_actions::{spelling, words};
 use messaging_core::ids::{SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::{self, Flag};
@@ -16,15 +21,9 @@ use messaging_ipc::shapes::{
 use ratatui::style::Style;
 use ratatui::text::{Line, Span};
 
-use crate::content::{Body, Content, Role, Thread};
 use crate::lists::{self, Subject};
-use crate::overview::Overview;
 use crate::pane::Document;
-use crate::spelling;
-use crate::text::{behind, cut, line, width};
 use crate::theme::{self, ACCENT, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
-use crate::time::Clock;
-use crate::words;
 
 /// The width of the label column, including its gap.
 const LABEL: usize = 10;

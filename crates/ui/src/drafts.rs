@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use messaging_runtime::files;
 
-use crate::actions::Purpose;
+use crate::bindings::Purpose;
 use crate::editor::Editor;
 
 fn path(home: &Path) -> PathBuf {

@@ -2,6 +2,7 @@
 
 mod table;
 
+use messaging_actions::text::{behind, cut, line, width};
 use messaging_ipc::shapes::RelayState;
 use ratatui::Frame;
 use ratatui::layout::Constraint::{Fill, Length};
@@ -10,10 +11,9 @@ use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
 use ratatui::widgets::{Block, BorderType, Clear, Padding, Paragraph};
 
-use crate::actions::{self, Purpose};
 use crate::app::{App, Mode};
+use crate::bindings::{self, Purpose};
 use crate::lists::{Lists, Section, View};
-use crate::text::{behind, cut, line, width};
 use crate::theme::{ACCENT, BAD, DIM, GOOD, KEY, PLAIN, SELECTED, STRONG, WARN};
 
 /// The smallest terminal that is usable.
@@ -275,7 +275,7 @@ fn hints(app: &App, room: usize) -> Line<'static> {
             if app.found.is_some() && !app.is_open {
                 keys.push(("Esc".to_owned(), "end search"));
             }
-            let search = actions::search();
+            let search = bindings::search();
             keys.push((search.key.to_string(), search.label));
             &[("?", "keys"), ("q", "quit")]
         }

@@ -1,10 +1,9 @@
 //! The text input of the interface and of `chat --follow`: Enter sends, Alt-Enter or Ctrl-O starts a new line.
 
+use messaging_actions::text::{cut, line, width};
 use ratatui::crossterm::event::{Event, KeyCode, KeyEventKind, KeyModifiers};
 use ratatui::style::Style;
 use ratatui_textarea::{CursorMove, TextArea, WrapMode};
-
-use crate::text::{cut, line, width};
 
 /// The result of a key that ends the input.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,5 +1,11 @@
 //! Builds the lists of each view, and keeps the selection.
 
+use messaging_actions::content::{Hit, Thread};
+use messaging_actions::needs::{Need, State};
+use messaging_actions::overview::{Listed, MAILBOX, Overview, thread_of};
+use messaging_actions::text::line;
+use messaging_actions::time::{self, Clock};
+use messaging_actions::{spelling, words};
 use messaging_core::ids::{SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
@@ -10,14 +16,7 @@ use messaging_ipc::shapes::{Activity, DirectoryEntry, SessionState, WorkState};
 use ratatui::style::Style;
 use ratatui::text::Span;
 
-use crate::content::{Hit, Thread};
-use crate::needs::{Need, State};
-use crate::overview::{Listed, MAILBOX, Overview, thread_of};
-use crate::spelling;
-use crate::text::line;
 use crate::theme::{self, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
-use crate::time::{self, Clock};
-use crate::words;
 
 /// A tab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -315,11 +314,8 @@ pub(crate) fn state(state: State) -> Span<'static> {
 
 /// Describes an agent on another device in one word.
 pub(crate) fn presence(entry: &DirectoryEntry) -> Span<'static> {
-    match entry.state {
-        _ if !entry.online => cell("offline", DIM),
-        SessionState::Busy => cell("busy", GOOD),
-        SessionState::Idle => cell("idle", DIM),
-    }
+    let is_busy = entry.online && entry.state == SessionState::Busy;
+    cell(words::presence(entry), if is_busy { GOOD } else { DIM })
 }
 
 fn cell(text: &str, style: Style) -> Span<'static> {

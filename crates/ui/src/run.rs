@@ -4,6 +4,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use messaging_actions::feed::Feed;
+use messaging_actions::time::Clock;
+use messaging_actions::workers;
 use messaging_client::Place;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::shapes::A2aObject;
@@ -14,14 +17,12 @@ use ratatui::crossterm::event::{Event, MouseEventKind};
 use tokio::sync::{mpsc, watch};
 use tokio::time::MissedTickBehavior;
 
-use crate::actions::Surroundings;
 use crate::app::App;
 use crate::backend::{Actor, Backend};
-use crate::feed::Feed;
+use crate::bindings::Surroundings;
 use crate::keyboard::{Input, Keyboard, Mode};
 use crate::saver::Saver;
-use crate::time::Clock;
-use crate::{drafts, draw, workers};
+use crate::{drafts, draw};
 
 /// Saves a message's parts to a folder, reports its progress as text, and returns the file names or
 /// an error message. It may block.

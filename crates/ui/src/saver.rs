@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
+use messaging_actions::action::Act;
 use messaging_client::Place;
 use messaging_ipc::shapes::A2aObject;
 use tokio::sync::mpsc;
 
-use crate::actions::Act;
 use crate::backend::Update;
 use crate::run::Save;
 

@@ -7,20 +7,20 @@ mod scene;
 mod screenshot;
 mod views;
 
+use messaging_actions::action::Act;
+use messaging_actions::names::Names;
+use messaging_actions::overview::Overview;
+use messaging_actions::text::width;
+use messaging_actions::time::Clock;
 use messaging_core::time::{Mono, Now};
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::buffer::Buffer;
 use ratatui::crossterm::event::{Event, KeyCode, KeyEvent, KeyModifiers};
 
-use crate::actions::Act;
 use crate::app::App;
 use crate::backend::Update;
 use crate::draw;
-use crate::names::Names;
-use crate::overview::Overview;
-use crate::text::width;
-use crate::time::Clock;
 
 /// Reads a script such as `ab<enter><c-d>`. `c-` is Ctrl and `a-` is Alt.
 pub(crate) fn keys(mut script: &str) -> Vec<Event> {

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use hyper::StatusCode;
+use messaging_actions::Failure;
 use messaging_client::{Client, ClientError, Events, Place, Socket};
 use messaging_core::b64;
 use messaging_core::bucket::TokenBucket;
@@ -20,14 +21,13 @@ use messaging_ipc::params::web::{Authenticate, OneBrowser, SetPush, Subscription
 use messaging_ipc::results::web::Browser;
 use messaging_ipc::scalars::SessionKey;
 use messaging_runtime::clock::SystemClock;
-use messaging_ui::Failure;
-use messaging_ui::page::{Command, Open, Reader};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout_at};
 
+use crate::page::{Command, Open, Reader};
 use crate::push::Pusher;
 
 /// How long `state` waits for a change. Proxies end an idle request after 30 s or more.

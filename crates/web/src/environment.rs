@@ -38,7 +38,7 @@ pub(crate) fn adopt(home: &Path) -> io::Result<()> {
     let Environment { path, umask } = serde_json::from_slice(&fs::read(&file)?)
         .map_err(|error| io::Error::other(format!("cannot read {}: {error}", file.display())))?;
     if !path.is_empty() {
-        messaging_ui::page::set_git_path(env::join_paths(path).map_err(io::Error::other)?);
+        crate::page::set_git_path(env::join_paths(path).map_err(io::Error::other)?);
     }
     access::replace_umask(umask);
     Ok(())

@@ -4,14 +4,15 @@
 //! This crate is internal. The server is a client of `admin.sock`, and stores no secret but its push
 //! key: the daemon keeps the pairings, and checks the token of every request.
 //!
-//! `http` checks and routes requests, `api` answers those that need the daemon, and `delivery` sends
-//! the notifications that `push` encrypts. The page's files are in `assets/`.
+//! `http` checks and routes requests, `api` answers those that need the daemon with the views of [`page`], and
+//! `delivery` sends the notifications that `push` encrypts. The page's files are in `assets/`.
 #![forbid(unsafe_code)]
 
 mod api;
 mod delivery;
 mod environment;
 mod http;
+pub mod page;
 mod push;
 mod settings;
 

@@ -1,17 +1,15 @@
 //! `messaging agents list`.
 //! Spec: §11
 
+use messaging_actions::needs::State;
 use messaging_core::code::Code;
 use messaging_core::ids::{GroupName, SessionName};
 use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
 use messaging_harness::table::Harness;
-use messaging_ipc::latest::AgentView;
-use messaging_ipc::latest::ListAgents;
-use messaging_ipc::latest::call;
+use messaging_ipc::latest::{AgentView, ListAgents, call};
 use messaging_ipc::results::people::AgentState;
 use messaging_ipc::shapes::Activity;
-use messaging_ui::needs::State;
 
 use crate::context::{Context, Link};
 use crate::fault::Fault;
@@ -82,7 +80,7 @@ const EXTRAS: [(&str, Column); 5] = [
 
 /// Describes an activity, as in `working 3m: Bash cargo test`.
 pub(in crate::commands) fn activity(screen: &Screen, activity: &Activity) -> PeerText {
-    let time = messaging_ui::time::short(screen.now.0.saturating_sub(activity.since.0));
+    let time = messaging_actions::time::short(screen.now.0.saturating_sub(activity.since.0));
     let call = activity.call().map(|call| format!(": {}", call.as_untrusted())).unwrap_or_default();
     format!("{} {time}{call}", activity.state.as_str()).into()
 }

@@ -2,6 +2,7 @@
 //! Spec: §11, §6.8
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::Names;
 use messaging_core::ids::ChannelName;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::channel::Create as Params;
@@ -12,7 +13,6 @@ use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
-use messaging_ui::names::Names;
 
 /// Create a channel and add people to it
 ///

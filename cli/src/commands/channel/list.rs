@@ -1,12 +1,12 @@
 //! `messaging channel list`.
 //! Spec: §11
 
+use messaging_actions::names::Names;
 use messaging_ipc::results::conv::Conversations;
 
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Cell, Report, Table, when};
-use messaging_ui::names::Names;
 
 /// List the channels that you are in
 ///

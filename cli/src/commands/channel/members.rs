@@ -2,6 +2,7 @@
 //! Spec: §11, §6.8
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::Names;
 use messaging_core::code::Code;
 use messaging_core::ids::ChannelName;
 use messaging_ipc::latest::call;
@@ -14,7 +15,6 @@ use crate::complete;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::Report;
-use messaging_ui::names::Names;
 
 /// Add people to a channel
 ///

@@ -2,6 +2,7 @@
 //! Spec: §11
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::Names;
 use messaging_core::ids::ChannelName;
 use messaging_ipc::shapes::ConversationView;
 
@@ -11,7 +12,6 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Facts, Report, when};
 use crate::screen::Screen;
-use messaging_ui::names::Names;
 
 /// Show a channel's members
 ///

@@ -4,6 +4,7 @@
 //! Every terminal row starts with a time or a continuation margin that this module writes, so no
 //! text can imitate another person's message.
 
+use messaging_actions::names::Names;
 use messaging_core::code::Code;
 use messaging_ipc::latest::Delay;
 use messaging_ipc::shapes::{ChatLine, Direction, LineState};
@@ -12,7 +13,6 @@ use crate::context::Link;
 use crate::render::{Clock, behind, cut, line, stamp};
 use crate::screen::{Screen, Style};
 use crate::waiting;
-use messaging_ui::names::Names;
 
 /// The column of the delivery mark.
 pub(super) const MARK: usize = 6;

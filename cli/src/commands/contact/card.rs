@@ -2,6 +2,7 @@
 //! Spec: §11, §6.9 "Contact cards"
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::Names;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::people::OnePerson;
 
@@ -10,7 +11,6 @@ use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
-use messaging_ui::names::Names;
 
 /// Refresh the permissions that a contact has given you
 ///

@@ -1,15 +1,13 @@
 //! `messaging contact list`.
 //! Spec: §11
 
+use messaging_actions::names::Names;
+use messaging_actions::needs::State;
 use messaging_core::peer_text::{FenceKind, PeerText};
 use messaging_harness::caller::Caller;
-use messaging_ipc::latest::AgentView;
-use messaging_ipc::latest::ListAgents;
-use messaging_ipc::latest::call;
+use messaging_ipc::latest::{AgentView, ListAgents, call};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Ask, DirectoryEntry, Expect, Reach, SessionState};
-use messaging_ui::names::Names;
-use messaging_ui::needs::State;
 
 use crate::commands::agents::list::{finished, left_out};
 use crate::context::Context;

@@ -2,6 +2,7 @@
 //! Spec: §11, §6.9 "Message requests"
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::Names;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_harness::caller::Caller;
@@ -12,15 +13,13 @@ use messaging_ipc::params::msg::{self, ContactWish};
 use messaging_ipc::params::people::{ContactPreview, ContactRequest};
 use messaging_ipc::scalars::{Email, List, Str};
 use messaging_ipc::shapes::Part;
-use messaging_ui::names::Names;
 
 use crate::address::Recipient;
-use crate::body;
-use crate::complete;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::mailbox::Mailbox;
 use crate::render::Report;
+use crate::{body, complete};
 
 /// Ask a person outside your organisation to accept your messages
 ///

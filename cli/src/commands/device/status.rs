@@ -1,6 +1,7 @@
 //! `messaging device status`.
 //! Spec: §11
 
+use messaging_actions::names::Names;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, DeviceStatus, RealmKind, Via};
@@ -10,7 +11,6 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Facts, Report, when};
 use crate::screen::{Screen, Style};
-use messaging_ui::names::Names;
 
 /// Show this device's membership in its team or key directory
 ///

@@ -1,6 +1,7 @@
 //! HTML export. All untrusted text is escaped, hidden characters are made visible, and the page may
 //! not load or run anything.
 
+use messaging_actions::names::Names;
 use messaging_core::file::StoredFile;
 use messaging_core::peer_text::terminal_safe;
 use messaging_ipc::results::archive::{Held, HeldMail};
@@ -9,7 +10,6 @@ use serde_json::Value;
 
 use super::at;
 use crate::render::stamp;
-use messaging_ui::names::Names;
 
 /// The HTML before the first message.
 pub(super) const HEAD: &str = "<!DOCTYPE html>

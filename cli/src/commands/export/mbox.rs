@@ -3,6 +3,7 @@
 
 use std::fmt::Write as _;
 
+use messaging_actions::names::Names;
 use messaging_core::b64;
 use messaging_core::file::StoredFile;
 use messaging_core::time::Ms;
@@ -12,7 +13,6 @@ use serde_json::{Map, Value};
 
 use super::at;
 use crate::fault::Fault;
-use messaging_ui::names::Names;
 
 /// A formatter of mbox messages.
 #[derive(Debug)]

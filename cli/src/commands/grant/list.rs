@@ -2,6 +2,7 @@
 //! Spec: §11, §6.9
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::Names;
 use messaging_core::time::Ms;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::ListGrants;
@@ -12,7 +13,6 @@ use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Cell, Report, Table, date, when};
-use messaging_ui::names::Names;
 
 /// List the permissions that you have granted, newest first
 ///

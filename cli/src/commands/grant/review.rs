@@ -1,6 +1,7 @@
 //! `messaging grant review`.
 //! Spec: §11, §6.9
 
+use messaging_actions::names::Names;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::ListGrants;
 
@@ -8,7 +9,6 @@ use super::list::{Levels, subject};
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Cell, Report, Table, when};
-use messaging_ui::names::Names;
 
 /// List the permissions that have lapsed
 ///

@@ -1,6 +1,7 @@
 //! `messaging identity show`, or `messaging whoami`.
 //! Spec: §11
 
+use messaging_actions::names::Names;
 use messaging_core::code::Code;
 use messaging_core::jcs;
 use messaging_ipc::latest::call;
@@ -10,7 +11,6 @@ use serde_json::json;
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Facts, Report};
-use messaging_ui::names::Names;
 
 /// Show this device's public keys
 ///

@@ -3,6 +3,7 @@
 
 use std::time::{Duration, Instant};
 
+use messaging_actions::names::Names;
 use messaging_core::code::Code;
 use messaging_ipc::error::RESTORED;
 use messaging_ipc::latest::call;
@@ -16,7 +17,6 @@ use crate::fault::Fault;
 use crate::remedy;
 use crate::render::{Facts, until};
 use crate::screen::Screen;
-use messaging_ui::names::Names;
 
 /// The maximum wait of one poll for a sign-in's result.
 pub(in crate::commands) const POLL_TIMEOUT: Duration = Duration::from_secs(30);

@@ -2,6 +2,7 @@
 //! Spec: §11
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::Names;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::archive::SearchMail;
 use messaging_ipc::results::archive::{HeldMail, MailHits};
@@ -9,12 +10,10 @@ use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::Direction;
 
 use crate::address::Recipient;
-use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::input;
 use crate::render::{Cell, Report, Table, when};
-use messaging_ui::names::Names;
+use crate::{complete, input};
 
 /// Search the mail that your agents received or sent, newest first
 ///

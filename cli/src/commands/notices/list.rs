@@ -1,6 +1,7 @@
 //! `messaging notices list`.
 //! Spec: §11
 
+use messaging_actions::names::Names;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::notice::ListNotices;
 use messaging_ipc::scalars::Count;
@@ -11,7 +12,6 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
-use messaging_ui::names::Names;
 
 /// List unacknowledged notifications, newest first
 ///

@@ -1,6 +1,7 @@
 //! `messaging notices watch`.
 //! Spec: §11, §8.2
 
+use messaging_actions::names::Names;
 use messaging_core::jcs;
 use messaging_ipc::event::Event;
 use messaging_ipc::latest::call;
@@ -13,7 +14,6 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Clock, Report, behind, line, stamp};
 use crate::screen::{Screen, Style};
-use messaging_ui::names::Names;
 
 /// Print notifications as they arrive, starting with unacknowledged ones
 ///

@@ -1,6 +1,7 @@
 //! `messaging people search`.
 //! Spec: §11
 
+use messaging_actions::names::Names;
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::params::people::PeopleQuery;
 use messaging_ipc::scalars::{Count, Email, Str};
@@ -10,7 +11,6 @@ use crate::address;
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Cell, Report, Table};
-use messaging_ui::names::Names;
 
 /// Find people by the start of their name, or by full email address
 ///

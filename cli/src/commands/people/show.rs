@@ -2,6 +2,7 @@
 //! Spec: §11, §8.2 "A person's devices changed"
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::Names;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::results::people::PersonDetail;
@@ -16,7 +17,6 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Facts, Report, date, when};
 use crate::screen::{Screen, Style};
-use messaging_ui::names::Names;
 
 /// Show a person's devices, and the permissions between you and them
 ///

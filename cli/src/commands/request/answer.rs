@@ -4,21 +4,19 @@
 use std::io::IsTerminal as _;
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::words;
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, Ulid};
-use messaging_ipc::latest::ListRequests;
-use messaging_ipc::latest::{self, call};
+use messaging_ipc::latest::{self, ListRequests, call};
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::shapes::RequestView;
-use messaging_ui::words;
 
-use crate::complete;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::item::Asked;
-use crate::prompt;
 use crate::render::Report;
 use crate::screen::Screen;
+use crate::{complete, prompt};
 
 /// The requests to answer.
 #[derive(Debug, clap::Args)]

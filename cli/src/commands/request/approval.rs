@@ -1,14 +1,13 @@
 //! Shows and answers an agent's permission prompt.
 //! Spec: §11 "Activity and approvals"
 
+use messaging_actions::{permission, words};
 use messaging_core::code::Code;
-use messaging_ipc::latest::Approval;
-use messaging_ipc::latest::call;
+use messaging_ipc::latest::{Approval, call};
 use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::scalars::Str;
 use messaging_runtime::family::Family;
-use messaging_ui::{permission, words};
 use serde_json::json;
 
 use super::answer::Extra;

@@ -3,11 +3,10 @@
 
 use std::collections::BTreeSet;
 
+use messaging_actions::names::{Names, requester};
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::latest::ListRequests;
-use messaging_ipc::latest::{Approval, call};
+use messaging_ipc::latest::{Approval, ListRequests, call};
 use messaging_ipc::shapes::{HeldAsk, NoticeFrom, RequestView};
-use messaging_ui::names::{Names, requester};
 
 use crate::commands::read;
 use crate::context::Context;

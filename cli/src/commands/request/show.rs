@@ -2,12 +2,12 @@
 //! Spec: §11, §6.9
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::Names;
 use messaging_core::jcs;
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::GetRequest;
 use messaging_ipc::shapes::{HeldAsk, RequestView};
-use messaging_ui::names::Names;
 
 use crate::commands::{read, task};
 use crate::complete;

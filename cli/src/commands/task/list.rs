@@ -5,6 +5,8 @@ mod follow;
 
 use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::Names;
+pub(in crate::commands) use messaging_actions::words::task_state as word;
 use messaging_core::ids::{SessionAddress, SessionName};
 use messaging_core::task::TaskState;
 use messaging_ipc::latest::call;
@@ -14,8 +16,6 @@ use messaging_ipc::results::task::TaskPage;
 use messaging_ipc::scalars::{Count, List as Bounded, SessionKey, Str};
 use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole};
 
-pub(in crate::commands) use messaging_ui::words::task_state as word;
-
 use super::authors::Authors;
 use crate::address::Recipient;
 use crate::complete;
@@ -24,7 +24,6 @@ use crate::fault::Fault;
 use crate::mailbox::Mailbox;
 use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
-use messaging_ui::names::Names;
 
 /// List tasks, most recently updated first
 ///
@@ -241,7 +240,7 @@ async fn peer(context: &Context, text: &str) -> Result<SessionAddress, Fault> {
 
 fn row(context: &Context, names: &Names, task: &TaskListItem) -> [Cell; 5] {
     let style = if task.status.state.is_terminal() { Style::Dim } else { Style::Plain };
-    let progress = messaging_ui::words::progress(task.status.state, task.delivery.as_ref());
+    let progress = messaging_actions::words::progress(task.status.state, task.delivery.as_ref());
     let state = if context.screen.tty { progress } else { task.status.state };
     let authors = Authors::new(&context.screen, task.role, &task.peer);
     [

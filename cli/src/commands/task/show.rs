@@ -4,6 +4,8 @@
 use std::path::PathBuf;
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::Names;
+use messaging_actions::words::artifact_name;
 use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_core::peer_text::FenceKind;
 use messaging_core::stage::{Stage, Track};
@@ -17,8 +19,6 @@ use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::{
     A2aObject, DelegationSummary, FollowUp, TaskRecord, TaskRole, TaskStatus,
 };
-use messaging_ui::names::Names;
-use messaging_ui::words::artifact_name;
 
 use super::authors::Authors;
 use super::list::word;
@@ -203,7 +203,7 @@ fn said(screen: &Screen, authors: &Authors<'_>, status: &TaskStatus) -> String {
 pub(in crate::commands) fn report(screen: &Screen, names: &Names, found: &OneTask) -> Report {
     let task = &found.task;
     let mut facts = Facts::default();
-    let progress = messaging_ui::words::progress(task.status.state, task.delivery.as_ref());
+    let progress = messaging_actions::words::progress(task.status.state, task.delivery.as_ref());
     facts
         .add("Task", task.id)
         .add("State", word(if screen.tty { progress } else { task.status.state }));

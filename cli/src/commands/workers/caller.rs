@@ -1,12 +1,12 @@
 //! Calls `worker.*` as the agent or mailbox that runs the command, and waits across daemon restarts.
 //! Spec: §11 "Workers"
 
-use messaging_client::ClientError;
 use std::borrow::Borrow as _;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use std::collections::BTreeMap;
-
+use messaging_actions::review;
+use messaging_client::ClientError;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::PeerText;
@@ -19,7 +19,6 @@ use messaging_ipc::params::worker::{GetObserved, ListWorkers, WaitForWorkers};
 use messaging_ipc::results::worker::WaitedWorkers;
 use messaging_ipc::scalars::{Count, List, SessionKey};
 use messaging_ipc::shapes::{Activity, ActivityState, Observed, Worker};
-use messaging_ui::review;
 use serde::Serialize;
 use tokio::time::{Instant, timeout_at};
 

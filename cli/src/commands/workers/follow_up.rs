@@ -3,6 +3,7 @@
 
 use std::borrow::Borrow as _;
 
+use messaging_actions::review::{self, Restart};
 use messaging_core::code::Code;
 use messaging_core::{b64, random};
 use messaging_harness::worker::Record;
@@ -13,7 +14,6 @@ use messaging_ipc::results::session::Sent;
 use messaging_ipc::scalars::{Printable, Target};
 use messaging_ipc::shapes::{Content, Worker};
 use messaging_runtime::entropy::SystemRandom;
-use messaging_ui::review::{self, Restart};
 use serde_json::json;
 
 use super::Caller;

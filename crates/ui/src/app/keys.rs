@@ -1,5 +1,9 @@
 //! Handles keys, pastes and the mouse wheel.
 
+use messaging_actions::action::{Act, Recipient, Source};
+use messaging_actions::content::Content;
+use messaging_actions::review::Step;
+use messaging_actions::{permission, words};
 use messaging_core::ids::SessionName;
 use messaging_core::time::Now;
 use ratatui::crossterm::event::{
@@ -7,13 +11,10 @@ use ratatui::crossterm::event::{
 };
 
 use super::{App, Mode};
-use crate::actions::{self, Act, Intent, Purpose, Recipient, Source};
-use crate::content::Content;
+use crate::bindings::{self, Intent, Purpose};
 use crate::editor::Typed;
 use crate::lists::{Subject, View};
-use crate::review::Step;
 use crate::theme::{DIM, WARN};
-use crate::{permission, words};
 
 /// How long action keys are ignored after the selection moved by itself. A key within that time was meant for the row
 /// that was selected before.
@@ -77,7 +78,7 @@ impl App {
                 self.choose(None)
             }
             KeyCode::Esc | KeyCode::Left | KeyCode::Char('h') => self.is_open = false,
-            KeyCode::Char('/') => self.start(actions::search().intent),
+            KeyCode::Char('/') => self.start(bindings::search().intent),
             KeyCode::Char(typed) => {
                 let Some(binding) =
                     self.bindings().into_iter().find(|binding| binding.key == typed)

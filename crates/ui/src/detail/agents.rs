@@ -1,15 +1,15 @@
 //! Writes the detail text of an agent, its permission prompt, and a worker's output and patch.
 
+use messaging_actions::text::width;
+use messaging_actions::{permission, spelling, words};
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_harness::worker::{Record, Waiting};
 use messaging_ipc::shapes::{Activity, TurnRole};
 
 use super::{BAR, Writer};
-use crate::actions::open_tasks;
-use crate::spelling;
-use crate::text::width;
+use crate::bindings::open_tasks;
+use crate::lists;
 use crate::theme::{ACCENT, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
-use crate::{lists, permission, words};
 
 /// The number of lines of a worker's output that are shown below its details.
 const LAST_LINES: usize = 12;

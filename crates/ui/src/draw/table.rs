@@ -1,5 +1,6 @@
 //! Draws the lists as framed tables whose columns fit the width.
 
+use messaging_actions::text::{cut, width};
 use ratatui::Frame;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
@@ -7,7 +8,6 @@ use ratatui::text::{Line, Span};
 
 use super::panel;
 use crate::lists::{Lists, Section};
-use crate::text::{cut, width};
 use crate::theme::{ACCENT, DIM, PLAIN, SELECTED, STRONG};
 
 /// The gap between two cells, in terminal columns.

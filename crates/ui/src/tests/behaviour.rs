@@ -1,5 +1,10 @@
 //! What keys do, and what updates and peers' text must not do.
 
+use messaging_actions::action::{Act, Recipient};
+use messaging_actions::content::{Content, Wanted};
+use messaging_actions::names::Names;
+use messaging_actions::overview::Overview;
+use messaging_actions::text::width;
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::scalars::Room;
@@ -8,12 +13,7 @@ use serde_json::json;
 
 use super::scene::{self, id, of};
 use super::{Rig, keys};
-use crate::actions::{Act, Recipient};
 use crate::backend::Update;
-use crate::content::{Content, Wanted};
-use crate::names::Names;
-use crate::overview::Overview;
-use crate::text::width;
 
 fn with_requests(numbers: &[u64]) -> Overview {
     let requests = numbers.iter().map(|number| of(scene::request(*number, "text"))).collect();

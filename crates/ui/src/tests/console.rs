@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use messaging_actions::action::{Act, Recipient};
+use messaging_actions::review::Step;
 use messaging_harness::worker::Preset;
 use ratatui::backend::Backend as _;
 use serde_json::json;
 
 use super::{Rig, scene};
-use crate::actions::{Act, Recipient, Surroundings};
+use crate::bindings::Surroundings;
 use crate::drafts;
-use crate::review::Step;
 
 impl Rig {
     /// Opens the busy scene under tmux, with its permission prompt selected.

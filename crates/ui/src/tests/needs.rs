@@ -1,12 +1,13 @@
 //! Every view reports the same needs and the same states.
 
+use messaging_actions::overview::Overview;
+use messaging_actions::permission;
+use messaging_actions::watch::Watcher;
+use messaging_web::page;
 use serde_json::{Value, json};
 
 use super::Rig;
 use super::scene::{self, NOW, id, of};
-use crate::overview::Overview;
-use crate::watch::Watcher;
-use crate::{page, permission};
 
 /// Returns a scene with one need of each kind.
 fn everything() -> Overview {

@@ -1,15 +1,14 @@
 //! The data that the tests and the screenshot show.
 
+use messaging_actions::content::{Body, Content, Thread, Wanted};
+use messaging_actions::names::Names;
+use messaging_actions::overview::{Listed, Overview};
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
 use messaging_harness::worker::{Record, Stage, Waiting};
 use messaging_ipc::results::notice::Counts;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-
-use crate::content::{Body, Content, Thread, Wanted};
-use crate::names::Names;
-use crate::overview::{Listed, Overview};
 
 /// 14:30 on 1 January 2026.
 pub(super) const NOW: Ms = Ms(1_767_225_600_000 + 870 * 60_000);

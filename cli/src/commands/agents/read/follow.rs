@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::slice;
 
+use messaging_actions::names::Names;
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
 use messaging_ipc::event::Event;
@@ -17,7 +18,6 @@ use super::transcript;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::Report;
-use messaging_ui::names::Names;
 
 /// The entries that were seen, each with the time of its last change.
 #[derive(Default)]

@@ -1,5 +1,6 @@
 //! The entries of an agent's conversation, each with its full text.
 
+use messaging_actions::names::Names;
 use messaging_core::code::Code;
 use messaging_core::jcs;
 use messaging_ipc::latest::call;
@@ -14,7 +15,6 @@ use crate::context::Link;
 use crate::fault::Fault;
 use crate::render::{Cell, Table, behind, line, when};
 use crate::screen::{Screen, Style};
-use messaging_ui::names::Names;
 
 /// A message or a task.
 pub(super) struct Entry {

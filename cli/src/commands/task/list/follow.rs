@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use messaging_actions::names::Names;
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
 use messaging_ipc::event::{Event, TaskChange};
@@ -20,7 +21,6 @@ use crate::fault::Fault;
 use crate::mailbox::Mailbox;
 use crate::render::{Clock, Report, behind, cut, line, stamp};
 use crate::screen::{Screen, Style};
-use messaging_ui::names::Names;
 
 /// The page size for fetching the changes missed while disconnected.
 const PAGE: u64 = 100;

@@ -78,20 +78,20 @@ impl Feed {
     }
 
     /// Schedules a read now, after a change that the daemon does not see.
-    pub(crate) fn invalidate(&mut self) {
+    pub fn invalidate(&mut self) {
         self.local.invalidate();
         self.is_stale = true;
     }
 
     /// Returns the connection and the names learned on it, or an error if the daemon is down.
-    pub(crate) fn link(&mut self) -> Result<(&Client, &mut Names), ClientError> {
+    pub fn link(&mut self) -> Result<(&Client, &mut Names), ClientError> {
         let (client, _) =
             self.link.as_ref().ok_or(ClientError::Unavailable("the daemon is not running"))?;
         Ok((client, &mut self.names))
     }
 
     /// Like [`link`](Self::link), but connects first if necessary.
-    pub(crate) async fn connect(&mut self) -> Result<(&Client, &mut Names), ClientError> {
+    pub async fn connect(&mut self) -> Result<(&Client, &mut Names), ClientError> {
         if self.link.is_none() {
             self.link = Some(Client::connect(&self.place, Socket::Admin).await?);
             self.names = Names::default();

@@ -17,7 +17,7 @@ const CHECK_MERGES: Duration = Duration::from_secs(5);
 
 /// A home's files and worktrees, with what was last found in them.
 #[derive(Debug)]
-pub(crate) struct Local {
+pub struct Local {
     home: PathBuf,
     /// The daemon's workers when `waiting` was found.
     workers: Vec<Worker>,
@@ -26,7 +26,7 @@ pub(crate) struct Local {
 }
 
 impl Local {
-    pub(crate) fn new(home: PathBuf) -> Self {
+    pub fn new(home: PathBuf) -> Self {
         Self { home, workers: Vec::new(), waiting: Vec::new(), check_merges_at: Instant::now() }
     }
 
@@ -35,12 +35,12 @@ impl Local {
         (!self.waiting.is_empty()).then_some(self.check_merges_at)
     }
 
-    pub(crate) fn invalidate(&mut self) {
+    pub fn invalidate(&mut self) {
         self.check_merges_at = Instant::now();
     }
 
     /// Adds the needs that the daemon does not know.
-    pub(crate) async fn add_needs(&mut self, overview: &mut Overview) {
+    pub async fn add_needs(&mut self, overview: &mut Overview) {
         overview.read_tau(&self.home);
 
         if self.workers != overview.attention.workers || self.check_merges_at <= Instant::now() {

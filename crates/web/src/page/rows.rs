@@ -1,14 +1,14 @@
 //! Builds the lists of "Agents" and "Conversations".
 
+use messaging_actions::content::Thread;
+use messaging_actions::needs::State;
+use messaging_actions::overview::{MAILBOX, Overview};
+use messaging_actions::words;
 use messaging_core::task::TaskState;
 use messaging_ipc::params::offer::OFFER_CLIENT;
 use messaging_ipc::shapes::{Activity, DirectoryEntry, SessionState, WorkState};
 
 use super::{Open, Row, Section, Tag, Tone, spelling};
-use crate::content::Thread;
-use crate::needs::State;
-use crate::overview::{MAILBOX, Overview};
-use crate::{lists, words};
 
 /// How many tasks are listed.
 const TASKS: usize = 20;
@@ -36,7 +36,7 @@ pub(super) fn agent(overview: &Overview, entry: &DirectoryEntry) -> Row {
         _ if entry.online && is_offer => Tag::new("offer", Tone::Good),
         Some(state) => state_tag(state),
         None if entry.online && entry.state == SessionState::Busy => state_tag(State::Busy),
-        None => Tag::new(lists::presence(entry).content, Tone::Plain),
+        None => Tag::new(words::presence(entry), Tone::Plain),
     };
     let said = local.and_then(|agent| {
         agent.status.as_ref().and_then(|status| status.note.clone()).or(agent.title.clone())

@@ -110,7 +110,7 @@ impl Restart {
 
 /// What the person does with an ended worker. A task names one run, so that a later run is not hit.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub enum Step {
     Write(SessionName, String),
     /// Restarts the worker with this text, if the question is still the one that was `shown`.
     Restart {
@@ -130,28 +130,27 @@ pub(crate) enum Step {
 
 /// How a step ended.
 #[derive(Debug)]
-pub(crate) enum Outcome {
+pub enum Outcome {
     Done(String),
     /// The person must confirm this question before this step.
     Ask(String, Step),
 }
 
-pub(crate) const CHANGED: &str =
-    "the worker or your branch has changed since it was shown; look again";
+pub const CHANGED: &str = "the worker or your branch has changed since it was shown; look again";
 
 /// Performs steps for the person.
-pub(crate) struct Reviewer<'a> {
-    pub(crate) client: &'a Client,
-    pub(crate) key: SessionKey,
-    pub(crate) place: Place,
+pub struct Reviewer<'a> {
+    pub client: &'a Client,
+    pub key: SessionKey,
+    pub place: Place,
     /// The folder whose branch takes a merge.
-    pub(crate) here: PathBuf,
+    pub here: PathBuf,
     /// Whether the person answers in a terminal, and not on the phone page.
-    pub(crate) is_terminal: bool,
+    pub is_terminal: bool,
 }
 
 impl Reviewer<'_> {
-    pub(crate) async fn run(&self, step: Step) -> Result<Outcome, Failure> {
+    pub async fn run(&self, step: Step) -> Result<Outcome, Failure> {
         match step {
             Step::Write(name, text) => self.write(name, text).await,
             Step::Restart { name, text, shown } => {
@@ -189,7 +188,7 @@ impl Reviewer<'_> {
     }
 
     /// Returns a run's record, unless the worker has run again since.
-    pub(crate) async fn last_run(&self, task: Ulid) -> Result<Record, Failure> {
+    pub async fn last_run(&self, task: Ulid) -> Result<Record, Failure> {
         let name = Record::of_task(&self.place, &task).ok_or(Failure::new(CHANGED))?.handle();
         let last = find(self.client, &self.key, &self.place, &name).await?;
         Some(last).filter(|record| record.worker.task == task).ok_or(Failure::new(CHANGED))
@@ -282,7 +281,7 @@ impl Reviewer<'_> {
 }
 
 /// Says what discarding a worker does.
-pub(crate) fn discard_question(record: &Record) -> String {
+pub fn discard_question(record: &Record) -> String {
     let name = record.handle();
     match record.worker.branch {
         Some(_) => format!("Delete the worktree and the branch of {name}, with its unmerged work."),

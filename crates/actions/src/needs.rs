@@ -101,7 +101,7 @@ impl Overview {
     }
 
     /// Returns the state of one of this device's agents.
-    pub(crate) fn state(&self, agent: &AgentView) -> State {
+    pub fn state(&self, agent: &AgentView) -> State {
         State::of(agent, self.attention.activities.get(&agent.agent))
     }
 

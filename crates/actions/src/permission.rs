@@ -132,7 +132,7 @@ pub const HOW_TO_ANSWER: &str =
     "Type option numbers or your own words; separate several questions with ;";
 
 /// Splits one box's text into an answer for each question.
-pub(crate) fn split_answers(approval: &Approval, text: &str) -> Vec<String> {
+pub fn split_answers(approval: &Approval, text: &str) -> Vec<String> {
     text.splitn(approval.questions().len(), [';', '\n']).map(str::to_owned).collect()
 }
 

@@ -19,7 +19,7 @@ const OTHER_RUN: usize = 6;
 
 /// Which characters are shown as themselves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Alphabet {
+pub enum Alphabet {
     /// ASCII letters, digits, `_`, `-` and `.`, for a name that stands beside our own words.
     Name,
     /// Visible ASCII, for commands and paths, in which a look-alike letter changes the effect.
@@ -45,7 +45,7 @@ impl Alphabet {
 pub struct Exact(String);
 
 impl Exact {
-    pub(crate) fn new(text: &str, alphabet: Alphabet) -> Self {
+    pub fn new(text: &str, alphabet: Alphabet) -> Self {
         let mut out = String::with_capacity(text.len());
         let mut rest = text;
         while let Some(c) = rest.chars().next() {
@@ -71,7 +71,7 @@ impl Exact {
     }
 
     /// Returns the text for a view that wraps it and marks its spaces, such as a browser.
-    pub(crate) fn unwrapped(&self) -> String {
+    pub fn unwrapped(&self) -> String {
         self.rows(usize::MAX).join("\n")
     }
 

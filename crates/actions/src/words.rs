@@ -6,8 +6,8 @@ use messaging_core::task::TaskState;
 use messaging_ipc::error::TWIN;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::shapes::{
-    A2aObject, Approval, Content, DaemonAlarm, DaemonHealth, DaemonStatus, Expect, HealthAlarm,
-    TaskDelivery,
+    A2aObject, Approval, Content, DaemonAlarm, DaemonHealth, DaemonStatus, DirectoryEntry, Expect,
+    HealthAlarm, SessionState, TaskDelivery,
 };
 use serde_json::Value;
 
@@ -91,7 +91,7 @@ pub const fn task_state(state: TaskState) -> &'static str {
 }
 
 /// Says when an agent will see a new message.
-pub(crate) const fn reach(expect: Option<Expect>) -> &'static str {
+pub const fn reach(expect: Option<Expect>) -> &'static str {
     match expect {
         Some(Expect::Wake) => "at once",
         Some(Expect::NextTurn) => "next turn",
@@ -127,4 +127,14 @@ pub fn artifact_name(artifact: &A2aObject) -> String {
     let member = |name: &str| artifact.members().get(name).and_then(Value::as_str);
     let name = member("name").filter(|name| !name.is_empty()).or_else(|| member("artifactId"));
     messaging_core::peer_text::one_line(name.unwrap_or_default(), 80)
+}
+
+/// Describes an agent on another device in one word.
+#[must_use]
+pub const fn presence(entry: &DirectoryEntry) -> &'static str {
+    match entry.state {
+        _ if !entry.online => "offline",
+        SessionState::Busy => "busy",
+        SessionState::Idle => "idle",
+    }
 }

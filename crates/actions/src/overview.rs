@@ -39,38 +39,38 @@ use crate::words;
 /// The state of the person's device at one moment.
 #[derive(Clone, Debug)]
 pub struct Overview {
-    pub(crate) status: DaemonStatus,
-    pub(crate) counts: Counts,
-    pub(crate) alarms: Vec<String>,
-    pub(crate) alerts: Vec<Notice>,
-    pub(crate) requests: Vec<RequestView>,
+    pub status: DaemonStatus,
+    pub counts: Counts,
+    pub alarms: Vec<String>,
+    pub alerts: Vec<Notice>,
+    pub requests: Vec<RequestView>,
     /// The full text of each message and task in `requests`.
-    pub(crate) request_texts: BTreeMap<Ulid, PeerText>,
+    pub request_texts: BTreeMap<Ulid, PeerText>,
     /// The agents' permission prompts.
-    pub(crate) approvals: Approvals,
-    pub(crate) attention: Attention,
+    pub approvals: Approvals,
+    pub attention: Attention,
     /// The ended workers that wait for the person.
-    pub(crate) waiting: Vec<Waiting>,
+    pub waiting: Vec<Waiting>,
     /// The peers on the tau network that ask to become contacts.
-    pub(crate) tau_requests: Vec<Contact>,
+    pub tau_requests: Vec<Contact>,
     /// The sessions of this device, including the person's mailboxes.
-    pub(crate) sessions: Vec<AgentView>,
+    pub sessions: Vec<AgentView>,
     /// The sessions of every device.
-    pub(crate) directory: Vec<DirectoryEntry>,
+    pub directory: Vec<DirectoryEntry>,
     /// The conversations, newest first, followed by the people with no conversation yet.
-    pub(crate) threads: Vec<Listed>,
+    pub threads: Vec<Listed>,
     /// The newest tasks, and older ones that wait for input.
-    pub(crate) tasks: Vec<TaskListItem>,
-    pub(crate) names: Names,
+    pub tasks: Vec<TaskListItem>,
+    pub names: Names,
 }
 
 /// A conversation in a list.
 #[derive(Clone, Debug)]
-pub(crate) struct Listed {
-    pub(crate) thread: Thread,
+pub struct Listed {
+    pub thread: Thread,
     /// Messages that the person has not read. An agent's unread mail does not count.
-    pub(crate) unread: u64,
-    pub(crate) last_at: Option<Ms>,
+    pub unread: u64,
+    pub last_at: Option<Ms>,
 }
 
 /// The states in which a task waits for its requester.
@@ -91,7 +91,7 @@ impl Overview {
     }
 
     /// Reads the overview with its conversations, and adds the people in it to `names`.
-    pub(crate) async fn read(client: &Client, names: &mut Names) -> Result<Self, ClientError> {
+    pub async fn read(client: &Client, names: &mut Names) -> Result<Self, ClientError> {
         let (mut overview, contacts) = tokio::try_join!(
             Self::read_core(client, ListAgents::ALL, &[&[], &ASKING]),
             if_served::<call::ContactsList>(client, &Nothing {}),
@@ -190,7 +190,7 @@ impl Overview {
     }
 
     /// Lists other agents' uncommitted edits of the files that an agent has edited too.
-    pub(crate) fn overlaps(&self, agent: &SessionName) -> Vec<&Edit> {
+    pub fn overlaps(&self, agent: &SessionName) -> Vec<&Edit> {
         let (own, mut others): (Vec<_>, Vec<_>) =
             self.attention.overlaps.iter().partition(|edit| edit.agent == *agent);
         others.retain(|other| {
@@ -215,17 +215,17 @@ impl Overview {
     }
 
     /// Lists the agents of this device, without the person's mailboxes.
-    pub(crate) fn agents(&self) -> impl Iterator<Item = &AgentView> {
+    pub fn agents(&self) -> impl Iterator<Item = &AgentView> {
         self.sessions.iter().filter(|session| !is_mailbox(session))
     }
 
     /// Lists the tasks that wait for an answer.
-    pub(crate) fn asking(&self) -> impl Iterator<Item = &TaskListItem> {
+    pub fn asking(&self) -> impl Iterator<Item = &TaskListItem> {
         self.tasks.iter().filter(|task| ASKING.contains(&task.status.state))
     }
 
     /// Lists each conversation in which an agent has asked the person, with its newest question.
-    pub(crate) fn questions(&self) -> Vec<(Thread, &InboxItem)> {
+    pub fn questions(&self) -> Vec<(Thread, &InboxItem)> {
         let mut found: Vec<(Thread, &InboxItem)> = Vec::new();
         for item in &self.attention.questions {
             let Some(thread) = thread_of(item) else { continue };
@@ -237,47 +237,47 @@ impl Overview {
     }
 
     /// Finds a permission prompt.
-    pub(crate) fn approval(&self, id: Ulid) -> Option<&Approval> {
+    pub fn approval(&self, id: Ulid) -> Option<&Approval> {
         self.approvals.approvals.iter().find(|approval| approval.id == id)
     }
 
     /// Finds a running worker.
-    pub(crate) fn worker(&self, name: &SessionName) -> Option<&Worker> {
+    pub fn worker(&self, name: &SessionName) -> Option<&Worker> {
         self.attention.workers.iter().find(|worker| worker.name == *name && worker.result.is_none())
     }
 
     /// Finds an ended worker that waits for the person.
-    pub(crate) fn waiting(&self, task: Ulid) -> Option<&Waiting> {
+    pub fn waiting(&self, task: Ulid) -> Option<&Waiting> {
         self.waiting.iter().find(|ended| ended.record.worker.task == task)
     }
 
     /// Finds a session of this device.
-    pub(crate) fn session(&self, name: &SessionName) -> Option<&AgentView> {
+    pub fn session(&self, name: &SessionName) -> Option<&AgentView> {
         self.sessions.iter().find(|session| session.agent == *name)
     }
 
     /// Finds the directory's entry for a session of this device.
-    pub(crate) fn entry(&self, name: &SessionName) -> Option<&DirectoryEntry> {
+    pub fn entry(&self, name: &SessionName) -> Option<&DirectoryEntry> {
         self.directory.iter().find(|entry| entry.own.is_some() && entry.agent == *name)
     }
 
     /// Finds a waiting request.
-    pub(crate) fn request(&self, id: Ulid) -> Option<&RequestView> {
+    pub fn request(&self, id: Ulid) -> Option<&RequestView> {
         self.requests.iter().find(|request| request.id() == id)
     }
 
     /// Finds a listed task.
-    pub(crate) fn task(&self, id: Ulid) -> Option<&TaskListItem> {
+    pub fn task(&self, id: Ulid) -> Option<&TaskListItem> {
         self.tasks.iter().find(|task| task.id == id)
     }
 
     /// Whether `person` is the person of this device.
-    pub(crate) fn is_me(&self, person: &PersonId) -> bool {
+    pub fn is_me(&self, person: &PersonId) -> bool {
         self.status.identity.as_ref().is_some_and(|identity| identity.person == *person)
     }
 
     /// Names a session of this device. The default mailbox is "you".
-    pub(crate) fn own_name(&self, name: &SessionName) -> String {
+    pub fn own_name(&self, name: &SessionName) -> String {
         match self.session(name) {
             Some(session) if is_mailbox(session) && name.as_str() == MAILBOX => "you".to_owned(),
             _ => name.to_string(),
@@ -285,7 +285,7 @@ impl Overview {
     }
 
     /// Names any agent. Only the person's own agents on this device have no `person/` in front.
-    pub(crate) fn agent_name(&self, person: &PersonId, agent: &SessionName) -> String {
+    pub fn agent_name(&self, person: &PersonId, agent: &SessionName) -> String {
         match (self.is_me(person), self.session(agent)) {
             (true, Some(_)) => self.own_name(agent),
             (true, None) => format!("me/{agent}"),
@@ -294,7 +294,7 @@ impl Overview {
     }
 
     /// Names a conversation: `bob`, `#ops`, `web ↔ bob/api`.
-    pub(crate) fn title(&self, thread: &Thread) -> String {
+    pub fn title(&self, thread: &Thread) -> String {
         match thread {
             Thread::Room(Room::Dm(person)) if self.is_me(person) => "me".to_owned(),
             Thread::Room(room) => self.names.room(room),
@@ -306,10 +306,10 @@ impl Overview {
 }
 
 /// The name and the client kind of the mailbox that the person writes from.
-pub(crate) const MAILBOX: &str = "cli";
+pub const MAILBOX: &str = "cli";
 
 /// Returns the conversation that an inbox item belongs to.
-pub(crate) fn thread_of(item: &InboxItem) -> Option<Thread> {
+pub fn thread_of(item: &InboxItem) -> Option<Thread> {
     let agent = item.from.agent.clone()?;
     Some(Thread::Mail { session: item.to.clone(), person: item.from.person.clone(), agent })
 }

@@ -1,5 +1,9 @@
 //! Builds the cards of "Needs you".
 
+use messaging_actions::needs::Need;
+use messaging_actions::overview::Overview;
+use messaging_actions::text::line;
+use messaging_actions::{permission, words};
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter;
@@ -8,10 +12,6 @@ use messaging_ipc::latest::{Approval, NoticeKind, Question};
 use messaging_ipc::shapes::{NoticeFrom, RequestView};
 
 use super::{Action, Button, Card, Node, Open, Tag, Tone, markdown, spelling, work};
-use crate::needs::Need;
-use crate::overview::Overview;
-use crate::text::line;
-use crate::{permission, words};
 
 /// The columns and rows of input that a small phone shows together with the buttons.
 const SMALL_SCREEN: (usize, usize) = (28, 12);

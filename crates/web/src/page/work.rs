@@ -1,5 +1,9 @@
 //! Shows an ended worker's work, and merges or discards exactly what was shown.
 
+use messaging_actions::Failure;
+use messaging_actions::overview::Overview;
+use messaging_actions::review::{CHANGED, Outcome, Reviewer, Step, discard_question};
+use messaging_actions::workers::apart;
 use messaging_client::{Client, Place};
 use messaging_core::ids::Ulid;
 use messaging_harness::worker::{Record, Revision, Stage, Waiting, WorkDiff, failure};
@@ -7,10 +11,6 @@ use messaging_ipc::scalars::SessionKey;
 use serde::{Deserialize, Serialize};
 
 use super::{Action, Button, Card, Detail, Open, Reply, Tag, Tone, diff, markdown, spelling};
-use crate::calls::Failure;
-use crate::overview::Overview;
-use crate::review::{CHANGED, Outcome, Reviewer, Step, discard_question};
-use crate::workers::apart;
 
 /// How much of a diff is shown.
 const DIFF_BYTES: usize = 200_000;
@@ -37,7 +37,7 @@ pub enum Verdict {
 /// Builds a worker's card for "Needs you".
 pub(super) fn summary(waiting: &Waiting) -> Card {
     let open = Some(Open::Review(waiting.record.worker.task));
-    Card { open, ..card(waiting, &crate::text::cut(&waiting.report(), REPORT_COLUMNS)) }
+    Card { open, ..card(waiting, &messaging_actions::text::cut(&waiting.report(), REPORT_COLUMNS)) }
 }
 
 fn card(Waiting { record, stage, .. }: &Waiting, report: &str) -> Card {

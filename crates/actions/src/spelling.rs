@@ -9,7 +9,7 @@ use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole};
 use crate::content::Thread;
 use crate::overview::Overview;
 
-pub(crate) fn address(overview: &Overview, address: &SessionAddress) -> String {
+pub fn address(overview: &Overview, address: &SessionAddress) -> String {
     let Ok(Address { person, session, label: Some(label) }) = Address::parse(address.as_str())
     else {
         return address.to_string();
@@ -24,7 +24,7 @@ pub(crate) fn address(overview: &Overview, address: &SessionAddress) -> String {
 }
 
 /// Names an agent whose device is not given.
-pub(crate) fn agent(overview: &Overview, person: &PersonId, name: &SessionName) -> String {
+pub fn agent(overview: &Overview, person: &PersonId, name: &SessionName) -> String {
     match Vec::from_iter(known(overview, person, name))[..] {
         [only] => address(overview, only),
         _ if overview.is_me(person) => overview.own_name(name),
@@ -44,7 +44,7 @@ fn known<'a>(
         .collect()
 }
 
-pub(crate) fn peer(overview: &Overview, peer: &PeerRef) -> String {
+pub fn peer(overview: &Overview, peer: &PeerRef) -> String {
     match (&peer.address, &peer.agent) {
         (Some(full), _) => address(overview, full),
         (None, Some(name)) => agent(overview, &peer.person, name),
@@ -53,13 +53,13 @@ pub(crate) fn peer(overview: &Overview, peer: &PeerRef) -> String {
 }
 
 /// Names a task's requester and its executor.
-pub(crate) fn parties(overview: &Overview, task: &TaskListItem) -> (String, String) {
+pub fn parties(overview: &Overview, task: &TaskListItem) -> (String, String) {
     let own = overview.own_name(&task.session);
     let other = peer(overview, &task.peer);
     if task.role == TaskRole::Requester { (own, other) } else { (other, own) }
 }
 
-pub(crate) fn thread(overview: &Overview, thread: &Thread) -> String {
+pub fn thread(overview: &Overview, thread: &Thread) -> String {
     match thread {
         Thread::Room(_) => overview.title(thread),
         Thread::Mail { session, person, agent: name } => {
@@ -69,7 +69,7 @@ pub(crate) fn thread(overview: &Overview, thread: &Thread) -> String {
 }
 
 /// Shortens each word that is a path in this user's home folder.
-pub(crate) fn paths(text: &str) -> String {
+pub fn paths(text: &str) -> String {
     let home = std::env::home_dir().unwrap_or_default();
     let Some(home) = home.to_str().filter(|home| home.len() > 1) else { return text.to_owned() };
     let short = |word: &str| match word.strip_prefix(home) {

@@ -13,10 +13,18 @@ mod work;
 
 use std::path::PathBuf;
 
+use messaging_actions::action::{Act, Recipient};
+use messaging_actions::calls::{self, Failure};
+use messaging_actions::content::Bodies;
+use messaging_actions::local::Local;
+use messaging_actions::names::Names;
+use messaging_actions::overview::Overview;
+use messaging_actions::{spelling, words};
 use messaging_client::{Client, Place};
 use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::terminal_safe;
 use messaging_core::time::Ms;
+pub use messaging_harness::worker::set_git_path;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::Answer;
@@ -25,16 +33,7 @@ use messaging_ipc::scalars::{Printable, Room};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::actions::{Act, Recipient};
-use crate::calls::{self, Failure};
-use crate::content::Bodies;
-use crate::local::Local;
-use crate::names::Names;
-use crate::overview::Overview;
-use crate::spelling;
-use crate::words;
 use markdown::Node;
-pub use messaging_harness::worker::set_git_path;
 pub use work::Verdict;
 
 /// What the page shows in place of a list.
@@ -237,8 +236,9 @@ fn escape(value: &mut Value) {
     }
 }
 
+/// Everything that the page draws.
 #[derive(Serialize)]
-pub(crate) struct State {
+pub struct State {
     device: Option<String>,
     needs: Vec<Card>,
     /// How many conversations have unread messages.
@@ -249,7 +249,8 @@ pub(crate) struct State {
 }
 
 impl State {
-    pub(crate) fn of(overview: &Overview, paired_at: Ms) -> Self {
+    /// Builds the views of an overview.
+    pub fn of(overview: &Overview, paired_at: Ms) -> Self {
         Self {
             device: overview.status.identity.as_ref().map(|me| me.label.to_string()),
             needs: cards::needs_you(overview, paired_at),

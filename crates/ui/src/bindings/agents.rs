@@ -2,16 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
+use messaging_actions::content::Wanted;
+use messaging_actions::overview::Overview;
+use messaging_actions::review::{Step, discard_question};
+use messaging_actions::{permission, words};
 use messaging_core::ids::SessionName;
 use messaging_harness::worker::{Preset, Stage, Waiting};
 use messaging_ipc::latest::Approval;
 use messaging_ipc::shapes::Worker;
 
 use super::{Act, Binding, Intent, Purpose, Recipient, bind, cancel, open_tasks, write_to_own};
-use crate::content::Wanted;
-use crate::overview::Overview;
-use crate::review::{Step, discard_question};
-use crate::{permission, words};
 
 /// The environment that the interface runs in.
 #[derive(Clone, Debug, Default)]

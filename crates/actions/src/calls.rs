@@ -7,24 +7,23 @@ use messaging_core::code::Code;
 use messaging_ipc::call::MsgSend;
 use messaging_ipc::error::ALREADY_ANSWERED;
 use messaging_ipc::latest::{self, call};
-use messaging_ipc::params::Nothing;
 use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::params::conv::{MarkRead, PersonSend};
 use messaging_ipc::params::group::Resolve;
 use messaging_ipc::params::inbox::{Ack, AckStage};
-use messaging_ipc::params::msg;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::params::task::CancelAny;
 use messaging_ipc::params::worker::StopWorkers;
+use messaging_ipc::params::{Nothing, msg};
 use messaging_ipc::scalars::{Broadcast, List, Printable, SessionKey, Str, Target};
 use messaging_ipc::shapes::{Expect, Part, TaskOrMessage};
 
-use crate::actions::{Act, Recipient};
+use crate::action::{Act, Recipient};
 use crate::permission;
 use crate::words::counted;
 
-pub(crate) const INVALID: &str = "the daemon would not accept this request";
+pub const INVALID: &str = "the daemon would not accept this request";
 
 /// Why an action failed, as a sentence for the person.
 #[derive(Debug)]
@@ -36,7 +35,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    pub(crate) fn new(why: impl Into<Cow<'static, str>>) -> Self {
+    pub fn new(why: impl Into<Cow<'static, str>>) -> Self {
         Self { why: why.into(), is_daemon_away: false }
     }
 }
@@ -63,12 +62,12 @@ impl From<messaging_harness::worker::Refused> for Failure {
 }
 
 /// Converts a violated limit of an IPC type into a failure.
-pub(crate) fn checked<T, E>(value: Result<T, E>, why: &'static str) -> Result<T, Failure> {
+pub fn checked<T, E>(value: Result<T, E>, why: &'static str) -> Result<T, Failure> {
     value.map_err(|_| Failure::new(why))
 }
 
 /// Performs an action, and returns the text that reports it.
-pub(crate) async fn run(client: &Client, mailbox: &Register, act: &Act) -> Result<String, Failure> {
+pub async fn run(client: &Client, mailbox: &Register, act: &Act) -> Result<String, Failure> {
     Ok(match act {
         &Act::Answer(id, answer) => {
             client
@@ -144,15 +143,12 @@ pub(crate) async fn run(client: &Client, mailbox: &Register, act: &Act) -> Resul
 }
 
 /// Registers the person's mailbox on this connection, and returns its key.
-pub(crate) async fn register(
-    client: &Client,
-    mailbox: &Register,
-) -> Result<SessionKey, ClientError> {
+pub async fn register(client: &Client, mailbox: &Register) -> Result<SessionKey, ClientError> {
     Ok(client.call::<call::SessionRegister>(mailbox).await?.key)
 }
 
 /// Sends a text. `key` makes a repeated call send nothing.
-pub(crate) async fn send(
+pub async fn send(
     client: &Client,
     mailbox: &Register,
     to: &Recipient,

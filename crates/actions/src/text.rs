@@ -17,7 +17,7 @@ pub fn width(text: &str) -> usize {
 
 /// Returns the maximum number of columns that a character adds. The emoji variation selector adds
 /// one, because it widens the character before it.
-pub(crate) fn columns(c: char) -> usize {
+pub fn columns(c: char) -> usize {
     if c == '\u{fe0f}' { 1 } else { c.width().unwrap_or(0) }
 }
 

@@ -24,7 +24,7 @@ use crate::{words, workers};
 
 /// A conversation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Thread {
+pub enum Thread {
     /// A direct conversation or a channel.
     Room(Room),
     /// The messages between a session of this device and one other agent.
@@ -33,7 +33,7 @@ pub(crate) enum Thread {
 
 /// The content that the screen asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Wanted {
+pub enum Wanted {
     /// The last `pages` pages of a conversation, or those before a position.
     Thread {
         thread: Thread,
@@ -49,7 +49,7 @@ pub(crate) enum Wanted {
 
 /// Loaded content. Messages are oldest first; `more` says that older ones exist.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Content {
+pub enum Content {
     Lines { lines: Vec<ChatLine>, more: bool },
     Mail { entries: Vec<(ConvEntry, Vec<Body>)>, more: bool },
     Task(Box<TaskRecord>),
@@ -59,16 +59,16 @@ pub(crate) enum Content {
 
 /// The displayed part of a message or an artifact.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Body {
-    pub(crate) role: Role,
-    pub(crate) text: String,
-    pub(crate) is_cut: bool,
-    pub(crate) attachments: Vec<String>,
+pub struct Body {
+    pub role: Role,
+    pub text: String,
+    pub is_cut: bool,
+    pub attachments: Vec<String>,
 }
 
 /// What a body is to its entry in a conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Role {
+pub enum Role {
     /// A message, or a task's request.
     Message,
     /// An artifact of a task.
@@ -79,20 +79,20 @@ pub(crate) enum Role {
 
 /// A search result.
 #[derive(Clone, Debug)]
-pub(crate) struct Hit {
-    pub(crate) thread: Thread,
+pub struct Hit {
+    pub thread: Thread,
     /// The position just after the message.
-    pub(crate) before: PageCursor,
-    pub(crate) at: Ms,
-    pub(crate) text: PeerText,
+    pub before: PageCursor,
+    pub at: Ms,
+    pub text: PeerText,
 }
 
 /// A cache of the shown conversation's message bodies, by ID and time of last change. Fetching a
 /// body costs one call.
-pub(crate) type Bodies = HashMap<(Ulid, Ms), Vec<Body>>;
+pub type Bodies = HashMap<(Ulid, Ms), Vec<Body>>;
 
 /// The number of messages in a page.
-pub(crate) const PAGE: u64 = 50;
+pub const PAGE: u64 = 50;
 /// The maximum length of a message's displayed text, in UTF-16 units. Wrapping more would delay the
 /// response to keys.
 const SHOWN: usize = 20_000;
@@ -101,7 +101,7 @@ const RESULTS: usize = 3;
 
 impl Thread {
     /// Returns the other party of the conversation, in the form that the daemon uses.
-    pub(crate) fn with(&self) -> Conversation {
+    pub fn with(&self) -> Conversation {
         match self {
             Self::Room(room) => Conversation::Room(room.clone()),
             Self::Mail { person, agent, .. } => {
@@ -112,7 +112,7 @@ impl Thread {
 }
 
 impl Body {
-    pub(crate) fn of(message: &A2aObject) -> Self {
+    pub fn of(message: &A2aObject) -> Self {
         let whole = message.text();
         let text = utf16_cut(&whole, SHOWN).to_owned();
         let attachments = words::attachments(message).into_iter().map(|(_, mut words)| {
@@ -131,7 +131,7 @@ impl Body {
 }
 
 /// Loads what the screen asks for.
-pub(crate) async fn load(
+pub async fn load(
     client: &Client,
     place: &Place,
     wanted: &Wanted,
@@ -166,12 +166,12 @@ pub(crate) async fn load(
 }
 
 /// Loads a task by its id, or by the id of its request.
-pub(crate) async fn task(client: &Client, task_id: Ulid) -> Result<TaskRecord, ClientError> {
+pub async fn task(client: &Client, task_id: Ulid) -> Result<TaskRecord, ClientError> {
     Ok(client.call::<call::AgentsTask>(&GetAny { task_id }).await?.task)
 }
 
 /// Loads the last pages of a chat.
-pub(crate) async fn lines(
+pub async fn lines(
     client: &Client,
     room: &Room,
     before: Option<PageCursor>,
@@ -198,7 +198,7 @@ pub(crate) async fn lines(
 }
 
 /// Loads the last pages of a conversation between two agents.
-pub(crate) async fn mail(
+pub async fn mail(
     client: &Client,
     mut read: ReadAgent,
     pages: usize,
@@ -255,7 +255,7 @@ async fn whole(client: &Client, entry: &ConvEntry) -> Result<Vec<Body>, ClientEr
 }
 
 /// Searches chat messages and agents' mail. The newest hit comes first.
-pub(crate) async fn search(client: &Client, query: Str<1, 256>) -> Result<Vec<Hit>, ClientError> {
+pub async fn search(client: &Client, query: Str<1, 256>) -> Result<Vec<Hit>, ClientError> {
     let limit = Count::clamped(PAGE);
     let chats = Search { query: query.clone(), conversation: None, limit };
     let lines = client.call::<call::Search>(&chats).await?.hits.into_iter().map(|line| Hit {

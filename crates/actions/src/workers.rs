@@ -18,19 +18,19 @@ use messaging_runtime::program;
 const SHOWN_BYTES: usize = 100_000;
 
 /// Runs blocking work on another thread, so that drawing continues.
-pub(crate) async fn apart<T: Send + 'static>(
+pub async fn apart<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     tokio::task::spawn_blocking(work).await?
 }
 
 /// Returns the folder that the interface was started in.
-pub(crate) fn here() -> PathBuf {
+pub fn here() -> PathBuf {
     messaging_runtime::files::real(".").unwrap_or_default()
 }
 
 /// Lists the harnesses on `PATH`.
-pub(crate) fn installed() -> Vec<Preset> {
+pub fn installed() -> Vec<Preset> {
     let is_found = |preset: &Preset| {
         program::find(preset.harness().row().command.as_ref(), Path::new(".")).is_some()
     };
@@ -38,7 +38,7 @@ pub(crate) fn installed() -> Vec<Preset> {
 }
 
 /// Reads the end of a worker's log.
-pub(crate) fn output(place: &Place, task: &Ulid) -> io::Result<String> {
+pub fn output(place: &Place, task: &Ulid) -> io::Result<String> {
     let file = worker::log_path(place, task).and_then(|path| folder::open(&path, false));
     let mut file = file.ok_or_else(|| io::Error::other("the worker has no log"))?;
     file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(SHOWN_BYTES as u64)))?;
@@ -48,7 +48,7 @@ pub(crate) fn output(place: &Place, task: &Ulid) -> io::Result<String> {
 }
 
 /// Returns the start of a worktree's patch.
-pub(crate) fn diff(place: &Place, cwd: &str) -> io::Result<String> {
+pub fn diff(place: &Place, cwd: &str) -> io::Result<String> {
     let worktree = worker::worktrees(place).containing(Path::new(cwd));
     let diff =
         worktree.ok_or_else(|| io::Error::other("its worktree was removed"))?.diff(&here())?;
@@ -60,7 +60,7 @@ pub(crate) fn diff(place: &Place, cwd: &str) -> io::Result<String> {
 }
 
 /// Starts a worker, in a worktree if the folder is in a repository.
-pub(crate) fn spawn(
+pub fn spawn(
     place: &Place,
     parent: SessionKey,
     preset: Preset,
@@ -77,12 +77,12 @@ pub(crate) fn spawn(
 }
 
 /// Returns the socket of the tmux server that shows the interface.
-pub(crate) fn tmux_socket() -> Option<String> {
+pub fn tmux_socket() -> Option<String> {
     Some(std::env::var("TMUX").ok()?.rsplitn(3, ',').last()?.to_owned())
 }
 
 /// Makes tmux show a pane.
-pub(crate) fn jump(pane: &TmuxPane) -> io::Result<String> {
+pub fn jump(pane: &TmuxPane) -> io::Result<String> {
     // Accept only a pane ID: the value came from an agent, and tmux treats other targets as
     // patterns.
     let is_id =

@@ -1,5 +1,10 @@
 //! Loads the conversation or task that is open on the page.
 
+use messaging_actions::action::{self, Act};
+use messaging_actions::calls::{Failure, INVALID, checked};
+use messaging_actions::content::{self, Bodies, Body, Content, PAGE, Role, Thread};
+use messaging_actions::overview::{MAILBOX, Overview};
+use messaging_actions::words;
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
@@ -10,11 +15,6 @@ use messaging_ipc::scalars::{Count, Room};
 use messaging_ipc::shapes::{ChatLine, ConvEntry, Direction, DirectoryEntry, LineState, TaskRole};
 
 use super::{Action, Button, Card, Detail, Open, Tag, Tone, rows, spelling, work};
-use crate::actions::{self, Act};
-use crate::calls::{Failure, INVALID, checked};
-use crate::content::{self, Bodies, Body, Content, PAGE, Role, Thread};
-use crate::overview::{MAILBOX, Overview};
-use crate::words;
 
 /// Loads what is open. Something that no longer exists gives a card that says so.
 pub(super) async fn load(
@@ -80,7 +80,7 @@ fn conversation(
     let mut detail = Detail { title: spelling::thread(overview, thread), ..Detail::default() };
     let is_unread =
         overview.threads.iter().any(|listed| listed.thread == *thread && listed.unread > 0);
-    detail.read = match actions::reading(thread, content) {
+    detail.read = match action::reading(thread, content) {
         Some(Act::ReadRoom(room, up_to)) if is_unread => Some(Action::ReadRoom(room, up_to)),
         Some(Act::ReadMail(ids)) if is_unread => Some(Action::ReadMail(ids)),
         _ => None,
@@ -273,5 +273,7 @@ fn add_body(card: &mut Card, label: &str, body: &Body) {
     if body.is_cut {
         card.warnings.push("The rest is not shown. Read it on the computer.".to_owned());
     }
-    card.facts.extend(body.attachments.iter().map(|name| ("Attached", crate::text::line(name))));
+    card.facts.extend(
+        body.attachments.iter().map(|name| ("Attached", messaging_actions::text::line(name))),
+    );
 }

@@ -1,0 +1,102 @@
+//! The actions that the person can choose.
+
+use std::path::PathBuf;
+
+use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::stage::Stage;
+use messaging_harness::worker::Preset;
+use messaging_ipc::params::consent::Answer;
+use messaging_ipc::scalars::Room;
+use messaging_ipc::shapes::{ConvEntry, Direction, TmuxPane};
+use messaging_tau::Address;
+use serde::{Deserialize, Serialize};
+
+use crate::content::{Content, Thread};
+use crate::overview::MAILBOX;
+use crate::review::Step;
+
+/// An action that the backend performs for the person.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Act {
+    /// Fetches the sentence that describes what this answer to a request would do.
+    Preview(Ulid, Answer),
+    Answer(Ulid, Answer),
+    /// Approves a request once, and tells its agent to carry it out.
+    Instruct(Ulid),
+    /// Answers the questions of a permission prompt with what the person typed.
+    AnswerQuestions(Ulid, String),
+    /// Accepts, declines or blocks a contact request from the tau network.
+    Tau(Address, Answer),
+    /// Acknowledges an alert.
+    Dismiss(String),
+    Send(Recipient, String),
+    ReadRoom(Room, u64),
+    /// Marks mail in the person's own mailbox as read.
+    ReadMail(Vec<Ulid>),
+    /// Allows a permission prompt. The text is the success message.
+    Allow(Ulid, String),
+    /// Allows a worker's call, and its later identical ones.
+    AllowAlways(Ulid),
+    /// Denies a permission prompt. The texts are the reason and the success message.
+    Deny(Ulid, String, String),
+    Spawn(Preset, PathBuf, Option<SessionName>, String),
+    Review(Step),
+    Jump(TmuxPane),
+    Stop(SessionName),
+    Cancel(Ulid),
+    Search(String),
+    Save(Source, String),
+}
+
+/// Where a message goes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Recipient {
+    Room {
+        room: Room,
+        thread: Option<Ulid>,
+    },
+    Agent {
+        address: String,
+        reply_to: Option<Ulid>,
+        task: Option<Ulid>,
+    },
+    /// The agent at this address, as a new task.
+    Task(String),
+    /// Every running agent of this device.
+    All,
+}
+
+/// What is saved to a folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Source {
+    Mail(Ulid),
+    /// A chat message's files.
+    Line(Ulid),
+    /// A task's artifacts.
+    Task(Ulid),
+}
+
+/// Returns the action that marks a shown conversation as read, if it is the person's own.
+pub fn reading(thread: &Thread, content: &Content) -> Option<Act> {
+    match (thread, content) {
+        (Thread::Room(room), Content::Lines { lines, .. }) => {
+            let newest = lines.iter().rfind(|line| line.direction == Direction::In);
+            newest.map(|line| Act::ReadRoom(room.clone(), line.seq))
+        }
+        (Thread::Mail { session, .. }, Content::Mail { entries, .. })
+            if session.as_str() == MAILBOX =>
+        {
+            let unread = entries.iter().filter_map(|(entry, _)| match *entry {
+                ConvEntry::Mail {
+                    id,
+                    direction: Direction::In,
+                    stage: Stage::Delivered | Stage::HandedToAgent,
+                    ..
+                } => Some(id),
+                _ => None,
+            });
+            Some(Vec::from_iter(unread)).filter(|ids| !ids.is_empty()).map(Act::ReadMail)
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,35 @@
+//! What the person sees and does, once for the command line, the terminal interface and the phone page.
+//!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
+//! # Seeing
+//! [`feed`] follows the daemon and yields an [`overview`]; [`local`] adds what only files and git know. [`needs`] finds
+//! what waits for the person, [`content`] loads one conversation or task, and [`watch`] turns changes into events.
+//! # Doing
+//! [`action`] lists the actions. [`calls`] performs those that need only the daemon, [`workers`] those that need a
+//! process, and [`review`] those on an ended worker. A risky one first returns its question.
+//! # Wording
+//! [`text`], [`time`], [`names`], [`spelling`] and [`words`] format what is shown. [`permission`] lists what a
+//! permission prompt shows, in the notation of [`exact`].
+#![forbid(unsafe_code)]
+#![allow(missing_docs, reason = "the views read plain fields, whose names say what they hold")]
+
+pub mod action;
+pub mod calls;
+pub mod content;
+pub mod exact;
+pub mod feed;
+pub mod local;
+pub mod names;
+pub mod needs;
+pub mod overview;
+pub mod permission;
+pub mod review;
+pub mod spelling;
+pub mod text;
+pub mod time;
+pub mod watch;
+pub mod words;
+pub mod workers;
+
+pub use calls::Failure;

@@ -7,7 +7,7 @@
 //! what waits for the person, [`content`] loads one conversation or task, and [`watch`] turns changes into events.
 //! # Doing
 //! [`action`] lists the actions. [`calls`] performs those that need only the daemon, [`workers`] those that need a
-//! process, and [`review`] those on an ended worker. A risky one first returns its question.
+//! process, and [`review`] and [`merge`] those on an ended worker. A risky one first returns its question.
 //! # Wording
 //! [`text`], [`time`], [`names`], [`spelling`] and [`words`] format what is shown. [`permission`] lists what a
 //! permission prompt shows, in the notation of [`exact`].
@@ -20,6 +20,7 @@ pub mod content;
 pub mod exact;
 pub mod feed;
 pub mod local;
+pub mod merge;
 pub mod names;
 pub mod needs;
 pub mod overview;

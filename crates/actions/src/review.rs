@@ -20,6 +20,7 @@ use messaging_ipc::shapes::Part;
 
 use crate::calls::{Failure, INVALID, checked};
 use crate::exact::{Alphabet, Exact};
+use crate::merge::{AfterMerge, PendingMerge};
 use crate::words::counted;
 use crate::workers::apart;
 
@@ -234,7 +235,8 @@ impl Reviewer<'_> {
             if let Some(note) = worktree.recover(&here)? {
                 return Err(io::Error::other(format!("{note} Merge again")));
             }
-            let plan = match worktree.plan_merge(&here, MergeOptions::default()) {
+            let after = AfterMerge::RemoveWorktree;
+            let merge = match PendingMerge::plan(&worktree, &here, MergeOptions::default(), after) {
                 Err(conflict @ MergeError::Conflict { .. }) => {
                     let question = format!("{conflict}. Hand the conflict back to {name}.");
                     return Ok(Outcome::Ask(question, Step::Resolve(task)));
@@ -242,33 +244,25 @@ impl Reviewer<'_> {
                 plan => plan.map_err(failed)?,
             };
 
-            if !is_terminal && !plan.changed_scripts.is_empty() {
+            if !is_terminal && let Some(scripts) = merge.needs_terminal() {
                 return Err(io::Error::other(format!(
-                    "This work changes what git runs, so merge it in a terminal, with `messaging merge {name}`: {}",
-                    plan.changed_scripts.join(", ")
+                    "This work changes what git runs, so merge it in a terminal, with `messaging merge {name}`: {scripts}"
                 )));
             }
 
-            let now = [plan.tip.clone(), plan.question()];
+            let now = [merge.plan.tip.clone(), merge.plan.question()];
             let Some(shown) = shown else {
-                let question = format!(
-                    "{} Its worktree is then removed, with its ignored files.",
-                    plan.question()
-                );
-                return Ok(Outcome::Ask(question, Step::Merge { task, shown: now }));
+                return Ok(Outcome::Ask(merge.question(), Step::Merge { task, shown: now }));
             };
             if shown != now {
                 return Err(io::Error::other(CHANGED));
             }
 
-            let merged = plan.run(true).map_err(failed)?;
+            let (merged, removal) = merge.run(true).map_err(failed)?;
             let mut text =
                 format!("Merged {} into {}.", counted(merged.created, "commit"), merged.into);
             text.extend(merged.rebase.map(|command| format!(" Next: `{command}`.")));
-            match worktree.remove(&here, false) {
-                Ok(note) => text.extend(note.map(|note| format!(" {note}"))),
-                Err(why) => text += &format!(" The worktree was kept: {why}."),
-            }
+            text.extend(removal.map(|note| format!(" {note}")));
             Ok(Outcome::Done(text))
         });
         let outcome = outcome.await?;

@@ -4,11 +4,12 @@
 use std::io::{self, Write as _};
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::merge::{AfterMerge, PendingMerge};
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{neutral, one_line, terminal_safe};
 use messaging_harness::worker::{
-    MergeError, MergeOptions, MergePlan, Merged, WorkDiff, Worktree, failure, worktrees,
+    MergeError, MergeOptions, Merged, WorkDiff, Worktree, failure, worktrees,
 };
 use messaging_ipc::shapes::Worker;
 use serde_json::json;
@@ -159,7 +160,9 @@ impl Merge {
 
         worker.iter().for_each(|worker| warn_of_failure(context, worker));
         recover(context, &worktree);
-        let plan = match worktree.plan_merge(&here(), MergeOptions { squash, message, no_verify }) {
+        let options = MergeOptions { squash, message, no_verify };
+        let merge = match PendingMerge::plan(&worktree, &here(), options, AfterMerge::KeepWorktree)
+        {
             Err(MergeError::Conflict(_)) if resolve => {
                 let task =
                     worktree.start_resolving(&here()).map_err(|error| refused(error.into()))?;
@@ -175,13 +178,13 @@ impl Merge {
             }
             planned => planned.map_err(refused)?,
         };
-        let Some(runs_hooks) = consent(context, &name, &plan).await? else {
+        let Some(runs_hooks) = consent(context, &name, &merge).await? else {
             return Ok(Report::declined());
         };
 
         // No signal ends the program before the merge is done.
         let _endings = messaging_runtime::stop::Endings::listen();
-        let merged = plan.run(runs_hooks).map_err(refused)?;
+        let (merged, _) = merge.run(runs_hooks).map_err(refused)?;
         warn(context, &name, &merged.warnings);
         if let Some(worker) = &worker {
             caller.retire(worker).await;
@@ -248,22 +251,21 @@ async fn locate(
 async fn consent(
     context: &Context,
     name: &SessionName,
-    plan: &MergePlan,
+    merge: &PendingMerge,
 ) -> Result<Option<bool>, Fault> {
     let yes = context.globals.yes;
-    if plan.changed_scripts.is_empty()
-        && (yes || (plan.hooks.is_empty() && plan.commands.is_empty() && plan.warnings.is_empty()))
-    {
+    let scripts = merge.needs_terminal();
+    if scripts.is_none() && (yes || merge.is_routine()) {
         return Ok(Some(yes));
     }
     if prompt::can_ask() && access::require_person(context).is_ok() {
-        return Ok(prompt::confirm(&plan.question()).await?.then_some(true));
+        return Ok(prompt::confirm(&merge.question()).await?.then_some(true));
     }
-    if !yes || plan.hooks.is_empty() {
+    if !yes || merge.plan.hooks.is_empty() {
         return Ok(Some(false));
     }
 
-    let names = one_line(&plan.changed_scripts.join(", "), 400);
+    let names = one_line(&scripts.unwrap_or_default(), 400);
     let why = format!(
         "the merge would run scripts that the worker changed, so --yes is not enough: {names}"
     );

@@ -170,8 +170,10 @@ impl Overview {
         // A damaged database gives no counts, and no needs either.
         if overview.status.identity.is_some() && overview.counts.is_some() {
             let home = context.home().unwrap_or_default();
+            let known = (overview.status.clone(), overview.health.clone());
             let all =
-                messaging_actions::overview::Overview::read_needs(link.borrow(), &home).await?;
+                messaging_actions::overview::Overview::read_needs(link.borrow(), &home, known)
+                    .await?;
             overview.needs = all.needs().into_iter().map(|need| need.summary(&all)).collect();
             overview.states =
                 all.states().map(|(name, state)| (name.to_owned(), state.as_str())).collect();

@@ -10,10 +10,9 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_harness::worker::Waiting;
-use messaging_ipc::latest::ListRequests;
 use messaging_ipc::latest::call::{self, Call};
 use messaging_ipc::latest::{
-    AgentView, Agents, Approval, Approvals, DaemonStatus, ListAgents, Notice,
+    AgentView, Agents, Approval, Approvals, DaemonStatus, ListAgents, ListRequests, Notice,
 };
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::GetRequest;
@@ -25,8 +24,8 @@ use messaging_ipc::results::notice::Counts;
 use messaging_ipc::results::people::AgentRead;
 use messaging_ipc::scalars::{Conversation, Count, List, Room};
 use messaging_ipc::shapes::{
-    Binding, DirectoryEntry, Edit, InboxItem, NoticeCategory, RealmKind, RequestView, TaskListItem,
-    WorkState, Worker,
+    Binding, DaemonHealth, DirectoryEntry, Edit, InboxItem, NoticeCategory, RealmKind, RequestView,
+    TaskListItem, WorkState, Worker,
 };
 use messaging_tau::contact::State;
 use messaging_tau_hub::{Contact, Node, Variables};
@@ -79,12 +78,17 @@ pub(crate) const ASKING: [TaskState; 2] = [TaskState::InputRequired, TaskState::
 const SESSIONS: usize = 64;
 
 impl Overview {
-    /// Reads only what [`needs`](Self::needs) and [`states`](Self::states) use.
+    /// Reads only what [`needs`](Self::needs) and [`states`](Self::states) use, besides the status and health.
     ///
     /// Errors: the daemon cannot be used.
-    pub async fn read_needs(client: &Client, home: &Path) -> Result<Self, ClientError> {
+    pub async fn read_needs(
+        client: &Client,
+        home: &Path,
+        known: (DaemonStatus, DaemonHealth),
+    ) -> Result<Self, ClientError> {
         let mut names = Names::default();
-        let mut overview = Self::read_core(client, ListAgents::CURRENT, &[&ASKING]).await?;
+        let mut overview =
+            Self::read_core(client, async { Ok(known) }, ListAgents::CURRENT, &[&ASKING]).await?;
         overview.learn_names(client, &mut names).await;
         Local::new(home.to_owned()).add_needs(&mut overview).await;
         Ok(overview)
@@ -92,8 +96,14 @@ impl Overview {
 
     /// Reads the overview with its conversations, and adds the people in it to `names`.
     pub async fn read(client: &Client, names: &mut Names) -> Result<Self, ClientError> {
+        let status = async {
+            tokio::try_join!(
+                client.call::<call::DaemonStatus>(&Nothing {}),
+                client.call::<call::DaemonHealth>(&Nothing {})
+            )
+        };
         let (mut overview, contacts) = tokio::try_join!(
-            Self::read_core(client, ListAgents::ALL, &[&[], &ASKING]),
+            Self::read_core(client, status, ListAgents::ALL, &[&[], &ASKING]),
             if_served::<call::ContactsList>(client, &Nothing {}),
         )?;
 
@@ -145,12 +155,12 @@ impl Overview {
     /// Reads everything but the conversations. `states` has a filter for each page of tasks to read.
     async fn read_core(
         client: &Client,
+        status: impl Future<Output = Result<(DaemonStatus, DaemonHealth), ClientError>>,
         which: ListAgents,
         states: &[&[TaskState]],
     ) -> Result<Self, ClientError> {
-        let (status, health, notices, requests, agents, tasks, approvals, attention) = tokio::try_join!(
-            client.call::<call::DaemonStatus>(&Nothing {}),
-            client.call::<call::DaemonHealth>(&Nothing {}),
+        let ((status, health), notices, requests, agents, tasks, approvals, attention) = tokio::try_join!(
+            status,
             alerts(client),
             if_served::<call::RequestList>(client, &ListRequests::WAITING),
             agents(client, which),

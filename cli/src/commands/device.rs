@@ -4,7 +4,6 @@
 mod add;
 mod approver;
 mod bind;
-pub(in crate::commands) mod inviter;
 pub(in crate::commands) mod list;
 mod remove;
 mod status;

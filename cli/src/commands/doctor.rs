@@ -11,6 +11,7 @@ mod running;
 mod tau;
 
 pub(super) use harnesses::missing_hooks;
+pub(super) use platform::{LOCAL_HOME, shared_home};
 
 use messaging_client::{ClientError, Socket, hello};
 use messaging_harness::table::Harness;

@@ -8,28 +8,26 @@
 
 mod harnesses;
 mod membership;
-mod startup;
 mod switch;
 
-use messaging_core::code::Code;
 use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson};
-use messaging_ipc::error::TURNED_AWAY;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::shapes::{Binding, DaemonStatus, RealmKind};
+use messaging_ipc::shapes::DaemonStatus;
 use serde_json::json;
 
 use super::config::ConfigFile;
-use super::status::{PERSONAL, failure_now};
-use crate::context::{Context, Link};
+use super::doctor::{LOCAL_HOME, shared_home};
+use super::plan::confirm;
+use super::startup::Startup;
+use super::status::PERSONAL;
+use crate::context::Context;
 use crate::exit::Exit;
 use crate::fault::Fault;
 use crate::mailbox::Mailbox;
-use crate::prompt;
 use crate::render::{self, Facts, Report};
 use harnesses::Harnesses;
 use membership::{Invite, Membership, Wish};
-use startup::Startup;
 
 /// Set up everything: the daemon, a team, and your coding agents
 ///
@@ -158,43 +156,12 @@ impl Init {
     }
 }
 
-/// The remedy for a home on a shared file system.
-pub(super) const LOCAL_HOME: &str = "keep the home on a local disk, for example with `export MESSAGING_HOME=/var/tmp/$USER-messaging` in your shell's profile.";
-
-/// Describes the risk of a home on a network or FUSE file system.
-pub(super) fn shared_home(home: &std::path::Path) -> Option<String> {
-    let kind = messaging_runtime::files::shared_kind(home)?;
-    Some(format!(
-        "the home is on a shared file system ({kind}), where only one computer can use it and its database may be damaged"
-    ))
-}
-
 /// Whether to offer desktop notifications: this is a desktop, the setting is unset, and the daemon
 /// has not started yet.
 fn offers_notifications(context: &Context, startup: &Startup) -> Result<bool, Fault> {
     Ok(context.environment.desktop
         && !startup.is_running
         && ConfigFile::read(&context.home()?)?.get(&["notify", "desktop"])?.is_none())
-}
-
-/// Shows the plan and asks for confirmation. If standard input is a pipe that carried the ticket,
-/// asks on the terminal directly.
-pub(super) async fn confirm(context: &Context, steps: &[String]) -> Result<bool, Fault> {
-    const SENTENCE: &str = "Nothing has been changed yet.";
-    let plan = steps.iter().fold("Plan:\n".to_owned(), |plan, step| plan + "  " + step + "\n");
-    if context.globals.yes {
-        context.note(&plan);
-        return Ok(true);
-    }
-    if !context.globals.json || prompt::can_ask() {
-        context.tell(&plan);
-    }
-    if !prompt::can_ask()
-        && let Some(answer) = prompt::confirm_past_pipe(SENTENCE).await
-    {
-        return Ok(answer);
-    }
-    context.confirm(SENTENCE).await
 }
 
 fn team_facts(status: &DaemonStatus) -> Facts {
@@ -225,31 +192,4 @@ fn next_steps(status: &DaemonStatus, harnesses: &Harnesses) -> String {
         text += &format!("\n  {command:<45}{purpose}");
     }
     text
-}
-
-/// Archives a team that this device no longer belongs to, and starts the daemon without a team.
-/// Returns the archive's folder.
-pub(super) async fn abandon(context: &Context) -> Result<std::path::PathBuf, Fault> {
-    let startup = Startup::plan(context, false).await?;
-    let archive = switch::leave(context).await?;
-    startup.start(context).await?;
-    Ok(archive)
-}
-
-/// Whether the home's team is unusable: the device was removed, the relay rejects it, or its
-/// database is lost.
-pub(super) async fn is_stranded(link: &Link<'_>, status: &DaemonStatus) -> Result<bool, Fault> {
-    Ok(match (status.realm.kind, &status.identity) {
-        (RealmKind::Directory, _) => false,
-        (RealmKind::None, _) => status.relay.url.is_some(),
-        (RealmKind::Roster, Some(_)) => failure_now(&status.relay) == Some(TURNED_AWAY),
-        (RealmKind::Roster, None) => {
-            link.call::<call::DeviceStatus>(&Nothing {}).await?.binding == Binding::Removed
-        }
-    })
-}
-
-/// Returns the error for a home in a state that `init` refuses to change.
-fn refusal(message: impl Into<String>, next: &'static str) -> Fault {
-    Fault::new(Code::InvalidState, message.into()).next(next)
 }

@@ -11,7 +11,7 @@ use messaging_ipc::params::device::Link as Params;
 use messaging_ipc::results::device::Linked;
 use messaging_ipc::shapes::{Binding, DeviceStatus};
 
-use super::device::inviter::Inviter;
+use super::inviter::Inviter;
 use super::login::{Named, enter, who_i_am};
 use crate::context::Context;
 use crate::fault::Fault;

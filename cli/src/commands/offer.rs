@@ -88,16 +88,6 @@ async fn serve(context: &Context) -> Result<Report, Fault> {
     Ok(Report::printed())
 }
 
-/// Checks that the home's offers can be read.
-pub(super) fn check_file(home: &std::path::Path) -> Result<(), Fault> {
-    Ok(Offers::read(home).map(drop)?)
-}
-
-/// Lists the names of the home's offers. An unreadable file has none, and runs none.
-pub(super) fn names(home: &std::path::Path) -> Vec<SessionName> {
-    Offers::read(home).unwrap_or_default().offers.into_keys().collect()
-}
-
 /// Removes an offer while the daemon is stopped. The daemon cancels its tasks at the next start.
 pub(super) fn remove_stored(home: &std::path::Path, name: &SessionName) -> Result<(), Fault> {
     Ok(Offers::change(home, |offers| drop(offers.remove(name)))?)

@@ -76,7 +76,7 @@ impl Phone {
         if matches!(settings.listen, Listen::Port(_)) {
             steps.push(format!("Warning: {}", web::EXPOSED));
         }
-        if (is_new || opening.is_some()) && !super::init::confirm(context, &steps).await? {
+        if (is_new || opening.is_some()) && !super::plan::confirm(context, &steps).await? {
             return Ok(None);
         }
 

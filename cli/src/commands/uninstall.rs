@@ -71,7 +71,7 @@ impl Uninstall {
                 .filter(|worker| worker.result.is_none())
                 .map(|worker| worker.name.as_str()),
         );
-        let offers = offer::names(&home);
+        let offers = super::startup::offer_names(&home);
         let page = Settings::read(&home).unwrap_or_default();
         let has_page = page.is_some();
         let routes = [
@@ -132,7 +132,7 @@ impl Uninstall {
                 "Nothing is installed.\n",
             ));
         }
-        if !super::init::confirm(context, &steps).await? {
+        if !super::plan::confirm(context, &steps).await? {
             return Ok(Report::declined());
         }
 

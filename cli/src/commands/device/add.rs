@@ -13,8 +13,8 @@ use messaging_ipc::shapes::Member;
 use messaging_runtime::program::quoted;
 use serde_json::json;
 
-use super::inviter;
 use crate::commands::approve::Approve;
+use crate::commands::inviter;
 use crate::commands::team::{self, host::Reach};
 use crate::context::{Context, Link};
 use crate::exit::Exit;

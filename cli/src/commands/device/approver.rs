@@ -10,6 +10,7 @@ use messaging_ipc::params::activity::SetApprover;
 use messaging_ipc::shapes::DeviceView;
 
 use super::remove::{Named, find};
+use crate::commands::inviter::approver_sentence;
 use crate::complete;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
@@ -90,22 +91,10 @@ impl Which {
     }
 }
 
-/// Says what an approver can do, for the question that adds one.
-pub(super) fn sentence(device: &DeviceView) -> String {
-    let label = &device.label;
-    let fingerprint = fingerprint(&device.device);
-    format!(
-        "Let {label}, with the fingerprint {fingerprint}, answer this device's permission prompts. It can then run commands here \
-         through your agents, which take what is typed there as your instruction. \
-         So can any program or agent on {label} that can read its messaging home. \
-         `messaging identity show` on {label} must show the same fingerprint.",
-    )
-}
-
 async fn add(context: &Context, link: &Link<'_>, device: &DeviceView) -> Result<Report, Fault> {
     let label = &device.label;
     let fingerprint = fingerprint(&device.device);
-    if !context.confirm(&sentence(device)).await? {
+    if !context.confirm(&approver_sentence(device)).await? {
         return Ok(Report::declined());
     }
     let params = SetApprover { device: device.device, listed: true };

@@ -9,6 +9,7 @@ use messaging_client::{Place, Socket};
 use messaging_core::json;
 use messaging_core::time::Ms;
 use messaging_daemon_engine::LAYOUT;
+use messaging_harness::offer::Offers;
 use messaging_runtime::access::{self, HAS_MODES, Status, closing_command};
 use messaging_runtime::{files, process};
 use messaging_store::{OpenError, Store, StoreError};
@@ -16,6 +17,7 @@ use messaging_store::{OpenError, Store, StoreError};
 use super::Check;
 use crate::commands::config::{Found, examine};
 use crate::control::{is_alive, locked_pid};
+use crate::fault::Fault;
 
 /// The number of bytes examined at the end of the log.
 const LOG_TAIL: usize = 262_144;
@@ -184,7 +186,7 @@ pub(super) fn config(home: &Path) -> Check {
 
 /// Reports an `offers.json` that cannot be read, because no offer starts a worker then.
 pub(super) fn offers(home: &Path) -> Option<Check> {
-    let fault = crate::commands::offer::check_file(home).err()?;
+    let fault = Fault::from(Offers::read(home).err()?);
     let next = "repair the file, or delete it and add the offers again.";
     Some(Check::fail("offers", format!("no offer works: {}", fault.message), next))
 }

@@ -4,12 +4,11 @@
 use messaging_harness::settings::Scope;
 use messaging_harness::setup::{Action, Change, Installed, Plan, Want, Written};
 use messaging_harness::table::Harness;
-
 use messaging_runtime::files;
 
 use super::harnesses::scopes;
 use crate::access;
-use crate::commands::init;
+use crate::commands::plan;
 use crate::commands::setup::{Setup, fault, path_of, permissions, places, too_old, version, word};
 use crate::context::Context;
 use crate::fault::Fault;
@@ -55,7 +54,7 @@ pub(super) async fn run(context: &Context) -> Result<bool, Fault> {
         context.note("No setup was repeated.");
         return Ok(true);
     }
-    if !init::confirm(context, &steps).await? {
+    if !plan::confirm(context, &steps).await? {
         return Ok(false);
     }
     plans.iter().try_for_each(Plan::apply).map_err(fault)?;

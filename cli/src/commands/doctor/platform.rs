@@ -12,7 +12,6 @@ use super::Check;
 use crate::commands::config::ConfigFile;
 use crate::commands::daemon::logout;
 use crate::commands::daemon::service::Service;
-use crate::commands::init::{LOCAL_HOME, shared_home};
 use crate::commands::setup::path_of;
 use crate::commands::team::host::probe;
 use crate::context::Context;
@@ -120,4 +119,15 @@ async fn hosted(home: &Path, hosting: &Hosting) -> Check {
             format!("see {}.", path_of(&Hosting::log(home))),
         ),
     }
+}
+
+/// The remedy for a home on a shared file system.
+pub(in crate::commands) const LOCAL_HOME: &str = "keep the home on a local disk, for example with `export MESSAGING_HOME=/var/tmp/$USER-messaging` in your shell's profile.";
+
+/// Describes the risk of a home on a network or FUSE file system.
+pub(in crate::commands) fn shared_home(home: &std::path::Path) -> Option<String> {
+    let kind = messaging_runtime::files::shared_kind(home)?;
+    Some(format!(
+        "the home is on a shared file system ({kind}), where only one computer can use it and its database may be damaged"
+    ))
 }

@@ -6,23 +6,22 @@ use std::path::PathBuf;
 use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson, TeamName};
 use messaging_core::limits::TICKET_CHARS;
 use messaging_core::ticket::InviteTicket;
-use messaging_ipc::latest::DaemonStatus;
-use messaging_ipc::latest::call;
+use messaging_ipc::latest::{DaemonStatus, call};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::{CreatePersonal, Join};
 use messaging_ipc::scalars::Secret;
 use messaging_ipc::shapes::{RealmKind, RelayState};
 
-use super::startup::Startup;
-use super::{is_stranded, refusal, switch};
+use super::switch;
 use crate::commands::config::ConfigFile;
-use crate::commands::device::inviter::Inviter;
+use crate::commands::inviter::Inviter;
+use crate::commands::startup::Startup;
 use crate::commands::team;
+use crate::commands::team_archive::{is_stranded, refusal};
 use crate::context::{Context, Link};
-use crate::control;
 use crate::fault::Fault;
 use crate::input::Pasted;
-use crate::render;
+use crate::{control, render};
 
 /// The team options from the command line.
 pub(super) struct Wish {

@@ -97,7 +97,7 @@ pub(super) async fn rejoin(
     if !context.confirm(sentence).await? {
         return Ok(false);
     }
-    let archive = path_of(&crate::commands::init::abandon(context).await?);
+    let archive = path_of(&crate::commands::team_archive::abandon(context).await?);
     context.present(|_| {
         let mut facts = Facts::default();
         facts.add("History", format!("in {archive}, a home of its own: use it with --home"));

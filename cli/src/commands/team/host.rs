@@ -113,7 +113,7 @@ impl Reach {
         };
         let is_new = before.as_ref() != Some(&hosting) || change.is_some() || opening.is_some();
         let steps = plan(&hosting, opening.as_ref(), change);
-        if is_new && !crate::commands::init::confirm(context, &steps).await? {
+        if is_new && !crate::commands::plan::confirm(context, &steps).await? {
             return Ok(Report::declined());
         }
 

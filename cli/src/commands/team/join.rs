@@ -7,7 +7,7 @@ use messaging_core::ticket::InviteTicket;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::team::Join as Params;
 
-use crate::commands::device::inviter::Inviter;
+use crate::commands::inviter::Inviter;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::fault::Fault;

@@ -6,7 +6,7 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::OneMachine;
 
-use crate::commands::{init, setup};
+use crate::commands::{setup, team_archive};
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
@@ -31,7 +31,7 @@ impl Leave {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let link = context.connect().await?;
         if let Ok(status) = link.call::<call::DaemonStatus>(&Nothing {}).await
-            && init::is_stranded(&link, &status).await?
+            && team_archive::is_stranded(&link, &status).await?
         {
             return archive(context).await;
         }
@@ -56,7 +56,7 @@ async fn archive(context: &Context) -> Result<Report, Fault> {
     if !context.confirm(sentence).await? {
         return Ok(Report::declined());
     }
-    let folder = init::abandon(context).await?;
+    let folder = team_archive::abandon(context).await?;
     let text = format!("left the team; its keys and messages are in {}\n", setup::path_of(&folder));
     let report = Report::new(serde_json::json!({"archive": folder.to_string_lossy()}), text);
     Ok(report.noting("Next: ask an admin for an invite, and run `messaging team join`."))

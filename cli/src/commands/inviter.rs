@@ -2,6 +2,7 @@
 //! Spec: §6.11, §4 "Invites"
 
 use messaging_core::ids::MachineId;
+use messaging_core::keys::fingerprint;
 use messaging_core::ticket::{InviteTicket, TextForm};
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
@@ -34,7 +35,7 @@ pub(super) fn name_in(ticket: &str, inviter: MachineId) -> Result<String, Fault>
 
 /// The device that brought this one in.
 #[derive(Clone, Copy)]
-pub(in crate::commands) enum Inviter {
+pub(super) enum Inviter {
     /// The device that a ticket names.
     Named(MachineId),
     /// The device that approved this one's link.
@@ -43,12 +44,12 @@ pub(in crate::commands) enum Inviter {
 
 impl Inviter {
     /// Reads the inviter from a ticket of `device add`. Other tickets name none.
-    pub(in crate::commands) fn of_ticket(pasted: &Pasted) -> Option<Self> {
+    pub(super) fn of_ticket(pasted: &Pasted) -> Option<Self> {
         pasted.decode::<Ticket>().ok()?.inviter.map(Self::Named)
     }
 
     /// Offers to make the inviter an approver. The join has succeeded, so a failure is only a warning.
-    pub(in crate::commands) async fn offer(self, context: &Context, link: &Link<'_>) {
+    pub(super) async fn offer(self, context: &Context, link: &Link<'_>) {
         if let Err(fault) = self.ask(context, link).await {
             context.note(&format!("Warning: no approver was added: {}", fault.message));
         }
@@ -63,7 +64,7 @@ impl Inviter {
         }
 
         let label = &device.label;
-        let sentence = format!("Optional: {}", super::approver::sentence(device));
+        let sentence = format!("Optional: {}", approver_sentence(device));
         let is_granted = match (context.globals.yes, prompt::can_ask()) {
             // `--yes` answers the plan, which does not include this.
             (true, _) => false,
@@ -93,4 +94,16 @@ impl Inviter {
             });
         found.next().filter(|device| device.current && found.next().is_none())
     }
+}
+
+/// Says what an approver can do, for the question that adds one.
+pub(super) fn approver_sentence(device: &DeviceView) -> String {
+    let label = &device.label;
+    let fingerprint = fingerprint(&device.device);
+    format!(
+        "Let {label}, with the fingerprint {fingerprint}, answer this device's permission prompts. It can then run commands here \
+         through your agents, which take what is typed there as your instruction. \
+         So can any program or agent on {label} that can read its messaging home. \
+         `messaging identity show` on {label} must show the same fingerprint.",
+    )
 }

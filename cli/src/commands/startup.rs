@@ -5,15 +5,15 @@ use std::path::Path;
 use std::time::Duration;
 
 use messaging_client::{Socket, hello};
+use messaging_core::ids::SessionName;
+use messaging_harness::offer::Offers;
 use messaging_web::Settings;
 
 use crate::commands::daemon::service::Service;
-use crate::commands::offer;
 use crate::commands::setup::path_of;
 use crate::context::Context;
-use crate::control;
 use crate::fault::Fault;
-use crate::render;
+use crate::{control, render};
 
 /// The plan for starting the daemon.
 pub(super) struct Startup {
@@ -128,7 +128,7 @@ impl Startup {
 fn remote_access(home: &Path) -> Vec<String> {
     let page = Settings::read(home).ok().flatten();
     let page = page.map(|settings| format!("the phone page at {}", render::line(&settings.url())));
-    offer::names(home).iter().map(|name| format!("the offer {name}")).chain(page).collect()
+    offer_names(home).iter().map(|name| format!("the offer {name}")).chain(page).collect()
 }
 
 /// How long a daemon may take to start.
@@ -136,3 +136,8 @@ pub(super) const START: Duration = Duration::from_secs(10);
 /// The polling interval and the number of polls while the service starts the daemon.
 const LOOK: Duration = Duration::from_millis(25);
 const SERVICE_LOOKS: u32 = 120;
+
+/// Lists the names of the home's offers. An unreadable file has none, and runs none.
+pub(super) fn offer_names(home: &Path) -> Vec<SessionName> {
+    Offers::read(home).unwrap_or_default().offers.into_keys().collect()
+}

@@ -1,0 +1,120 @@
+//! Copies a home's team to `HOME/archive/N`, so that the device can leave it or join another.
+//! Spec: §8.9
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use messaging_core::code::Code;
+use messaging_ipc::error::TURNED_AWAY;
+use messaging_ipc::latest::call;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::shapes::{Binding, DaemonStatus, RealmKind};
+use messaging_runtime::files as disk;
+
+use super::startup::Startup;
+use super::status::failure_now;
+use crate::commands::config::ConfigFile;
+use crate::commands::own_files::OwnFiles;
+use crate::context::{Context, Link};
+use crate::control;
+use crate::fault::Fault;
+
+pub(super) const DATABASE: &str = "messaging.db";
+pub(super) const LOG: &str = "messaging.db-wal";
+/// A team's files. The settings file is moved last, because its presence in `joined` marks the move
+/// as unfinished.
+pub(super) const FILES: [&str; 4] = [DATABASE, LOG, "identity.json", "config.json"];
+
+/// Whether the home's team is unusable: the device was removed, the relay rejects it, or its
+/// database is lost.
+pub(super) async fn is_stranded(link: &Link<'_>, status: &DaemonStatus) -> Result<bool, Fault> {
+    Ok(match (status.realm.kind, &status.identity) {
+        (RealmKind::Directory, _) => false,
+        (RealmKind::None, _) => status.relay.url.is_some(),
+        (RealmKind::Roster, Some(_)) => failure_now(&status.relay) == Some(TURNED_AWAY),
+        (RealmKind::Roster, None) => {
+            link.call::<call::DeviceStatus>(&Nothing {}).await?.binding == Binding::Removed
+        }
+    })
+}
+
+/// Archives the team and starts the daemon without one. Returns the archive's folder.
+pub(super) async fn abandon(context: &Context) -> Result<PathBuf, Fault> {
+    let startup = Startup::plan(context, false).await?;
+    let folder = leave(context).await?;
+    startup.start(context).await?;
+    Ok(folder)
+}
+
+async fn leave(context: &Context) -> Result<PathBuf, Fault> {
+    let home = context.home()?;
+    control::stop(context).await?;
+    let _lock = lock(&home)?;
+    let settings = ConfigFile::read(&home)?.without_names()?;
+    let archive = archive(&home).map_err(failed)?;
+    // Replace the settings last, so that an interrupted run can be repeated.
+    for name in [DATABASE, LOG, "messaging.db-shm", "identity.json"] {
+        absent(fs::remove_file(home.join(name))).map_err(failed)?;
+    }
+    disk::replace(&home.join("config.json"), settings.as_bytes()).map_err(failed)?;
+    Ok(archive)
+}
+
+/// Takes the daemon's lock, so that no daemon can start in the home. The daemon locks this file
+/// through SQLite.
+pub(super) fn lock(home: &Path) -> Result<File, Fault> {
+    let file = disk::private().write(true).open(home.join("run/messagingd.lock.db"));
+    let file = file.map_err(failed)?;
+    disk::lock_against_sqlite(&file).map_err(|_| {
+        refusal("the daemon was started again during the switch", "run the command again.")
+    })?;
+    Ok(file)
+}
+
+/// Copies the team's files to a new archive folder, which can itself be used as a home.
+pub(super) fn archive(home: &Path) -> io::Result<PathBuf> {
+    let archives = home.join("archive");
+    let partial = archives.join("partial");
+    clear(home, &["archive", "partial"])?;
+    disk::create_private_folders(&partial.join("cli"))?;
+    let mut names: Vec<PathBuf> = FILES.map(PathBuf::from).into();
+    if let Ok(mailboxes) = fs::read_dir(home.join("cli")) {
+        names.extend(mailboxes.flatten().map(|key| Path::new("cli").join(key.file_name())));
+    }
+    for name in names.iter().filter(|name| home.join(name).is_file()) {
+        fs::copy(home.join(name), partial.join(name))?;
+        disk::sync(&partial.join(name))?;
+    }
+    disk::sync(&partial.join("cli"))?;
+    disk::sync(&partial)?;
+    // A short name keeps the socket paths within their length limit if a daemon runs there.
+    let mut numbered = (1..=u32::MAX).map(|number| archives.join(number.to_string()));
+    let folder = numbered.find(|folder| !folder.exists()).ok_or(ErrorKind::AlreadyExists)?;
+    disk::rename(&partial, &folder)?;
+    disk::sync(&archives)?;
+    disk::sync(home)?;
+    Ok(folder)
+}
+
+/// Deletes one of the home's working folders, except for entries that are not ours.
+pub(super) fn clear(home: &Path, folder: &[&str]) -> io::Result<()> {
+    OwnFiles::find(home, folder)?.delete()
+}
+
+/// Treats a missing file as success.
+pub(super) fn absent(result: io::Result<()>) -> io::Result<()> {
+    result.or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })
+}
+
+pub(super) fn failed(error: io::Error) -> Fault {
+    Fault::local(
+        format!("the home's files could not be moved: {error}"),
+        "no key was lost; fix the cause, then run the command again.",
+    )
+}
+
+/// Returns the error for a home in a state that must not be changed.
+pub(super) fn refusal(message: impl Into<String>, next: &'static str) -> Fault {
+    Fault::new(Code::InvalidState, message.into()).next(next)
+}

@@ -57,5 +57,6 @@ mod untrusted;
 mod usage;
 mod waiting;
 
-pub use messaging_harness::worker::run_if_keeper;
+pub use messaging_worker::run_if_keeper;
+
 pub use program::{Siblings, main};

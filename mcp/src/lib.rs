@@ -68,7 +68,7 @@ const MAX_SETTLE_POLLS: u32 = 2_000;
 /// invalid options or variables; 70 after a panic.
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args: Vec<OsString> = args.into_iter().collect();
-    if let Some(status) = messaging_harness::worker::run_if_keeper(&args) {
+    if let Some(status) = messaging_worker::run_if_keeper(&args) {
         return status;
     }
     let mut args = match Args::try_parse_from(args) {

@@ -1,7 +1,6 @@
 //! The MCP server: lists the tools, dispatches calls, and formats their results.
 //! Spec: §11
 
-use messaging_harness::worker::Preset;
 use std::sync::Arc;
 
 use messaging_core::code::Code;
@@ -12,6 +11,7 @@ use messaging_harness::seat::{Seat, worker};
 use messaging_ipc::latest::GuardedSender;
 use messaging_tools::schema::{TOOLS, Tool as Described, WORKER_TOOLS};
 use messaging_tools::{Answer, ToolError, instructions};
+use messaging_worker::Preset;
 use rmcp::ErrorData;
 use rmcp::handler::server::ServerHandler;
 use rmcp::model::{

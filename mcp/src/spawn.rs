@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 
 use messaging_client::Place;
 use messaging_core::code::Code;
-use messaging_harness::worker::{self, Job, Preset, Record, Request};
 use messaging_ipc::scalars::{SessionKey, Str};
 use messaging_ipc::shapes::Worker;
 use messaging_tools::link::{LinkError, SpawnRequest};
+use messaging_worker::{Job, Preset, Record, Request};
 
 /// Starts a worker at or below `folder`, and returns once it runs.
 pub(crate) async fn spawn(
@@ -55,7 +55,7 @@ pub(crate) async fn spawn(
         key: asked.key,
         ..base
     };
-    match tokio::task::spawn_blocking(move || worker::spawn(&place, request)).await {
+    match tokio::task::spawn_blocking(move || messaging_worker::spawn(&place, request)).await {
         Ok(Ok(spawned)) => Ok(spawned.worker),
         Ok(Err(refused)) => Err(LinkError::new(refused.code, &refused.message)),
         Err(_) => Err(LinkError::new(Code::Internal, "the worker could not be started")),

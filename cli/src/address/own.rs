@@ -5,10 +5,10 @@ use messaging_core::code::Code;
 use messaging_core::ids::Address;
 use messaging_core::input;
 use messaging_harness::table::Harness;
-use messaging_harness::worker::Record;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::DirectoryEntry;
+use messaging_worker::Record;
 
 use super::{Recipient, check_known};
 use crate::context::{Context, Link};

@@ -5,13 +5,12 @@ mod add;
 
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
-use messaging_harness::offer::{self, Offers, Requester, Unusable};
-use messaging_ipc::latest::ListAgents;
-use messaging_ipc::latest::call;
+use messaging_ipc::latest::{ListAgents, call};
 use messaging_ipc::params::offer::{OFFER_CLIENT, RemoveOffer};
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::results::people::PersonDetail;
 use messaging_runtime::follow;
+use messaging_worker::offer::{self, Offers, Requester, Unusable};
 use serde_json::{Value, json};
 
 use crate::address::Recipient;

@@ -10,10 +10,9 @@ use messaging_harness::setup::{
     Abilities, Action, Chosen, Installed, Plan, Refused, Trouble, Want, hidden_home,
 };
 use messaging_harness::shell::Shell;
-use messaging_harness::table::Harness;
-use messaging_harness::table::Wake;
+use messaging_harness::table::{Harness, Wake};
 use messaging_harness::version::Version;
-use messaging_harness::worker::Preset;
+use messaging_worker::Preset;
 use serde_json::{Value, json};
 
 use crate::context::Context;

@@ -12,12 +12,12 @@ use messaging_core::peer_text::one_line;
 use messaging_harness::caller;
 use messaging_harness::shell::Shell;
 use messaging_harness::table::Harness;
-use messaging_harness::worker::{self, Job, Preset, Record, Refused, Request};
 use messaging_ipc::results::worker::{OneWorker, WaitedWorkers};
 use messaging_ipc::scalars::Printable;
 use messaging_ipc::shapes::WorkerScope;
 use messaging_runtime::family::Family;
 use messaging_runtime::files;
+use messaging_worker::{Job, Preset, Record, Refused, Request};
 use serde_json::json;
 
 use super::workers::{self, Caller};
@@ -163,7 +163,8 @@ impl Spawn {
         };
 
         let place = context.place()?;
-        let started = tokio::task::spawn_blocking(move || worker::start(&place, request)).await;
+        let started =
+            tokio::task::spawn_blocking(move || messaging_worker::start(&place, request)).await;
         let started =
             started.map_err(|_| Fault::new(Code::Internal, "spawn failed"))?.map_err(fault)?;
         let worker = started.spawned.worker;
@@ -334,8 +335,9 @@ fn check_channels(
 async fn confirm_settings(context: &Context, request: &Request) -> Result<bool, Fault> {
     let place = context.place()?;
     let changed = request.changed_settings(&place);
-    let worktree =
-        files::real(&request.cwd).ok().and_then(|cwd| worker::worktrees(&place).containing(&cwd));
+    let worktree = files::real(&request.cwd)
+        .ok()
+        .and_then(|cwd| messaging_worker::worktrees(&place).containing(&cwd));
     let Some(worktree) = worktree else { return Ok(true) };
     if changed.is_empty() {
         return Ok(true);

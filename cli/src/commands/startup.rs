@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use messaging_client::{Socket, hello};
 use messaging_core::ids::SessionName;
-use messaging_harness::offer::Offers;
 use messaging_web::Settings;
+use messaging_worker::offer::Offers;
 
 use crate::commands::daemon::service::Service;
 use crate::commands::setup::path_of;

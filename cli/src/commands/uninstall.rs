@@ -8,13 +8,13 @@ use messaging_core::code::Code;
 use messaging_harness::settings::Scope;
 use messaging_harness::setup::{Action, Installed, Kept, Plan, Trouble};
 use messaging_harness::table::Harness;
-use messaging_harness::worker::{Worktree, Worktrees, worktrees};
 use messaging_ipc::latest::call;
 use messaging_ipc::params::worker::{ListWorkers, StopWorkers};
 use messaging_ipc::shapes::Worker;
 use messaging_runtime::files;
 use messaging_runtime::hosting::Hosting;
 use messaging_web::Settings;
+use messaging_worker::{Worktree, Worktrees, worktrees};
 use serde_json::{Value, json};
 
 use super::config::ConfigFile;

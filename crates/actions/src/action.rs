@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::stage::Stage;
-use messaging_harness::worker::Preset;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::scalars::Room;
 use messaging_ipc::shapes::{ConvEntry, Direction, TmuxPane};
 use messaging_tau::Address;
+use messaging_worker::Preset;
 use serde::{Deserialize, Serialize};
 
 use crate::content::{Content, Thread};

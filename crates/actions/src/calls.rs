@@ -55,8 +55,8 @@ impl From<std::io::Error> for Failure {
     }
 }
 
-impl From<messaging_harness::worker::Refused> for Failure {
-    fn from(refused: messaging_harness::worker::Refused) -> Self {
+impl From<messaging_worker::Refused> for Failure {
+    fn from(refused: messaging_worker::Refused) -> Self {
         Self::new(refused.message)
     }
 }

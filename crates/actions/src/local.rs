@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use messaging_client::Place;
 use messaging_harness::collision::Inspector;
-use messaging_harness::worker::Waiting;
 use messaging_ipc::shapes::Worker;
+use messaging_worker::Waiting;
 use tokio::time::Instant;
 
 use crate::overview::Overview;

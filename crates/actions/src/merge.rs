@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use messaging_harness::worker::{MergeError, MergeOptions, MergePlan, Merged, Worktree};
+use messaging_worker::{MergeError, MergeOptions, MergePlan, Merged, Worktree};
 
 /// What becomes of the worktree after the merge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

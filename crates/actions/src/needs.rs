@@ -1,7 +1,6 @@
 //! What waits for the person, and the state of each agent. Every view draws these, and decides nothing itself.
 
 use messaging_core::peer_text::one_line;
-use messaging_harness::worker::{Stage, Waiting};
 use messaging_ipc::latest::{AgentView, Approval, Notice};
 use messaging_ipc::results::people::AgentState;
 use messaging_ipc::shapes::{
@@ -10,6 +9,7 @@ use messaging_ipc::shapes::{
 };
 use messaging_runtime::program::quoted;
 use messaging_tau_hub::Contact;
+use messaging_worker::{Stage, Waiting};
 use serde::Serialize;
 
 use crate::overview::{MAILBOX, Overview, work_state};

@@ -9,7 +9,6 @@ use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
-use messaging_harness::worker::Waiting;
 use messaging_ipc::latest::call::{self, Call};
 use messaging_ipc::latest::{
     AgentView, Agents, Approval, Approvals, DaemonStatus, ListAgents, ListRequests, Notice,
@@ -29,6 +28,7 @@ use messaging_ipc::shapes::{
 };
 use messaging_tau::contact::State;
 use messaging_tau_hub::{Contact, Node, Variables};
+use messaging_worker::Waiting;
 
 use crate::content::Thread;
 use crate::local::Local;

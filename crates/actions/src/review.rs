@@ -8,15 +8,13 @@ use messaging_client::{Client, ClientError, Place};
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, SessionName, Ulid};
 use messaging_harness::shell::Shell;
-use messaging_harness::worker::{
-    self, MergeError, MergeOptions, Record, Refused, Request, Stage, Worktree,
-};
 use messaging_ipc::call::MsgSend;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::worker::{Retire, WaitForWorkers};
 use messaging_ipc::params::{Nothing, msg};
 use messaging_ipc::scalars::{Count, List, SessionKey, Target};
 use messaging_ipc::shapes::Part;
+use messaging_worker::{MergeError, MergeOptions, Record, Refused, Request, Stage, Worktree};
 
 use crate::calls::{Failure, INVALID, checked};
 use crate::exact::{Alphabet, Exact};
@@ -98,14 +96,14 @@ impl Restart {
 
     /// Starts the worker, and blocks until it runs.
     ///
-    /// Errors: as [`worker::start`].
+    /// Errors: as [`messaging_worker::start`].
     pub fn run(self, place: &Place) -> Result<(), Refused> {
         if let Some(worktree) = self.worktree
             && self.request.changed_settings(place) == self.changed
         {
             worktree.accept_settings(&self.request.cwd)?;
         }
-        worker::start(place, self.request).map(drop)
+        messaging_worker::start(place, self.request).map(drop)
     }
 }
 

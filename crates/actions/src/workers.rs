@@ -7,11 +7,11 @@ use std::process::{Command, Stdio};
 use messaging_client::Place;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_harness::folder;
-use messaging_harness::worker::{self, Job, Preset, Request};
 use messaging_harness::workspace::Workspace;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::TmuxPane;
 use messaging_runtime::program;
+use messaging_worker::{Job, Preset, Request};
 
 /// The maximum number of bytes of a log or a patch that are shown. Wrapping more would delay the
 /// response to keys.
@@ -39,7 +39,7 @@ pub fn installed() -> Vec<Preset> {
 
 /// Reads the end of a worker's log.
 pub fn output(place: &Place, task: &Ulid) -> io::Result<String> {
-    let file = worker::log_path(place, task).and_then(|path| folder::open(&path, false));
+    let file = messaging_worker::log_path(place, task).and_then(|path| folder::open(&path, false));
     let mut file = file.ok_or_else(|| io::Error::other("the worker has no log"))?;
     file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(SHOWN_BYTES as u64)))?;
     let mut bytes = Vec::new();
@@ -49,7 +49,7 @@ pub fn output(place: &Place, task: &Ulid) -> io::Result<String> {
 
 /// Returns the start of a worktree's patch.
 pub fn diff(place: &Place, cwd: &str) -> io::Result<String> {
-    let worktree = worker::worktrees(place).containing(Path::new(cwd));
+    let worktree = messaging_worker::worktrees(place).containing(Path::new(cwd));
     let diff =
         worktree.ok_or_else(|| io::Error::other("its worktree was removed"))?.diff(&here())?;
     let patch = String::from_utf8_lossy(&diff.bytes);
@@ -70,8 +70,10 @@ pub fn spawn(
 ) -> io::Result<String> {
     let worktree = Workspace::of(&cwd).repo.is_some();
     let job = Job::Harness { preset, prompt, extra: Vec::new(), resume: None };
-    let started =
-        worker::start(place, Request { name, worktree, ..Request::new(parent, job, cwd) });
+    let started = messaging_worker::start(
+        place,
+        Request { name, worktree, ..Request::new(parent, job, cwd) },
+    );
     let started = started.map_err(|refused| io::Error::other(refused.message))?;
     Ok(format!("Started {}. {}", started.spawned.worker.name, started.notes.join(" ")))
 }

@@ -82,7 +82,7 @@ fn collect_paths(value: &Value, paths: &mut Vec<String>) {
 }
 
 /// Records that the harness was told to ask this question.
-pub(crate) fn leave_ticket(seat: &Found, question: String, is_subagents: bool) -> Option<()> {
+pub fn leave_ticket(seat: &Found, question: String, is_subagents: bool) -> Option<()> {
     let mut ticket = seat::short_hash(question)?;
     if is_subagents {
         ticket.insert(0, SUBAGENTS);

@@ -7,7 +7,7 @@
 
 mod activity;
 mod choice;
-pub(crate) mod direct;
+pub mod direct;
 mod guard;
 mod news;
 mod session;
@@ -58,7 +58,7 @@ const END: Duration = Duration::from_millis(1_500);
 /// The most bytes of input that are read.
 const INPUT_BYTES: u64 = 64 * 1_024 * 1_024;
 /// What the model is told about a denied call, before the person's reason.
-pub(crate) const DENIED: &str = "Your person denied this call.";
+pub const DENIED: &str = "Your person denied this call.";
 /// The longest time to wait for workers when the agent's turn ends, in seconds.
 pub const MOST_WAIT: u64 = 3_600;
 
@@ -495,7 +495,7 @@ impl Hook<'_> {
         };
         // The daemon has a worker's first prompt already, and drops an exact repeat.
         let is_briefing = role == TurnRole::User && session.seat.record.is_worker;
-        let plain = if is_briefing { crate::worker::without_head(text) } else { None };
+        let plain = if is_briefing { crate::seat::worker::without_head(text) } else { None };
         let text = plain.as_ref().unwrap_or(text);
         let Ok(text) = Str::new(utf16_cut(text, TURN_UNITS)) else { return };
         // Ignore a failure: it only leaves a gap in what peeking shows, and must not block the

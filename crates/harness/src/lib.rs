@@ -14,6 +14,7 @@
 //! - [`wake`] starts a turn in an idle agent; [`watch`] notices what no hook reports; [`workspace`] finds the folder that it works in.
 //! - [`caller`]: who runs a command. [`approval`]: which tool calls need the person's approval.
 //!   [`attach`]: which files an agent may attach by path.
+//! - [`transcript`] collects a worker's output, with each harness's reader from the table. `messaging-worker` runs workers.
 //! - [`guard`] limits a turn that serves a sender without trust.
 //! - [`collision`] finds the uncommitted work of other agents that a tool call would overwrite.
 #![forbid(unsafe_code)]
@@ -28,7 +29,6 @@ pub mod guard;
 pub mod hook;
 pub mod input;
 pub mod note;
-pub mod offer;
 pub mod save;
 pub mod seat;
 pub mod settings;
@@ -39,9 +39,9 @@ pub mod table;
 #[cfg(test)]
 mod testing;
 pub mod tool_input;
+pub mod transcript;
 pub mod turn;
 pub mod version;
 pub mod wake;
 pub mod watch;
-pub mod worker;
 pub mod workspace;

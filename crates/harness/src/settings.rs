@@ -49,7 +49,7 @@ impl Places {
     }
 
     /// Returns the locations that a harness started by this process would use.
-    pub(crate) fn of_this_process() -> Self {
+    pub fn of_this_process() -> Self {
         let path =
             |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
         let user = std::env::home_dir().unwrap_or_default();

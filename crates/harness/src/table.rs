@@ -15,9 +15,9 @@ use crate::note;
 use crate::seat::Found;
 use crate::settings::{Managed, Places, Scope, Target};
 use crate::tool_input::ToolCall;
+use crate::transcript::EventReader;
 use crate::turn::{SilentEnd, Turn};
 use crate::version::Versions;
-use crate::worker::transcript::EventReader;
 
 macro_rules! harnesses {
     ($($variant:ident => $file:ident,)*) => {
@@ -46,7 +46,7 @@ macro_rules! harnesses {
 }
 
 mod acp;
-pub(crate) mod beside;
+pub mod beside;
 pub(crate) mod claude_code;
 mod codex;
 mod copilot;
@@ -175,7 +175,7 @@ pub struct Row {
     /// How mail starts a turn; `None` if nothing can.
     pub wake: Option<Wake>,
     /// How it runs as a worker.
-    pub(crate) worker: Option<WorkerCommand>,
+    pub worker: Option<WorkerCommand>,
 }
 
 /// How a harness runs hooks. Each flag marks a difference from the common case.
@@ -403,66 +403,68 @@ pub enum Wake {
 
 /// The command that runs a harness without a terminal, with its prompt on standard input.
 #[derive(Debug)]
-pub(crate) struct WorkerCommand {
+pub struct WorkerCommand {
     /// The arguments before the caller's.
-    pub(crate) head: &'static [&'static str],
+    pub head: &'static [&'static str],
     /// The arguments that make it print JSON events.
-    pub(crate) events: Flags,
+    pub events: Flags,
     /// Reads one of those events.
-    pub(crate) read: EventReader,
+    pub read: EventReader,
     /// The arguments that allow file edits in a worktree, and nothing else.
-    pub(crate) edits: Flags,
+    pub edits: Flags,
     /// Returns the arguments that keep the person's own limits in force, and that hide the messaging
     /// home. The error says why the worker cannot be allowed to edit.
-    pub(crate) confine: fn(&mut Run<'_>) -> Result<Vec<String>, String>,
+    pub confine: fn(&mut Run<'_>) -> Result<Vec<String>, String>,
     /// Whether the model can read the messaging home without asking, even when `confine` hides it.
-    pub(crate) exposes_home: fn(&Run<'_>) -> bool,
+    pub exposes_home: fn(&Run<'_>) -> bool,
     /// Reads the person's settings that change the run.
-    pub(crate) review: fn(&Run<'_>) -> SettingsReview,
+    pub review: fn(&Run<'_>) -> SettingsReview,
     /// An environment variable that a worker in a worktree needs, with its value.
-    pub(crate) edits_variable: Option<(&'static str, &'static str)>,
+    pub edits_variable: Option<(&'static str, &'static str)>,
     /// What it needs in a worktree beside the checkout.
-    pub(crate) beside: beside::Beside,
+    pub beside: beside::Beside,
     /// Tells the person whether such a worker can run commands, and how to allow them.
-    pub(crate) commands: &'static str,
+    pub commands: &'static str,
     /// The argument before the id of a conversation to continue.
-    pub(crate) resume: &'static str,
+    pub resume: &'static str,
     /// The option that pre-approves our tools, and how it names each.
-    pub(crate) allow: Option<(&'static str, RuleFor)>,
+    pub allow: Option<(&'static str, RuleFor)>,
     /// The argument that makes the harness speak the Agent Client Protocol.
-    pub(crate) acp: Option<&'static str>,
+    pub acp: Option<&'static str>,
     /// The last arguments.
-    pub(crate) tail: &'static [&'static str],
+    pub tail: &'static [&'static str],
     /// Whether it attaches files for any `@word` of the prompt that has no backslash before it.
-    pub(crate) expands_mentions: bool,
+    pub expands_mentions: bool,
 }
 
 /// A worker that is about to start.
 #[derive(Debug)]
-pub(crate) struct Run<'a> {
-    pub(crate) places: &'a Places,
+pub struct Run<'a> {
+    /// Where the harnesses keep their settings.
+    pub places: &'a Places,
     /// Its working folder.
-    pub(crate) cwd: &'a Path,
+    pub cwd: &'a Path,
     /// The caller's arguments for the harness.
-    pub(crate) extra: Vec<OsString>,
+    pub extra: Vec<OsString>,
     /// Whether we let it edit its folder.
-    pub(crate) edits: bool,
+    pub edits: bool,
     /// Whether it does a task that came through an offer.
-    pub(crate) is_offered: bool,
+    pub is_offered: bool,
     /// The path to deny it, which holds this device's keys.
-    pub(crate) hidden: Option<&'a Path>,
+    pub hidden: Option<&'a Path>,
     /// A private folder for files that the harness must read.
-    pub(crate) state: &'a Path,
+    pub state: &'a Path,
 }
 
 /// What a harness's own settings mean for a worker.
 #[derive(Debug, Default)]
-pub(crate) struct SettingsReview {
-    pub(crate) arguments: &'static [&'static str],
+pub struct SettingsReview {
+    /// The arguments to add.
+    pub arguments: &'static [&'static str],
     /// Replaces [`WorkerCommand::commands`], and is said even if we allow no edits.
-    pub(crate) commands: Option<&'static str>,
+    pub commands: Option<&'static str>,
     /// A variable that the worker must not get, and the reason for the person.
-    pub(crate) dropped_variable: Option<(&'static str, &'static str)>,
+    pub dropped_variable: Option<(&'static str, &'static str)>,
 }
 
 impl Run<'_> {
@@ -490,10 +492,26 @@ type RuleFor = fn(&str) -> String;
 
 /// Arguments that we add, unless the caller sets the same thing.
 #[derive(Debug)]
-pub(crate) struct Flags {
-    pub(crate) add: &'static [&'static str],
+pub struct Flags {
+    /// The arguments.
+    pub add: &'static [&'static str],
     /// The options and setting names that suppress `add` if the caller passes them.
     pub(crate) unless: &'static [&'static str],
+}
+
+impl Flags {
+    /// Whether these flags should be added, because none of the caller's arguments overrides them.
+    pub fn apply_to(&self, extra: &[OsString]) -> bool {
+        let sets = |argument: &str, name: &str| {
+            // A short option may be joined to its value.
+            argument.split('=').take(2).any(|word| word == name)
+                || (name.len() == 2 && argument.starts_with(name))
+        };
+        !extra
+            .iter()
+            .filter_map(|argument| argument.to_str())
+            .any(|argument| self.unless.iter().any(|name| sets(argument, name)))
+    }
 }
 
 /// How long a stop hook may run, in seconds. It waits up to 600 seconds for the agent's workers.

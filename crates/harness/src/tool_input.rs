@@ -22,7 +22,7 @@ pub struct ToolCall {
 impl ToolCall {
     /// Returns the start of the call's command or path. The text is redacted before it is
     /// shortened, because a truncated credential would not be recognised.
-    pub(crate) fn detail(&self) -> Option<Detail> {
+    pub fn detail(&self) -> Option<Detail> {
         let whole = ToolInput::of(&self.input).detail();
         Detail::cut(&secrets::redact(messaging_core::json::utf16_cut(&whole, 16_384)))
     }
@@ -69,7 +69,7 @@ pub(crate) fn without_dots(path: &Path) -> PathBuf {
 /// The input members that identify a call's target, covering the names used by all harnesses.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct ToolInput {
+pub struct ToolInput {
     #[serde(alias = "patchText")]
     command: Option<String>,
     #[serde(alias = "filePath", alias = "filepath", alias = "fileName", alias = "notebook_path")]
@@ -86,7 +86,7 @@ pub(crate) struct ToolInput {
 
 impl ToolInput {
     /// Reads any tool's input. Input of an unexpected shape gives an empty value.
-    pub(crate) fn of(input: &Value) -> Self {
+    pub fn of(input: &Value) -> Self {
         Self::deserialize(input).unwrap_or_default()
     }
 
@@ -121,7 +121,7 @@ impl ToolInput {
     }
 
     /// Returns the command, paths, URL or pattern.
-    pub(crate) fn detail(self) -> String {
+    pub fn detail(self) -> String {
         let patched = self.patched().map(|paths| paths.join(" "));
         patched
             .or(self.command)

@@ -9,10 +9,10 @@ use messaging_actions::{spelling, words};
 use messaging_core::ids::{SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
-use messaging_harness::worker::{Stage, failure};
 use messaging_ipc::latest::AgentView;
 use messaging_ipc::params::conv::PageCursor;
 use messaging_ipc::shapes::{Activity, DirectoryEntry, SessionState, WorkState};
+use messaging_worker::{Stage, failure};
 use ratatui::style::Style;
 use ratatui::text::Span;
 

@@ -1,4 +1,4 @@
-// Turns the server's views (crates/ui/src/page.rs) into elements. Every text becomes a text node.
+// Turns the server's views (crates/web/src/page.rs) into elements. Every text becomes a text node.
 
 /** @typedef {{text: string, tone: string}} Tag */
 /** @typedef {{label: string, action: unknown, tone: string, confirm?: string | null, input?: string | null}} Button */

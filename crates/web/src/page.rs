@@ -24,12 +24,12 @@ use messaging_client::{Client, Place};
 use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::terminal_safe;
 use messaging_core::time::Ms;
-pub use messaging_harness::worker::set_git_path;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::scalars::{Printable, Room};
+pub use messaging_worker::set_git_path;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

@@ -41,7 +41,7 @@ pub(in crate::commands) async fn offer_lingering(context: &Context) {
 }
 
 fn served(home: &Path) -> Vec<&'static str> {
-    let offers = messaging_harness::offer::Offers::read(home);
+    let offers = messaging_worker::offer::Offers::read(home);
     let all = [
         (Hosting::read(home).is_some(), "your team's relay"),
         (home.join("web/settings.json").exists(), "the phone's page"),

@@ -9,10 +9,10 @@ use messaging_client::{Place, Socket};
 use messaging_core::json;
 use messaging_core::time::Ms;
 use messaging_daemon_engine::LAYOUT;
-use messaging_harness::offer::Offers;
 use messaging_runtime::access::{self, HAS_MODES, Status, closing_command};
 use messaging_runtime::{files, process};
 use messaging_store::{OpenError, Store, StoreError};
+use messaging_worker::offer::Offers;
 
 use super::Check;
 use crate::commands::config::{Found, examine};

@@ -10,8 +10,6 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::keys::fingerprint;
 use messaging_core::peer_text::one_line;
-use messaging_harness::offer::{Offer, Offers, Requester};
-use messaging_harness::worker::{Draft, Preset, worktrees};
 use messaging_ipc::latest::call;
 use messaging_ipc::params::offer::SetOffer;
 use messaging_ipc::scalars::{Count, List};
@@ -19,6 +17,8 @@ use messaging_ipc::shapes::{Relation, WorkerScope};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::family::Family;
 use messaging_runtime::{files, program};
+use messaging_worker::offer::{Offer, Offers, Requester};
+use messaging_worker::{Draft, Preset, worktrees};
 
 use crate::commands::{doctor, spawn, workers};
 use crate::context::{Context, Link};

@@ -4,9 +4,9 @@
 use std::path::{Component, Path};
 
 use messaging_core::peer_text::one_line;
-use messaging_harness::offer::Facts;
 use messaging_harness::shell::Shell;
 use messaging_ipc::shapes::TaskRecord;
+use messaging_worker::offer::Facts;
 
 /// Lists the warnings and next steps. `saved` has the file name of each part of the task's artifacts.
 pub(super) fn steps(task: &TaskRecord, folder: &Path, saved: &[String]) -> Vec<String> {

@@ -6,23 +6,22 @@ use std::path::PathBuf;
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
-use messaging_harness::offer;
 use messaging_ipc::call::MsgSend;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::msg;
 use messaging_ipc::params::task::Get;
 use messaging_ipc::scalars::Target;
 use messaging_ipc::shapes::TaskRole;
+use messaging_worker::offer;
 
-use crate::body;
 use crate::commands::send;
-use crate::complete;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::fault::Fault;
 use crate::item::Item;
 use crate::mailbox::Mailbox;
 use crate::render::Report;
+use crate::{body, complete};
 
 /// Send an answer or a correction for a task that you requested
 ///

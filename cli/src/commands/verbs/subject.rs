@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, SessionName, Ulid};
 use messaging_core::peer_text::one_line;
-use messaging_harness::worker::Waiting;
 use messaging_ipc::latest::{ListAgents, call};
 use messaging_ipc::results::people::AgentState;
 use messaging_ipc::scalars::Target;
 use messaging_ipc::shapes::{TaskListItem, TaskRole};
+use messaging_worker::Waiting;
 
 use crate::address::{self, Recipient};
 use crate::candidates;

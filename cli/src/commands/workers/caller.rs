@@ -11,7 +11,6 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
-use messaging_harness::worker::{Record, Stage};
 use messaging_ipc::latest::{Activities, call};
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::news::AckNews;
@@ -19,6 +18,7 @@ use messaging_ipc::params::worker::{GetObserved, ListWorkers, WaitForWorkers};
 use messaging_ipc::results::worker::WaitedWorkers;
 use messaging_ipc::scalars::{Count, List, SessionKey};
 use messaging_ipc::shapes::{Activity, ActivityState, Observed, Worker};
+use messaging_worker::{Record, Stage};
 use serde::Serialize;
 use tokio::time::{Instant, timeout_at};
 

@@ -6,9 +6,9 @@ use std::path::Path;
 
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::one_line;
-use messaging_harness::offer::Offers;
-use messaging_harness::worker::{self, Record, Shelf, Stage, Worktree};
 use messaging_ipc::shapes::Worker;
+use messaging_worker::offer::Offers;
+use messaging_worker::{Record, Shelf, Stage, Worktree};
 use serde_json::json;
 
 use super::Caller;
@@ -91,7 +91,7 @@ pub(super) async fn run(
             let offers = Offers::read(&context.home()?).map(|file| file.offers).unwrap_or_default();
             let folders = offers.into_values().map(|offer| offer.cwd).chain([here()]);
             if is_person {
-                let known = worker::worktrees(&place);
+                let known = messaging_worker::worktrees(&place);
                 worktrees.extend(folders.flat_map(|folder| known.all_near(&folder)));
             }
             worktrees.sort_by(|one, other| one.path().cmp(other.path()));
@@ -141,7 +141,7 @@ pub(super) async fn run(
         }
 
         for (run, stage) in runs.into_iter().zip(stages) {
-            let _ = worker::log_path(&place, &run.worker.task).map(std::fs::remove_file);
+            let _ = messaging_worker::log_path(&place, &run.worker.task).map(std::fs::remove_file);
             let outcome = match stage {
                 Stage::Merged | Stage::Done => stage,
                 _ if force => Stage::Discarded,

@@ -6,7 +6,6 @@ use std::borrow::Borrow as _;
 use messaging_actions::review::{self, Restart};
 use messaging_core::code::Code;
 use messaging_core::{b64, random};
-use messaging_harness::worker::Record;
 use messaging_ipc::call::MsgSend;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::{Nothing, msg};
@@ -14,6 +13,7 @@ use messaging_ipc::results::session::Sent;
 use messaging_ipc::scalars::{Printable, Target};
 use messaging_ipc::shapes::{Content, Worker};
 use messaging_runtime::entropy::SystemRandom;
+use messaging_worker::Record;
 use serde_json::json;
 
 use super::Caller;

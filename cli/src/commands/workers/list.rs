@@ -2,10 +2,10 @@
 //! Spec: §11 "Workers"
 
 use messaging_core::peer_text::one_line;
-use messaging_harness::worker::{Stage, Waiting};
 use messaging_ipc::latest::{Workers, call};
 use messaging_ipc::params::worker::ListWorkers;
 use messaging_ipc::shapes::Worker;
+use messaging_worker::{Stage, Waiting};
 use serde::Serialize;
 use serde_json::json;
 

@@ -8,10 +8,8 @@ use messaging_actions::merge::{AfterMerge, PendingMerge};
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{neutral, one_line, terminal_safe};
-use messaging_harness::worker::{
-    MergeError, MergeOptions, Merged, WorkDiff, Worktree, failure, worktrees,
-};
 use messaging_ipc::shapes::Worker;
+use messaging_worker::{MergeError, MergeOptions, Merged, WorkDiff, Worktree, failure, worktrees};
 use serde_json::json;
 
 use super::review::{

@@ -9,9 +9,9 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{FenceKind, one_line, terminal_safe};
 use messaging_harness::folder;
-use messaging_harness::worker::{self, Record, Worktree};
 use messaging_ipc::shapes::Worker;
 use messaging_runtime::program::quoted;
+use messaging_worker::{Record, Worktree};
 use serde_json::json;
 
 use super::Caller;
@@ -27,7 +27,7 @@ pub(super) async fn logs(
     follow: bool,
 ) -> Result<Report, Fault> {
     let worker = caller.get(name).await?;
-    let path = worker::log_path(&context.place()?, &worker.task);
+    let path = messaging_worker::log_path(&context.place()?, &worker.task);
     let Some(mut file) = path.and_then(|path| folder::open(&path, false)) else {
         let missing = Fault::new(Code::NotFound, format!("worker {} has no log", worker.name));
         return Err(
@@ -72,7 +72,7 @@ pub(super) async fn or_only(
     let running =
         workers.iter().filter(|worker| worker.result.is_none() && worker.branch.is_some());
     let running = running.map(|worker| (worker.name.to_string(), "working".to_owned()));
-    let waiting = worker::Waiting::all(&context.place()?, &workers);
+    let waiting = messaging_worker::Waiting::all(&context.place()?, &workers);
     let waiting = waiting.iter().filter(|ended| ended.record.worker.branch.is_some());
     let waiting = waiting.map(|worker| (worker.record.handle().to_string(), worker.report()));
 
@@ -98,7 +98,7 @@ pub(super) fn worktree(place: &Place, worker: &Worker) -> Result<Worktree, Fault
             "see its changes with `git status`; `messaging spawn --worktree` keeps them apart.",
         ));
     };
-    worker::worktrees(place).containing(Path::new(cwd)).ok_or_else(|| {
+    messaging_worker::worktrees(place).containing(Path::new(cwd)).ok_or_else(|| {
         let next = match &worker.branch {
             Some(branch) if Record::of(place, worker.clone()).is_stranded() => {
                 format!(

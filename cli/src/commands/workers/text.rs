@@ -2,9 +2,9 @@
 //! Spec: §11 "Workers"
 
 use messaging_core::peer_text::{FenceKind, PeerText, one_line};
-use messaging_harness::worker::Stage;
 use messaging_ipc::latest::Activities;
 use messaging_ipc::shapes::{ActivityState, EndReason, Worker};
+use messaging_worker::Stage;
 
 use super::caller::Observation;
 use super::review::fenced;

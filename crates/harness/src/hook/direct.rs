@@ -24,7 +24,7 @@ use crate::turn::{SilentEnd, Turn};
 const STOP_WAIT: Duration = Duration::from_secs(600);
 
 /// Handles an event as a hook that `messaging setup` installed would, and returns its output.
-pub(crate) fn raise(harness: Harness, place: &Place, seat: &Found, event: Event) -> Option<Value> {
+pub fn raise(harness: Harness, place: &Place, seat: &Found, event: Event) -> Option<Value> {
     // A keeper leaves the ticket for a file itself, once the person has approved the call.
     let options = Options {
         pointers: true,
@@ -41,7 +41,7 @@ pub(crate) fn raise(harness: Harness, place: &Place, seat: &Found, event: Event)
 
 /// Begins a turn with `prompt`, and returns the text that the model must be sent along with it.
 /// `conversation` counts only if no hook has reported one, because the person may have just begun another.
-pub(crate) fn prompt(
+pub fn prompt(
     harness: Harness,
     place: &Place,
     seat: &Found,

@@ -15,10 +15,10 @@ use super::{Found, Record, folder, names, nearest, path_of, read, remove, scope}
 pub const VARIABLE: &str = "MESSAGING_WORKER";
 
 /// The variable that keeps a worker's hooks from waiting for answers to permission prompts.
-pub(crate) const NO_ASK: &str = "MESSAGING_WORKER_NO_ASK";
+pub const NO_ASK: &str = "MESSAGING_WORKER_NO_ASK";
 
 /// The variable that marks a plain command that the person started. No model reads its output.
-pub(crate) const PERSONS_COMMAND: &str = "MESSAGING_WORKER_PLAIN";
+pub const PERSONS_COMMAND: &str = "MESSAGING_WORKER_PLAIN";
 
 /// The files of a worker's seat. Dropping it removes them.
 #[derive(Debug)]
@@ -39,7 +39,7 @@ impl WorkerSeat {
     }
 
     /// Returns the seat that [`Self::take`] wrote under the worker's name.
-    pub(crate) fn found(&self) -> Option<Found> {
+    pub fn found(&self) -> Option<Found> {
         let path = self.0.first()?;
         Some(Found { record: read(path)?, shown: path.with_extension("shown") })
     }
@@ -152,7 +152,15 @@ pub(super) fn of_hook_in(folder: &Path, place: &Place, family: &Family) -> Optio
 }
 
 /// Returns this process as a seat records it, even if the process table cannot be read.
-pub(crate) fn this_process() -> Process {
+pub fn this_process() -> Process {
     let unknown = Process { pid: std::process::id(), start: 0 };
     Family::mine().map_or(unknown, |family| family.me)
+}
+
+/// The line before a prompt that the person did not type, which keeps it from being a command.
+pub const TASK_HEAD: &str = "Task:\n";
+
+/// Removes the head and the escapes that a worker's briefing gives a prompt that the person did not type.
+pub(crate) fn without_head(briefing: &str) -> Option<String> {
+    Some(briefing.strip_prefix(TASK_HEAD)?.replace("\\@", "@"))
 }

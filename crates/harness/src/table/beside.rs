@@ -15,11 +15,11 @@ use crate::setup::jsonc;
 
 /// What a harness would lose outside the checkout.
 #[derive(Debug)]
-pub(crate) struct Beside {
+pub struct Beside {
     /// The untracked files that it reads from the folders above its own.
-    pub(crate) copies: &'static [&'static str],
+    pub copies: &'static [&'static str],
     /// Passes on what the harness's own file says about the checkout, if it says anything.
-    pub(crate) trust: fn(&Moved<'_>) -> io::Result<Option<Trust>>,
+    pub trust: fn(&Moved<'_>) -> io::Result<Option<Trust>>,
 }
 
 impl Beside {
@@ -28,21 +28,23 @@ impl Beside {
 
 /// A worker that is about to start beside the checkout.
 #[derive(Debug)]
-pub(crate) struct Moved<'a> {
-    pub(crate) places: &'a Places,
+pub struct Moved<'a> {
+    /// Where the harnesses keep their settings.
+    pub places: &'a Places,
     /// The folder in the checkout that matches the worker's.
-    pub(crate) from: PathBuf,
+    pub from: PathBuf,
     /// The worker's folder.
-    pub(crate) to: &'a Path,
+    pub to: &'a Path,
     /// A folder for files that the harness must read, which is removed with the worktree.
-    pub(crate) state: PathBuf,
+    pub state: PathBuf,
 }
 
 /// How a harness is told whether to trust its folder.
 #[derive(Debug)]
-pub(crate) enum Trust {
+pub enum Trust {
     /// An argument before the caller's, which can override it.
     Argument(&'static str),
+    /// An environment variable.
     Variable(&'static str, OsString),
 }
 

@@ -11,8 +11,8 @@ use super::{Flags, HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerComman
 use crate::input::{Event, Moment};
 use crate::settings::{Form, Generated, Places, Scope, Target};
 use crate::tool_input::ToolInput;
+use crate::transcript::{CallEnd, Transcript};
 use crate::version::{Version, Versions};
-use crate::worker::transcript::{CallEnd, Transcript};
 
 const FOLDER: &str = "PI_CODING_AGENT_DIR";
 

@@ -7,9 +7,9 @@ use messaging_actions::overview::Overview;
 use messaging_actions::review::{Step, discard_question};
 use messaging_actions::{permission, words};
 use messaging_core::ids::SessionName;
-use messaging_harness::worker::{Preset, Stage, Waiting};
 use messaging_ipc::latest::Approval;
 use messaging_ipc::shapes::Worker;
+use messaging_worker::{Preset, Stage, Waiting};
 
 use super::{Act, Binding, Intent, Purpose, Recipient, bind, cancel, open_tasks, write_to_own};
 

@@ -3,8 +3,8 @@
 use messaging_actions::text::width;
 use messaging_actions::{permission, spelling, words};
 use messaging_core::ids::{SessionName, Ulid};
-use messaging_harness::worker::{Record, Waiting};
 use messaging_ipc::shapes::{Activity, TurnRole};
+use messaging_worker::{Record, Waiting};
 
 use super::{BAR, Writer};
 use crate::bindings::open_tasks;

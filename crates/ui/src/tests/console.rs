@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use messaging_actions::action::{Act, Recipient};
 use messaging_actions::review::Step;
-use messaging_harness::worker::Preset;
+use messaging_worker::Preset;
 use ratatui::backend::Backend as _;
 use serde_json::json;
 

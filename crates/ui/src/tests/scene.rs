@@ -5,8 +5,8 @@ use messaging_actions::names::Names;
 use messaging_actions::overview::{Listed, Overview};
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
-use messaging_harness::worker::{Record, Stage, Waiting};
 use messaging_ipc::results::notice::Counts;
+use messaging_worker::{Record, Stage, Waiting};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 

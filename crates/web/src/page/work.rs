@@ -6,8 +6,8 @@ use messaging_actions::review::{CHANGED, Outcome, Reviewer, Step, discard_questi
 use messaging_actions::workers::apart;
 use messaging_client::{Client, Place};
 use messaging_core::ids::Ulid;
-use messaging_harness::worker::{Record, Revision, Stage, Waiting, WorkDiff, failure};
 use messaging_ipc::scalars::SessionKey;
+use messaging_worker::{Record, Revision, Stage, Waiting, WorkDiff, failure};
 use serde::{Deserialize, Serialize};
 
 use super::{Action, Button, Card, Detail, Open, Reply, Tag, Tone, diff, markdown, spelling};

@@ -5,7 +5,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::tool_input::ToolInput;
-use crate::worker::transcript::{CallEnd, Transcript};
+use crate::transcript::{CallEnd, Transcript};
 
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]

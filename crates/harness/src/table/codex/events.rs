@@ -3,7 +3,7 @@
 
 use serde::Deserialize;
 
-use crate::worker::transcript::{CallEnd, Transcript};
+use crate::transcript::{CallEnd, Transcript};
 
 #[derive(Deserialize)]
 #[serde(tag = "type")]

@@ -6,15 +6,15 @@ use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 use std::time::Duration;
 
+use messaging_runtime::group;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use crate::seat::Found;
 use crate::tool_input::ToolInput;
+use crate::transcript::{CallEnd, Transcript};
 use crate::turn::{SilentEnd, Turn};
-use crate::worker::transcript::{CallEnd, Transcript};
-use messaging_runtime::group;
 
 /// How much of a transcript's end is read.
 const TAIL_BYTES: u64 = 256 << 10;

@@ -5,7 +5,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::tool_input::ToolInput;
-use crate::worker::transcript::{CallEnd, Transcript};
+use crate::transcript::{CallEnd, Transcript};
 
 /// The phrases that identify an error as a refusal. There is no other marker.
 const REFUSALS: [&str; 2] = ["a rule which prevents you", "rejected permission"];

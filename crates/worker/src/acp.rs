@@ -13,15 +13,15 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use messaging_client::Place;
+use messaging_harness::approval;
+use messaging_harness::hook::direct;
+use messaging_harness::input::{Event, Harness, Moment};
+use messaging_harness::seat::{Found, worker};
+use messaging_harness::tool_input::ToolCall;
+use messaging_harness::transcript::{Transcript, lock};
 use messaging_runtime::program;
 use serde_json::{Value, json};
 
-use super::transcript::{Transcript, lock};
-use crate::approval;
-use crate::hook::direct;
-use crate::input::{Event, Harness, Moment};
-use crate::seat::{Found, worker};
-use crate::tool_input::ToolCall;
 use client::{Client, Host, Opening};
 use connection::{Input, Output};
 
@@ -160,7 +160,9 @@ impl Host for Keeper<'_> {
             return true;
         }
         self.was_denied |= decision["behavior"] == "deny";
-        let reason = decision["message"].as_str().filter(|message| *message != crate::hook::DENIED);
+        let reason = decision["message"]
+            .as_str()
+            .filter(|message| *message != messaging_harness::hook::DENIED);
         let detail = call.detail().map(|detail| detail.as_str().to_owned()).unwrap_or_default();
         let about = format!("About your call `{} {detail}`:", call.tool.as_str());
         self.denials.extend(reason.map(|reason| format!("{about} {reason}")));
@@ -171,7 +173,7 @@ impl Host for Keeper<'_> {
         let mut denials = std::mem::take(&mut self.denials);
         // OpenCode ends its turn at a denial, which would leave the task without a result.
         if std::mem::take(&mut self.was_denied) && denials.is_empty() && answer.trim().is_empty() {
-            denials.push(crate::hook::DENIED.to_owned());
+            denials.push(messaging_harness::hook::DENIED.to_owned());
         }
         if !denials.is_empty() {
             return Some(format!("{}\n\n{RESTATE}", denials.join("\n")));

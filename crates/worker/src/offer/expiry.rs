@@ -4,12 +4,13 @@
 use std::io;
 
 use messaging_client::Place;
+use messaging_harness::transcript::log;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::worker::Retire;
 use messaging_runtime::clock;
 
 use super::serve::{Server, apart};
-use crate::worker::{Record, Refused, Shelf, Stage, log};
+use crate::{Record, Refused, Shelf, Stage};
 
 /// How long a worktree is kept after its worker's last result, in ms.
 const KEPT_MS: u64 = 7 * 86_400_000;

@@ -4,23 +4,27 @@
 //!
 //! The keeper is a new process of the calling program, so the worker inherits the caller's
 //! environment and sandbox. See `docs/decisions/0070-a-keeper-for-each-worker.md`.
+//!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
+//! `preset` and `launch` build the command line, `keeper` supervises it, and `acp` talks to an agent that speaks ACP.
+//! `record` stores an ended worker, `stage` judges its work, and `rest` and `resume` continue it. [`offer`] starts a
+//! worker for each task that a teammate sends.
+#![forbid(unsafe_code)]
 
 mod acp;
 mod daemon;
 mod gate;
 mod keeper;
 mod launch;
-pub(crate) mod log;
+pub mod offer;
 mod preset;
 mod record;
 mod rest;
 mod resume;
 mod stage;
-mod tail;
-pub(crate) mod transcript;
 mod worktree;
 
-use crate::table::Harness;
 use std::ffi::OsString;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
@@ -30,6 +34,9 @@ use messaging_client::{ClientError, Place};
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::{ChannelName, ClientKind, GroupName, SessionName, Ulid};
 use messaging_core::peer_text::one_line;
+use messaging_harness::seat;
+use messaging_harness::table::Harness;
+pub use messaging_harness::transcript::log::path as log_path;
 use messaging_ipc::params::worker::{PROMPT_BYTES, Spawn};
 use messaging_ipc::results::worker::Spawned;
 use messaging_ipc::scalars::{List, Printable, SessionKey, Str};
@@ -37,18 +44,15 @@ use messaging_ipc::shapes::{A2aObject, WorkerScope};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::group::{self, KEEPER};
 use messaging_runtime::{files, follow, program};
-use serde::{Deserialize, Serialize};
-
-use crate::seat;
-use daemon::Daemon;
-pub use log::path as log_path;
 pub use messaging_worktree::git::set_git_path;
 pub use messaging_worktree::{
     Draft, MergeError, MergeOptions, MergePlan, Merged, Revision, Work, WorkDiff, Worktree,
     Worktrees,
 };
+use serde::{Deserialize, Serialize};
+
+use daemon::Daemon;
 pub use preset::Preset;
-pub(crate) use preset::without_head;
 pub use record::{Record, Shelf};
 pub use stage::{Stage, Waiting, failure};
 pub use worktree::worktrees;

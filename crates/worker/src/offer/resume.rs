@@ -5,6 +5,7 @@ use std::path::Path;
 
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
+use messaging_harness::table::Harness;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::results::offer::OfferTask;
@@ -13,8 +14,7 @@ use messaging_ipc::shapes::Worker;
 use super::extension;
 use super::file::Offer;
 use super::serve::Server;
-use crate::table::Harness;
-use crate::worker::{Refused, Worktrees, worktrees};
+use crate::{Refused, Worktrees, worktrees};
 
 const UNKNOWN: &str =
     "This offer has no worker for the earlier task of your device. Send a new task.";

@@ -5,17 +5,16 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use messaging_client::Place;
+use messaging_harness::settings::{Places, Scope};
+use messaging_harness::table::Harness;
+use messaging_harness::table::beside::{Moved, Trust};
 use messaging_worktree::{Draft, Worktree, Worktrees};
-
-use crate::settings::{Places, Scope};
-use crate::table::Harness;
-use crate::table::beside::{Moved, Trust};
 
 /// Returns the worktrees of a daemon's workers.
 #[must_use]
 pub fn worktrees(place: &Place) -> Worktrees {
     // A user without any state folder can start no worker, and nothing can be created below this path.
-    let state = crate::folder::of(place).unwrap_or_else(|| "/dev/null".into());
+    let state = messaging_harness::folder::of(place).unwrap_or_else(|| "/dev/null".into());
     Worktrees::new(state, project_settings(None))
 }
 

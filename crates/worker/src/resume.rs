@@ -5,12 +5,12 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use messaging_core::code::Code;
+use messaging_harness::table::Harness;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::Worker;
 
 use super::record::Options;
 use super::{Job, Preset, Record, Refused, Request};
-use crate::table::Harness;
 
 impl Job {
     /// Replaces an agent's prompt, and the conversation that it continues.

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Socket};
 use messaging_core::code::Code;
+use messaging_harness::seat;
 use messaging_ipc::call::WorkerRest;
 use messaging_ipc::params::worker::{Rest, Spawn};
 use messaging_ipc::results::worker::Rested;
@@ -19,7 +20,6 @@ use messaging_runtime::entropy::SystemRandom;
 
 use super::Plan;
 use super::daemon::{CALL, Daemon};
-use crate::seat;
 
 /// The longest rest, in case the daemon stays away.
 const LONGEST: Duration = Duration::from_secs(86_400);

@@ -7,14 +7,14 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use messaging_core::peer_text::one_line;
+use messaging_harness::approval;
+use messaging_harness::seat::worker::TASK_HEAD;
+use messaging_harness::settings::Places;
+use messaging_harness::table::{Harness, Run};
+use messaging_harness::transcript::EventReader;
 use messaging_ipc::shapes::Worker;
 use messaging_worktree::SUBJECT_LABEL;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-
-use super::transcript::EventReader;
-use crate::approval;
-use crate::settings::Places;
-use crate::table::{Flags, Harness, Run};
 
 /// A harness that can be a worker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -196,14 +196,6 @@ pub(super) fn briefing(
     )
 }
 
-/// The line before a prompt that the person did not type, which keeps it from being a command.
-const TASK_HEAD: &str = "Task:\n";
-
-/// Removes the head and the escapes that [`briefing`] gives a prompt that the person did not type.
-pub(crate) fn without_head(briefing: &str) -> Option<String> {
-    Some(briefing.strip_prefix(TASK_HEAD)?.replace("\\@", "@"))
-}
-
 /// A worker's command line and the settings that depend on it.
 #[derive(Debug, Default)]
 pub(super) struct Invocation {
@@ -215,21 +207,6 @@ pub(super) struct Invocation {
     pub(super) reader: Option<EventReader>,
     /// A note for the person about what the worker may do.
     pub(super) note: Option<String>,
-}
-
-impl Flags {
-    /// Whether these flags should be added, because none of the caller's arguments overrides them.
-    pub(crate) fn apply_to(&self, extra: &[OsString]) -> bool {
-        let sets = |argument: &str, name: &str| {
-            // A short option may be joined to its value.
-            argument.split('=').take(2).any(|word| word == name)
-                || (name.len() == 2 && argument.starts_with(name))
-        };
-        !extra
-            .iter()
-            .filter_map(|argument| argument.to_str())
-            .any(|argument| self.unless.iter().any(|name| sets(argument, name)))
-    }
 }
 
 #[cfg(test)]

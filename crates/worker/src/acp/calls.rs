@@ -5,12 +5,11 @@ use std::collections::BTreeMap;
 use std::io::Cursor;
 use std::rc::Rc;
 
+use messaging_harness::tool_input::ToolCall;
 use messaging_ipc::params::activity::INPUT_BYTES;
 use messaging_ipc::scalars::Str;
 use serde::Deserialize;
 use serde_json::{Value, json};
-
-use crate::tool_input::ToolCall;
 
 /// How many unfinished calls are remembered.
 const OPEN_CALLS: usize = 256;

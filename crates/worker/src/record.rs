@@ -12,6 +12,7 @@ use std::{fs, mem};
 use messaging_client::Place;
 use messaging_core::ids::{ChannelName, GroupName, SessionName, Ulid};
 use messaging_core::output;
+use messaging_harness::folder;
 use messaging_ipc::params::worker::Finish;
 use messaging_ipc::shapes::{Observed, Worker, WorkerResult, WorkerState};
 use messaging_runtime::family::Process;
@@ -19,7 +20,6 @@ use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
 use super::{Job, Plan, Stage, Worktree, Worktrees, worktrees};
-use crate::folder;
 
 /// The size limit of a record.
 const RECORD_BYTES: u64 = 4 << 20;
@@ -253,7 +253,7 @@ impl Record {
         let worktrees = Some(worktrees(&plan.daemon.place()));
         Self {
             options,
-            keeper: Some(crate::seat::worker::this_process()),
+            keeper: Some(messaging_harness::seat::worker::this_process()),
             worktrees,
             ..worker.into()
         }

@@ -26,7 +26,7 @@ pub fn path(place: &Place, task: &Ulid) -> Option<PathBuf> {
 }
 
 /// Deletes the logs whose last line is older than 30 days.
-pub(crate) fn remove_old(place: &Place) {
+pub fn remove_old(place: &Place) {
     let logs =
         folder::of(place).map(|folder| folder.join("logs")).filter(|logs| folder::is_usable(logs));
     for entry in logs.and_then(|logs| fs::read_dir(logs).ok()).into_iter().flatten().flatten() {
@@ -46,14 +46,16 @@ fn is_log(path: &std::path::Path) -> bool {
 
 /// One of the two streams that a log interleaves by lines.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Stream {
+pub enum Stream {
+    /// Standard output.
     Output,
+    /// Standard error.
     Errors,
 }
 
 /// A log that is being written. Without a file it drops everything.
 #[derive(Debug, Default)]
-pub(super) struct Log {
+pub struct Log {
     file: Option<File>,
     written: usize,
     pending: [Vec<u8>; 2],
@@ -61,7 +63,7 @@ pub(super) struct Log {
 
 impl Log {
     /// Creates a task's log, and deletes the logs that are too old.
-    pub(super) fn create(place: &Place, task: &Ulid) -> Self {
+    pub fn create(place: &Place, task: &Ulid) -> Self {
         let create = || {
             let path = path(place, task)?;
             path.parent().filter(|logs| folder::prepare(logs))?;
@@ -72,7 +74,7 @@ impl Log {
     }
 
     /// Adds bytes. Only whole lines are written, because half a credential would not be recognised.
-    pub(super) fn push(&mut self, stream: Stream, bytes: &[u8]) {
+    pub(crate) fn push(&mut self, stream: Stream, bytes: &[u8]) {
         if self.file.is_none() {
             return;
         }
@@ -88,14 +90,14 @@ impl Log {
     }
 
     /// Ends an unfinished line.
-    pub(super) fn end_line(&mut self, stream: Stream) {
+    pub(crate) fn end_line(&mut self, stream: Stream) {
         if self.pending[stream as usize].last().is_some_and(|last| *last != b'\n') {
             self.push(stream, b"\n");
         }
     }
 
     /// Writes the remaining buffered text.
-    pub(super) fn flush(&mut self) {
+    pub fn flush(&mut self) {
         for stream in [Stream::Output, Stream::Errors] {
             self.end_line(stream);
         }

@@ -10,12 +10,11 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use crate::save;
-use crate::worker::{self, Job, Offered, Preset, Refused, Request};
 use messaging_client::{Client, ClientError, Place, Socket};
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, ClientKind, SessionName, Ulid};
 use messaging_core::task::TaskState;
+use messaging_harness::save;
 use messaging_ipc::call::MsgSend;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::inbox::{Ack, AckStage, GetItem, ListItems};
@@ -36,6 +35,7 @@ use tokio::time::timeout;
 use super::decide::{Action, Mail, Progress, State, decide};
 use super::extension::first_task;
 use super::file::{Offer, Offers};
+use crate::{Job, Offered, Preset, Refused, Request};
 
 /// The time between two passes while a task is open. No event tells that a worker waits for
 /// approval, or that an hourly limit has passed.
@@ -267,7 +267,7 @@ impl Server<'_> {
             ..Request::new(offer.key.clone(), job, cwd.to_owned())
         };
         let place = self.place.clone();
-        match apart(move || worker::start(&place, request)).await? {
+        match apart(move || crate::start(&place, request)).await? {
             // The device runs its maximum of workers, or the daemon is stopping. The task stays queued.
             Err(refused) if matches!(refused.code, Code::RateLimited | Code::DaemonUnavailable) => {
                 Ok(())

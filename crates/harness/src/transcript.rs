@@ -1,6 +1,9 @@
 //! Collects a worker's output, log and observed facts from its two streams.
 //! Spec: §11 "Workers"
 
+pub mod log;
+mod tail;
+
 use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, Read};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -9,8 +12,8 @@ use messaging_core::peer_text::one_line;
 use messaging_core::secrets;
 use messaging_ipc::shapes::Observed;
 
-use super::log::{Log, Stream};
-use super::tail::Tail;
+use log::{Log, Stream};
+use tail::Tail;
 
 /// The longest event that is read. A longer one holds a large file, and is skipped.
 const EVENT_BYTES: u64 = 8 << 20;
@@ -18,30 +21,36 @@ const EVENT_BYTES: u64 = 8 << 20;
 const OPEN_CALLS: usize = 1_000;
 
 /// Reads one line of a harness's JSON output. An error skips the line.
-pub(crate) type EventReader = fn(&[u8], &mut Transcript) -> serde_json::Result<()>;
+pub type EventReader = fn(&[u8], &mut Transcript) -> serde_json::Result<()>;
 
 /// How a tool call ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CallEnd {
+pub enum CallEnd {
+    /// It succeeded.
     Done,
+    /// It ran, and failed.
     Failed,
+    /// It was not permitted.
     Refused,
 }
 
 /// A worker's output, in bounded memory.
 #[derive(Debug, Default)]
-pub(crate) struct Transcript {
+pub struct Transcript {
     /// A command's standard output, or a model's text.
-    pub(super) output: Tail,
-    pub(super) errors: Tail,
-    pub(super) log: Log,
-    pub(crate) observed: Observed,
+    pub output: Tail,
+    /// Standard error.
+    pub errors: Tail,
+    /// The worker's log file.
+    pub log: Log,
+    /// What its tool calls and git show.
+    pub observed: Observed,
     /// Whether the model's last request failed, for a harness that exits with status 0 even then.
-    pub(crate) has_failed: bool,
+    pub has_failed: bool,
     /// The harness's id of the conversation.
-    pub(super) conversation: Option<String>,
+    pub conversation: Option<String>,
     /// Set for an ACP agent that cannot load a conversation.
-    pub(super) is_unresumable: bool,
+    pub is_unresumable: bool,
     /// The description of each running tool call, by its id.
     calls: BTreeMap<String, String>,
 }
@@ -61,31 +70,32 @@ impl Transcript {
     }
 
     /// Appends to the model's answer, for harnesses that do not mark which message is the last.
-    pub(crate) fn say_more(&mut self, text: &str) {
+    pub fn say_more(&mut self, text: &str) {
         // Push it in pieces, because the log and the tail each copy what they are given.
         text.as_bytes().chunks(65_536).for_each(|piece| self.push(Stream::Output, piece));
     }
 
     /// Replaces the answer.
-    pub(crate) fn answer(&mut self, text: &str) {
+    pub fn answer(&mut self, text: &str) {
         self.output = Tail::default();
         self.output.push(text.as_bytes());
         self.output.end_line();
     }
 
     /// Ends the answer's last line, and returns the answer.
-    pub(super) fn end_answer(&mut self) -> String {
+    pub fn end_answer(&mut self) -> String {
         self.output.end_line();
         self.log.end_line(Stream::Output);
         self.output.cleaned(messaging_core::output::RESULT_BYTES).0
     }
 
     /// Records an error of the harness, as if it had been printed on standard error.
-    pub(crate) fn error(&mut self, message: &str) {
+    pub fn error(&mut self, message: &str) {
         self.push(Stream::Errors, format!("{message}\n").as_bytes());
     }
 
-    pub(crate) fn begin_call(&mut self, id: String, tool: &str, detail: &str) {
+    /// Logs a tool call, and tracks it until it ends.
+    pub fn begin_call(&mut self, id: String, tool: &str, detail: &str) {
         // Redact before truncating, because a truncated credential would not be recognised.
         let call = one_line(&secrets::redact(format!("{tool} {detail}").trim_end()), 1_000);
         self.output.end_line();
@@ -96,7 +106,7 @@ impl Transcript {
     }
 
     /// Records a call's end. Repeated ends of the same call are ignored.
-    pub(crate) fn end_call(&mut self, id: &str, end: CallEnd) {
+    pub fn end_call(&mut self, id: &str, end: CallEnd) {
         let Some(call) = self.calls.remove(id) else { return };
         let (list, word) = match end {
             CallEnd::Done => return,
@@ -127,12 +137,13 @@ impl Transcript {
     }
 }
 
-pub(super) fn lock(transcript: &Mutex<Transcript>) -> MutexGuard<'_, Transcript> {
+/// Locks a transcript, also after a panic.
+pub fn lock(transcript: &Mutex<Transcript>) -> MutexGuard<'_, Transcript> {
     transcript.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Reads a stream of plain text to its end.
-pub(super) fn read_text(mut pipe: impl Read, stream: Stream, transcript: &Mutex<Transcript>) {
+pub fn read_text(mut pipe: impl Read, stream: Stream, transcript: &Mutex<Transcript>) {
     let mut chunk = vec![0; 65_536];
     loop {
         match pipe.read(&mut chunk) {
@@ -145,7 +156,7 @@ pub(super) fn read_text(mut pipe: impl Read, stream: Stream, transcript: &Mutex<
 
 /// Reads a stream of JSON events to its end. A line that is not a JSON object counts as plain
 /// output.
-pub(super) fn read_events(pipe: impl Read, reader: EventReader, transcript: &Mutex<Transcript>) {
+pub fn read_events(pipe: impl Read, reader: EventReader, transcript: &Mutex<Transcript>) {
     let mut pipe = BufReader::new(pipe);
     let mut line = Vec::new();
     while let Ok(read @ 1..) = pipe.by_ref().take(EVENT_BYTES).read_until(b'\n', &mut line) {
@@ -165,19 +176,15 @@ pub(super) fn read_events(pipe: impl Read, reader: EventReader, transcript: &Mut
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::worker::Preset;
+    use crate::table::Harness;
 
     #[test]
     fn endless_broken_and_unknown_events_are_skipped_and_plain_lines_are_kept() {
-        for preset in Preset::every() {
+        for command in Harness::EVERY.iter().filter_map(|harness| harness.row().worker.as_ref()) {
             let endless = io::repeat(b'{').take(3 * EVENT_BYTES);
             let rest = &b"\n{\"type\":\"new\"}\n{\"type\":\"result\",\"result\":7\n\xff plain"[..];
             let transcript = Mutex::default();
-            read_events(
-                endless.chain(rest),
-                preset.harness().row().worker.as_ref().unwrap().read,
-                &transcript,
-            );
+            read_events(endless.chain(rest), command.read, &transcript);
             assert_eq!(
                 lock(&transcript).output.cleaned(99),
                 ("\u{fffd} plain\n".to_owned(), false)

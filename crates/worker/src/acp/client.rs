@@ -6,6 +6,9 @@
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use messaging_harness::input::Moment;
+use messaging_harness::tool_input::{ToolCall, ToolInput};
+use messaging_harness::transcript::{CallEnd, Transcript, lock};
 use messaging_ipc::scalars::Str;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -13,9 +16,6 @@ use serde_json::{Value, json};
 
 use super::calls::{Calls, Update};
 use super::connection::{Failure, Input, Message, Output, RpcError, excerpt};
-use crate::input::Moment;
-use crate::tool_input::{ToolCall, ToolInput};
-use crate::worker::transcript::{CallEnd, Transcript, lock};
 
 const VERSION: u64 = 1;
 /// How many requests for unknown methods get an error, before the agent counts as broken.

@@ -5,7 +5,6 @@
 
 use std::path::Path;
 
-use crate::worker::Worktree;
 use messaging_client::files::{self, Outgoing, Source};
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
@@ -22,7 +21,7 @@ use messaging_ipc::shapes::{Part, Worker};
 use super::decide::outcome;
 use super::extension::Facts;
 use super::serve::{Server, apart};
-use crate::worker::Refused;
+use crate::{Refused, Worktree};
 
 const PATCH: &str = "changes.patch";
 const PATCH_TYPE: &str = "text/x-diff";
@@ -63,7 +62,7 @@ impl Server<'_> {
         }
         if worker.branch.is_some()
             && let Some(cwd) = worker.cwd.as_deref()
-            && let Some(worktree) = crate::worker::worktrees(&self.place).containing(Path::new(cwd))
+            && let Some(worktree) = crate::worktrees(&self.place).containing(Path::new(cwd))
         {
             let notes = self.attach_changes(task, worker, worktree, &facts).await;
             sent.push(("patch", notes.map(|notes| lines.extend(notes))));

@@ -6,24 +6,24 @@ use std::io::{self, BufRead as _, Write as _};
 use std::process::{Child, Stdio};
 
 use messaging_core::ids::ClientKind;
+use messaging_harness::save;
+use messaging_harness::seat::Record;
+use messaging_harness::seat::worker::{self, WorkerSeat};
+use messaging_harness::settings::Places;
+use messaging_harness::setup::hidden_home;
+use messaging_harness::table::beside::Trust;
+use messaging_harness::table::{Harness, Run};
+use messaging_harness::transcript::EventReader;
 use messaging_ipc::params::worker::Start;
 use messaging_ipc::shapes::{SessionTier, Worker};
 use messaging_runtime::group::Group;
 use messaging_runtime::program;
+use messaging_worktree::git;
 use tempfile::NamedTempFile;
 
 use super::gate::{self, Order};
 use super::preset::{Invocation, briefing};
-use super::transcript::EventReader;
 use super::{GATE, Job, Offered, Plan, Refused, Worktree, acp};
-use crate::save;
-use crate::seat::Record;
-use crate::seat::worker::{self, WorkerSeat};
-use crate::settings::Places;
-use crate::setup::hidden_home;
-use crate::table::beside::Trust;
-use crate::table::{Harness, Run};
-use messaging_worktree::git;
 
 /// A command that has been started.
 pub(super) struct Launched {
@@ -66,7 +66,8 @@ pub(super) fn launch(
     let (invocation, input) = match job {
         Job::Command(argv) => (Invocation { argv, ..Invocation::default() }, None),
         Job::Harness { preset, prompt, extra, resume } => {
-            let folder = crate::folder::of(&daemon.place()).ok_or(io::ErrorKind::NotFound)?;
+            let folder =
+                messaging_harness::folder::of(&daemon.place()).ok_or(io::ErrorKind::NotFound)?;
             let mut file = NamedTempFile::new_in(&folder)?;
             file.write_all(
                 briefing(preset.harness(), &prompt, is_typed, is_titled, worker).as_bytes(),

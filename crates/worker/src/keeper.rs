@@ -14,6 +14,8 @@ use std::time::{Duration, Instant};
 
 use messaging_core::code::Code;
 use messaging_core::output::{OUTPUT_BYTES, RESULT_BYTES, STDERR_BYTES};
+use messaging_harness::transcript::log::{Log, Stream};
+use messaging_harness::transcript::{self, Transcript, lock};
 use messaging_ipc::latest::call::{WorkerFinish, WorkerReport, WorkerSpawn, WorkerWatch};
 use messaging_ipc::params::worker::{End, Finish, Report, Watch};
 use messaging_ipc::results::worker::Spawned;
@@ -21,16 +23,14 @@ use messaging_ipc::scalars::{SessionKey, Str};
 use messaging_ipc::shapes::{EndReason, Worker};
 use messaging_runtime::group::{self, GRACE, Group};
 use messaging_runtime::program;
+use messaging_worktree::{Claimed, suggested_subject};
 
 use super::acp::Agent;
 use super::daemon::{CALL, Daemon, RETRY};
 use super::launch::{Format, Launched, launch};
-use super::log::{Log, Stream};
 use super::record::{Record, Shelf};
-use super::transcript::{self, Transcript, lock};
 use super::worktree::{harness_files, worktrees};
 use super::{Plan, Refused, Started, gate, rest};
-use messaging_worktree::{Claimed, suggested_subject};
 
 /// How long a command's leftover processes have to exit, and how long its pipes are read after
 /// that.

@@ -11,16 +11,16 @@ const RAW_BYTES: usize = 4 * output::RESULT_BYTES;
 
 /// The last bytes of a stream.
 #[derive(Debug, Default)]
-pub(super) struct Tail {
+pub struct Tail {
     bytes: VecDeque<u8>,
     dropped: bool,
     /// Whether bytes came since the last [`cleaned`](Self::cleaned).
-    pub(super) is_new: bool,
+    pub is_new: bool,
 }
 
 impl Tail {
     /// Appends bytes, and drops the oldest past the limit.
-    pub(super) fn push(&mut self, bytes: &[u8]) {
+    pub fn push(&mut self, bytes: &[u8]) {
         self.bytes.extend(bytes);
         let excess = self.bytes.len().saturating_sub(RAW_BYTES);
         self.bytes.drain(..excess);
@@ -29,14 +29,14 @@ impl Tail {
     }
 
     /// Ends an unfinished line.
-    pub(super) fn end_line(&mut self) {
+    pub fn end_line(&mut self) {
         if self.bytes.back().is_some_and(|last| *last != b'\n') {
             self.push(b"\n");
         }
     }
 
     /// Returns the cleaned last `limit` bytes, and whether more came before them.
-    pub(super) fn cleaned(&mut self, limit: usize) -> (String, bool) {
+    pub fn cleaned(&mut self, limit: usize) -> (String, bool) {
         self.is_new = false;
         let raw = String::from_utf8_lossy(self.bytes.make_contiguous());
         // Drop a first word that was cut off. It may be the end of a credential, which would no

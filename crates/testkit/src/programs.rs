@@ -5,8 +5,9 @@
 //! in place. [`Directory`] is a relay with its account service, and [`OpenCode`] is a mock service
 //! that the daemon calls. [`Ipc`] is a blocking daemon client for sequential tests. [`Terminal`]
 //! runs a program in a pseudo-terminal. [`Spine`] is a tau spine, and [`TauPeer`] sends to it. Each
-//! process is killed on drop.
+//! process is killed on drop. [`CommandOutput`] is the result of a command that ran to its end.
 
+mod command;
 mod daemon;
 mod directory;
 mod ipc;
@@ -16,6 +17,7 @@ mod relay;
 mod tau;
 mod terminal;
 
+pub use command::CommandOutput;
 pub use daemon::Daemon;
 pub use directory::Directory;
 pub use ipc::{Ipc, Refused};

@@ -3,9 +3,10 @@
 
 use std::fs;
 
+use messaging_testkit::programs::CommandOutput;
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, Ran, failure, wait};
+use crate::harness::{House, Machine, OutputExt as _, failure, wait};
 use crate::shells::{Harness, refused};
 
 /// The commands in the row of the manual's table that starts with `who`.
@@ -33,7 +34,7 @@ fn example(machine: &Machine, command: &str) -> String {
 }
 
 /// Runs all examples in one script, and returns those that the caller was allowed to run.
-fn admitted(examples: &[String], run: impl FnOnce(&str) -> Ran) -> Vec<String> {
+fn admitted(examples: &[String], run: impl FnOnce(&str) -> CommandOutput) -> Vec<String> {
     let lines = examples.iter().map(|line| {
         let line = line.replacen("messaging", "messaging --yes --timeout 5", 1);
         format!("said=$({line} 2>&1 < /dev/null); printf '%s ' $? $said; echo\n")

@@ -3,12 +3,13 @@
 
 use std::thread;
 
+use messaging_testkit::programs::CommandOutput;
 use serde_json::{Value, json};
 
-use crate::harness::{House, Ran, wait};
+use crate::harness::{House, OutputExt as _, wait};
 
 #[track_caller]
-fn document(ran: &Ran) -> Value {
+fn document(ran: &CommandOutput) -> Value {
     serde_json::from_str(&ran.stdout).unwrap_or_else(|_| panic!("{ran:?}"))
 }
 

@@ -6,7 +6,7 @@ use std::fs;
 use messaging_core::b64;
 use serde_json::Value;
 
-use crate::harness::{House, Machine, wait};
+use crate::harness::{House, Machine, OutputExt as _, wait};
 
 /// Returns 200 lines with backticks, variables, quotes, CRLF, tabs, a right-to-left mark, an escape
 /// sequence and characters from several Unicode planes.

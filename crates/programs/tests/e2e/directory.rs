@@ -12,12 +12,12 @@ use std::collections::BTreeSet;
 use std::process::Command;
 use std::thread;
 
-use messaging_testkit::programs::Directory;
+use messaging_testkit::programs::{CommandOutput, Directory};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::agents::{Agent, program};
-use crate::harness::{Machine, Ran, executable, failure, short_folder, wait};
+use crate::harness::{Machine, executable, failure, short_folder, wait};
 
 /// A directory and a folder for the devices' homes.
 struct Town {
@@ -62,7 +62,7 @@ impl Town {
     }
 
     /// Runs a command and approves every sign-in that it requests.
-    fn signing(&self, account: &str, machine: &Machine, args: &[&str]) -> Ran {
+    fn signing(&self, account: &str, machine: &Machine, args: &[&str]) -> CommandOutput {
         let mut ipc = machine.ipc();
         let mut decided = BTreeSet::new();
         thread::scope(|scope| {

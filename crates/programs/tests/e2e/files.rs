@@ -19,7 +19,7 @@ use messaging_testkit::programs::{Http, Terminal};
 use serde_json::{Value, json};
 
 use crate::agents::{Agent, program};
-use crate::harness::{House, Machine, command, run, wait};
+use crate::harness::{House, Machine, OutputExt as _, command, run, wait};
 
 const SEGMENT: usize = 2 << 20;
 

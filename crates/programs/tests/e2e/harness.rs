@@ -1,13 +1,14 @@
 //! The test harness: one relay, any number of devices with their daemons, and each device's CLI.
 
-use std::fmt::Debug;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
 
-use messaging_testkit::programs::{Daemon, Ipc, Process, Refused, Relay, WAIT_TIMEOUT, until};
+use messaging_testkit::programs::{
+    CommandOutput, Daemon, Ipc, Process, Refused, Relay, WAIT_TIMEOUT, until,
+};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -134,12 +135,12 @@ impl Machine {
     }
 
     /// Runs `messaging` on this home.
-    pub(crate) fn run(&self, args: &[&str]) -> Ran {
+    pub(crate) fn run(&self, args: &[&str]) -> CommandOutput {
         self.fed(b"", args)
     }
 
     /// Runs `messaging` on this home with `stdin` as its input.
-    pub(crate) fn fed(&self, stdin: &[u8], args: &[&str]) -> Ran {
+    pub(crate) fn fed(&self, stdin: &[u8], args: &[&str]) -> CommandOutput {
         run(command(&self.home, args), stdin)
     }
 
@@ -165,7 +166,7 @@ impl Machine {
         self.run(args).failure()
     }
 
-    pub(crate) fn join(&self, ticket: &str, label: &str) -> Ran {
+    pub(crate) fn join(&self, ticket: &str, label: &str) -> CommandOutput {
         self.fed(ticket.as_bytes(), &["team", "join", "--label", label])
     }
 
@@ -352,53 +353,26 @@ pub(crate) fn command(home: &Path, args: &[&str]) -> Command {
 }
 
 /// Runs a command with `stdin` as its input.
-pub(crate) fn run(mut command: Command, stdin: &[u8]) -> Ran {
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = command.spawn().unwrap();
-    let mut input = child.stdin.take().unwrap();
-    let output = std::thread::scope(|scope| {
-        // A command that needs no input may exit before the write.
-        scope.spawn(move || {
-            let _ = input.write_all(stdin);
-        });
-        child.wait_with_output().unwrap()
-    });
-    Ran::of(output)
+pub(crate) fn run(mut command: Command, stdin: &[u8]) -> CommandOutput {
+    CommandOutput::run(&mut command, stdin).unwrap()
 }
 
-/// A command's output and exit status.
-pub(crate) struct Ran {
-    pub(crate) stdout: String,
-    pub(crate) stderr: String,
-    pub(crate) status: i32,
-}
-
-impl Ran {
-    pub(crate) fn of(output: Output) -> Self {
-        let text = |bytes| String::from_utf8(bytes).unwrap();
-        Self {
-            stdout: text(output.stdout),
-            stderr: text(output.stderr),
-            status: output.status.code().unwrap_or(-1),
-        }
-    }
-
+/// Reads the result of a command.
+pub(crate) trait OutputExt {
     /// Returns a failure's exit status and error code. Stderr must have two lines: the error code,
     /// then the suggested next step.
+    fn failure(&self) -> (i32, String);
+}
+
+impl OutputExt for CommandOutput {
     #[track_caller]
-    pub(crate) fn failure(&self) -> (i32, String) {
+    fn failure(&self) -> (i32, String) {
         assert_ne!(self.status, 0, "{self:?}");
         let lines: Vec<&str> = self.stderr.lines().collect();
         let [first, next] = lines[..] else { panic!("not two lines: {self:?}") };
         assert!(next.starts_with("Next: "), "{self:?}");
         let (code, _) = first.split_once(": ").unwrap_or_else(|| panic!("no code: {self:?}"));
         (self.status, code.to_owned())
-    }
-}
-
-impl Debug for Ran {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "status {}\n{}[stderr]\n{}", self.status, self.stdout, self.stderr)
     }
 }
 
@@ -448,7 +422,7 @@ impl Drop for Following {
     }
 }
 
-/// Builds an expected failure, to compare with [`Ran::failure`].
+/// Builds an expected failure, to compare with [`OutputExt::failure`].
 pub(crate) fn failure(status: i32, code: &str) -> (i32, String) {
     (status, code.to_owned())
 }

@@ -9,7 +9,7 @@ use std::thread;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::harness::{House, Machine, command, failure, run, short_folder, wait};
+use crate::harness::{House, Machine, OutputExt as _, command, failure, run, short_folder, wait};
 
 /// The longest home path whose socket paths the OS accepts.
 const MOST: usize = if cfg!(target_os = "linux") { 92 } else { 88 };

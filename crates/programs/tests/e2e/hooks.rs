@@ -2,12 +2,12 @@
 //! receipts senders get.
 //! Spec: §11 "After-tool delivery", §8.4
 
-use messaging_testkit::programs::{WAIT_TIMEOUT, until};
+use messaging_testkit::programs::{CommandOutput, WAIT_TIMEOUT, until};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 use crate::agents::Agent;
-use crate::harness::{House, Machine, Ran, command, wait};
+use crate::harness::{House, Machine, command, wait};
 
 /// One event of a conversation in Claude Code.
 fn event(name: &str, more: Value) -> Vec<u8> {
@@ -28,7 +28,7 @@ fn hook(machine: &Machine, name: &str, more: Value, flags: &[&str]) -> Option<St
 }
 
 #[track_caller]
-fn said(ran: &Ran) -> Option<String> {
+fn said(ran: &CommandOutput) -> Option<String> {
     assert_eq!((ran.status, ran.stderr.as_str()), (0, ""), "{ran:?}");
     if ran.stdout.is_empty() {
         return None;

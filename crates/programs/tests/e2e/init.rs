@@ -5,12 +5,13 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use messaging_testkit::programs::CommandOutput;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::agents::{Agent, program};
-use crate::harness::{House, Ran, failure, run, short_folder};
+use crate::harness::{House, OutputExt as _, failure, run, short_folder};
 
 /// A user with an empty `HOME`, whose `PATH` has our programs and nothing else.
 pub(crate) struct User(TempDir);
@@ -52,11 +53,11 @@ impl User {
         command
     }
 
-    pub(crate) fn run(&self, args: &[&str]) -> Ran {
+    pub(crate) fn run(&self, args: &[&str]) -> CommandOutput {
         run(self.command("messaging", args), b"")
     }
 
-    pub(crate) fn join(&self, ticket: &str) -> Ran {
+    pub(crate) fn join(&self, ticket: &str) -> CommandOutput {
         run(
             self.command("messaging", &["init", "--yes", "--json", "--join", "-"]),
             ticket.as_bytes(),

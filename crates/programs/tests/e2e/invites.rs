@@ -10,7 +10,7 @@ use messaging_core::testing::SeededRandom;
 use messaging_testkit::party::{self, Machine as Member, append, found, login};
 use serde_json::{Value, json};
 
-use crate::harness::{House, failure};
+use crate::harness::{House, OutputExt as _, failure};
 
 const PREFIX: &str = "messaging1.";
 

@@ -8,7 +8,7 @@ use messaging_testkit::dice::Dice;
 use messaging_testkit::programs::Relay;
 use serde_json::Value;
 
-use crate::harness::{House, Machine, executable, failure, short_folder, wait};
+use crate::harness::{House, Machine, OutputExt as _, executable, failure, short_folder, wait};
 use crate::proxy::Proxy;
 
 fn machines(admin: &Machine) -> Vec<String> {

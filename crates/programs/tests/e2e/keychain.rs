@@ -6,9 +6,10 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
+use messaging_testkit::programs::CommandOutput;
 use serde_json::Value;
 
-use crate::harness::{House, Machine, Ran, command, failure, run};
+use crate::harness::{House, Machine, OutputExt as _, command, failure, run};
 
 /// A mock of `security` that keeps each item in a file next to the script, records its arguments,
 /// and exits with the real program's statuses.
@@ -48,13 +49,13 @@ impl Keychain {
         self.0.join("security")
     }
 
-    fn run(&self, machine: &Machine, args: &[&str]) -> Ran {
+    fn run(&self, machine: &Machine, args: &[&str]) -> CommandOutput {
         let mut command = command(machine.home(), args);
         command.env(VARIABLE, self.program());
         run(command, b"")
     }
 
-    fn migrate(&self, machine: &Machine, to: &str) -> Ran {
+    fn migrate(&self, machine: &Machine, to: &str) -> CommandOutput {
         self.run(machine, &["identity", "migrate", "--to", to])
     }
 

@@ -7,7 +7,7 @@ use messaging_core::limits::{METADATA_BYTES, PLAINTEXT_BYTES};
 use messaging_testkit::programs::Refused;
 use serde_json::{Value, json};
 
-use crate::harness::{Agent, House, Machine, failure, wait};
+use crate::harness::{Agent, House, Machine, OutputExt as _, failure, wait};
 
 /// Test alphabets: one, two and three bytes per UTF-16 unit, a surrogate pair, and characters that
 /// JSON escapes.

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, failure, wait};
+use crate::harness::{House, Machine, OutputExt as _, failure, wait};
 
 fn members(list: &Value) -> Vec<String> {
     let name = |m: &Value| format!("{}@{} {}", m["person"], m["label"], m["role"]).replace('"', "");

@@ -8,7 +8,7 @@ use std::path::Path;
 use messaging_testkit::programs::Relay;
 use serde_json::Value;
 
-use crate::harness::{House, Machine, executable, failure, short_folder};
+use crate::harness::{House, Machine, OutputExt as _, executable, failure, short_folder};
 
 fn card(alice: &Machine, bob: &Machine) -> String {
     let team = alice.ok(&["team", "card"]);

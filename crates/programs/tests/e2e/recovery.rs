@@ -6,7 +6,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, failure, wait};
+use crate::harness::{House, Machine, OutputExt as _, failure, wait};
 
 /// Restarts a device with only `identity.json` and a `config.json` modified by `edit`.
 fn lose_database(machine: &mut Machine, edit: impl FnOnce(&mut Value)) {

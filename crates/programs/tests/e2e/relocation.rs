@@ -4,7 +4,7 @@
 use messaging_testkit::programs::Relay;
 use serde_json::json;
 
-use crate::harness::{House, executable, wait};
+use crate::harness::{House, OutputExt as _, executable, wait};
 use crate::init::User;
 
 #[test]

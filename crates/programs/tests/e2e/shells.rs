@@ -10,10 +10,11 @@ use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::{Child, ChildStdin, Command, Stdio};
 
+use messaging_testkit::programs::CommandOutput;
 use serde_json::{Value, json};
 
 use crate::agents::{Agent, program};
-use crate::harness::{House, Machine, Ran, failure, wait};
+use crate::harness::{House, Machine, OutputExt as _, failure, wait};
 
 /// A mock harness. It starts the agent's server, and a shell for each of the agent's commands. The
 /// mock itself is a renamed copy of the shell.
@@ -67,7 +68,7 @@ impl Harness {
     }
 
     /// Runs a script in the agent's shell, and returns its output and exit status.
-    pub(crate) fn shell(&mut self, script: &str) -> Ran {
+    pub(crate) fn shell(&mut self, script: &str) -> CommandOutput {
         self.commands += 1;
         let name = format!("command{}", self.commands);
         fs::write(self.folder.join(&name), script).unwrap();
@@ -78,18 +79,18 @@ impl Harness {
     }
 
     /// Runs a script as a background job that begins when the agent's shell has ended.
-    pub(crate) fn background(&mut self, script: &str) -> Ran {
+    pub(crate) fn background(&mut self, script: &str) -> CommandOutput {
         self.job("sh", script)
     }
 
     /// Runs a background job whose shell shows no variables to other processes, as on macOS. The
     /// shell starts without any, and then reads them from a file.
-    pub(crate) fn hidden_background(&mut self, script: &str) -> Ran {
+    pub(crate) fn hidden_background(&mut self, script: &str) -> CommandOutput {
         self.shell("export -p > variables");
         self.job("env -i /bin/sh", &format!(". ./variables\n{script}"))
     }
 
-    fn job(&mut self, shell: &str, script: &str) -> Ran {
+    fn job(&mut self, shell: &str, script: &str) -> CommandOutput {
         self.commands += 1;
         let name = format!("job{}", self.commands);
         let job = format!(
@@ -110,10 +111,10 @@ impl Harness {
     }
 
     /// Waits for a command to finish, and returns its output and exit status.
-    fn ended(&self, name: &str) -> Ran {
+    fn ended(&self, name: &str) -> CommandOutput {
         let read = |end: &str| fs::read_to_string(self.folder.join(format!("{name}.{end}")));
         let status = wait(name, || read("done").ok()).trim().parse().unwrap();
-        Ran { stdout: read("out").unwrap(), stderr: read("err").unwrap(), status }
+        CommandOutput { stdout: read("out").unwrap(), stderr: read("err").unwrap(), status }
     }
 }
 
@@ -128,7 +129,7 @@ const ACTS: &[&str] = &[
 ];
 
 #[track_caller]
-pub(crate) fn refused(ran: &Ran) {
+pub(crate) fn refused(ran: &CommandOutput) {
     assert_eq!(ran.failure(), failure(5, "forbidden"), "{ran:?}");
     assert!(ran.stderr.ends_with("Next: run it in your own terminal.\n"), "{ran:?}");
 }

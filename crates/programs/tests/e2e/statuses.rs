@@ -8,11 +8,13 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use messaging_ipc::methods::Method;
-use messaging_testkit::programs::Process;
+use messaging_testkit::programs::{CommandOutput, Process};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, Ran, command, executable, failure, run, short_folder, wait};
+use crate::harness::{
+    House, Machine, OutputExt as _, command, executable, failure, run, short_folder, wait,
+};
 
 #[test]
 fn every_status_of_the_table_is_met() {
@@ -71,7 +73,7 @@ fn an_interrupted_command_ends_with_130_and_harms_nothing() {
     });
     let pid = Pid::from_raw(i32::try_from(child.id()).unwrap()).unwrap();
     kill_process(pid, Signal::INT).unwrap();
-    let ran = Ran::of(child.wait_with_output().unwrap());
+    let ran = CommandOutput::of(child.wait_with_output().unwrap()).unwrap();
     assert_eq!(ran.status, 130, "{ran:?}");
     assert_eq!(alice.run(&["inbox"]).status, 0);
 }

@@ -9,10 +9,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use messaging_core::random::below;
 use messaging_core::testing::SeededRandom;
-use messaging_testkit::programs::{Process, Spine, TauPeer, Terminal};
+use messaging_testkit::programs::{CommandOutput, Process, Spine, TauPeer, Terminal};
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, Ran, command, executable, run, wait};
+use crate::harness::{House, Machine, OutputExt as _, command, executable, run, wait};
 
 const INSECURE: (&str, &str) = ("TAU_NET_ALLOW_INSECURE", "1");
 
@@ -47,11 +47,11 @@ impl Tau {
         tau
     }
 
-    fn init(&self, token: &str) -> Ran {
+    fn init(&self, token: &str) -> CommandOutput {
         self.init_with(token, &[])
     }
 
-    fn init_with(&self, token: &str, more: &[&str]) -> Ran {
+    fn init_with(&self, token: &str, more: &[&str]) -> CommandOutput {
         let file = self.machine.home().with_extension("token");
         let url = format!("http://{}/", self.address);
         fs::write(&file, token).unwrap();
@@ -68,7 +68,7 @@ impl Tau {
         self.run(&[&words, more].concat())
     }
 
-    fn run(&self, args: &[&str]) -> Ran {
+    fn run(&self, args: &[&str]) -> CommandOutput {
         let mut command = command(self.machine.home(), args);
         command.env(INSECURE.0, INSECURE.1);
         run(command, b"")

@@ -10,11 +10,11 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use messaging_testkit::programs::Process;
+use messaging_testkit::programs::{CommandOutput, Process};
 use serde_json::json;
 
 use crate::agents::Agent;
-use crate::harness::{House, Ran, executable, run};
+use crate::harness::{House, OutputExt as _, executable, run};
 
 /// A user and group ID that is unused on any host.
 const OTHER: u32 = 412_345;
@@ -95,7 +95,7 @@ fn a_client_in_a_sandbox_says_so_and_starts_no_second_daemon() {
     };
 
     let home = own_folder(&house, "home");
-    let on = |args: &[&str]| -> Ran {
+    let on = |args: &[&str]| -> CommandOutput {
         let mut command = Process::command(&program, "messaging");
         command.uid(OTHER).gid(OTHER).current_dir("/").env("HOME", &home);
         command.arg("--home").arg(&home).args(args);

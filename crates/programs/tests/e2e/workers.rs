@@ -8,17 +8,17 @@ use messaging_core::random;
 use messaging_core::testing::SeededRandom;
 use messaging_runtime::family::Family;
 use messaging_runtime::process::is_zombie;
-use messaging_testkit::programs::command_lines;
+use messaging_testkit::programs::{CommandOutput, command_lines};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, Ran, command, executable, failure, run, wait};
+use crate::harness::{House, Machine, OutputExt as _, command, executable, failure, run, wait};
 
 /// A command that never ends by itself.
 const FOR_EVER: &str = "tail -f /dev/null";
 
 /// Runs `spawn` with a shell script, in which `$M` is this program.
-fn spawn(machine: &Machine, options: &[&str], script: &str) -> Ran {
+fn spawn(machine: &Machine, options: &[&str], script: &str) -> CommandOutput {
     let args = [&["spawn"], options, &["--", "sh", "-c", script]].concat();
     let mut spawn = command(machine.home(), &args);
     spawn.env("M", executable()).env("PATH", std::env::var_os("PATH").unwrap());

@@ -8,11 +8,11 @@ use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-use messaging_testkit::programs::{Terminal, command_lines};
+use messaging_testkit::programs::{CommandOutput, Terminal, command_lines};
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, Ran, command, executable, run, wait};
+use crate::harness::{House, Machine, OutputExt as _, command, executable, run, wait};
 use crate::ui::play;
 use crate::workers::signal;
 
@@ -54,7 +54,7 @@ impl Shop {
         self.here(command(self.alice.home(), args))
     }
 
-    fn workers(&self, args: &str) -> Ran {
+    fn workers(&self, args: &str) -> CommandOutput {
         run(self.command(&Vec::from_iter(["workers"].into_iter().chain(args.split(' ')))), b"")
     }
 

@@ -8,7 +8,7 @@ use messaging_ipc::error::Refusal;
 use serde_json::{Value, json};
 
 use crate::asking::{MACHINE, health, status};
-use crate::run::{fed, with};
+use crate::run::{OutputExt as _, fed, with};
 use crate::terminal::{calls, command, played, typed};
 
 const PHONE: &str = "2qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURoI";

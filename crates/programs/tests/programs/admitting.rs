@@ -10,7 +10,7 @@ use messaging_ipc::error::Refusal;
 use serde_json::{Value, json};
 
 use crate::asking::MACHINE;
-use crate::run::{fed, with};
+use crate::run::{OutputExt as _, fed, with};
 
 const BOB: &str = "2qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURoI";
 

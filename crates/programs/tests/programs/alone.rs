@@ -1,6 +1,6 @@
 //! Tests the commands and their messages when no daemon is running.
 
-use crate::run::{alone, clean, fed, messaging, on, ran};
+use crate::run::{OutputExt as _, alone, clean, fed, messaging, on, ran};
 use messaging_client::testing::private_home;
 use serde_json::Value;
 

@@ -9,7 +9,7 @@ use messaging_ipc::error::Refusal;
 use messaging_ipc::hello::Hello;
 use serde_json::{Value, json};
 
-use crate::run::{clean, messaging, with};
+use crate::run::{OutputExt as _, clean, messaging, with};
 
 pub(crate) const MACHINE: &str = "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo";
 pub(crate) const ULID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";

@@ -9,7 +9,7 @@ use messaging_ipc::event::Event;
 use serde_json::{Value, json};
 
 use crate::asking::{MACHINE, ULID, status};
-use crate::run::{fed, with};
+use crate::run::{OutputExt as _, fed, with};
 use crate::terminal::{calls, command, played, typed};
 
 const NEW_YEAR: u64 = 1_767_225_600_000;

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use messaging_client::testing::private_home;
 use serde_json::json;
 
-use crate::run::on;
+use crate::run::{OutputExt as _, on};
 
 #[test]
 fn a_value_is_json_or_a_bare_string_and_the_rest_of_the_file_is_kept() {

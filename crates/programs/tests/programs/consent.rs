@@ -7,7 +7,7 @@ use messaging_ipc::error::Refusal;
 use serde_json::{Value, json};
 
 use crate::asking::{MACHINE, ULID, held, status};
-use crate::run::with;
+use crate::run::{OutputExt as _, with};
 use crate::terminal::{calls, command, typed};
 
 const SENTENCE: &str = "For bob: chat muted; agent chat open; requests to your agents run without approval; trust off.";

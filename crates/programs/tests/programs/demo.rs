@@ -6,7 +6,7 @@ use std::process::Stdio;
 use messaging_testkit::programs::{WAIT_TIMEOUT, command_lines, until};
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::run::{clean, messaging, ran};
+use crate::run::{OutputExt as _, clean, messaging, ran};
 
 /// What is left in a folder.
 fn left(folder: &Path) -> Vec<PathBuf> {

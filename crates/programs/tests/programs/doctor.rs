@@ -8,13 +8,14 @@ use messaging_core::code::Code;
 use messaging_ipc::error::Refusal;
 use messaging_ipc::hello::Hello;
 use messaging_ipc::results::activity::Attention;
+use messaging_testkit::programs::CommandOutput;
 use serde_json::{Value, json};
 
 use crate::asking::{device, health, status};
-use crate::run::{Ran, clean, messaging, on, ran};
+use crate::run::{OutputExt as _, clean, messaging, on, ran};
 
 /// Returns the first check with this ID.
-fn found(ran: &Ran, id: &str) -> Value {
+fn found(ran: &CommandOutput, id: &str) -> Value {
     let document = ran.json();
     let checks = document["checks"].as_array().unwrap();
     checks.iter().find(|check| check["id"] == id).unwrap_or_else(|| panic!("{ran:?}")).clone()
@@ -232,7 +233,7 @@ impl User {
         self.write(file, &text.replacen(old, new, 1));
     }
 
-    fn run(&self, args: &[&str]) -> Ran {
+    fn run(&self, args: &[&str]) -> CommandOutput {
         let home = self.0.path();
         let mut command = clean(&messaging());
         command.env("HOME", home).env("PATH", home.join("bin")).current_dir(home.join("project"));

@@ -9,7 +9,7 @@ use messaging_ipc::error::Refusal;
 use serde_json::{Value, json};
 
 use crate::asking::{MACHINE, ULID, status};
-use crate::run::with;
+use crate::run::{OutputExt as _, with};
 use crate::terminal::{command, typed};
 
 /// Hostile text that clears the screen, adds a link, reverses and hides text, moves the cursor up,

@@ -8,7 +8,7 @@ use std::process::Stdio;
 use messaging_client::testing::private_home;
 use serde_json::Value;
 
-use crate::run::{clean, messaging, on, ran};
+use crate::run::{OutputExt as _, clean, messaging, on, ran};
 
 /// A guard that stops the home's daemon when the test ends, even on failure.
 struct Running<'a>(&'a Path);

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::accounts::in_directory;
 use crate::asking::{MACHINE, ULID};
-use crate::run::{clean, messaging, ran, with};
+use crate::run::{OutputExt as _, clean, messaging, ran, with};
 
 const BOB: &str = "p_bbbbbbbbbbbbbbbbbbbbbbbbbb";
 const CAROL: &str = "p_cccccccccccccccccccccccccc";

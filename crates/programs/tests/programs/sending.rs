@@ -10,7 +10,7 @@ use messaging_ipc::event::Event;
 use serde_json::{Value, json};
 
 use crate::asking::{MACHINE, ULID, status};
-use crate::run::{fed, with};
+use crate::run::{OutputExt as _, fed, with};
 
 fn sent(stage: &str) -> Value {
     json!({"results": [{"to": "bob/api@laptop", "envelopeId": ULID, "messageId": ULID, "contextId": ULID, "stage": stage,

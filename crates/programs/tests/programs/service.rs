@@ -3,15 +3,16 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use messaging_testkit::programs::CommandOutput;
 use serde_json::Value;
 
-use crate::run::{Ran, clean, messaging, ran};
+use crate::run::{OutputExt as _, clean, messaging, ran};
 
 /// A user with folders of their own.
 struct User(tempfile::TempDir);
 
 impl User {
-    fn run(&self, args: &[&str]) -> Ran {
+    fn run(&self, args: &[&str]) -> CommandOutput {
         let mut command = clean(&messaging());
         command.env("HOME", self.0.path()).args(args);
         ran(&mut command)

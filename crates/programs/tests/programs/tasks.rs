@@ -9,7 +9,7 @@ use messaging_ipc::event::Event;
 use serde_json::{Value, json};
 
 use crate::asking::{MACHINE, ULID};
-use crate::run::with;
+use crate::run::{OutputExt as _, with};
 
 fn head(state: &str) -> Value {
     json!({"id": ULID, "contextId": "c", "role": "requester", "session": "cli",

@@ -6,7 +6,7 @@ use messaging_ipc::error::Refusal;
 use serde_json::{Value, json};
 
 use crate::asking::{MACHINE, ULID};
-use crate::run::{fed, with};
+use crate::run::{OutputExt as _, fed, with};
 
 const BOB: &str = "2qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURoI";
 const TICKET: &str = "messaging1.eyJzZWNyZXQiOiJ4In0";

@@ -7,7 +7,7 @@ use std::fs;
 use serde_json::json;
 
 use super::{Town, arrives, person, settled};
-use crate::harness::{Machine, failure, wait};
+use crate::harness::{Machine, OutputExt as _, failure, wait};
 
 /// Runs a command that must succeed, and checks that its stdout or stderr contains `words`.
 #[track_caller]

@@ -4,9 +4,10 @@
 //! them.
 
 use crate::dice::Dice;
-use messaging_core::directory::testing::{ISSUER, Issuer, RESOURCE, person};
+use crate::directory::{self, SimulatedDirectory};
+use messaging_core::directory::testing::{ISSUER, Issuer, person};
 use messaging_core::directory::{
-    Authority, DeviceKind, LogHead, LogOp, LogSeq, directory_realm_id, sign_log_entry,
+    Authority, DeviceKind, LogHead, LogOp, directory_realm_id, sign_log_entry,
 };
 use messaging_core::ids::{Hash, HostedPerson, Label, Nonce32};
 use messaging_core::keys::SigningKey;
@@ -15,11 +16,10 @@ use messaging_core::relay_auth::{Challenge, HostedHello};
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_relay::TwoThreads;
 use messaging_relay_engine::{
-    Answer, Config, ConnId, DIRECTORY_RELAY, DirectoryConfig, Errand, FeedAnswer, In, Out,
-    Prepared, Preparer, RelayEngine, ServiceKey, WakeAnswer, directory_records,
+    Answer, Config, ConnId, Errand, In, Out, Prepared, Preparer, RelayEngine,
 };
-use messaging_store::{Loop, Store};
-use serde_json::{Value, json};
+use messaging_store::Loop;
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
@@ -42,9 +42,10 @@ pub struct People {
 impl People {
     /// Creates the signer for this module's fixed directory.
     pub fn new() -> Result<Self, Problem> {
-        let realm = directory_realm_id(RELAY, ISSUER, epoch_key().machine())
+        let epoch_key = SimulatedDirectory::at(RELAY).epoch_key;
+        let realm = directory_realm_id(RELAY, ISSUER, epoch_key.machine())
             .map_err(|failure| format!("{failure:?}"))?;
-        Ok(Self { realm, issuer: Issuer::new([70; 32], "k0") })
+        Ok(Self { realm, issuer: directory::issuer(0) })
     }
 
     /// Returns the person with this number.
@@ -83,10 +84,6 @@ impl People {
         }
         Ok(hello.to_string())
     }
-}
-
-fn epoch_key() -> SigningKey {
-    SigningKey::from_seed(&[6; 32])
 }
 
 fn device_key(number: u32, device: u8) -> SigningKey {
@@ -150,32 +147,14 @@ pub struct Crowd {
 impl Crowd {
     /// Opens or creates a directory's store, and starts the engine as a relay would.
     pub fn open(db: &Path, now: Now) -> Result<Self, Problem> {
-        let directory = DirectoryConfig {
-            url: format!("{RELAY}/v1/connect"),
-            issuer: ISSUER.to_owned(),
-            resource: RESOURCE.to_owned(),
-            org_domains: vec!["example.org".to_owned()],
-            epoch_key: epoch_key(),
-            previous_epoch_key: None,
-            service_keys: vec![ServiceKey {
-                kid: "s1".to_owned(),
-                key: SigningKey::from_seed(&[7; 32]),
-            }],
-            deletion_feed: false,
-        };
-        let records =
-            directory_records(RELAY, &directory).map_err(|failure| format!("{failure:?}"))?;
-        let records: Vec<(&str, &str)> =
-            records.iter().map(|(name, value)| (*name, value.as_str())).collect();
-        let store =
-            Store::open(db, &DIRECTORY_RELAY, &records).map_err(|error| format!("{error:?}"))?;
+        let directory = SimulatedDirectory::at(RELAY);
+        let store = directory.store(Some(db))?;
         let mut config = Config::new(RELAY);
         // Lift the per-device rate limits, which are not what is measured here.
         config.limits.frames_per_minute = 1 << 40;
         config.limits.bytes_per_minute = 1 << 50;
         config.limits.pre_auth_frames = A_LINE;
-        let loaded = RelayEngine::load_directory(config, directory, &store, None, now);
-        let (engine, _) = loaded.map_err(|refused| refused.to_string())?;
+        let engine = directory.load(config, &store, &mut Vec::new(), now)?;
         let rng = Dice::new(now.wall.0);
         let engine = Loop::new(store, engine, rng);
         Ok(Self { engine, people: People::new()?, preparers: BTreeMap::new(), conns: 0 })
@@ -274,25 +253,13 @@ impl Crowd {
         let mut lines = Vec::new();
         for (line, numbers) in numbers.chunks(A_LINE as usize).enumerate() {
             let texts = numbers.iter().map(|number| {
-                let head = self.head(&People::person(*number))?;
+                let head = directory::head(&self.engine.view(), &People::person(*number))?;
                 self.people.bind(*number, device, head.as_ref(), at)
             });
             let texts = texts.collect::<Result<Vec<_>, _>>()?;
             lines.push(Line::of(u32::try_from(line)?, &texts));
         }
         Ok(lines)
-    }
-
-    fn head(&self, person: &HostedPerson) -> Result<Option<LogHead>, Problem> {
-        let newest = "SELECT seq, hash FROM dir_log WHERE person = ?1 ORDER BY seq DESC LIMIT 1";
-        let read = self.engine.view().row(newest, [person.as_str()], |row| {
-            Ok((row.get::<_, i64>(0)?, row.get::<_, String>(1)?))
-        });
-        let Some((seq, hash)) = read.map_err(|error| format!("{error:?}"))? else {
-            return Ok(None);
-        };
-        let hash = hash.parse().map_err(|_| "no hash")?;
-        Ok(Some(LogHead { seq: LogSeq(u64::try_from(seq)?), hash }))
     }
 
     /// Connects the first device of a person.
@@ -325,19 +292,7 @@ impl Crowd {
 /// services it contacts.
 #[must_use]
 pub fn run(errand: Errand) -> Answer {
-    match errand {
-        Errand::Keys(document) => {
-            let issuer = Issuer::new([70; 32], "k0");
-            let key: Value = json!({"kty": "OKP", "crv": "Ed25519", "x": issuer.public(), "kid": "k0",
-                "nbf": 0, "retired_at": null});
-            Answer::Keys { document, text: Some(json!({"keys": [key]}).to_string().into_bytes()) }
-        }
-        Errand::Epoch(plan) => Answer::Epoch(Box::new(plan.make(&TwoThreads::default()))),
-        Errand::Witness(_) => Answer::Witness(true),
-        Errand::Resume(conn) => Answer::Resume(conn),
-        Errand::Feed(_) => Answer::Feed(FeedAnswer::Failed),
-        Errand::Wake(ask) => Answer::Wake { device: ask.device, answer: WakeAnswer::Silence },
-    }
+    directory::answer(errand, &mut Vec::new(), &TwoThreads::default())
 }
 
 #[cfg(test)]

@@ -26,6 +26,7 @@ pub mod chaos;
 pub mod clock;
 pub mod crowd;
 pub mod dice;
+mod directory;
 pub mod life;
 pub mod network;
 pub mod profile;

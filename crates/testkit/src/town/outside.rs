@@ -2,9 +2,10 @@
 //! witness file.
 
 use crate::dice::Dice;
+use crate::directory;
 use messaging_core::directory::testing::Issuer;
 use messaging_core::directory::{InOrder, WitnessLine};
-use messaging_relay_engine::{Answer, Errand, FeedAnswer, WakeAnswer};
+use messaging_relay_engine::{Answer, Errand, FeedAnswer};
 use serde_json::{Value, json};
 
 pub(super) use messaging_core::directory::testing::{ISSUER, RESOURCE};
@@ -25,30 +26,20 @@ pub(super) struct Outside {
     renewed: usize,
 }
 
-const KIDS: [&str; 6] = ["k0", "k1", "k2", "k3", "k4", "k5"];
-
 impl Outside {
     /// Rotates the account service's signing key.
     pub(super) fn renew_key(&mut self) {
-        self.renewed = (self.renewed + 1).min(KIDS.len() - 1);
-    }
-
-    fn issuers(&self) -> impl Iterator<Item = Issuer> {
-        let named = KIDS.into_iter().zip(70..).take(self.renewed + 1);
-        named.map(|(kid, seed): (_, u8)| Issuer::new([seed; 32], kid))
+        self.renewed += 1;
     }
 
     /// Returns the issuer with the current key.
     pub(super) fn issuer(&self) -> Issuer {
-        self.issuers().last().unwrap_or_else(|| Issuer::new([70; 32], "k0"))
+        directory::issuer(self.renewed)
     }
 
     /// Returns every key that the account service has ever had, as a verifier would fetch them.
     pub(super) fn keys(&self) -> Value {
-        let keys = self.issuers().zip(KIDS).map(|(issuer, kid)| {
-            json!({"kty": "OKP", "crv": "Ed25519", "x": issuer.public(), "kid": kid, "nbf": 0, "retired_at": null})
-        });
-        json!({"keys": keys.collect::<Vec<_>>()})
+        directory::key_set(self.renewed)
     }
 
     /// Runs a job that the directory's engine requested, and returns its result.
@@ -59,15 +50,8 @@ impl Outside {
                 Answer::Keys { document, text: (!self.down).then_some(text) }
             }
             Errand::Feed(ask) => Answer::Feed(self.feed(ask.cursor.as_deref(), dice)),
-            Errand::Wake(ask) => Answer::Wake { device: ask.device, answer: WakeAnswer::Silence },
-            Errand::Witness(lines) => {
-                if !self.witness_fails {
-                    self.witness.extend(lines);
-                }
-                Answer::Witness(!self.witness_fails)
-            }
-            Errand::Epoch(plan) => Answer::Epoch(Box::new(plan.make(&InOrder))),
-            Errand::Resume(conn) => Answer::Resume(conn),
+            Errand::Witness(_) if self.witness_fails => Answer::Witness(false),
+            other => directory::answer(other, &mut self.witness, &InOrder),
         }
     }
 

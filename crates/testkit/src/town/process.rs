@@ -1,16 +1,14 @@
 //! The simulated directory process: its event loop, disk, external jobs (errands) and crashes.
 
-use super::{MINUTE, SECOND, Town, outside};
+use super::{MINUTE, SECOND, Town};
 use crate::dice::Dice;
-use messaging_core::directory::{LogHead, LogSeq};
+use crate::directory::{self, SimulatedDirectory};
+use messaging_core::directory::LogHead;
 use messaging_core::ids::{Hash, HostedPerson, MachineId, Nonce32};
 use messaging_core::keys::SigningKey;
 use messaging_core::random;
 use messaging_core::time::{Mono, Now};
-use messaging_relay_engine::{
-    Config, ConnId, DIRECTORY_RELAY, DirectoryConfig, Errand, Event, In, Out, Preparer,
-    RelayEngine, ServiceKey, directory_records,
-};
+use messaging_relay_engine::{Config, ConnId, Errand, Event, In, Out, Preparer, RelayEngine};
 use messaging_store::{FaultPlan, How, Loop, Store, StoreError, View};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -22,7 +20,7 @@ pub(super) const RELAY: &str = "wss://relay.example";
 pub(super) struct Process {
     engine: Option<Loop<RelayEngine>>,
     disk: Option<Store>,
-    epoch_key: SigningKey,
+    directory: SimulatedDirectory,
     dice: Dice,
     errands: Vec<(Mono, Errand)>,
     /// The byte counts of sends that are not yet reported as drained.
@@ -49,7 +47,7 @@ impl Process {
         Self {
             engine: None,
             disk: None,
-            epoch_key,
+            directory: SimulatedDirectory { origin: RELAY, epoch_key, deletion_feed: true },
             dice,
             errands: Vec::new(),
             sent: Vec::new(),
@@ -57,22 +55,6 @@ impl Process {
             conns: 0,
             turns: 0,
             fuse: None,
-        }
-    }
-
-    fn config(&self) -> DirectoryConfig {
-        DirectoryConfig {
-            url: format!("{RELAY}/v1/connect"),
-            issuer: outside::ISSUER.to_owned(),
-            resource: outside::RESOURCE.to_owned(),
-            org_domains: vec!["example.org".to_owned()],
-            epoch_key: self.epoch_key.clone(),
-            previous_epoch_key: None,
-            service_keys: vec![ServiceKey {
-                kid: "s1".to_owned(),
-                key: SigningKey::from_seed(&[7; 32]),
-            }],
-            deletion_feed: true,
         }
     }
 
@@ -101,12 +83,7 @@ impl Process {
 
     /// The newest entry of a person, committed or not.
     pub(super) fn head(&self, person: &HostedPerson) -> Option<LogHead> {
-        let newest = "SELECT seq, hash FROM dir_log WHERE person = ?1 ORDER BY seq DESC LIMIT 1";
-        let read = self.rows()?.row(newest, [person.as_str()], |row| {
-            Ok((row.get::<_, i64>(0)?, row.get::<_, String>(1)?))
-        });
-        let (seq, hash) = read.ok()??;
-        Some(LogHead { seq: LogSeq(u64::try_from(seq).ok()?), hash: hash.parse().ok()? })
+        directory::head(&self.rows()?, person).ok()?
     }
 
     /// An entry's hash, and the epoch that committed it.
@@ -148,25 +125,19 @@ impl Process {
 impl Town {
     /// Starts the process from the state on disk. Failing to start is a violation.
     pub(super) fn start(&mut self) {
-        let config = self.process.config();
         let disk = match self.process.disk.take() {
             Some(disk) => disk,
-            None => {
-                let records = directory_records(RELAY, &config).unwrap_or_default();
-                let records: Vec<(&str, &str)> =
-                    records.iter().map(|(name, value)| (*name, value.as_str())).collect();
-                match Store::memory(&DIRECTORY_RELAY, &records) {
-                    Ok(disk) => disk,
-                    Err(error) => return self.violation(&format!("no disk: {error:?}")),
-                }
-            }
+            None => match self.process.directory.store(None) {
+                Ok(disk) => disk,
+                Err(error) => return self.violation(&format!("no disk: {error}")),
+            },
         };
-        let last = self.outside.witness.iter().max_by_key(|line| line.size).copied();
+        let witnessed = self.outside.witness.len();
         let relay = Config::new(RELAY);
-        match RelayEngine::load_directory(relay, config, &disk, last.as_ref(), self.now) {
-            Ok((engine, lines)) => {
-                self.note(&format!("the directory starts, {} lines were missing", lines.len()));
-                self.outside.witness.extend(lines);
+        match self.process.directory.load(relay, &disk, &mut self.outside.witness, self.now) {
+            Ok(engine) => {
+                let missing = self.outside.witness.len() - witnessed;
+                self.note(&format!("the directory starts, {missing} lines were missing"));
                 let rng = Dice::stream(self.process.dice.roll(), 0);
                 self.process.engine = Some(Loop::new(disk, engine, rng));
                 self.look_at_rows();

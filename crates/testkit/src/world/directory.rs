@@ -8,19 +8,16 @@
 use messaging_core::directory::testing::{ISSUER, RESOURCE};
 use messaging_core::directory::{InOrder, KeyDocument, WitnessLine};
 use messaging_core::ids::RelayUrl;
-use messaging_core::keys::SigningKey;
 use messaging_core::time::{Ms, Now};
 use messaging_dev_issuer::{AccountService, Ask, Body, Settings};
 use messaging_directory_client::{Pins, WebAnswer, WebAsk, WebId};
-use messaging_relay_engine::{
-    Answer, Config, DIRECTORY_RELAY, DirectoryConfig, Errand, FeedAnswer, In, RelayEngine,
-    ServiceKey, WakeAnswer, directory_records,
-};
+use messaging_relay_engine::{Answer, Config, Errand, In, RelayEngine};
 use messaging_store::Store;
 use serde_json::json;
 
 use super::{Event, RELAY_ORIGIN, RELAY_URL, World};
 use crate::clock::Clock;
+use crate::directory::{self, SimulatedDirectory};
 
 /// Everything outside of a directory's process.
 pub struct Outside {
@@ -71,44 +68,9 @@ impl Outside {
                 let answer = self.ask(&ask, now).1.filter(|answer| answer.status == 200);
                 Answer::Keys { document, text: answer.map(|answer| answer.body) }
             }
-            Errand::Epoch(plan) => Answer::Epoch(Box::new(plan.make(&InOrder))),
-            Errand::Witness(lines) => {
-                self.witness.extend(lines);
-                Answer::Witness(true)
-            }
-            Errand::Resume(conn) => Answer::Resume(conn),
-            Errand::Feed(_) => Answer::Feed(FeedAnswer::Failed),
-            Errand::Wake(ask) => Answer::Wake { device: ask.device, answer: WakeAnswer::Silence },
+            other => directory::answer(other, &mut self.witness, &InOrder),
         }
     }
-}
-
-fn config() -> DirectoryConfig {
-    DirectoryConfig {
-        url: RELAY_URL.to_owned(),
-        issuer: ISSUER.to_owned(),
-        resource: RESOURCE.to_owned(),
-        org_domains: vec!["example.org".to_owned()],
-        epoch_key: epoch_key(),
-        previous_epoch_key: None,
-        service_keys: vec![ServiceKey {
-            kid: "s1".to_owned(),
-            key: SigningKey::from_seed(&[7; 32]),
-        }],
-        deletion_feed: false,
-    }
-}
-
-fn epoch_key() -> SigningKey {
-    SigningKey::from_seed(&[6; 32])
-}
-
-/// An empty disk for a directory.
-fn disk() -> Option<Store> {
-    let records = directory_records(RELAY_ORIGIN, &config()).ok()?;
-    let records: Vec<(&str, &str)> =
-        records.iter().map(|(name, value)| (*name, value.as_str())).collect();
-    Store::memory(&DIRECTORY_RELAY, &records).ok()
 }
 
 impl World {
@@ -116,7 +78,7 @@ impl World {
     #[must_use]
     pub fn hosted(seed: u64) -> Self {
         let mut world = Self::new(seed);
-        world.relay.disk = disk();
+        world.relay.disk = SimulatedDirectory::at(RELAY_ORIGIN).store(None).ok();
         world.outside = Some(Outside::new());
         world
     }
@@ -128,7 +90,7 @@ impl World {
         self.outside.as_ref()?;
         let url = RelayUrl::parse(RELAY_URL).ok()?;
         let domains = vec!["example.org".to_owned()];
-        let key = *epoch_key().machine();
+        let key = *SimulatedDirectory::at(RELAY_ORIGIN).epoch_key.machine();
         Pins::new(url, ISSUER.to_owned(), RESOURCE.to_owned(), key, domains).ok()
     }
 
@@ -176,12 +138,8 @@ impl World {
     /// Loads the directory from its disk.
     pub(super) fn load_directory(&mut self, disk: &Store, now: Now) -> Result<RelayEngine, String> {
         let outside = self.outside.as_mut().ok_or("no directory")?;
-        let last = outside.witness.iter().max_by_key(|line| line.size).copied();
         let relay = Config::new(RELAY_ORIGIN);
-        let loaded = RelayEngine::load_directory(relay, config(), disk, last.as_ref(), now);
-        let (engine, lines) = loaded.map_err(|refused| refused.to_string())?;
-        outside.witness.extend(lines);
-        Ok(engine)
+        SimulatedDirectory::at(RELAY_ORIGIN).load(relay, disk, &mut outside.witness, now)
     }
 
     /// Starts one of the directory's errands, which completes after a delay.

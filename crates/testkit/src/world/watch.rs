@@ -21,8 +21,6 @@ pub struct Watch {
     appended: BTreeMap<(LinkId, String), String>,
     /// Each device's last presence sequence number.
     presence: BTreeMap<String, u64>,
-    /// Envelopes that a daemon acknowledged without storing: (device index, sender, ID).
-    dropped: BTreeSet<(usize, String, String)>,
     records: Records,
     /// The checks for grants and chat messages.
     pub(crate) persons: Persons,
@@ -49,12 +47,6 @@ impl Watch {
     #[must_use]
     pub fn violations(&self) -> &[String] {
         &self.violations
-    }
-
-    /// Whether a device acknowledged this envelope without storing it.
-    #[must_use]
-    pub fn was_dropped(&self, machine: usize, sender: &str, id: &str) -> bool {
-        self.dropped.contains(&(machine, sender.to_owned(), id.to_owned()))
     }
 
     pub(super) fn relay_hears(&mut self, link: LinkId, text: &str) {
@@ -148,13 +140,6 @@ impl Watch {
                     && !has(rows, "SELECT 1 FROM roster WHERE entry LIKE ?1", &[&removal])
                 {
                     self.violation(format!("machine {machine} sent {id} before it was on disk"));
-                }
-            }
-            "recv.ack" => {
-                let from = word(&frame, "from");
-                let id = word(&frame, "id");
-                if !has(rows, "SELECT 1 FROM seen WHERE device = ?1 AND id = ?2", &[from, id]) {
-                    self.dropped.insert((machine, from.to_owned(), id.to_owned()));
                 }
             }
             "presence" => {

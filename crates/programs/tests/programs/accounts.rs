@@ -8,7 +8,7 @@ use messaging_ipc::error::Refusal;
 use serde_json::{Value, json};
 
 use crate::asking::{MACHINE, health, status};
-use crate::run::{OutputExt as _, fed, with};
+use crate::run::{OutputExt as _, fed, params, with};
 use crate::terminal::{calls, command, played, typed};
 
 const PHONE: &str = "2qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURoI";
@@ -135,11 +135,6 @@ fn daemon(binding: &'static str) -> FakeDaemon {
     })
 }
 
-fn last(daemon: &FakeDaemon, method: &str) -> Value {
-    let seen = daemon.seen().into_iter().rev().find(|(name, _)| name == method);
-    seen.unwrap_or_else(|| panic!("no {method}")).1
-}
-
 /// Starts a mock daemon that belongs to no team or directory until it is asked to join a directory.
 fn homeless() -> FakeDaemon {
     let joined = AtomicUsize::new(0);
@@ -176,9 +171,12 @@ fn a_directory_is_shown_before_a_home_joins_it() {
         assert_eq!(exit, Some(i32::from(!joins)), "{screen}");
         if joins {
             // The command joins the directory that it displayed.
-            let join = last(&daemon, "directory.join");
+            let join = params(&daemon, "directory.join");
             assert_eq!(join, json!({"url": "wss://relay.example/v1/connect", "realm": MACHINE}));
-            assert_eq!(last(&daemon, "device.login"), json!({"label": "laptop", "kind": "laptop"}));
+            assert_eq!(
+                params(&daemon, "device.login"),
+                json!({"label": "laptop", "kind": "laptop"})
+            );
             assert!(screen.contains("Alice Smith (alice)"), "{screen}");
         }
     }
@@ -216,7 +214,7 @@ fn a_sign_in_shows_page_code_and_fingerprint_and_no_link_with_the_code() {
     let ran = with(&signs_in, &["login", "--no-wait", "--json"]);
     assert_eq!((ran.json(), ran.stderr.as_str()), (start("attest"), ""));
     // The device keeps its kind.
-    assert_eq!(last(&signs_in, "device.login"), json!({"kind": "server"}));
+    assert_eq!(params(&signs_in, "device.login"), json!({"kind": "server"}));
     let elsewhere = with(&signs_in, &["login", "other.example"]);
     assert!(elsewhere.stderr.contains("another key directory"), "{}", elsewhere.stderr);
     assert_eq!(with(&signs_in, &["login", "cancel"]).status, 0);
@@ -310,11 +308,11 @@ fn a_link_stands_with_its_digits_and_fingerprint() {
     let document =
         json!({"link": LINK, "sas": SAS, "expires": LATE, "fingerprint": "d75a-9801-82b1"});
     assert_eq!(ran.json(), document);
-    assert_eq!(last(&linked, "device.link"), json!({"kind": "server"}));
+    assert_eq!(params(&linked, "device.link"), json!({"kind": "server"}));
     // A new device's label defaults to its hostname.
     let new = daemon("none");
     assert_eq!(with(&new, &["link", "--no-wait"]).status, 0);
-    assert!(last(&new, "device.link")["label"].is_string());
+    assert!(params(&new, "device.link")["label"].is_string());
 }
 
 #[test]
@@ -360,7 +358,7 @@ fn another_device_is_removed_by_a_sign_in_and_this_one_without() {
     assert_eq!((ran.status, ran.stdout.as_str()), (0, "removed phone\n"), "{ran:?}");
     assert!(ran.stderr.contains("WDJB-MJHT"), "{}", ran.stderr);
     assert_eq!(
-        last(&removing, "device.login")["remove"],
+        params(&removing, "device.login")["remove"],
         json!({"device": PHONE, "reason": "lost"})
     );
     assert_eq!(calls(&removing, "device.remove"), 0);
@@ -368,7 +366,7 @@ fn another_device_is_removed_by_a_sign_in_and_this_one_without() {
     assert_eq!(ran.status, 2, "this very device has to be named as such");
     let ran = with(&removing, &["device", "remove", "--self", "--yes"]);
     assert_eq!((ran.status, ran.stdout.as_str()), (0, "removed this device\n"), "{ran:?}");
-    assert_eq!(last(&removing, "device.remove"), json!({"device": MACHINE}));
+    assert_eq!(params(&removing, "device.remove"), json!({"device": MACHINE}));
     assert_eq!(with(&removing, &["device", "remove", "tablet", "--yes"]).status, 6);
     assert_eq!(with(&removing, &["device", "remove", "phone"]).status, 2, "nobody could be asked");
 }
@@ -378,7 +376,7 @@ fn a_token_is_read_from_standard_input_and_never_shown() {
     let daemon = daemon("none");
     let ran = fed(daemon.home(), b"eyJ.token\n", &["device", "bind", "--kind", "jelly-host", "-v"]);
     assert_eq!(ran.status, 0, "{ran:?}");
-    assert_eq!(last(&daemon, "device.bind"), json!({"token": "eyJ.token", "kind": "jelly-host"}));
+    assert_eq!(params(&daemon, "device.bind"), json!({"token": "eyJ.token", "kind": "jelly-host"}));
     assert!(!format!("{ran:?}").contains("eyJ"));
     assert_eq!(fed(daemon.home(), b"", &["device", "bind"]).status, 2);
 }

@@ -10,7 +10,7 @@ use messaging_ipc::error::Refusal;
 use serde_json::{Value, json};
 
 use crate::asking::MACHINE;
-use crate::run::{OutputExt as _, fed, with};
+use crate::run::{OutputExt as _, fed, last, with};
 
 const BOB: &str = "2qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURoI";
 
@@ -51,10 +51,6 @@ fn daemon(claims: &'static str) -> FakeDaemon {
             "members": [member()], "invites": []})),
         _ => Step::Refuse(Refusal::code(Code::NotFound)),
     })
-}
-
-fn last(daemon: &FakeDaemon, method: &str) -> Option<Value> {
-    daemon.seen().into_iter().rev().find(|(name, _)| name == method).map(|(_, params)| params)
 }
 
 #[test]

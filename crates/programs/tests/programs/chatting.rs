@@ -9,7 +9,7 @@ use messaging_ipc::event::Event;
 use serde_json::{Value, json};
 
 use crate::asking::{MACHINE, ULID, status};
-use crate::run::{OutputExt as _, fed, with};
+use crate::run::{OutputExt as _, all_params, fed, params, with};
 use crate::terminal::{calls, command, played, typed};
 
 const NEW_YEAR: u64 = 1_767_225_600_000;
@@ -113,11 +113,6 @@ fn daemon(hang_up: &[&'static str]) -> FakeDaemon {
     FakeDaemon::start(move |method, params| chat.answer(method, params))
 }
 
-fn last(daemon: &FakeDaemon, method: &str) -> Value {
-    let seen = daemon.seen().into_iter().rev().find(|(name, _)| name == method);
-    seen.unwrap_or_else(|| panic!("no {method}")).1
-}
-
 #[test]
 fn conversations_and_lines_are_listed_on_a_pipe_and_nothing_counts_as_read() {
     let daemon = daemon(&[]);
@@ -133,7 +128,7 @@ fn conversations_and_lines_are_listed_on_a_pipe_and_nothing_counts_as_read() {
 #[test]
 fn a_page_is_named_by_its_place_and_its_thread() {
     let daemon = daemon(&[]);
-    for (args, params) in [
+    for (args, expected) in [
         (&["chat", "bob"][..], json!({"conversation": "dm:bob"})),
         (&["chat", "me", "-n", "7"], json!({"conversation": "dm:alice", "limit": 7})),
         (&["chat", "#ops", "--before", "9"], json!({"conversation": "channel:ops", "before": 9})),
@@ -143,7 +138,7 @@ fn a_page_is_named_by_its_place_and_its_thread() {
         ),
     ] {
         assert_eq!(with(&daemon, args).status, 0, "{args:?}");
-        assert_eq!(last(&daemon, "conv.read"), params, "{args:?}");
+        assert_eq!(params(&daemon, "conv.read"), expected, "{args:?}");
     }
     let ran = with(&daemon, &["chat", "bob", "--before", "9"]);
     assert_eq!(ran.stderr, "More results: --before 1\n");
@@ -180,7 +175,7 @@ fn at_a_terminal_the_lines_shown_count_as_read() {
         assert_eq!(calls(&daemon, "conv.markRead"), usize::from(read), "{args:?}");
         if read {
             let mark = json!({"conversation": "dm:bob", "upTo": 3});
-            assert_eq!(last(&daemon, "conv.markRead"), mark);
+            assert_eq!(params(&daemon, "conv.markRead"), mark);
         }
     }
 }
@@ -209,7 +204,7 @@ fn nothing_counts_as_read_while_unread_lines_before_it_are_left_out() {
     // Running the command that the note suggests marks the messages as read in order.
     let (screen, _) = typed(command(&daemon, &["chat", "bob", "--after", "4", "-n", "2"]), "", "");
     assert!(screen.contains("two") && !screen.contains(note), "{screen}");
-    assert_eq!(last(&daemon, "conv.markRead")["upTo"], 25);
+    assert_eq!(params(&daemon, "conv.markRead")["upTo"], 25);
 }
 
 #[test]
@@ -229,16 +224,11 @@ fn lines_are_typed_into_a_conversation_that_is_followed() {
     // The delivery marks of earlier messages were updated in place.
     assert_eq!(screen.matches("\u{1b}[6C✓").count(), 2, "{screen:?}");
     assert_eq!(screen.matches("\u{1b}[6C✗").count(), 1, "{screen:?}");
-    let sent: Vec<Value> = daemon
-        .seen()
-        .into_iter()
-        .filter(|(name, _)| name == "person.send")
-        .map(|(_, p)| p)
-        .collect();
+    let sent = all_params(&daemon, "person.send");
     assert_eq!(sent.len(), 3);
     assert_eq!((&sent[0]["text"], &sent[0]["conversation"]), (&json!("green"), &json!("dm:bob")));
     assert_ne!(sent[0]["clientId"], sent[1]["clientId"]);
-    assert_eq!(last(&daemon, "conv.markRead")["upTo"], 6);
+    assert_eq!(params(&daemon, "conv.markRead")["upTo"], 6);
 }
 
 #[test]
@@ -249,7 +239,7 @@ fn a_slash_command_is_not_sent() {
     let (screen, status) = played(follow, &steps);
     assert_eq!(status, Some(0), "{screen:?}");
     assert_eq!(calls(&daemon, "person.send"), 1);
-    assert_eq!(last(&daemon, "person.send")["text"], "/tmp");
+    assert_eq!(params(&daemon, "person.send")["text"], "/tmp");
 }
 
 #[test]
@@ -267,12 +257,7 @@ fn a_daemon_that_went_away_is_waited_for_and_a_line_is_sent_once() {
     let (screen, status) = played(follow, &steps);
     assert_eq!(status, Some(0), "{screen:?}");
     assert!(screen.contains("-- not sent: daemon_unavailable"), "{screen:?}");
-    let sent: Vec<Value> = daemon
-        .seen()
-        .into_iter()
-        .filter(|(name, _)| name == "person.send")
-        .map(|(_, p)| p)
-        .collect();
+    let sent = all_params(&daemon, "person.send");
     assert_eq!(sent.len(), 2);
     assert_eq!(sent[0], sent[1], "the same line under the same key");
 }
@@ -329,13 +314,13 @@ fn a_line_can_answer_another_and_go_to_oneself() {
     let ran = with(&daemon, &["send", "bob", "yes", "--reply", ULID]);
     assert_eq!((ran.status, ran.stdout.as_str()), (0, "sent to bob\n"), "{}", ran.stderr);
     let sent = json!({"conversation": "dm:bob", "text": "yes", "thread": ULID});
-    assert_eq!(last(&daemon, "person.send"), sent);
+    assert_eq!(params(&daemon, "person.send"), sent);
     assert_eq!(with(&daemon, &["send", "me", "a note"]).status, 0);
-    assert_eq!(last(&daemon, "person.send")["conversation"], "dm:alice");
+    assert_eq!(params(&daemon, "person.send")["conversation"], "dm:alice");
     assert_eq!(with(&daemon, &["dm", "bob", "--", "-x"]).status, 0);
-    assert_eq!(last(&daemon, "person.send")["text"], "-x");
+    assert_eq!(params(&daemon, "person.send")["text"], "-x");
     assert_eq!(fed(daemon.home(), b"from a pipe", &["dm", "bob", "-"]).status, 0);
-    assert_eq!(last(&daemon, "person.send")["text"], "from a pipe");
+    assert_eq!(params(&daemon, "person.send")["text"], "from a pipe");
     assert_eq!(with(&daemon, &["send", "bob", "x", "--as", "other"]).status, 2);
 }
 
@@ -427,7 +412,7 @@ fn each_list_is_a_table() {
 fn channels_are_changed_by_their_name() {
     let daemon = others();
 
-    for (args, method, params, text) in [
+    for (args, method, expected, text) in [
         (
             &["channel", "create", "ops", "bob", "carol"][..],
             "channel.create",
@@ -461,7 +446,7 @@ fn channels_are_changed_by_their_name() {
     ] {
         let ran = with(&daemon, args);
         assert_eq!((ran.status, ran.stdout.as_str()), (0, text), "{args:?}: {}", ran.stderr);
-        assert_eq!(last(&daemon, method), params);
+        assert_eq!(params(&daemon, method), expected);
     }
 
     let left = calls(&daemon, "channel.leave");
@@ -507,17 +492,17 @@ fn looking_on_is_asked_for_as_the_note_says() {
     let place = format!("{NEW_YEAR}:{ULID}");
     assert_eq!(ran.stderr, format!("More results: --before {place}\n"));
     assert_eq!(with(&daemon, &["agents", "read", "api", "bob/web", "--before", &place]).status, 0);
-    let asked = last(&daemon, "agents.read");
+    let asked = params(&daemon, "agents.read");
     assert_eq!(asked["before"], json!({"at": NEW_YEAR, "id": ULID}));
     assert_eq!(asked["conversation"], "agent:bob/web");
     assert_eq!(with(&daemon, &["agents", "read", "api", "bob"]).status, 2);
     assert_eq!(with(&daemon, &["agents", "read", "api", "--before", &place]).status, 2);
     assert_eq!(with(&daemon, &["search", "x y", "--in", "#ops", "-n", "3"]).status, 0);
     let search = json!({"query": "x y", "conversation": "channel:ops", "limit": 3});
-    assert_eq!(last(&daemon, "search"), search);
+    assert_eq!(params(&daemon, "search"), search);
     assert_eq!(with(&daemon, &["search", ""]).status, 2);
     with(&daemon, &["people", "search", "Bob@Example.com", "-n", "3"]);
-    assert_eq!(last(&daemon, "people.search"), json!({"query": "bob@example.com", "limit": 3}));
+    assert_eq!(params(&daemon, "people.search"), json!({"query": "bob@example.com", "limit": 3}));
 }
 
 #[test]
@@ -527,10 +512,10 @@ fn notices_are_acknowledged_by_id_or_all_at_once() {
     assert_eq!((ran.status, ran.stdout.as_str()), (0, "acknowledged 1 notification\n"));
     let ran = with(&daemon, &["notices", "ack", "--all", "--json"]);
     assert_eq!(ran.json(), json!({"acked": 2}));
-    assert_eq!(last(&daemon, "notice.ack")["ids"], json!(["a_dev4", format!("m_{ULID}")]));
+    assert_eq!(params(&daemon, "notice.ack")["ids"], json!(["a_dev4", format!("m_{ULID}")]));
     for args in [&["notices", "ack"][..], &["notices", "ack", "x", "--all"]] {
         assert_eq!(with(&daemon, args).status, 2, "{args:?}");
     }
     with(&daemon, &["notices", "--lines", "-n", "9"]);
-    assert_eq!(last(&daemon, "notice.list"), json!({"lines": true, "limit": 9}));
+    assert_eq!(params(&daemon, "notice.list"), json!({"lines": true, "limit": 9}));
 }

@@ -7,7 +7,7 @@ use messaging_ipc::error::Refusal;
 use serde_json::{Value, json};
 
 use crate::asking::{MACHINE, ULID, held, status};
-use crate::run::{OutputExt as _, with};
+use crate::run::{OutputExt as _, params, with};
 use crate::terminal::{calls, command, typed};
 
 const SENTENCE: &str = "For bob: chat muted; agent chat open; requests to your agents run without approval; trust off.";
@@ -57,11 +57,6 @@ fn daemon() -> FakeDaemon {
         "card.get" => Step::Result(json!({"sent": false})),
         _ => Step::Refuse(Refusal::code(Code::NotFound)),
     })
-}
-
-fn last(daemon: &FakeDaemon, method: &str) -> Value {
-    let seen = daemon.seen().into_iter().rev().find(|(name, _)| name == method);
-    seen.unwrap_or_else(|| panic!("no {method}")).1
 }
 
 /// The commands that ask for confirmation, each with the method that it then calls.
@@ -129,10 +124,10 @@ fn a_change_writes_the_whole_grant_anew_from_the_current_one() {
         let daemon = daemon();
         let ran = with(&daemon, &[args, &["--yes"][..]].concat());
         assert_eq!((ran.status, ran.stdout), (0, format!("{SENTENCE}\n")), "{args:?}");
-        let mut set = last(&daemon, "grant.set");
+        let mut set = params(&daemon, "grant.set");
         assert_eq!(
             set,
-            last(&daemon, "grant.set.preview"),
+            params(&daemon, "grant.set.preview"),
             "{args:?}: what was said is what is set"
         );
         set.as_object_mut().unwrap().remove("subject");
@@ -185,7 +180,7 @@ fn trust_opens_requests_and_ends_by_itself() {
     {
         let before = now();
         assert_eq!(with(&daemon, &[args, &["--yes"][..]].concat()).status, 0);
-        let set = last(&daemon, "grant.set");
+        let set = params(&daemon, "grant.set");
         assert_eq!(set["ask"], "open");
         let until = set["trustedUntil"].as_u64().unwrap();
         assert!((before + days * day..=now() + days * day).contains(&until));
@@ -203,7 +198,7 @@ fn subjects_are_persons_and_channels() {
         ("channel:ops", json!({"channel": "ops"})),
     ] {
         assert_eq!(with(&daemon, &["grant", "set", word, "--ask", "no", "--yes"]).status, 0);
-        assert_eq!(last(&daemon, "grant.set")["subject"], subject);
+        assert_eq!(params(&daemon, "grant.set")["subject"], subject);
     }
     for args in [
         &["grant", "set", "bob/api", "--ask", "no", "--yes"][..],
@@ -227,7 +222,7 @@ fn grants_and_what_lapsed_are_tables() {
     let ran = with(&daemon, &["consent", "review", "--header"]);
     insta::assert_snapshot!("grants_to_review", ran.transcript(daemon.home()));
     assert_eq!(with(&daemon, &["grant", "ls", "carol", "--json"]).json()["grants"], json!([]));
-    assert_eq!(last(&daemon, "grant.list"), json!({"subject": {"person": "carol"}}));
+    assert_eq!(params(&daemon, "grant.list"), json!({"subject": {"person": "carol"}}));
 }
 
 #[test]
@@ -243,10 +238,10 @@ fn an_answer_names_the_request_and_says_how_many_it_settled() {
         let ran = with(&daemon, &["request", word, ULID, "--yes"]);
         assert_eq!((ran.status, ran.stdout.as_str()), (0, text));
         let expected = json!({"id": ULID, "answer": word, "all": false});
-        assert_eq!(last(&daemon, "request.answer"), expected);
-        assert_eq!(last(&daemon, "request.answer.preview"), expected);
+        assert_eq!(params(&daemon, "request.answer"), expected);
+        assert_eq!(params(&daemon, "request.answer.preview"), expected);
         with(&daemon, &["request", word, ULID, "--all", "--yes"]);
-        assert_eq!(last(&daemon, "request.answer")["all"], true);
+        assert_eq!(params(&daemon, "request.answer")["all"], true);
     }
 }
 
@@ -295,7 +290,7 @@ fn an_answer_says_what_else_of_the_sender_waits_and_how_it_is_answered() {
 fn a_request_is_named_by_the_end_of_its_id() {
     let daemon = daemon();
     assert_eq!(with(&daemon, &["request", "once", "g5fav", "--yes"]).status, 0);
-    assert_eq!(last(&daemon, "request.answer")["id"], ULID);
+    assert_eq!(params(&daemon, "request.answer")["id"], ULID);
     assert!(with(&daemon, &["request", "show", "5FAV"]).stdout.contains(ULID));
     let unknown = with(&daemon, &["request", "once", "0000", "--yes"]);
     assert_eq!(unknown.status, 6, "{unknown:?}");
@@ -318,7 +313,7 @@ fn a_message_request_goes_to_somebody_who_is_found() {
         "{}",
         ran.stderr
     );
-    let sent = last(&daemon, "contact.request");
+    let sent = params(&daemon, "contact.request");
     assert_eq!(sent, json!({"email": "carol@example.com", "text": "Hello.", "suggestion": ULID}));
     assert_eq!(with(&daemon, &["contact", "request", "carol", "x"]).status, 2);
     let ran = with(&daemon, &["contact", "card", "bob"]);

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::accounts::in_directory;
 use crate::asking::{MACHINE, ULID};
-use crate::run::{OutputExt as _, clean, messaging, ran, with};
+use crate::run::{OutputExt as _, clean, last, messaging, ran, with};
 
 const BOB: &str = "p_bbbbbbbbbbbbbbbbbbbbbbbbbb";
 const CAROL: &str = "p_cccccccccccccccccccccccccc";
@@ -67,10 +67,6 @@ fn daemon() -> FakeDaemon {
         }
         _ => Step::Refuse(Refusal::code(Code::InvalidState)),
     })
-}
-
-fn last(daemon: &FakeDaemon, method: &str) -> Option<Value> {
-    daemon.seen().into_iter().rev().find(|(name, _)| name == method).map(|(_, params)| params)
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::process::{Command, Stdio};
 
 use messaging_client::testing::{FakeDaemon, private_home};
 use messaging_testkit::programs::CommandOutput;
+use serde_json::Value;
 
 /// The executable `messaging`.
 pub(crate) fn messaging() -> PathBuf {
@@ -27,7 +28,7 @@ pub(crate) trait OutputExt {
     fn transcript(&self, home: &Path) -> String;
 
     /// Parses stdout, which must be JSON.
-    fn json(&self) -> serde_json::Value;
+    fn json(&self) -> Value;
 }
 
 impl OutputExt for CommandOutput {
@@ -41,7 +42,7 @@ impl OutputExt for CommandOutput {
             .replace(env!("CARGO_PKG_VERSION"), "RELEASE")
     }
 
-    fn json(&self) -> serde_json::Value {
+    fn json(&self) -> Value {
         serde_json::from_str(&self.stdout).unwrap_or_else(|_| panic!("no JSON: {self:?}"))
     }
 }
@@ -70,4 +71,20 @@ pub(crate) fn alone(args: &[&str]) -> (CommandOutput, tempfile::TempDir) {
 /// Runs any command as it is.
 pub(crate) fn ran(command: &mut Command) -> CommandOutput {
     CommandOutput::of(command.output().unwrap()).unwrap()
+}
+
+/// Returns the parameters of each call of `method`, oldest first.
+pub(crate) fn all_params(daemon: &FakeDaemon, method: &str) -> Vec<Value> {
+    let calls = daemon.seen().into_iter().filter(|(name, _)| name == method);
+    calls.map(|(_, params)| params).collect()
+}
+
+/// Returns the parameters of the last call of `method`, if there was one.
+pub(crate) fn last(daemon: &FakeDaemon, method: &str) -> Option<Value> {
+    all_params(daemon, method).pop()
+}
+
+/// Returns the parameters of the last call of `method`, which must have been made.
+pub(crate) fn params(daemon: &FakeDaemon, method: &str) -> Value {
+    last(daemon, method).unwrap_or_else(|| panic!("no {method}"))
 }

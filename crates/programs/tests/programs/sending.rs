@@ -10,7 +10,7 @@ use messaging_ipc::event::Event;
 use serde_json::{Value, json};
 
 use crate::asking::{MACHINE, ULID, status};
-use crate::run::{OutputExt as _, fed, with};
+use crate::run::{OutputExt as _, fed, params, with};
 
 fn sent(stage: &str) -> Value {
     json!({"results": [{"to": "bob/api@laptop", "envelopeId": ULID, "messageId": ULID, "contextId": ULID, "stage": stage,
@@ -64,16 +64,6 @@ fn answer(method: &str, params: &Value) -> Step {
         }
         _ => Step::Refuse(Refusal::code(Code::NotFound)),
     }
-}
-
-fn params(daemon: &FakeDaemon, method: &str) -> Value {
-    daemon
-        .seen()
-        .into_iter()
-        .rev()
-        .find(|(name, _)| name == method)
-        .unwrap_or_else(|| panic!("no {method}"))
-        .1
 }
 
 #[test]

@@ -9,7 +9,7 @@ use messaging_ipc::event::Event;
 use serde_json::{Value, json};
 
 use crate::asking::{MACHINE, ULID};
-use crate::run::{OutputExt as _, with};
+use crate::run::{OutputExt as _, params, with};
 
 fn head(state: &str) -> Value {
     json!({"id": ULID, "contextId": "c", "role": "requester", "session": "cli",
@@ -59,11 +59,6 @@ fn daemon() -> FakeDaemon {
         }
         _ => Step::Refuse(Refusal::code(Code::NotFound)),
     })
-}
-
-fn params(daemon: &FakeDaemon, method: &str) -> Value {
-    let seen = daemon.seen().into_iter().rev().find(|(name, _)| name == method);
-    seen.unwrap_or_else(|| panic!("no {method}")).1
 }
 
 #[test]

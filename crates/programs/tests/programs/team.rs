@@ -6,7 +6,7 @@ use messaging_ipc::error::Refusal;
 use serde_json::{Value, json};
 
 use crate::asking::{MACHINE, ULID};
-use crate::run::{OutputExt as _, fed, with};
+use crate::run::{OutputExt as _, fed, last, with};
 
 const BOB: &str = "2qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURoI";
 const TICKET: &str = "messaging1.eyJzZWNyZXQiOiJ4In0";
@@ -48,10 +48,6 @@ fn daemon() -> FakeDaemon {
         ),
         _ => Step::Refuse(Refusal::code(Code::NotFound)),
     })
-}
-
-fn last(daemon: &FakeDaemon, method: &str) -> Option<Value> {
-    daemon.seen().into_iter().rev().find(|(name, _)| name == method).map(|(_, params)| params)
 }
 
 #[test]

@@ -53,54 +53,20 @@ fn daemon() -> FakeDaemon {
 #[test]
 fn founding_says_what_to_do_next() {
     let daemon = daemon();
-    let ran = with(
-        &daemon,
-        &[
-            "team",
-            "create",
-            "--relay",
-            "ws://127.0.0.1:1/v1/connect",
-            "--name",
-            "garden",
-            "--person",
-            "alice",
-            "--label",
-            "desk",
-        ],
-    );
+    let create = |relay: &str, name: &str, more: &[&str]| {
+        let args = ["team", "create", "--relay", relay, "--name", name, "--person", "alice"];
+        with(&daemon, &[&args[..], more].concat())
+    };
+    let ran = create("ws://127.0.0.1:1/v1/connect", "garden", &["--label", "desk"]);
     insta::assert_snapshot!("founding_says_what_to_do_next", ran.transcript(daemon.home()));
 
     // Without a label, one is derived from the hostname, whatever that is.
-    let ran = with(
-        &daemon,
-        &[
-            "team",
-            "create",
-            "--relay",
-            "ws://127.0.0.1:1/v1/connect",
-            "--name",
-            "garden",
-            "--person",
-            "alice",
-        ],
-    );
+    let ran = create("ws://127.0.0.1:1/v1/connect", "garden", &[]);
     assert_eq!(ran.status, 0, "{ran:?}");
     let label = last(&daemon, "team.create").unwrap()["label"].as_str().unwrap().to_owned();
     assert!(messaging_core::ids::Label::parse(&label).is_ok());
 
-    let ran = with(
-        &daemon,
-        &[
-            "team",
-            "create",
-            "--relay",
-            "ws://relay.example/v1/connect",
-            "--name",
-            "g",
-            "--person",
-            "alice",
-        ],
-    );
+    let ran = create("ws://relay.example/v1/connect", "g", &[]);
     assert_eq!(ran.status, 2, "an open relay address is refused before anything is asked");
 }
 

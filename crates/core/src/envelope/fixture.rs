@@ -112,19 +112,21 @@ pub(crate) fn request<'a>(
     }
 }
 
+/// Returns a request to seal a message from one person to another.
+pub(crate) fn message_request<'a>(
+    from: &'a Party,
+    to: &'a Party,
+    payload: &'a Value,
+) -> SealRequest<'a> {
+    request(from, &from.end, &to.end, *to.identity.enc.public(), SealedType::Message, payload)
+}
+
 /// Seals a direct chat message from Bob to Alice, with the test vectors' ephemeral key and nonce.
 pub(crate) fn sealed_line(text: &str) -> SealedEnvelope {
     let bob = bob();
     let alice = alice();
     let payload = line(text);
-    let request = request(
-        &bob,
-        &bob.end,
-        &alice.end,
-        *alice.identity.enc.public(),
-        SealedType::Message,
-        &payload,
-    );
+    let request = message_request(&bob, &alice, &payload);
     seal(&request, [0x13; 32], [9; 12]).unwrap()
 }
 

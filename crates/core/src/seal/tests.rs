@@ -78,14 +78,7 @@ fn a_fresh_ephemeral_key_or_nonce_gives_another_body() {
     let bob = bob();
     let alice = alice();
     let payload = line("hi");
-    let request = request(
-        &bob,
-        &bob.end,
-        &alice.end,
-        *alice.identity.enc.public(),
-        SealedType::Message,
-        &payload,
-    );
+    let request = message_request(&bob, &alice, &payload);
     let seal = |ephemeral, nonce| seal(&request, ephemeral, nonce).unwrap();
     let first = seal([1; 32], [1; 12]);
     assert_eq!(first, seal([1; 32], [1; 12]), "and only they do");
@@ -212,14 +205,7 @@ fn the_plaintext_limit_holds_at_both_ends() {
         let fitting = (PLAINTEXT_BYTES - frame) / unit;
         let seal = |count: usize| {
             let payload = line(&text.repeat(count));
-            let request = request(
-                &bob,
-                &bob.end,
-                &alice.end,
-                *alice.identity.enc.public(),
-                SealedType::Message,
-                &payload,
-            );
+            let request = message_request(&bob, &alice, &payload);
             seal(&request, [1; 32], [2; 12]).map_err(|failure| failure.code)
         };
         let sealed = seal(fitting).unwrap();
@@ -325,8 +311,7 @@ proptest! {
     fn whatever_is_sealed_opens_again(payload in lines(), ephemeral: [u8; 32], nonce: [u8; 12]) {
         let bob = bob();
         let alice = alice();
-        let request =
-            request(&bob, &bob.end, &alice.end, *alice.identity.enc.public(), SealedType::Message, &payload);
+        let request = message_request(&bob, &alice, &payload);
         let sealed = seal(&request, ephemeral, nonce).unwrap();
         prop_assert_eq!(&jcs::canonical(&sealed.envelope).unwrap(), &sealed.text);
         let arrived = crate::json::parse(sealed.text.as_bytes(), crate::limits::FRAME_BYTES).unwrap();
@@ -383,14 +368,7 @@ fn the_rules_of_a_meaning_hold_at_both_ends() {
         conv(json!({"kind": "self", "what": "grant"})),
         conv(json!({"kind": "card", "what": "get"})),
     ] {
-        let request = request(
-            &bob,
-            &bob.end,
-            &alice.end,
-            *alice.identity.enc.public(),
-            SealedType::Message,
-            &payload,
-        );
+        let request = message_request(&bob, &alice, &payload);
         let sealed = seal(&request, [1; 32], [2; 12]).map_err(|failure| failure.code);
         assert_eq!(sealed, Err(Code::InvalidRequest), "{payload}");
         assert_eq!(

@@ -14,14 +14,7 @@ fn seed(byte: u8) -> XWingSecret {
 fn sealed(text: &str) -> (Value, [u8; 32]) {
     let [alice, bob] = [alice(), bob()];
     let payload = line(text);
-    let request = request(
-        &bob,
-        &bob.end,
-        &alice.end,
-        *alice.identity.enc.public(),
-        SealedType::Message,
-        &payload,
-    );
+    let request = message_request(&bob, &alice, &payload);
     let (sealed, key) = seal_xwing(&request, &seed(0x11).public(), [0x13; 64], [9; 12]).unwrap();
     assert_eq!(jcs::canonical(&sealed.envelope).unwrap(), sealed.text);
     (sealed.envelope, *key)

@@ -45,3 +45,13 @@ mod status;
 mod tasks;
 mod wake;
 mod workers;
+
+use serde_json::Value;
+
+/// Returns the object `base` with the members of `more` added or replaced.
+pub(crate) fn merged(mut base: Value, more: &Value) -> Value {
+    for (name, value) in more.as_object().unwrap() {
+        base[name] = value.clone();
+    }
+    base
+}

@@ -13,6 +13,7 @@ mod team;
 use serde_json::{Value, json};
 
 use crate::tests::bench::Bench;
+use crate::tests::merged;
 use crate::turn::input::{ConnId, In, Tier};
 
 /// Opens a connection and returns its id.
@@ -25,10 +26,7 @@ fn connect(bench: &mut Bench, at: usize, tier: Tier) -> u64 {
 
 /// Registers a session and returns the response.
 fn register(bench: &mut Bench, conn: u64, key: &str, more: Value) -> Result<Value, String> {
-    let mut params = json!({"key": padded(key), "agent": "codex"});
-    for (name, value) in more.as_object().unwrap() {
-        params[name] = value.clone();
-    }
+    let params = merged(json!({"key": padded(key), "agent": "codex"}), &more);
     bench.call(0, conn, "session.register", params)
 }
 

@@ -5,6 +5,7 @@
 use serde_json::{Value, json};
 
 use super::bench::{Bench, CONN, Session};
+use crate::tests::merged;
 
 const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
 const FOUR: [(&str, &str); 4] =
@@ -32,10 +33,7 @@ fn bench(names: &[(&str, &str)], limit: u64) -> Bench {
 }
 
 fn send(bench: &mut Bench, from: &Session, to: &str, more: Value) -> Result<String, String> {
-    let mut params = json!({"to": to, "parts": [{"text": "go on"}]});
-    for (name, value) in more.as_object().unwrap() {
-        params[name] = value.clone();
-    }
+    let params = merged(json!({"to": to, "parts": [{"text": "go on"}]}), &more);
     let sent = bench.ask(from, "msg.send", params)?;
     Ok(sent["results"][0]["envelopeId"].as_str().unwrap().to_owned())
 }

@@ -4,6 +4,7 @@
 use serde_json::{Value, json};
 
 use super::bench::{Bench, CONN, Session};
+use crate::tests::merged;
 
 fn bench() -> (Bench, Session, Session) {
     let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
@@ -27,10 +28,7 @@ fn ids(hits: &Value) -> Vec<&str> {
 /// Returns every entry of an export, fetched in pages of `limit`.
 fn export(bench: &mut Bench, limit: u64, more: Value) -> Vec<Value> {
     let mut entries = Vec::new();
-    let mut params = json!({"limit": limit});
-    for (name, value) in more.as_object().unwrap() {
-        params[name] = value.clone();
-    }
+    let mut params = merged(json!({"limit": limit}), &more);
     loop {
         let page = bench.call(0, CONN, "mail.export", params.clone()).unwrap();
         entries.extend(page["entries"].as_array().unwrap().clone());

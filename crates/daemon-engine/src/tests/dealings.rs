@@ -5,6 +5,7 @@
 use serde_json::{Value, json};
 
 use super::bench::{Bench, CONN, Session};
+use crate::tests::merged;
 
 /// Alice's `api` and Bob's `web`, which have exchanged messages and each requested a task from the
 /// other.
@@ -27,10 +28,7 @@ impl Talk {
     }
 
     fn send(&mut self, from_api: bool, to: &str, text: &str, more: Value) -> Value {
-        let mut params = json!({"to": to, "parts": [{"text": text}]});
-        for (name, value) in more.as_object().unwrap() {
-            params[name] = value.clone();
-        }
+        let params = merged(json!({"to": to, "parts": [{"text": text}]}), &more);
         let from = if from_api { &self.api } else { &self.web };
         let sent = self.bench.ask(from, "msg.send", params).unwrap();
         self.bench.advance(1_000);
@@ -38,10 +36,7 @@ impl Talk {
     }
 
     fn read(&mut self, with: &str, more: Value) -> Result<Value, String> {
-        let mut params = json!({"conversation": format!("agent:{with}")});
-        for (name, value) in more.as_object().unwrap() {
-            params[name] = value.clone();
-        }
+        let params = merged(json!({"conversation": format!("agent:{with}")}), &more);
         self.bench.ask(&self.api, "conv.read", params)
     }
 
@@ -194,10 +189,7 @@ fn agents_are_listed_with_their_figures_the_most_recent_first() {
     assert!(agents[1].get("lastAt").is_none());
 
     let read = |talk: &mut Talk, more: Value| {
-        let mut params = json!({"agent": "api"});
-        for (name, value) in more.as_object().unwrap() {
-            params[name] = value.clone();
-        }
+        let params = merged(json!({"agent": "api"}), &more);
         talk.bench.call(0, CONN, "agents.read", params)
     };
     let with = read(&mut talk, json!({})).unwrap();

@@ -15,6 +15,7 @@ mod updates;
 use serde_json::{Value, json};
 
 use super::bench::{Bench, Session};
+use crate::tests::merged;
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
@@ -137,10 +138,7 @@ impl Pair {
 }
 
 fn request(bench: &mut Bench, from: &Session, to: &str, text: &str, more: Value) -> Value {
-    let mut params = json!({"to": to, "kind": "task", "parts": [{"text": text}]});
-    for (name, value) in more.as_object().unwrap() {
-        params[name] = value.clone();
-    }
+    let params = merged(json!({"to": to, "kind": "task", "parts": [{"text": text}]}), &more);
     bench.ask(from, "msg.send", params).unwrap()["results"][0].clone()
 }
 

@@ -4,6 +4,7 @@ use messaging_core::limits::PLAINTEXT_BYTES;
 use serde_json::{Value, json};
 
 use crate::tests::bench::{Bench, Session};
+use crate::tests::merged;
 
 /// Builds a team with Alice on two devices and Bob on one. `api` runs on both of Alice's, `only` on
 /// the first.
@@ -19,10 +20,7 @@ fn team() -> (Bench, Session) {
 }
 
 fn send(bench: &mut Bench, from: &Session, to: &str, more: Value) -> Result<Value, String> {
-    let mut params = json!({"to": to, "parts": [{"text": "t"}]});
-    for (name, value) in more.as_object().unwrap() {
-        params[name] = value.clone();
-    }
+    let params = merged(json!({"to": to, "parts": [{"text": "t"}]}), &more);
     bench.ask(from, "msg.send", params).map(|sent| sent["results"][0].clone())
 }
 
@@ -86,13 +84,7 @@ fn the_hint_is_the_first_rule_that_fits() {
 
     // Two disconnected sessions: one that no host can wake, and one whose host can.
     let host = json!({"kind": "opencode", "location": "/a", "sessionID": "s", "pid": 9});
-    let push = |more: Value| {
-        let mut base = json!({"agent": "opencode", "tier": "push"});
-        for (name, value) in more.as_object().unwrap() {
-            base[name] = value.clone();
-        }
-        base
-    };
+    let push = |more: Value| merged(json!({"agent": "opencode", "tier": "push"}), &more);
     for (name, more) in [("left", push(json!({}))), ("hosted", push(json!({"host": host})))] {
         let session = bench.session(0, name, more);
         bench.leave(&session);

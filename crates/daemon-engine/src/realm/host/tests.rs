@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::events::LogEvent;
 use crate::tests::bench::Bench;
+use crate::tests::merged;
 use crate::turn::input::{In, Lineage, Tier};
 
 const AUDIENCE: &str = "@joe-broadhead/opencode-messaging#service";
@@ -112,10 +113,7 @@ impl Rig {
     }
 
     fn register_with(&mut self, conn: u64, key: &str, more: &Value) -> Answer {
-        let mut params = json!({"key": padded(key), "agent": "codex"});
-        for (name, value) in more.as_object().unwrap() {
-            params[name] = value.clone();
-        }
+        let params = merged(json!({"key": padded(key), "agent": "codex"}), more);
         self.call(conn, "session.register", &params, None)
     }
 

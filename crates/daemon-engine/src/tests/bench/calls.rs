@@ -4,6 +4,7 @@ use messaging_ipc::request::{Request, RequestId};
 use serde_json::{Value, json};
 
 use super::{Bench, CONN, Session};
+use crate::tests::merged;
 use crate::turn::input::{ConnId, In, Tier};
 
 impl Bench {
@@ -23,10 +24,7 @@ impl Bench {
         let conn = self.daemons[at].calls + 1;
         self.connect_client(at, ConnId(conn));
         let key = format!("{name}-{conn}-the-key-of-a-session");
-        let mut params = json!({"key": key, "agent": "codex", "name": name});
-        for (name, value) in more.as_object().unwrap() {
-            params[name] = value.clone();
-        }
+        let params = merged(json!({"key": key, "agent": "codex", "name": name}), &more);
         self.call(at, conn, "session.register", params).unwrap();
         let session = Session { daemon: at, conn, key };
         self.ask(&session, "events.subscribe", json!({})).unwrap();

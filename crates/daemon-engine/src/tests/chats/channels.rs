@@ -11,6 +11,7 @@ use super::{
     ALICE, ALICE_PAD, BOB, BOB_PHONE, Bench, CAROL, CONN, arrives, bench, found, id, lines, op,
     room, said, say, texts,
 };
+use crate::tests::merged;
 
 const OPS: &str = "channel:ops";
 
@@ -23,11 +24,7 @@ fn labels(said: &[(String, Value, Value)]) -> Vec<&str> {
 
 /// Builds a channel operation, with a channel id derived from `n`.
 fn conv(op: &str, n: u64, more: Value) -> Value {
-    let mut conv = json!({"op": op, "id": id(n), "name": "ops"});
-    for (name, value) in more.as_object().unwrap() {
-        conv[name] = value.clone();
-    }
-    conv
+    merged(json!({"op": op, "id": id(n), "name": "ops"}), &more)
 }
 
 fn create(n: u64, persons: &[&str], creator: &str) -> Value {

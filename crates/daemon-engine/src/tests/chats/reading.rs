@@ -6,13 +6,11 @@ use serde_json::{Value, json};
 use super::{
     ALICE, BOB, Bench, CAROL, CONN, agent_says, arrives, bench, found, id, line, room, say,
 };
+use crate::tests::merged;
 use crate::turn::input::Tier;
 
 fn read(bench: &mut Bench, more: Value) -> Result<(Vec<String>, bool), String> {
-    let mut params = json!({"conversation": "dm:bob"});
-    for (name, value) in more.as_object().unwrap() {
-        params[name] = value.clone();
-    }
+    let params = merged(json!({"conversation": "dm:bob"}), &more);
     let page = bench.call(ALICE, CONN, "conv.read", params)?;
     assert_eq!(page["kind"], "lines");
     let texts = page["lines"].as_array().unwrap().iter();

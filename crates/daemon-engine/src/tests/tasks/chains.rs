@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::{Asked, THREE, asked, record, request, update};
 use crate::tests::bench::{Bench, Session};
+use crate::tests::merged;
 
 const FIVE: [(&str, &str); 5] =
     [("alice", "a"), ("bob", "b"), ("carol", "c"), ("dave", "d"), ("erin", "e")];
@@ -18,10 +19,7 @@ fn team(names: &[(&str, &str)]) -> (Bench, Vec<Session>) {
 
 /// Requests a task on behalf of another.
 fn hand_on(bench: &mut Bench, from: &Session, to: &str, of: &Asked, more: Value) -> Value {
-    let mut wish = json!({"taskId": of.task});
-    for (name, value) in more.as_object().unwrap() {
-        wish[name] = value.clone();
-    }
+    let wish = merged(json!({"taskId": of.task}), &more);
     let result = request(bench, from, to, "x", json!({"onBehalfOf": wish}));
     bench.advance(1_000);
     result

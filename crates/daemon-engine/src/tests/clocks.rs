@@ -1,8 +1,6 @@
 //! A wrong clock that is corrected loses no mail. The simulation checks the same against the real relay.
 //! Spec: §5
 
-use serde_json::json;
-
 use super::bench::Bench;
 
 const HOUR: i64 = 3_600_000;
@@ -12,9 +10,7 @@ fn mail_arrives_once_whichever_clock_was_wrong_for_a_while() {
     for wrong in [0, 1] {
         for by in [-HOUR, HOUR, -30 * 24 * HOUR, 30 * 24 * HOUR] {
             let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
-            let alice = bench.session(0, "api", json!({}));
-            let bob = bench.session(1, "web", json!({}));
-            bench.advance(3_000);
+            let (alice, bob) = bench.api_and_web();
             bench.daemons[wrong].clock = by;
             let id = bench.send(&alice, "bob/web@desk", "one");
             bench.send(&alice, "bob/web@desk", "two");

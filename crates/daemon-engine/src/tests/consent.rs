@@ -34,9 +34,7 @@ impl Town {
         for at in 0..names.len() {
             bench.admin(at);
         }
-        let alice = bench.session(0, "api", json!({}));
-        let bob = bench.session(1, "web", json!({}));
-        bench.advance(3_000);
+        let (alice, bob) = bench.api_and_web();
         Self { bench, alice, bob }
     }
 

@@ -18,9 +18,7 @@ struct Scene {
 
 fn scene() -> Scene {
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     Scene { bench, alice, bob }
 }
 

@@ -99,9 +99,7 @@ fn is_well(bench: &mut Bench, alice: &Session, bob: &Session) {
 fn bent_frames_break_nothing() {
     let mut rng = SeededRandom::new(11);
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     let head = bench.engine(1).realm.head();
     for round in 0..1_000 {
         let frames = frames(&mut bench);
@@ -127,9 +125,7 @@ fn bent_frames_break_nothing() {
 fn bytes_at_random_break_nothing() {
     let mut rng = SeededRandom::new(12);
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     for _ in 0..300 {
         let mut bytes = vec![0; 40];
         rng.fill(&mut bytes);
@@ -145,9 +141,7 @@ fn bytes_at_random_break_nothing() {
 fn signed_envelopes_bent_by_their_sender_break_nothing() {
     let mut rng = SeededRandom::new(13);
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     for round in 0..500 {
         let mut env = bench.forge(0, 1, mail("web", "x"));
         bend(&mut env, &mut rng);
@@ -174,9 +168,7 @@ fn signed_envelopes_bent_by_their_sender_break_nothing() {
 fn payloads_bent_under_a_good_seal_break_nothing() {
     let mut rng = SeededRandom::new(14);
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     for round in 0..300 {
         let forged = mail("web", "x");
         let mut payload = forged.payload.clone();

@@ -121,9 +121,7 @@ fn a_late_word_about_an_old_link_changes_nothing() {
 #[test]
 fn mail_waits_for_a_machine_that_is_away_and_arrives_in_order() {
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     bench.cut(1);
     bench.cut(0);
     bench.relay.up = false;
@@ -143,9 +141,7 @@ fn mail_waits_for_a_machine_that_is_away_and_arrives_in_order() {
 #[test]
 fn what_was_in_flight_is_sent_again_byte_for_byte() {
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     bench.relay.silent = true;
     let id = bench.send(&alice, "bob/web", "once");
     bench.relay.silent = false;
@@ -161,9 +157,7 @@ fn what_was_in_flight_is_sent_again_byte_for_byte() {
 #[test]
 fn a_relay_that_answers_nothing_is_given_up() {
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, _) = bench.api_and_web();
     bench.relay.silent = true;
     bench.send(&alice, "bob/web", "x");
     bench.advance(59_000);
@@ -178,9 +172,7 @@ fn a_relay_that_answers_nothing_is_given_up() {
 #[test]
 fn a_burst_leaves_at_once_and_the_relay_owes_at_most_64_answers() {
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, _) = bench.api_and_web();
     bench.relay.silent = true;
     for n in 0..100 {
         bench.send(&alice, "bob/web", &format!("m{n}"));
@@ -194,9 +186,7 @@ fn a_burst_leaves_at_once_and_the_relay_owes_at_most_64_answers() {
 /// sender and the message id.
 fn nacked(code: Code, after: Option<u64>, nacks: usize) -> (Bench, super::bench::Session, String) {
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, _) = bench.api_and_web();
     bench.relay.nacks.extend(vec![(code, after); nacks]);
     let id = bench.send(&alice, "bob/web", "x");
     (bench, alice, id)
@@ -313,9 +303,7 @@ fn a_refused_head_is_synced_and_tried_once_more() {
 #[test]
 fn mail_that_nobody_took_in_time_expires() {
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, _) = bench.api_and_web();
     bench.cut(0);
     bench.relay.up = false;
     let id = bench.send(&alice, "bob/web", "x");
@@ -331,9 +319,7 @@ fn mail_that_nobody_took_in_time_expires() {
 #[test]
 fn the_outbox_survives_the_process_and_holds_no_plaintext() {
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     bench.cut(0);
     bench.relay.up = false;
     bench.send(&alice, "bob/web", "THE WORDS THEMSELVES");
@@ -361,9 +347,7 @@ fn the_outbox_survives_the_process_and_holds_no_plaintext() {
 #[test]
 fn a_full_outbox_refuses_new_mail_and_keeps_the_old() {
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, _) = bench.api_and_web();
     let store = bench.kill(0);
     let store = super::bench::write(store, |tx| {
         tx.execute(
@@ -386,9 +370,7 @@ fn a_full_outbox_refuses_new_mail_and_keeps_the_old() {
 #[test]
 fn a_member_that_went_is_told_nothing_and_costs_nothing() {
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     let id = bench.send(&alice, "bob/web", "x");
     let op = Op::MemberRemove { machine: bench.machine(0) };
     let signing = bench.daemons[0].keys.identity.signing.clone();
@@ -424,9 +406,7 @@ fn no_refusal_puts_mail_off_for_more_than_an_hour() {
 fn mail_put_off_while_the_clock_was_ahead_goes_when_it_is_right_again() {
     let year = 365 * 86_400_000;
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     let right = bench.now.wall;
     // Only this device's clock is wrong. The envelope that it sealed before the clock jumps is
     // valid, but the relay's answer arrives after the jump.
@@ -444,9 +424,7 @@ fn mail_put_off_while_the_clock_was_ahead_goes_when_it_is_right_again() {
 #[test]
 fn a_machine_that_woke_dials_at_once_and_sends_again_what_was_in_flight() {
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     bench.admin(0);
     // The link died during sleep, and the daemon has not noticed.
     bench.relay.silent = true;

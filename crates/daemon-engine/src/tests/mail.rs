@@ -43,9 +43,7 @@ fn mail_goes_from_one_agent_to_another_and_is_read() {
 #[test]
 fn a_reply_marks_what_it_answers_only_from_the_machine_that_was_written_to() {
     let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     let id = bench.send(&alice, "bob/web", "question");
     let of = Ulid::parse(&id).unwrap();
     let stranger = Forged { reply_to: Some(of), ..mail("api", "not yours") };
@@ -70,9 +68,7 @@ fn a_reply_marks_what_it_answers_only_from_the_machine_that_was_written_to() {
 fn what_its_recipient_has_answered_is_not_sent_again_though_the_relays_ack_was_lost() {
     for (word, stage) in [("receipt", "delivered"), ("reply", "replied")] {
         let mut bench = Bench::connected(&TWO);
-        let alice = bench.session(0, "api", json!({}));
-        bench.session(1, "web", json!({}));
-        bench.advance(3_000);
+        let (alice, _) = bench.api_and_web();
         bench.relay.loses_ack = true;
         bench.relay.holds_back = word == "reply";
         let id = bench.send(&alice, "bob/web", "hello");
@@ -95,9 +91,7 @@ fn what_its_recipient_has_answered_is_not_sent_again_though_the_relays_ack_was_l
 #[test]
 fn a_word_of_somebody_else_takes_nothing_out_of_the_outbox() {
     let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     bench.relay.nacks.push_back((Code::Internal, None));
     let id = bench.send(&alice, "bob/web", "hello");
     let reply = Forged { reply_to: Some(Ulid::parse(&id).unwrap()), ..mail("api", "not yours") };
@@ -133,9 +127,7 @@ fn provenance_is_the_realms_word_over_the_peers() {
 #[test]
 fn receipts_go_out_in_the_order_of_their_stages() {
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     let id = bench.send(&alice, "bob/web", "x");
     for stage in ["handed_to_agent", "handed_to_agent", "read", "handed_to_agent"] {
         bench.ask(&bob, "inbox.ack", json!({"ids": [id], "stage": stage})).unwrap();
@@ -147,9 +139,7 @@ fn receipts_go_out_in_the_order_of_their_stages() {
 #[test]
 fn a_preview_is_cut_and_counts_what_is_no_text() {
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     let parts = json!([
         {"text": "😀".repeat(139)}, {"data": {"k": 1}}, {"text": "tail"}, {"url": "https://a.example/"},
     ]);
@@ -179,9 +169,7 @@ fn a_wake_needs_the_senders_hint_and_a_push_session() {
 #[test]
 fn mail_between_machines_of_one_person_is_of_class_self() {
     let mut bench = Bench::connected(&[("alice", "laptop"), ("alice", "desk")]);
-    let first = bench.session(0, "api", json!({}));
-    let second = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (first, second) = bench.api_and_web();
     bench.send(&first, "alice/web@desk", "mine");
     let items = bench.ask(&second, "inbox.list", json!({})).unwrap();
     assert_eq!(items["items"][0]["consent"], "self");

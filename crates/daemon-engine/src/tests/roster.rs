@@ -198,9 +198,7 @@ const BEHIND: &str = "the relay's roster is behind this device's";
 /// and a message that waits for the relay to catch up.
 fn restored() -> (Bench, Session, Session, String) {
     let mut bench = Bench::connected(&THREE);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     let copy: Vec<Value> = bench
         .relay
         .roster

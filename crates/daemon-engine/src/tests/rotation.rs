@@ -150,9 +150,7 @@ fn a_manual_rotation_says_the_key_and_restarts_the_period() {
 #[test]
 fn a_replaced_key_opens_until_its_time_is_over_and_is_erased_then() {
     let mut bench = manual();
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     let old = current(&bench);
     bench.relay.holds_back = true;
     bench.send(&alice, "bob/web", "sealed before");
@@ -380,9 +378,7 @@ fn a_file_that_cannot_be_written_stops_a_rotation_and_nothing_is_published_that_
     assert_eq!(bench.answer(1, &id), Some(Err("internal".into())));
     assert_eq!(rekeys(&bench), 1);
     assert_eq!(home::alarm(bench.engine(1)), None, "the key is here");
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     mail(&mut bench, &alice, &bob, "opened with the key that waits");
     bench.daemons[1].can_save = true;
     bench.advance(5 * 60_000);

@@ -77,9 +77,7 @@ fn every_envelope_names_its_ends_its_class_its_life_and_the_head_it_was_sealed_o
 #[test]
 fn mail_is_sealed_to_a_new_key_as_soon_as_its_entry_is_known() {
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     // Bob rotates and throws the old key away at once: whatever was sealed to it would be lost.
     let new = Identity::generate(&mut SeededRandom::new(5)).enc;
     let op = Op::MemberRekey { machine: bench.machine(1), enc: *new.public() };

@@ -139,9 +139,7 @@ fn live_sessions_of_the_last_process_are_kept() {
 #[test]
 fn a_stop_waits_two_seconds_for_the_relay_and_says_its_last_word() {
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, _) = bench.api_and_web();
     bench.relay.silent = true;
     bench.send(&alice, "bob/web", "x");
     bench.input(0, In::Stop);
@@ -167,9 +165,7 @@ fn a_stop_with_nothing_owed_is_immediate() {
 #[test]
 fn health_says_whether_anything_waits() {
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     let busy = |bench: &Bench, at| status::health(bench.engine(at)).busy;
     assert!(!busy(&bench, 0) && !busy(&bench, 1));
     bench.relay.silent = true;
@@ -190,9 +186,7 @@ fn health_says_whether_anything_waits() {
 #[test]
 fn the_retention_sweep_keeps_what_is_unread_and_deletes_what_is_done() {
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     let read = bench.send(&alice, "bob/web", "read");
     bench.send(&alice, "bob/web", "unread");
     bench.ask(&bob, "item.read", json!({"id": read})).unwrap();
@@ -245,9 +239,7 @@ fn a_start_whose_writes_fail_is_made_good_later() {
 #[test]
 fn marks_are_forgotten_within_a_minute_of_their_end() {
     let mut bench = Bench::connected(&TWO);
-    let alice = bench.session(0, "api", json!({}));
-    bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, _) = bench.api_and_web();
     bench.send(&alice, "bob/web", "x");
     let marks = "SELECT count(*) FROM seen";
     assert_eq!(bench.count(1, marks), 1);

@@ -41,9 +41,7 @@ impl Pair {
 
     fn of(names: &[(&str, &str)]) -> Self {
         let mut bench = Bench::connected(names);
-        let alice = bench.session(0, "api", json!({}));
-        let bob = bench.session(1, "web", json!({}));
-        bench.advance(3_000);
+        let (alice, bob) = bench.api_and_web();
         Self { bench, alice, bob }
     }
 

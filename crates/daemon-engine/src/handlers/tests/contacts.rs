@@ -188,9 +188,7 @@ fn what_others_publish_never_makes_the_list_too_long_for_a_line() {
 #[test]
 fn a_presence_of_a_later_release_is_as_good_as_none() {
     let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
-    let alice = bench.session(0, "api", json!({}));
-    bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, _) = bench.api_and_web();
     let store = bench.kill(0);
     let store = crate::tests::bench::write(store, |tx| {
         tx.execute("UPDATE presence SET body = replace(body, '\"idle\"', '\"dreaming\"')", ())?;

@@ -15,9 +15,7 @@ fn token() -> String {
 
 fn pair() -> (Bench, Session, Session) {
     let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let (alice, bob) = bench.api_and_web();
     (bench, alice, bob)
 }
 

@@ -31,6 +31,14 @@ impl Bench {
         session
     }
 
+    /// Registers `api` on the first daemon and `web` on the second, and waits for their presence.
+    pub(crate) fn api_and_web(&mut self) -> (Session, Session) {
+        let api = self.session(0, "api", json!({}));
+        let web = self.session(1, "web", json!({}));
+        self.advance(3_000);
+        (api, web)
+    }
+
     /// Registers a session again, on a new connection.
     pub(crate) fn resume(&mut self, session: &Session) -> Session {
         let at = session.daemon;

@@ -20,9 +20,7 @@ impl Scene {
     fn new() -> Self {
         let mut bench = manual();
         rotate(&mut bench).unwrap();
-        let alice = bench.session(0, "api", json!({}));
-        let bob = bench.session(1, "web", json!({}));
-        bench.advance(3_000);
+        let (alice, bob) = bench.api_and_web();
         Self { bench, alice, bob }
     }
 

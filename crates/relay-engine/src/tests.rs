@@ -87,6 +87,7 @@ impl Peer {
 }
 
 /// A team as its members see it.
+#[derive(Clone)]
 struct Team {
     id: Hash,
     roster: Roster,

@@ -30,8 +30,7 @@ fn all_delivered(envs: &[Value]) -> Vec<Value> {
 fn a_window_of_64_for_each_sender_and_the_next_for_each_ack() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let alice = team.alice.clone();
-    let carol = team.carol.clone();
+    let Team { alice, carol, .. } = team.clone();
     let from_alice = backlog(&mut rig, &team, &alice, 70);
     let from_carol = backlog(&mut rig, &team, &carol, 3);
     let bob = rig.connect_and_keep(&team.bob, &team.id);
@@ -67,8 +66,7 @@ fn a_window_of_64_for_each_sender_and_the_next_for_each_ack() {
 fn a_live_delivery_waits_for_the_window_too_and_keeps_its_order() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     let b = rig.connect(&bob, &team.id);
     let sent = backlog(&mut rig, &team, &alice, 66);
     assert_eq!(deliveries(rig.frames(b)), all_delivered(&sent[..WINDOW]));
@@ -87,8 +85,7 @@ fn a_live_delivery_waits_for_the_window_too_and_keeps_its_order() {
 fn what_is_not_acked_is_sent_again_after_10_20_40_60_60_seconds() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     let b = rig.connect(&bob, &team.id);
     let sent = backlog(&mut rig, &team, &alice, 1);
     assert_eq!(deliveries(rig.frames(b)), all_delivered(&sent));
@@ -108,8 +105,7 @@ fn what_is_not_acked_is_sent_again_after_10_20_40_60_60_seconds() {
 fn a_new_link_starts_from_the_oldest_row() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     let sent = backlog(&mut rig, &team, &alice, 5);
     let b = rig.connect_and_keep(&bob, &team.id);
     assert_eq!(rig.frames(b), all_delivered(&sent));
@@ -129,8 +125,7 @@ fn a_new_link_starts_from_the_oldest_row() {
 fn an_ack_on_a_link_that_has_not_delivered_it_yet_counts() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     let sent = backlog(&mut rig, &team, &alice, 70);
     let b = rig.connect_and_keep(&bob, &team.id);
     rig.look(b);
@@ -150,9 +145,7 @@ fn an_ack_on_a_link_that_has_not_delivered_it_yet_counts() {
 fn an_ack_without_a_sender_settles_the_only_delivery_of_that_id() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
-    let carol = team.carol.clone();
+    let Team { alice, bob, carol, .. } = team.clone();
     let b = rig.connect(&bob, &team.id);
     let one = backlog(&mut rig, &team, &alice, 1).remove(0);
     let bare = json!({"t": "recv.ack", "id": one["id"]});
@@ -181,8 +174,7 @@ fn an_ack_without_a_sender_settles_the_only_delivery_of_that_id() {
 fn nobody_acks_what_is_for_another() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let alice = team.alice.clone();
-    let carol = team.carol.clone();
+    let Team { alice, carol, .. } = team.clone();
     let sent = backlog(&mut rig, &team, &alice, 1);
     let c = rig.connect(&carol, &team.id);
     rig.say(c, &ack_of(&sent[0]));
@@ -193,8 +185,7 @@ fn nobody_acks_what_is_for_another() {
 fn what_has_expired_is_not_delivered_and_is_purged() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     let b = rig.connect(&bob, &team.id);
     let a = rig.connect(&alice, &team.id);
     let exp = rig.now.wall.0 + 15_000;
@@ -220,8 +211,7 @@ fn what_has_expired_is_not_delivered_and_is_purged() {
 fn an_expired_delivery_gives_its_place_in_the_window_back() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     let b = rig.connect(&bob, &team.id);
     let a = rig.connect(&alice, &team.id);
     let exp = rig.now.wall.0 + 5_000;
@@ -244,9 +234,7 @@ fn an_expired_delivery_gives_its_place_in_the_window_back() {
 fn a_full_socket_pauses_its_pump_and_no_other() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
-    let carol = team.carol.clone();
+    let Team { alice, bob, carol, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let big = "A".repeat(600_000);
     let mut envs = Vec::new();
@@ -284,8 +272,7 @@ fn a_full_socket_pauses_its_pump_and_no_other() {
 fn nothing_is_delivered_to_a_full_socket_from_memory_either() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let b = rig.connect(&bob, &team.id);
     rig.stuck.push(b);
@@ -306,9 +293,7 @@ fn nothing_is_delivered_to_a_full_socket_from_memory_either() {
 fn a_long_list_of_presences_is_paced_like_deliveries_and_comes_before_them() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
-    let carol = team.carol.clone();
+    let Team { alice, bob, carol, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let c = rig.connect(&carol, &team.id);
     let one = rig.presence(&team, &alice, 1);
@@ -330,8 +315,7 @@ fn a_long_list_of_presences_is_paced_like_deliveries_and_comes_before_them() {
 fn no_place_in_the_queue_is_used_twice_by_a_relay_that_runs() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     let b = rig.connect(&bob, &team.id);
     let sent = backlog(&mut rig, &team, &alice, 3);
     let last = rig.count("SELECT MAX(pos) FROM queue");

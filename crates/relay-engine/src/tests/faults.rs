@@ -39,8 +39,7 @@ fn audit(rig: &Rig) {
 fn a_write_that_fails_alone_is_refused_alone() {
     for how in [How::Lost, How::AppliedButReportedLost] {
         let (mut rig, team, a, b) = pair();
-        let alice = team.alice.clone();
-        let bob = team.bob.clone();
+        let Team { alice, bob, .. } = team.clone();
         let envs: Vec<Value> = (0..3).map(|_| rig.mail(&team, &alice, &bob)).collect();
         // Each send writes twice; the second one's second write fails.
         rig.relay.set_faults(FaultPlan::nth(3, how, StoreError::Io));
@@ -64,8 +63,7 @@ fn a_send_that_made_room_and_then_failed_is_counted_right() {
     for (step, how) in (0..5).flat_map(|step| WAYS.map(|how| (step, how))) {
         let mut rig = Rig::with(|config| config.limits.queue_per_sender = 1);
         let team = rig.team();
-        let alice = team.alice.clone();
-        let bob = team.bob.clone();
+        let Team { alice, bob, .. } = team.clone();
         let a = rig.connect(&alice, &team.id);
         let exp = rig.now.wall.0 + 1_000;
         let short = rig.mail_with(&team, &alice, &bob, |env| env["exp"] = json!(exp));
@@ -91,8 +89,7 @@ fn a_send_that_made_room_and_then_failed_is_counted_right() {
 fn a_failed_commit_refuses_every_send_in_it_and_nothing_of_it_is_seen() {
     for how in WAYS {
         let (mut rig, team, a, b) = pair();
-        let alice = team.alice.clone();
-        let bob = team.bob.clone();
+        let Team { alice, bob, .. } = team.clone();
         let envs: Vec<Value> = (0..2).map(|_| rig.mail(&team, &alice, &bob)).collect();
         rig.relay.set_faults(FaultPlan::nth(4, how, StoreError::Full));
         rig.say_all(&[(a, send(&envs[0])), (a, json!({"t": "ping"})), (a, send(&envs[1]))]);
@@ -128,8 +125,7 @@ fn a_failed_ack_keeps_its_delivery_in_flight_and_its_payment() {
     for how in WAYS {
         let mut rig = Rig::with(|config| config.limits.frames_per_minute = 2);
         let team = rig.team();
-        let alice = team.alice.clone();
-        let bob = team.bob.clone();
+        let Team { alice, bob, .. } = team.clone();
         rig.pass(120_000);
         let a = rig.connect(&alice, &team.id);
         let b = rig.connect(&bob, &team.id);
@@ -165,9 +161,7 @@ fn a_failed_ack_keeps_its_delivery_in_flight_and_its_payment() {
 /// Alice is about to remove Bob, who has something waiting for Carol; all are connected.
 fn removal() -> (Rig, Team, [ConnId; 3], Value) {
     let (mut rig, mut team, a, b) = pair();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
-    let carol = team.carol.clone();
+    let Team { alice, bob, carol, .. } = team.clone();
     let c = rig.connect(&carol, &team.id);
     let env = rig.mail(&team, &bob, &carol);
     rig.say(b, &send(&env));
@@ -259,8 +253,7 @@ fn a_failed_presence_is_not_told() {
 #[test]
 fn a_full_disk_is_told_probed_and_recovered_from() {
     let (mut rig, team, a, b) = pair();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     rig.relay.set_faults(FaultPlan::always(StoreError::Full));
     let env = rig.mail(&team, &alice, &bob);
     for _ in 0..3 {

@@ -14,8 +14,7 @@ fn small(change: impl FnOnce(&mut RelayLimits)) -> Rig {
 fn frames_of_a_machine_are_budgeted_across_its_connections() {
     let mut rig = small(|limits| limits.frames_per_minute = 60);
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     rig.pass(120_000);
     let a = rig.connect(&alice, &team.id);
     for _ in 0..60 {
@@ -60,8 +59,7 @@ fn bytes_of_a_machine_are_budgeted_and_a_refused_frame_costs_nothing() {
 fn each_delivery_pays_for_one_small_ack() {
     let mut rig = small(|limits| limits.frames_per_minute = 5);
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     rig.pass(120_000);
     let a = rig.connect(&alice, &team.id);
     let sent: Vec<Value> = (0..3).map(|_| rig.mail(&team, &alice, &bob)).collect();
@@ -85,8 +83,7 @@ fn each_delivery_pays_for_one_small_ack() {
 fn a_redelivery_pays_for_nothing_and_a_long_ack_is_charged() {
     let mut rig = small(|limits| limits.frames_per_minute = 2);
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     rig.pass(120_000);
     let a = rig.connect(&alice, &team.id);
     let env = rig.mail(&team, &alice, &bob);
@@ -155,9 +152,7 @@ fn send_many(
 fn a_sender_may_have_so_many_waiting_for_a_recipient() {
     let mut rig = small(|limits| limits.queue_per_sender = 3);
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
-    let carol = team.carol.clone();
+    let Team { alice, bob, carol, .. } = team.clone();
     assert_eq!(send_many(&mut rig, &team, &alice, &bob, 5, 4), ["rate_limited"; 2]);
     assert_eq!(send_many(&mut rig, &team, &alice, &carol, 1, 4), [""; 0], "another recipient");
     assert_eq!(send_many(&mut rig, &team, &carol, &bob, 1, 4), [""; 0], "another sender");
@@ -184,8 +179,7 @@ fn a_sender_may_have_so_many_waiting_for_a_recipient() {
 fn expired_envelopes_do_not_count_even_before_the_purge() {
     let mut rig = small(|limits| limits.queue_per_sender = 2);
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let exp = rig.now.wall.0 + 1_000;
     let short = rig.mail_with(&team, &alice, &bob, |env| env["exp"] = json!(exp));
@@ -206,9 +200,7 @@ fn expired_envelopes_do_not_count_even_before_the_purge() {
 fn a_recipients_queue_is_bounded_in_rows() {
     let mut rig = small(|limits| limits.queue_per_machine = 3);
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
-    let carol = team.carol.clone();
+    let Team { alice, bob, carol, .. } = team.clone();
     assert_eq!(send_many(&mut rig, &team, &alice, &bob, 2, 4), [""; 0]);
     assert_eq!(send_many(&mut rig, &team, &carol, &bob, 2, 4), ["rate_limited"]);
 }
@@ -217,9 +209,7 @@ fn a_recipients_queue_is_bounded_in_rows() {
 fn one_sender_may_fill_a_quarter_of_a_recipients_bytes() {
     let mut rig = small(|limits| limits.queue_bytes_per_machine = 40_000);
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
-    let carol = team.carol.clone();
+    let Team { alice, bob, carol, .. } = team.clone();
     // Each is about 4.8 kB: two fit into a quarter.
     assert_eq!(send_many(&mut rig, &team, &alice, &bob, 3, 4_000), ["rate_limited"]);
     assert_eq!(send_many(&mut rig, &team, &carol, &bob, 2, 4_000), [""; 0]);
@@ -248,9 +238,7 @@ fn the_whole_queue_is_bounded_and_says_so_once() {
         let mut rig =
             small(|limits| if rows { limits.queue_rows = 2 } else { limits.queue_bytes = 10_000 });
         let team = rig.team();
-        let alice = team.alice.clone();
-        let bob = team.bob.clone();
-        let carol = team.carol.clone();
+        let Team { alice, bob, carol, .. } = team.clone();
         assert_eq!(send_many(&mut rig, &team, &alice, &bob, 2, 4_000), [""; 0]);
         assert_eq!(send_many(&mut rig, &team, &alice, &carol, 2, 4_000), ["rate_limited"; 2]);
         let full = rig.logs.iter().filter(|event| **event == Event::QueueFull).count();
@@ -265,9 +253,7 @@ fn remembered_ids_are_bounded_per_sender_and_in_total() {
         let mut rig =
             small(|limits| if total { limits.seen_total = 2 } else { limits.seen_per_sender = 2 });
         let team = rig.team();
-        let alice = team.alice.clone();
-        let bob = team.bob.clone();
-        let carol = team.carol.clone();
+        let Team { alice, bob, carol, .. } = team.clone();
         let a = rig.connect(&alice, &team.id);
         let b = rig.connect(&bob, &team.id);
         let exp = rig.now.wall.0 + 1_000;
@@ -294,8 +280,7 @@ fn remembered_ids_are_bounded_per_sender_and_in_total() {
 fn a_socket_with_too_much_waiting_is_dropped() {
     let mut rig = small(|limits| limits.socket_bytes = 20_000);
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let b = rig.connect(&bob, &team.id);
     rig.look(a);
@@ -317,9 +302,7 @@ fn a_socket_with_too_much_waiting_is_dropped() {
 fn over_the_budget_the_furthest_behind_are_dropped_to_three_quarters() {
     let mut rig = small(|limits| limits.buffered_bytes = 40_000);
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
-    let carol = team.carol.clone();
+    let Team { alice, bob, carol, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let b = rig.connect(&bob, &team.id);
     let c = rig.connect(&carol, &team.id);
@@ -362,9 +345,7 @@ fn a_batch_of_requests_cannot_fill_memory_before_it_ends() {
         limits.buffered_bytes = 50_000;
     });
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
-    let carol = team.carol.clone();
+    let Team { alice, bob, carol, .. } = team.clone();
     let sync = json!({"t": "roster.sync", "req": "r"});
     let b = rig.connect(&bob, &team.id);
     let page = rig.ask(b, &sync)[0].to_string().len();
@@ -392,8 +373,7 @@ fn what_a_goodbye_leaves_waiting_counts_until_the_connection_is_gone() {
     for way in ["replaced", "no frame", "removed", "stop"] {
         let mut rig = small(|limits| limits.buffered_bytes = 80_000);
         let mut team = rig.team();
-        let alice = team.alice.clone();
-        let bob = team.bob.clone();
+        let Team { alice, bob, .. } = team.clone();
         let a = rig.connect(&alice, &team.id);
         let b = rig.connect(&bob, &team.id);
 
@@ -433,8 +413,7 @@ fn what_a_goodbye_leaves_waiting_counts_until_the_connection_is_gone() {
 fn a_machine_that_reconnects_and_never_reads_keeps_to_the_budget() {
     let mut rig = small(|limits| limits.buffered_bytes = 60_000);
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let big = "A".repeat(9_000);
     let env = rig.mail_with(&team, &alice, &bob, |env| env["body"] = json!(big));
@@ -456,8 +435,7 @@ fn a_machine_that_reconnects_and_never_reads_keeps_to_the_budget() {
 fn budgets_and_counts_are_forgotten_when_they_say_nothing() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     send_many(&mut rig, &team, &alice, &bob, 3, 4);
     rig.pass(3_600_000 + 120_000);
     assert_eq!(rig.relay.machine().budgets.held(), 0);

@@ -233,8 +233,7 @@ fn an_append_is_judged_told_and_kept() {
     let a = rig.connect(&team.alice, &team.id);
     let b = rig.connect(&team.bob, &team.id);
     rig.look(a);
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     let op = Op::MemberRole { machine: bob.machine(), role: Role::Admin };
 
     // Refused entries: signed by a device other than this link's, for another team, unauthorized,
@@ -299,9 +298,7 @@ fn give_back(rig: &mut Rig, conn: ConnId, entry: &Value) -> Vec<Value> {
 fn what_an_older_copy_lacks_comes_back_from_any_member() {
     let mut rig = Rig::new();
     let mut team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
-    let carol = team.carol.clone();
+    let Team { alice, bob, carol, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let mut lost = Vec::new();
     for enc in [bob.member.enc, carol.member.enc] {
@@ -337,9 +334,7 @@ fn what_an_older_copy_lacks_comes_back_from_any_member() {
 fn a_removal_that_comes_back_removes_again() {
     let mut rig = Rig::new();
     let mut team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
-    let carol = team.carol.clone();
+    let Team { alice, bob, carol, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let removal = team.entry(&Op::MemberRemove { machine: bob.machine() }, rig.now, &alice);
     assert_eq!(rig.append(a, "x", &removal)[0]["t"], "roster.ok");
@@ -356,8 +351,7 @@ fn a_removal_that_comes_back_removes_again() {
 fn nothing_new_gets_in_as_something_that_comes_back() {
     let mut rig = Rig::new();
     let mut team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let b = rig.connect(&bob, &team.id);
     let (entry, invite, secret) = team.invite(&mut rig, "mallory");
@@ -456,9 +450,7 @@ fn pages_hold_256_entries_and_say_when_there_are_more() {
 fn a_removed_machine_online_gets_its_entry_then_4003_and_both_queues_go() {
     let mut rig = Rig::new();
     let mut team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
-    let carol = team.carol.clone();
+    let Team { alice, bob, carol, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let b = rig.connect(&bob, &team.id);
     let presence = rig.presence(&team, &bob, 1);
@@ -548,8 +540,7 @@ fn who_removes_itself_is_answered_first() {
 fn the_last_admin_stays_and_a_rekey_changes_nothing_but_the_chain() {
     let mut rig = Rig::new();
     let mut team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let op = Op::MemberRemove { machine: alice.machine() };
     let entry = team.roster.sign_next(&op, rig.now.wall, alice.key()).unwrap();
@@ -568,8 +559,7 @@ fn the_last_admin_stays_and_a_rekey_changes_nothing_but_the_chain() {
 fn an_append_in_a_turn_commits_what_came_before_it() {
     let mut rig = Rig::new();
     let mut team = rig.team();
-    let alice = team.alice.clone();
-    let bob = team.bob.clone();
+    let Team { alice, bob, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let b = rig.connect(&bob, &team.id);
     rig.look(a);

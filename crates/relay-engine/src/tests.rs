@@ -144,6 +144,10 @@ impl Rig {
 
     fn over(store: Store, config: Config, now: Now) -> Self {
         let engine = RelayEngine::load(config, store.view(), now).unwrap();
+        Self::around(engine, store, now)
+    }
+
+    fn around(engine: RelayEngine, store: Store, now: Now) -> Self {
         Self {
             relay: Loop::new(store, engine, SeededRandom::new(7)),
             now,
@@ -221,6 +225,13 @@ impl Rig {
 
     fn open(&mut self) -> ConnId {
         self.open_from("192.0.2.1")
+    }
+
+    /// Opens a connection and discards what the relay says first.
+    fn open_and_skip_challenge(&mut self) -> ConnId {
+        let conn = self.open();
+        self.look(conn);
+        conn
     }
 
     fn open_from(&mut self, address: &str) -> ConnId {

@@ -60,8 +60,7 @@ fn a_hello_for_another_nonce_does_not_verify() {
 #[test]
 fn a_hosted_hello_is_refused_by_a_team_relay() {
     let mut rig = Rig::new();
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     let id = "A".repeat(43);
     rig.say(
         conn,
@@ -210,8 +209,7 @@ fn what_is_no_frame_closes_4002_before_and_after_hello() {
     let mut rig = Rig::new();
     let team = rig.team();
     for text in ["", "[]", "{}", "{\"t\":1}", "{\"t\":\"ping\",\"t\":\"ping\"}", "nonsense"] {
-        let conn = rig.open();
-        rig.look(conn);
+        let conn = rig.open_and_skip_challenge();
         let input = rig.input(conn, text);
         rig.turn(vec![input]);
         closed(&rig.look(conn), "invalid_request", 4002);
@@ -220,8 +218,7 @@ fn what_is_no_frame_closes_4002_before_and_after_hello() {
         rig.turn(vec![input]);
         closed(&rig.look(conn), "invalid_request", 4002);
     }
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     rig.turn(vec![In::Frame { conn, bytes: 3, frame: crate::Prepared::binary() }]);
     closed(&rig.look(conn), "invalid_request", 4002);
 }

@@ -154,18 +154,7 @@ impl Rig {
             Err(refused) => return Err((refused, store)),
         };
         outside.witness.extend(lines);
-        let mut rig = Self {
-            relay: Loop::new(store, engine, SeededRandom::new(7)),
-            now,
-            rng: SeededRandom::new(8),
-            conns: 0,
-            preparers: BTreeMap::new(),
-            seen: BTreeMap::new(),
-            logs: Vec::new(),
-            ready: Vec::new(),
-            stuck: Vec::new(),
-            outside: Some(outside),
-        };
+        let mut rig = Self { outside: Some(outside), ..Self::around(engine, store, now) };
         rig.turn(vec![In::Tick]);
         Ok(rig)
     }

@@ -8,8 +8,7 @@ use messaging_core::limits::ROSTER_FRAME_BYTES;
 #[test]
 fn a_directory_serves_its_own_frames_and_a_team_relay_ignores_them() {
     let mut rig = Rig::directory();
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     let team = json!({"t": "join", "req": "j", "team": rig.realm(), "inviteId": "01ARZ3NDEKTSV4RRFFQ69G5FAV",
         "proof": "A".repeat(86)});
     nacked(&rig.ask(conn, &team), &json!("j"), "forbidden");
@@ -44,8 +43,7 @@ fn a_directory_serves_its_own_frames_and_a_team_relay_ignores_them() {
 #[test]
 fn a_device_binds_and_then_says_hello() {
     let mut rig = Rig::directory();
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     let entry = rig.bind_entry("alice", 1);
     let ok = rig.ask(conn, &json!({"t": "dir.bind", "req": "b", "entry": entry})).remove(0);
     assert_eq!((&ok["t"], &ok["req"], &ok["seq"]), (&json!("dir.ok"), &json!("b"), &json!(0)));
@@ -68,8 +66,7 @@ fn a_hello_is_judged_in_order() {
     let mut rig = Rig::directory();
     rig.bind("alice", 1);
     let mut refused = |change: &dyn Fn(&mut Value), code: &str| {
-        let conn = rig.open();
-        rig.look(conn);
+        let conn = rig.open_and_skip_challenge();
         let mut hello = rig.hosted(conn, "alice", 1);
         change(&mut hello);
         rig.say(conn, &hello);
@@ -78,11 +75,9 @@ fn a_hello_is_judged_in_order() {
     refused(&|hello| hello["realm"] = json!(Hash::from_bytes(&[1; 32])), "invalid_request");
     refused(&|hello| hello["ts"] = json!(1), "expired");
     refused(&|hello| hello["person"] = json!(person("bob")), "bad_signature");
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     for (account, number) in [("alice", 2), ("bob", 1)] {
-        let conn = rig.open();
-        rig.look(conn);
+        let conn = rig.open_and_skip_challenge();
         let hello = rig.hosted(conn, account, number);
         rig.say(conn, &hello);
         closed(&rig.look(conn), "unknown_device", 4001);
@@ -96,8 +91,7 @@ fn a_first_binding_is_judged_in_order() {
     let conn = rig.open();
 
     let refused = |rig: &mut Rig, entry: Value, code: &str| {
-        let conn = rig.open();
-        rig.look(conn);
+        let conn = rig.open_and_skip_challenge();
         let frame = json!({"t": "dir.bind", "req": "b", "entry": entry});
         nacked(&rig.ask(conn, &frame), &json!("b"), code);
         rig.turn(vec![In::Closed { conn }]);
@@ -140,8 +134,7 @@ fn a_key_that_nobody_knows_is_fetched_and_frames_keep_their_order() {
     rig.outside().issuer = Issuer::new([71; 32], "k2");
     rig.outside().held = Some(vec![]);
     rig.now.mono = rig.now.mono.plus(60_000);
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     let entry = rig.bind_entry("alice", 1);
     let hello = rig.hosted(conn, "alice", 1);
     rig.say_all(&[
@@ -157,15 +150,13 @@ fn a_key_that_nobody_knows_is_fetched_and_frames_keep_their_order() {
     rig.outside().issuer = Issuer::new([72; 32], "k3");
     rig.outside().down = true;
     rig.now.mono = rig.now.mono.plus(60_000);
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     let entry = rig.bind_entry("bob", 2);
     let frame = json!({"t": "dir.bind", "req": "b", "entry": entry});
     nacked(&rig.ask(conn, &frame), &json!("b"), "jelly_unavailable");
     rig.outside().down = false;
     rig.now.mono = rig.now.mono.plus(60_000);
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     assert_eq!(rig.ask(conn, &frame)[0]["t"], "dir.ok");
 
     rig.outside().down = true;
@@ -181,8 +172,7 @@ fn frames_behind_a_key_count_before_hello() {
     rig.outside().issuer = Issuer::new([71; 32], "k2");
     rig.outside().held = Some(vec![]);
     rig.now.mono = rig.now.mono.plus(60_000);
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     let frame = json!({"t": "dir.bind", "req": "b", "entry": rig.bind_entry("alice", 1)});
     rig.say(conn, &frame);
     for _ in 1..8 {
@@ -290,8 +280,7 @@ fn a_long_log_takes_no_renewals_then_no_devices_and_always_removals() {
     nacked(&renew(&mut rig), &json!("a"), "too_large");
     rig.bind("alice", 3);
     lengthen(&rig, ROSTER_FRAME_BYTES / 4 * 3);
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     let frame = json!({"t": "dir.bind", "req": "b", "entry": rig.bind_entry("alice", 4)});
     nacked(&rig.ask(conn, &frame), &json!("b"), "too_large");
     assert_eq!(rig.unbind(alice, "alice", 2, 1)[0]["t"], "dir.ok");
@@ -314,8 +303,7 @@ fn logs_are_verified_again_when_the_window_of_a_key_has_changed() {
     // entry.
     told(&mut rig, Some(iat));
     assert_eq!(rig.unbind(bob, "bob", 2, 2)[0]["t"], "dir.ok");
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     let hello = rig.hosted(conn, "alice", 1);
     rig.say(conn, &hello);
     closed(&rig.look(conn), "unknown_device", 4001);
@@ -333,8 +321,7 @@ fn a_token_of_a_key_that_was_revoked_lately_enters_no_log() {
     rig.bind("alice", 1);
     rig.now = Now { wall: rig.now.wall.plus(600_000), mono: rig.now.mono.plus(600_000) };
     rig.outside().revoked_at = Some(rig.now.wall.0 / 1_000);
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     let frame = json!({"t": "dir.bind", "req": "b", "entry": rig.bind_entry("alice", 2)});
     nacked(&rig.ask(conn, &frame), &json!("b"), "admission_invalid");
     // Tokens that the key signed earlier stay valid.
@@ -420,14 +407,12 @@ fn a_removed_device_is_refused_at_once_and_told_with_the_epoch() {
     assert_eq!(unbound["t"], "dir.unbound");
     assert_eq!(unbound["entry"]["device"], json!(device(2)));
     assert_eq!(unbound["sth"]["size"], before + 1);
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     let hello = rig.hosted(conn, "alice", 2);
     rig.say(conn, &hello);
     closed(&rig.look(conn), "unknown_device", 4001);
     let again = rig.bind_entry("alice", 2);
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     let frame = json!({"t": "dir.bind", "req": "b", "entry": again});
     nacked(&rig.ask(conn, &frame), &json!("b"), "binding_invalid");
 }

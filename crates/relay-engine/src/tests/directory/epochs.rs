@@ -123,8 +123,7 @@ fn entries_that_no_epoch_can_witness_in_time_are_dropped_and_asked_again() {
     assert_eq!(rig.look(two), [Seen::Closed(4003)], "its binding is gone");
     let dropped = Event::TailDropped { person: person("alice"), seq: 1 };
     assert!(rig.logs.contains(&dropped), "{:?}", rig.logs);
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     let hello = rig.hosted(conn, "alice", 1);
     rig.say(conn, &hello);
     closed(&rig.look(conn), "unknown_device", 4001);
@@ -185,8 +184,7 @@ fn while_the_clocks_disagree_only_removals_are_taken_and_a_dropped_one_ends_its_
     // The monotonic clock stopped, which the relay cannot detect.
     rig.now.wall = rig.now.wall.plus(HOURS_MS);
     rig.pass(600_000);
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     let frame = json!({"t": "dir.bind", "req": "b", "entry": rig.bind_entry("carol", 3)});
     nacked(&rig.ask(conn, &frame), &json!("b"), "internal");
     assert_eq!(rig.unbind(one, "alice", 2, 1)[0]["t"], "dir.ok");

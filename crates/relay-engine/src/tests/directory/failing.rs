@@ -76,8 +76,7 @@ fn what_waits_behind_a_binding_that_cannot_be_stored_goes_on() {
     rig.outside().issuer = Issuer::new([71; 32], "k2");
     rig.outside().held = Some(vec![]);
     rig.now.mono = rig.now.mono.plus(60_000);
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     let frame = json!({"t": "dir.bind", "req": "b", "entry": rig.bind_entry("alice", 1)});
     rig.say_all(&[(conn, frame), (conn, json!({"t": "ping"})), (conn, json!({"t": "ping"}))]);
     rig.relay.set_faults(FaultPlan::always(StoreError::Full));
@@ -150,8 +149,7 @@ fn a_crash_at_any_write_of_an_epoch_loses_nothing() {
 fn a_change_that_cannot_be_stored_is_refused_and_can_be_made_again() {
     for (step, how) in (0..8).flat_map(|step| WAYS.map(|how| (step, how))) {
         let (mut rig, mut reader, alice) = with_alice();
-        let conn = rig.open();
-        rig.look(conn);
+        let conn = rig.open_and_skip_challenge();
         let entry = rig.bind_entry("alice", 2);
         let frame = json!({"t": "dir.bind", "req": "b", "entry": entry});
         rig.relay.set_faults(FaultPlan::nth(step, how, StoreError::Full));

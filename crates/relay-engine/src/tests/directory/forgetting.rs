@@ -54,8 +54,7 @@ fn a_deleted_account_is_erased_and_its_devices_are_told() {
     let read_at = rig.relay.machine().gauges().directory.unwrap().feed_read_at;
     assert!(read_at.is_some_and(|at| rig.now.wall.since(at) < 60_000));
     let entry = rig.bind_entry("alice", 9);
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     let again = rig.ask(conn, &json!({"t": "dir.bind", "req": "b", "entry": entry}));
     nacked(&again, &json!("b"), "binding_invalid");
 
@@ -78,8 +77,7 @@ fn a_person_who_asks_is_forgotten_with_every_device_and_a_token_that_bound_none(
     };
     let used = sign_in(&rig, "j1");
     let entry = rig.entry("alice", &bind_op(), 1, Authority::Jelly { token: used.clone() }, 1);
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     let bound = rig.ask(conn, &json!({"t": "dir.bind", "req": "b", "entry": entry}));
     assert_eq!(bound[0]["t"], "dir.ok", "{bound:?}");
     let one = rig.enter("alice", 1);

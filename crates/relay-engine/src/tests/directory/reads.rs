@@ -16,8 +16,7 @@ fn a_stranger_reads_heads_and_a_device_its_own_persons_log() {
     rig.join("alice", 1);
     rig.join("bob", 2);
     rig.epoch();
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     let mut reader = Reader::new(&rig, conn);
     reader.adopt(&mut rig);
     let CommittedPerson::Live { value } = reader.head_of(&mut rig, "alice").committed else {
@@ -38,8 +37,7 @@ fn a_stranger_reads_heads_and_a_device_its_own_persons_log() {
     let own = proof(&rig, conn, 1);
     assert_eq!(rig.ask(conn, &lookup("alice", Some(own.clone())))[0]["t"], "dir.persons");
     nacked(&rig.ask(conn, &lookup("bob", Some(own.clone()))), &json!("l"), "forbidden");
-    let other = rig.open();
-    rig.look(other);
+    let other = rig.open_and_skip_challenge();
     nacked(&rig.ask(other, &lookup("alice", Some(own))), &json!("l"), "bad_signature");
     for frame in [
         json!({"t": "dir.resolve", "req": "x", "handle": "joe"}),
@@ -54,8 +52,7 @@ fn a_stranger_reads_heads_and_a_device_its_own_persons_log() {
 fn a_device_learns_whose_it_is_when_an_epoch_says_so() {
     let mut rig = Rig::directory();
     let ask = |number| json!({"t": "dir.device", "req": "d", "device": device(number)});
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     rig.bind("alice", 1);
     assert_eq!(rig.ask(conn, &ask(1))[0]["persons"], json!([]), "not committed");
     rig.epoch();

@@ -157,8 +157,7 @@ fn a_log_whose_key_is_missing_waits_for_it_and_is_not_damaged() {
     rig.outside().down = true;
     let mut rig = rig.again();
     let hello = |rig: &mut Rig| {
-        let conn = rig.open();
-        rig.look(conn);
+        let conn = rig.open_and_skip_challenge();
         let hello = rig.hosted(conn, "alice", 1);
         rig.say(conn, &hello);
         rig.look(conn)
@@ -220,8 +219,7 @@ fn a_log_that_does_not_verify_is_not_served_and_the_others_are() {
     let mut rig = rig.again();
 
     let bob = rig.enter("bob", 2);
-    let conn = rig.open();
-    rig.look(conn);
+    let conn = rig.open_and_skip_challenge();
     let hello = rig.hosted(conn, "alice", 1);
     rig.say(conn, &hello);
     closed(&rig.look(conn), "unknown_device", 4001);

@@ -82,6 +82,13 @@ fn said(bench: &Bench, at: usize) -> Vec<(String, Value, Value)> {
         .collect()
 }
 
+/// Returns the sorted labels of the recipient devices.
+fn labels(said: &[(String, Value, Value)]) -> Vec<&str> {
+    let mut labels: Vec<&str> = said.iter().map(|(label, _, _)| label.as_str()).collect();
+    labels.sort_unstable();
+    labels
+}
+
 /// Creates a channel as a daemon's person.
 fn found(bench: &mut Bench, at: usize, name: &str, persons: &[&str]) -> Value {
     let params = json!({"name": name, "persons": persons});

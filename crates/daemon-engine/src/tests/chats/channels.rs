@@ -8,19 +8,12 @@ use serde_json::{Value, json};
 
 use super::super::roster::entry;
 use super::{
-    ALICE, ALICE_PAD, BOB, BOB_PHONE, Bench, CAROL, CONN, arrives, bench, found, id, lines, op,
-    room, said, say, texts,
+    ALICE, ALICE_PAD, BOB, BOB_PHONE, Bench, CAROL, CONN, arrives, bench, found, id, labels, lines,
+    op, room, said, say, texts,
 };
 use crate::tests::merged;
 
 const OPS: &str = "channel:ops";
-
-/// Returns the sorted labels of the recipient devices.
-fn labels(said: &[(String, Value, Value)]) -> Vec<&str> {
-    let mut labels: Vec<&str> = said.iter().map(|(label, _, _)| label.as_str()).collect();
-    labels.sort_unstable();
-    labels
-}
 
 /// Builds a channel operation, with a channel id derived from `n`.
 fn conv(op: &str, n: u64, more: Value) -> Value {

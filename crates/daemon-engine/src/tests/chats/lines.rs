@@ -5,16 +5,9 @@ use messaging_store::{FaultPlan, How, StoreError};
 use serde_json::{Value, json};
 
 use super::{
-    ALICE, ALICE_PAD, BOB, BOB_PHONE, CAROL, CONN, agent_says, bench, found, lines, room, said,
-    say, texts,
+    ALICE, ALICE_PAD, BOB, BOB_PHONE, CAROL, CONN, agent_says, bench, found, labels, lines, room,
+    said, say, texts,
 };
-
-/// Returns the sorted labels of the recipient devices.
-fn labels(said: &[(String, Value, Value)]) -> Vec<&str> {
-    let mut labels: Vec<&str> = said.iter().map(|(label, _, _)| label.as_str()).collect();
-    labels.sort_unstable();
-    labels
-}
 
 #[test]
 fn a_line_goes_to_every_machine_of_the_other_person_and_to_none_of_ones_own() {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use super::rig::{Rig, fresh_home, refusal};
+use super::rig::{Rig, fresh_home, mode, refusal};
 
 /// Lists every file below a folder, with its mode, size and change time.
 fn tree(folder: &Path) -> BTreeMap<PathBuf, (u32, u64, i64, i64)> {
@@ -23,10 +23,6 @@ fn tree(folder: &Path) -> BTreeMap<PathBuf, (u32, u64, i64, i64)> {
         }
     }
     found
-}
-
-fn mode(path: &Path) -> u32 {
-    std::fs::symlink_metadata(path).unwrap().permissions().mode() & 0o777
 }
 
 #[test]

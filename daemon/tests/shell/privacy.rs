@@ -9,11 +9,7 @@ use std::process::Stdio;
 use serde_json::json;
 
 use super::process::messagingd;
-use super::rig::{Client, Rig, fresh_home, poll, refusal};
-
-fn mode(path: &Path) -> u32 {
-    std::fs::symlink_metadata(path).unwrap().permissions().mode() & 0o777
-}
+use super::rig::{Client, Rig, fresh_home, mode, poll, refusal};
 
 fn set_mode(path: &Path, mode: u32) {
     std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode)).unwrap();

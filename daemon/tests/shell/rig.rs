@@ -1,6 +1,7 @@
 //! The test rig: an in-process daemon, and clients that talk to it line by line.
 
 use std::io::{BufRead, BufReader, Read, Write};
+use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -25,6 +26,11 @@ pub(crate) fn poll<T>(mut look: impl FnMut() -> Option<T>) -> Option<T> {
             seen => return seen,
         }
     }
+}
+
+/// Returns the permission bits of `path`, without following a link.
+pub(crate) fn mode(path: &Path) -> u32 {
+    std::fs::symlink_metadata(path).unwrap().permissions().mode() & 0o777
 }
 
 /// A running daemon.

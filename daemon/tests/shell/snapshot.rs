@@ -1,7 +1,6 @@
 //! Tests that a snapshot is taken while the owner thread keeps working.
 //! Spec: §8.2 "Backups"
 
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -10,11 +9,7 @@ use messaging_daemon_engine::LAYOUT;
 use messaging_store::Store;
 use serde_json::{Value, json};
 
-use super::rig::{Rig, fresh_home};
-
-fn mode(path: &Path) -> u32 {
-    std::fs::symlink_metadata(path).unwrap().permissions().mode() & 0o777
-}
+use super::rig::{Rig, fresh_home, mode};
 
 /// Returns a home with a store of tens of megabytes.
 fn heavy() -> Rig {

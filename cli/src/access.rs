@@ -8,13 +8,13 @@ use messaging_harness::caller::Caller;
 use messaging_ipc::error::AGENTS_SHELL;
 use messaging_ipc::methods::Method;
 
-use crate::context::Context;
-use crate::fault::Fault;
+use crate::context::CliContext;
+use crate::fault::CliError;
 use crate::prompt;
 
 /// Who may run a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Access {
+enum CommandAccess {
     /// Any caller: the command shows no mail and changes none of the person's data.
     Anyone,
     /// The person, or an agent. An agent acts as its own session, with the same limits as its
@@ -27,9 +27,9 @@ enum Access {
     Confirmed,
 }
 
-const TABLE: &[(Access, &[&str])] = &[
+const TABLE: &[(CommandAccess, &[&str])] = &[
     (
-        Access::Anyone,
+        CommandAccess::Anyone,
         &[
             "completions",
             "config path",
@@ -46,7 +46,7 @@ const TABLE: &[(Access, &[&str])] = &[
         ],
     ),
     (
-        Access::Agent,
+        CommandAccess::Agent,
         &[
             "agents note",
             "agents peek",
@@ -89,7 +89,7 @@ const TABLE: &[(Access, &[&str])] = &[
         ],
     ),
     (
-        Access::Person,
+        CommandAccess::Person,
         &[
             "agents",
             "agents files",
@@ -194,7 +194,7 @@ const TABLE: &[(Access, &[&str])] = &[
         ],
     ),
     (
-        Access::Confirmed,
+        CommandAccess::Confirmed,
         &[
             "config set",
             "config unset",
@@ -226,36 +226,36 @@ const TABLE: &[(Access, &[&str])] = &[
 /// The next step for a person who was mistaken for an agent or could not be identified.
 pub(crate) const OWN_TERMINAL: &str = "run it in your own terminal.";
 
-fn access(command: &str) -> Option<Access> {
+fn access(command: &str) -> Option<CommandAccess> {
     TABLE.iter().find(|(_, commands)| commands.contains(&command)).map(|(access, _)| *access)
 }
 
 /// Checks that the caller may run a command. `command` is its full name, such as `task send`.
 ///
 /// Errors: `forbidden`.
-pub(crate) fn admit(context: &Context, command: &str) -> Result<(), Fault> {
+pub(crate) fn admit(context: &CliContext, command: &str) -> Result<(), CliError> {
     match access(command) {
-        Some(Access::Anyone) => Ok(()),
-        Some(Access::Agent) if matches!(context.caller(), Caller::SomeAgent) => {
+        Some(CommandAccess::Anyone) => Ok(()),
+        Some(CommandAccess::Agent) if matches!(context.caller(), Caller::SomeAgent) => {
             let cause =
                 "this shell belongs to an agent, but its session in this home cannot be found";
-            Err(Fault::new(Code::Forbidden, cause).next("use the agent's messaging tools; `messaging setup HARNESS --workers` adds those for workers."))
+            Err(CliError::new(Code::Forbidden, cause).next("use the agent's messaging tools; `messaging setup HARNESS --workers` adds those for workers."))
         }
-        Some(Access::Agent) => Ok(()),
-        Some(Access::Person) if !context.caller().is_agent() => Ok(()),
-        Some(Access::Person | Access::Confirmed) => require_person(context),
+        Some(CommandAccess::Agent) => Ok(()),
+        Some(CommandAccess::Person) if !context.caller().is_agent() => Ok(()),
+        Some(CommandAccess::Person | CommandAccess::Confirmed) => require_person(context),
         None => {
-            Err(Fault::new(Code::Forbidden, "this command has no rule that says who may run it"))
+            Err(CliError::new(Code::Forbidden, "this command has no rule that says who may run it"))
         }
     }
 }
 
 /// Whether a command runs as an agent's session, so that a model reads what it prints. The person's
 /// own scripts cut rows apart, so those stay plain.
-pub(crate) fn acts_as_agent(context: &Context, command: &str) -> bool {
+pub(crate) fn acts_as_agent(context: &CliContext, command: &str) -> bool {
     let prints_rows =
         ["contact list", "group", "group list", "inbox", "sent", "task list"].contains(&command);
-    access(command) == Some(Access::Agent)
+    access(command) == Some(CommandAccess::Agent)
         && context.caller().is_agent()
         && !(prints_rows && context.caller().is_persons_command())
 }
@@ -264,7 +264,7 @@ pub(crate) fn acts_as_agent(context: &Context, command: &str) -> bool {
 /// cannot distinguish the person from an unidentified caller.
 ///
 /// Errors: `forbidden`.
-pub(crate) fn admit_call(context: &Context, method: Method) -> Result<(), Fault> {
+pub(crate) fn admit_call(context: &CliContext, method: Method) -> Result<(), CliError> {
     let is_closed = !method.is_open_to_agents_shell() && context.caller().is_agent();
     if is_closed || method.is_persons_act() { require_person(context) } else { Ok(()) }
 }
@@ -274,22 +274,22 @@ pub(crate) fn admit_call(context: &Context, method: Method) -> Result<(), Fault>
 /// Errors: `forbidden` for an agent. An unidentified caller needs `--yes` and
 /// `MESSAGING_AS_PERSON=1`. If the process table is readable and only the parent process is hidden,
 /// having a terminal is enough.
-pub(crate) fn require_person(context: &Context) -> Result<(), Fault> {
+pub(crate) fn require_person(context: &CliContext) -> Result<(), CliError> {
     match context.caller() {
         Caller::Person => Ok(()),
         Caller::Unseen | Caller::Unknown if context.globals.yes && context.environment.as_person => Ok(()),
         Caller::Unseen if prompt::can_ask() => Ok(()),
-        Caller::Unseen => Err(Fault::new(
+        Caller::Unseen => Err(CliError::new(
             Code::Forbidden,
             "cannot tell whether an agent ran this command: the parent process is hidden, and there is no terminal",
         )
         .next("run it in your own terminal, or with --yes and MESSAGING_AS_PERSON=1.")),
-        Caller::Unknown => Err(Fault::new(
+        Caller::Unknown => Err(CliError::new(
             Code::Forbidden,
             "the process table cannot be read, so this shell may belong to an agent",
         )
         .next("if you are the person, run it with --yes and MESSAGING_AS_PERSON=1.")),
-        _ => Err(Fault::new(Code::Forbidden, AGENTS_SHELL).next(OWN_TERMINAL)),
+        _ => Err(CliError::new(Code::Forbidden, AGENTS_SHELL).next(OWN_TERMINAL)),
     }
 }
 
@@ -324,10 +324,10 @@ mod tests {
         let mut table = "| Who | Commands |\n|---|---|\n".to_owned();
         for (access, commands) in TABLE {
             let who = match access {
-                Access::Anyone => "Anybody",
-                Access::Agent => "You, and an agent as itself",
-                Access::Person => "You and your scripts",
-                Access::Confirmed => {
+                CommandAccess::Anyone => "Anybody",
+                CommandAccess::Agent => "You, and an agent as itself",
+                CommandAccess::Person => "You and your scripts",
+                CommandAccess::Confirmed => {
                     "You; a script without parents needs `MESSAGING_AS_PERSON=1` and `--yes`"
                 }
             };

@@ -18,13 +18,13 @@ use messaging_ipc::results::people::People;
 use messaging_ipc::scalars::{Count, Email, Room, Str, Target};
 use messaging_ipc::shapes::{Binding, Person, Relation};
 
-use crate::context::Link;
-use crate::fault::Fault;
+use crate::context::DaemonLink;
+use crate::fault::CliError;
 use crate::render::line;
 
 /// A recipient as it was typed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Recipient {
+pub(crate) enum CliRecipient {
     /// The local person.
     Me,
     /// One of the person's own agents, optionally on a specific device.
@@ -32,26 +32,26 @@ pub(crate) enum Recipient {
     /// A person, agent or channel given by name or id.
     Named(Target),
     /// A person given by full email address, or one of their agents.
-    Mailed(Email, Option<Agent>),
+    Mailed(Email, Option<AgentNameAndLabel>),
 }
 
 /// An agent's name, with an optional device label.
-type Agent = (SessionName, Option<Label>);
+type AgentNameAndLabel = (SessionName, Option<Label>);
 
-impl Recipient {
+impl CliRecipient {
     /// Parses an address. `channel:<name>` is an alias for `#<name>`.
-    pub(crate) fn parse(text: &str) -> Result<Self, Fault> {
+    pub(crate) fn parse(text: &str) -> Result<Self, CliError> {
         let text = &input::address(text);
         let fault = || {
             // Long input is not echoed: it may be a message or a ticket in the wrong argument.
             let shown =
                 if text.len() <= 40 { format!(" \"{}\"", line(text)) } else { String::new() };
-            Fault::usage(
+            CliError::usage(
                 format!("invalid address{shown}"),
                 "write <person>/<agent>, <person>, '#<name>', me or me/<agent>, for one recipient.",
             )
         };
-        let agent = |text: &str| -> Result<Agent, Fault> {
+        let agent = |text: &str| -> Result<AgentNameAndLabel, CliError> {
             let (name, label) = match text.split_once('@') {
                 Some((name, label)) => (name, Some(Label::parse(label).map_err(|_| fault())?)),
                 None => (text, None),
@@ -98,11 +98,11 @@ impl Recipient {
     ///
     /// Errors: a usage error for an agent's address, because an agent has a mailbox rather than a
     /// chat with the person.
-    pub(crate) async fn room(self, link: &Link<'_>) -> Result<Room, Fault> {
+    pub(crate) async fn room(self, link: &DaemonLink<'_>) -> Result<Room, CliError> {
         match self.resolve(link).await? {
             Target::Person(person) => Ok(Room::Dm(person)),
             Target::Channel(name) => Ok(Room::Channel(name)),
-            Target::Agent(_) => Err(Fault::usage(
+            Target::Agent(_) => Err(CliError::usage(
                 "expected a person or a channel, but the address is an agent",
                 "name a person or '#<channel>'; `messaging agents read` shows what your agents wrote.",
             )),
@@ -113,11 +113,11 @@ impl Recipient {
     ///
     /// Errors: a usage error for an agent's address, because a grant to a person covers all their
     /// agents.
-    pub(crate) async fn subject(self, link: &Link<'_>) -> Result<Subject, Fault> {
+    pub(crate) async fn subject(self, link: &DaemonLink<'_>) -> Result<Subject, CliError> {
         match self.resolve(link).await? {
             Target::Person(person) => Ok(Subject { person: Some(person), channel: None }),
             Target::Channel(name) => Ok(Subject { person: None, channel: Some(name) }),
-            Target::Agent(_) => Err(Fault::usage(
+            Target::Agent(_) => Err(CliError::usage(
                 "a grant applies to a person (with all their agents) or a channel, not to one agent",
                 "name the person, as in bob, or '#<channel>'.",
             )),
@@ -127,10 +127,10 @@ impl Recipient {
     /// Resolves the address to a person.
     ///
     /// Errors: a usage error for the address of an agent or a channel.
-    pub(crate) async fn person(self, link: &Link<'_>) -> Result<PersonId, Fault> {
+    pub(crate) async fn person(self, link: &DaemonLink<'_>) -> Result<PersonId, CliError> {
         match self.resolve(link).await? {
             Target::Person(person) => Ok(person),
-            Target::Channel(_) | Target::Agent(_) => Err(Fault::usage(
+            Target::Channel(_) | Target::Agent(_) => Err(CliError::usage(
                 "expected a person, but the address is an agent or a channel",
                 "name a person, as in bob.",
             )),
@@ -140,7 +140,7 @@ impl Recipient {
     /// Resolves the address to the daemon's form, replacing `me` and directory names with ids.
     ///
     /// Errors: `not_found`, or `ambiguous_address` with the choices, for a name in a directory.
-    pub(crate) async fn resolve(self, link: &Link<'_>) -> Result<Target, Fault> {
+    pub(crate) async fn resolve(self, link: &DaemonLink<'_>) -> Result<Target, CliError> {
         Ok(match self {
             Self::Named(Target::Person(name)) => Target::Person(person(link, name).await?),
             Self::Named(Target::Agent(address)) => {
@@ -162,7 +162,7 @@ impl Recipient {
 
 /// Resolves a name to a person id. In a team the name is the id; in a directory it must be the
 /// handle of exactly one person.
-async fn person(link: &Link<'_>, name: PersonId) -> Result<PersonId, Fault> {
+async fn person(link: &DaemonLink<'_>, name: PersonId) -> Result<PersonId, CliError> {
     if name.is_hosted() || !link.is_in_directory().await {
         return Ok(name);
     }
@@ -177,9 +177,9 @@ async fn person(link: &Link<'_>, name: PersonId) -> Result<PersonId, Fault> {
 }
 
 /// Resolves a full email address to a person id.
-async fn mailed(link: &Link<'_>, email: Email) -> Result<PersonId, Fault> {
+async fn mailed(link: &DaemonLink<'_>, email: Email) -> Result<PersonId, CliError> {
     if !link.is_in_directory().await {
-        return Err(Fault::usage(
+        return Err(CliError::usage(
             "team members are addressed by name, not by email",
             "use their name, as in bob; `messaging people search` finds members.",
         ));
@@ -190,17 +190,17 @@ async fn mailed(link: &Link<'_>, email: Email) -> Result<PersonId, Fault> {
 /// Returns the only search result for which `fits` is true. If the directory is unavailable, only
 /// people known on this device are searched.
 async fn lookup(
-    link: &Link<'_>,
+    link: &DaemonLink<'_>,
     name: &str,
     query: PeopleQuery,
     fits: impl Fn(&Person) -> bool,
-) -> Result<PersonId, Fault> {
+) -> Result<PersonId, CliError> {
     let (found, failed) = search(link, query, Count::clamped(u64::MAX)).await?;
     let mut fitting = found.persons.iter().filter(|one| fits(one)).peekable();
     match failed {
         Some(fault) if fitting.peek().is_none() => {
             let message = format!("\"{name}\" is not known on this device, and {}", fault.message);
-            Err(Fault { message: message.into(), ..fault })
+            Err(CliError { message: message.into(), ..fault })
         }
         _ => only(name, fitting),
     }
@@ -209,10 +209,10 @@ async fn lookup(
 /// Searches the directory. If it does not answer, returns only the matches known on this device,
 /// together with the directory's error. Spec: §11
 pub(crate) async fn search(
-    link: &Link<'_>,
+    link: &DaemonLink<'_>,
     query: PeopleQuery,
     limit: Count<1, 25, 10>,
-) -> Result<(People, Option<Fault>), Fault> {
+) -> Result<(People, Option<CliError>), CliError> {
     let search = Search { query, limit, local: false };
     match link.call::<call::PeopleSearch>(&search).await {
         Err(fault) if matches!(fault.code, Code::DirectoryUnavailable | Code::RateLimited) => {
@@ -226,9 +226,12 @@ pub(crate) async fn search(
 }
 
 /// Returns the only person in `fitting`, or fails if there are none or several.
-fn only<'a>(name: &str, mut fitting: impl Iterator<Item = &'a Person>) -> Result<PersonId, Fault> {
+fn only<'a>(
+    name: &str,
+    mut fitting: impl Iterator<Item = &'a Person>,
+) -> Result<PersonId, CliError> {
     let Some(first) = fitting.next() else {
-        return Err(Fault::new(Code::NotFound, format!("unknown person \"{name}\""))
+        return Err(CliError::new(Code::NotFound, format!("unknown person \"{name}\""))
             .next("search with `messaging people search`, or use their full email address."));
     };
     let others: Vec<&Person> = fitting.collect();
@@ -244,15 +247,21 @@ fn only<'a>(name: &str, mut fitting: impl Iterator<Item = &'a Person>) -> Result
         }
     };
     let choices: Vec<String> = all.iter().map(choice).collect();
-    Err(Fault::new(Code::AmbiguousAddress, format!("{} people are called {name}", choices.len()))
-        .next(format!("use one of {}.", choices.join(", "))))
+    Err(CliError::new(
+        Code::AmbiguousAddress,
+        format!("{} people are called {name}", choices.len()),
+    )
+    .next(format!("use one of {}.", choices.join(", "))))
 }
 
 /// Checks that the person or channel in a filter exists. Called when the filter matched nothing, so
 /// that a typo does not look like an empty result.
 ///
 /// Errors: `not_found`.
-pub(crate) async fn check_known(link: &Link<'_>, with: Option<&Target>) -> Result<(), Fault> {
+pub(crate) async fn check_known(
+    link: &DaemonLink<'_>,
+    with: Option<&Target>,
+) -> Result<(), CliError> {
     let Some(with) = with else { return Ok(()) };
     let room = match with {
         Target::Person(person) | Target::Agent(Address { person, .. }) => Room::Dm(person.clone()),
@@ -282,12 +291,13 @@ pub(crate) async fn check_known(link: &Link<'_>, with: Option<&Target>) -> Resul
             }
         }
     };
-    Err(Fault::new(Code::NotFound, message).next("check the name with `messaging contact list`."))
+    Err(CliError::new(Code::NotFound, message)
+        .next("check the name with `messaging contact list`."))
 }
 
 /// Improves a `not_found` error: if the team has no member called `typed`, says so and suggests a
 /// similar name.
-pub(crate) async fn or_teammate(link: &Link<'_>, fault: Fault, typed: &str) -> Fault {
+pub(crate) async fn or_teammate(link: &DaemonLink<'_>, fault: CliError, typed: &str) -> CliError {
     let Ok(team) = link.call::<call::TeamShow>(&Nothing {}).await else { return fault };
     let members = || team.members.iter().map(|member| member.person.as_str());
     if typed == "me" || members().any(|member| member == typed) {
@@ -297,14 +307,17 @@ pub(crate) async fn or_teammate(link: &Link<'_>, fault: Fault, typed: &str) -> F
         Some(meant) => format!("did you mean \"{meant}\"?"),
         None => "check the name with `messaging team list`.".to_owned(),
     };
-    Fault { message: format!("unknown person \"{typed}\"").into(), ..fault }.next(next)
+    CliError { message: format!("unknown person \"{typed}\"").into(), ..fault }.next(next)
 }
 
 /// Resolves several names to person ids. One argument may be a comma-separated list.
-pub(crate) async fn persons(link: &Link<'_>, names: &[String]) -> Result<Vec<PersonId>, Fault> {
+pub(crate) async fn persons(
+    link: &DaemonLink<'_>,
+    names: &[String],
+) -> Result<Vec<PersonId>, CliError> {
     let mut persons = Vec::with_capacity(names.len());
     for name in names.iter().flat_map(|names| input::list(names)) {
-        persons.push(Recipient::parse(name)?.person(link).await?);
+        persons.push(CliRecipient::parse(name)?.person(link).await?);
     }
     Ok(persons)
 }
@@ -319,17 +332,17 @@ pub(crate) fn channel(text: &str) -> Result<ChannelName, &'static str> {
 /// Returns the person's own id.
 ///
 /// Errors: `no_identity` on a device that is not set up, or was removed.
-pub(crate) async fn own_person(link: &Link<'_>) -> Result<PersonId, Fault> {
+pub(crate) async fn own_person(link: &DaemonLink<'_>) -> Result<PersonId, CliError> {
     let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
     if let Some(identity) = status.released.identity {
         return Ok(identity.person);
     }
     Err(match link.call::<call::DeviceStatus>(&Nothing {}).await {
         Ok(device) if device.binding == Binding::Removed => {
-            Fault::new(Code::NoIdentity, messaging_actions::words::REMOVED)
+            CliError::new(Code::NoIdentity, messaging_actions::words::REMOVED)
                 .next("see `messaging status`.")
         }
-        _ => Fault::new(Code::NoIdentity, "this device is not set up, so \"me\" cannot be used"),
+        _ => CliError::new(Code::NoIdentity, "this device is not set up, so \"me\" cannot be used"),
     })
 }
 
@@ -339,17 +352,23 @@ mod tests {
 
     #[test]
     fn the_forms_are_told_apart() {
-        assert_eq!(Recipient::parse("me").unwrap(), Recipient::Me);
-        assert!(matches!(Recipient::parse("me/api").unwrap(), Recipient::MyAgent(_, None)));
-        assert!(matches!(Recipient::parse("me/api@desk").unwrap(), Recipient::MyAgent(_, Some(_))));
+        assert_eq!(CliRecipient::parse("me").unwrap(), CliRecipient::Me);
+        assert!(matches!(CliRecipient::parse("me/api").unwrap(), CliRecipient::MyAgent(_, None)));
+        assert!(matches!(
+            CliRecipient::parse("me/api@desk").unwrap(),
+            CliRecipient::MyAgent(_, Some(_))
+        ));
         for (text, agent) in
             [("bob/api", true), ("bob/api@desk", true), ("bob", false), ("#ops", false)]
         {
-            assert_eq!(Recipient::parse(text).unwrap().is_agent(), agent);
+            assert_eq!(CliRecipient::parse(text).unwrap().is_agent(), agent);
         }
-        assert_eq!(Recipient::parse("channel:ops").unwrap(), Recipient::parse("#ops").unwrap());
+        assert_eq!(
+            CliRecipient::parse("channel:ops").unwrap(),
+            CliRecipient::parse("#ops").unwrap()
+        );
         for (typed, clean) in [("Bob", "bob"), ("@bob", "bob"), (" Me/API\r", "me/api")] {
-            assert_eq!(Recipient::parse(typed).unwrap(), Recipient::parse(clean).unwrap());
+            assert_eq!(CliRecipient::parse(typed).unwrap(), CliRecipient::parse(clean).unwrap());
         }
     }
 
@@ -365,8 +384,8 @@ mod tests {
                 (SessionName::parse(name).unwrap(), label.map(|label| Label::parse(label).unwrap()))
             });
             let is_agent = agent.is_some();
-            let read = Recipient::parse(text).unwrap();
-            assert_eq!(read, Recipient::Mailed(email.clone(), agent), "{text}");
+            let read = CliRecipient::parse(text).unwrap();
+            assert_eq!(read, CliRecipient::Mailed(email.clone(), agent), "{text}");
             assert_eq!((read.is_agent(), read.is_person()), (is_agent, !is_agent));
         }
     }
@@ -403,8 +422,8 @@ mod tests {
         for text in
             ["", "bob/*", "*", "me/", "me/api@", "repo:x", "channel:#", "a,b", "bob/api@", "a b"]
         {
-            let fault = Recipient::parse(text).unwrap_err();
-            assert_eq!(fault.exit, crate::exit::Exit::Usage, "{text}");
+            let fault = CliRecipient::parse(text).unwrap_err();
+            assert_eq!(fault.exit, crate::exit::CliExitCode::Usage, "{text}");
         }
     }
 }

@@ -3,8 +3,8 @@
 
 use clap::Parser;
 
-use crate::commands::Command;
-use crate::globals::Globals;
+use crate::commands::CliCommand;
+use crate::globals::GlobalArgs;
 
 /// End-to-end encrypted messaging for coding agents and the people who run them
 ///
@@ -34,11 +34,11 @@ use crate::globals::Globals;
     arg_required_else_help = true,
     verbatim_doc_comment
 )]
-pub(crate) struct Cli {
+pub(crate) struct CliArgs {
     #[command(flatten)]
-    pub(crate) globals: Globals,
+    pub(crate) globals: GlobalArgs,
     #[command(subcommand)]
-    pub(crate) command: Command,
+    pub(crate) command: CliCommand,
     /// The command's name, as in `task send`.
     #[arg(skip)]
     pub(crate) path: String,

@@ -16,8 +16,8 @@ use messaging_ipc::params::msg::FileRoute;
 use messaging_ipc::scalars::List;
 use messaging_ipc::shapes::Part;
 
-use crate::context::{Context, Link};
-use crate::fault::Fault;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
 
 /// The next step after `too_large`.
 pub(crate) const SMALLER: &str =
@@ -25,21 +25,21 @@ pub(crate) const SMALLER: &str =
 
 /// A message to an agent.
 #[derive(Debug)]
-pub(crate) struct Body {
+pub(crate) struct OutgoingMessageBody {
     /// The parts that are sent inline.
     inline: Vec<Part>,
     /// The files to store separately, if they do not all fit inline.
     apart: Vec<Outgoing>,
 }
 
-impl Body {
+impl OutgoingMessageBody {
     /// Reads the text from the argument. Uses standard input if the argument is `-`, or if there is
     /// neither an argument nor a file.
     pub(crate) async fn read(
-        context: &Context,
+        context: &CliContext,
         text: Option<String>,
         paths: &[PathBuf],
-    ) -> Result<Self, Fault> {
+    ) -> Result<Self, CliError> {
         let files = files(context, paths)?;
         let text = match text {
             Some(text) if text != "-" => Some(text),
@@ -48,7 +48,7 @@ impl Body {
                 .filter(|text| !text.trim().is_empty())
                 .map(Some)
                 .ok_or_else(|| {
-                    Fault::usage(
+                    CliError::usage(
                         "no text was given, and standard input is empty; nothing was sent",
                         "give the text as an argument.",
                     )
@@ -62,7 +62,7 @@ impl Body {
             let message = format!(
                 "the message is {encoded} bytes when encoded, and the limit is {PLAINTEXT_BYTES}"
             );
-            return Err(Fault::new(Code::TooLarge, message).next(SMALLER));
+            return Err(CliError::new(Code::TooLarge, message).next(SMALLER));
         }
 
         let inline = files.iter().map(|file| match &file.source {
@@ -87,10 +87,10 @@ impl Body {
     /// Stores the files that are not sent inline. Returns all parts and the stored files.
     pub(crate) async fn store(
         self,
-        context: &Context,
-        link: &Link<'_>,
+        context: &CliContext,
+        link: &DaemonLink<'_>,
         route: &FileRoute,
-    ) -> Result<(Parts, Vec<StoredFile>), Fault> {
+    ) -> Result<(CliMessageParts, Vec<StoredFile>), CliError> {
         let stored = crate::files::store(context, link, self.apart, route).await?;
         Ok((
             List::new(self.inline.into_iter().chain(stored.iter().map(Part::stored)).collect())?,
@@ -100,12 +100,12 @@ impl Body {
 }
 
 /// The parts of a message.
-pub(crate) type Parts = List<Part, 1, PARTS_PER_MESSAGE>;
+pub(crate) type CliMessageParts = List<Part, 1, PARTS_PER_MESSAGE>;
 
 /// Opens the files of `--file`, and reads the small ones.
-pub(crate) fn files(context: &Context, paths: &[PathBuf]) -> Result<Vec<Outgoing>, Fault> {
+pub(crate) fn files(context: &CliContext, paths: &[PathBuf]) -> Result<Vec<Outgoing>, CliError> {
     if paths.len() > FILES_PER_LINE {
-        return Err(Fault::usage(
+        return Err(CliError::usage(
             "too many files: the maximum is 8",
             "send them in several messages.",
         ));
@@ -115,7 +115,7 @@ pub(crate) fn files(context: &Context, paths: &[PathBuf]) -> Result<Vec<Outgoing
 }
 
 /// Returns the text of a chat message, from the argument or standard input.
-pub(crate) async fn line(context: &Context, text: Option<String>) -> Result<String, Fault> {
+pub(crate) async fn line(context: &CliContext, text: Option<String>) -> Result<String, CliError> {
     match text {
         Some(text) if text != "-" => Ok(text),
         _ => from_stdin(context).await,
@@ -123,7 +123,10 @@ pub(crate) async fn line(context: &Context, text: Option<String>) -> Result<Stri
 }
 
 /// Appends standard input to a text, for `--stdin`.
-pub(crate) async fn with_stdin(context: &Context, text: Option<String>) -> Result<String, Fault> {
+pub(crate) async fn with_stdin(
+    context: &CliContext,
+    text: Option<String>,
+) -> Result<String, CliError> {
     let bytes = stdin_bytes(context).await?;
     // One stray byte must not keep a whole log or diff from the agent.
     let input = text_of(bytes.clone()).or_else(|fault| match bytes.contains(&0) {
@@ -132,7 +135,7 @@ pub(crate) async fn with_stdin(context: &Context, text: Option<String>) -> Resul
     })?;
     if input.trim().is_empty() {
         let why = "--stdin was given, and standard input is empty; nothing was sent";
-        return Err(Fault::usage(why, "check the command before the pipe."));
+        return Err(CliError::usage(why, "check the command before the pipe."));
     }
     Ok(match text.filter(|text| text != "-") {
         Some(text) => format!("{text}\n\n{input}"),
@@ -140,29 +143,30 @@ pub(crate) async fn with_stdin(context: &Context, text: Option<String>) -> Resul
     })
 }
 
-async fn from_stdin(context: &Context) -> Result<String, Fault> {
+async fn from_stdin(context: &CliContext) -> Result<String, CliError> {
     text_of(stdin_bytes(context).await?)
 }
 
-async fn stdin_bytes(context: &Context) -> Result<Vec<u8>, Fault> {
+async fn stdin_bytes(context: &CliContext) -> Result<Vec<u8>, CliError> {
     if std::io::stdin().is_terminal() {
         context.note("Write the message and end it with Ctrl-D.");
     }
     let read =
         tokio::task::spawn_blocking(|| bounded(&mut std::io::stdin().lock(), PLAINTEXT_BYTES))
             .await;
-    read.unwrap_or(Err(Problem::Unreadable)).map_err(|problem| problem.fault("standard input"))
+    read.unwrap_or(Err(BodyReadError::Unreadable))
+        .map_err(|problem| problem.fault("standard input"))
 }
 
 /// Decodes a message. UTF-8 is kept byte for byte, and UTF-16, which PowerShell writes, is converted.
-fn text_of(bytes: Vec<u8>) -> Result<String, Fault> {
+fn text_of(bytes: Vec<u8>) -> Result<String, CliError> {
     String::from_utf8(bytes).or_else(|error| {
         let line = match input::text(error.as_bytes()) {
             Ok(text) if !text.is_empty() => return Ok(text.into_owned()),
             Ok(_) => 1,
             Err(not_text) => not_text.line,
         };
-        Err(Fault::usage(
+        Err(CliError::usage(
             format!("standard input is not UTF-8 or UTF-16 text (line {line})"),
             "convert it to UTF-8, or attach it with --file.",
         ))
@@ -172,7 +176,7 @@ fn text_of(bytes: Vec<u8>) -> Result<String, Fault> {
 /// If the caller is an agent, returns the limits on which files `--file` may attach. They are the
 /// same as for the messaging tools, and are needed because the harness's own file rules do not
 /// apply to this command.
-fn limits(context: &Context) -> Result<Option<Attachable>, Fault> {
+fn limits(context: &CliContext) -> Result<Option<Attachable>, CliError> {
     let Caller::Agent(agent) = context.caller() else { return Ok(None) };
     // Use the working folder of the agent's MCP server, because the model can choose this command's
     // working folder.
@@ -184,11 +188,11 @@ fn limits(context: &Context) -> Result<Option<Attachable>, Fault> {
     Ok(Some(limits.without(context.home().ok())))
 }
 
-fn file(path: &Path, limits: Option<&Attachable>) -> Result<Outgoing, Fault> {
+fn file(path: &Path, limits: Option<&Attachable>) -> Result<Outgoing, CliError> {
     let name =
         path.file_name().and_then(|name| name.to_str()).filter(|name| Part::is_file_name(name));
     let name = name.ok_or_else(|| {
-        Fault::usage(
+        CliError::usage(
             "an attachment has an invalid file name",
             "rename the file to a plain UTF-8 name.",
         )
@@ -197,15 +201,15 @@ fn file(path: &Path, limits: Option<&Attachable>) -> Result<Outgoing, Fault> {
         Some(limits) => std::path::absolute(path)
             .map_err(|_| Refusal::Unreadable)
             .and_then(|path| limits.open(&path))
-            .map_err(Problem::Refused),
-        None => File::open(path).map_err(|_| Problem::Unreadable),
+            .map_err(BodyReadError::Refused),
+        None => File::open(path).map_err(|_| BodyReadError::Unreadable),
     };
     let source = opened.and_then(|mut file| match file.metadata() {
         Ok(found) if found.is_file() && found.len() > FILE_BYTES as u64 => Ok(Source::File(file)),
         _ => bounded(&mut file, FILE_BYTES).map(Source::Bytes),
     });
     let source = source.map_err(|problem| match problem {
-        Problem::TooLong => {
+        BodyReadError::TooLong => {
             problem.fault(name).next("write it to a file first: a pipe can carry 383 KiB.")
         }
         _ => problem.fault(name),
@@ -213,34 +217,34 @@ fn file(path: &Path, limits: Option<&Attachable>) -> Result<Outgoing, Fault> {
     Ok(Outgoing { name: name.to_owned(), media_type: None, source })
 }
 
-enum Problem {
+enum BodyReadError {
     Unreadable,
     TooLong,
     Refused(Refusal),
 }
 
-impl Problem {
-    fn fault(&self, what: &str) -> Fault {
+impl BodyReadError {
+    fn fault(&self, what: &str) -> CliError {
         let what = messaging_core::peer_text::one_line(what, 80);
         match self {
-            Self::Unreadable => Fault::usage(
+            Self::Unreadable => CliError::usage(
                 format!("{what} could not be read"),
                 "check that the file exists and is readable.",
             ),
             Self::Refused(refusal) => {
-                Fault::new(refusal.code(), format!("{what}: {}", refusal.message()))
+                CliError::new(refusal.code(), format!("{what}: {}", refusal.message()))
                     .next("attach a file from the agent's working folder, or ask your person to send this one.")
             }
-            Self::TooLong => Fault::new(Code::TooLarge, format!("{what} is too large for a message")).next(SMALLER),
+            Self::TooLong => CliError::new(Code::TooLarge, format!("{what} is too large for a message")).next(SMALLER),
         }
     }
 }
 
 /// Reads all input, and fails if it exceeds `most` bytes.
-fn bounded(from: &mut impl Read, most: usize) -> Result<Vec<u8>, Problem> {
+fn bounded(from: &mut impl Read, most: usize) -> Result<Vec<u8>, BodyReadError> {
     let mut bytes = Vec::new();
-    from.take(most as u64 + 1).read_to_end(&mut bytes).map_err(|_| Problem::Unreadable)?;
-    if bytes.len() > most { Err(Problem::TooLong) } else { Ok(bytes) }
+    from.take(most as u64 + 1).read_to_end(&mut bytes).map_err(|_| BodyReadError::Unreadable)?;
+    if bytes.len() > most { Err(BodyReadError::TooLong) } else { Ok(bytes) }
 }
 
 #[cfg(test)]

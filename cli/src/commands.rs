@@ -65,169 +65,173 @@ mod workers;
 
 use clap::{Args as _, Subcommand};
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::program::Siblings;
-use crate::render::Report;
-use workers::Caller;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::program::SiblingProgramsFn;
+use crate::render::CliOutput;
+use workers::WorkerApiClient;
 
 /// A function that adds a command's arguments or subcommands to its clap definition.
-type Grammar = fn(clap::Command) -> clap::Command;
+type ClapAugmentFn = fn(clap::Command) -> clap::Command;
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum Command {
-    Init(init::Init),
-    Uninstall(uninstall::Uninstall),
-    Status(status::Status),
-    Ui(ui::Ui),
-    Phone(phone::Phone),
+pub(crate) enum CliCommand {
+    Init(init::InitArgs),
+    Uninstall(uninstall::UninstallArgs),
+    Status(status::StatusArgs),
+    Ui(ui::UiArgs),
+    Phone(phone::PhoneArgs),
     #[command(subcommand)]
-    Web(web::Web),
-    Watch(watch::Watch),
-    Send(send::Send),
-    Ask(ask::Ask),
-    Allow(request::Allow),
-    Deny(request::Deny),
-    Diff(workers::Diff),
-    Merge(workers::Merge),
-    Log(verbs::Log),
-    Wait(verbs::Wait),
-    Stop(verbs::Stop),
-    Inbox(inbox::Inbox),
-    Read(read::Read),
-    Reply(reply::Reply),
-    Sent(sent::Sent),
-    Chat(chat::Chat),
-    Dm(dm::Dm),
-    Search(search::Search),
-    Notices(notices::Notices),
+    Web(web::WebCommand),
+    Watch(watch::WatchArgs),
+    Send(send::SendArgs),
+    Ask(ask::AskArgs),
+    Allow(request::AllowArgs),
+    Deny(request::DenyArgs),
+    Diff(workers::DiffArgs),
+    Merge(workers::MergeArgs),
+    Log(verbs::LogArgs),
+    Wait(verbs::WaitArgs),
+    Stop(verbs::StopArgs),
+    Inbox(inbox::InboxArgs),
+    Read(read::ReadArgs),
+    Reply(reply::ReplyArgs),
+    Sent(sent::SentArgs),
+    Chat(chat::ChatArgs),
+    Dm(dm::DmArgs),
+    Search(search::SearchArgs),
+    Notices(notices::NoticesArgs),
     #[command(subcommand)]
-    Task(task::Task),
+    Task(task::TaskCommand),
     #[command(subcommand)]
-    People(people::People),
+    People(people::PeopleCommand),
     #[command(subcommand)]
-    Mail(mail::Mail),
-    Export(export::Export),
-    Snapshot(snapshot::Snapshot),
+    Mail(mail::MailCommand),
+    Export(export::ExportArgs),
+    Snapshot(snapshot::SnapshotArgs),
     #[command(subcommand)]
-    Contact(contact::Contact),
+    Contact(contact::ContactCommand),
     #[command(subcommand)]
-    Request(request::Request),
+    Request(request::RequestCommand),
     #[command(subcommand, alias = "consent")]
-    Grant(grant::Grant),
+    Grant(grant::GrantCommand),
     #[command(subcommand)]
-    Channel(channel::Channel),
-    Agents(agents::Agents),
-    Away(away::Away),
-    Spawn(spawn::Spawn),
-    Workers(workers::Workers),
-    Group(group::Group),
+    Channel(channel::ChannelCommand),
+    Agents(agents::AgentsArgs),
+    Away(away::AwayArgs),
+    Spawn(spawn::SpawnArgs),
+    Workers(workers::WorkersArgs),
+    Group(group::GroupArgs),
     #[command(subcommand)]
-    Offer(offer::Offer),
+    Offer(offer::OfferCommand),
     #[command(subcommand)]
-    Team(team::Team),
+    Team(team::TeamCommand),
     #[command(subcommand)]
-    Tau(tau::Tau),
+    Tau(tau::TauCommand),
     #[command(subcommand)]
-    Scp(scp::Scp),
-    Login(login::Login),
-    Link(link::Link),
-    Approve(approve::Approve),
+    Scp(scp::ScpCommand),
+    Login(login::LoginArgs),
+    Link(link::LinkArgs),
+    Approve(approve::ApproveArgs),
     #[command(subcommand)]
-    Daemon(daemon::Daemon),
+    Daemon(daemon::DaemonCommand),
     #[command(subcommand)]
-    Device(device::Device),
+    Device(device::DeviceCommand),
     #[command(subcommand)]
-    Identity(identity::Identity),
+    Identity(identity::IdentityCommand),
     #[command(name = "whoami", hide = true)]
-    WhoAmI(identity::show::Show),
-    Replace(replace::Replace),
-    Erase(erase::Erase),
+    WhoAmI(identity::show::IdentityShowArgs),
+    Replace(replace::ReplaceArgs),
+    Erase(erase::EraseArgs),
     #[command(subcommand)]
-    Mailbox(mailbox::Mailbox),
+    Mailbox(mailbox::MailboxCommand),
     #[command(subcommand)]
-    Config(config::Config),
-    Setup(setup::Setup),
-    Doctor(doctor::Doctor),
-    Api(api::Api),
-    Hook(hook::Hook),
-    Demo(demo::Demo),
-    Completions(completions::Completions),
-    Man(man::Man),
-    Version(version::Version),
-    Help(help::Help),
+    Config(config::ConfigCommand),
+    Setup(setup::SetupArgs),
+    Doctor(doctor::DoctorArgs),
+    Api(api::ApiArgs),
+    Hook(hook::HookArgs),
+    Demo(demo::DemoArgs),
+    Completions(completions::CompletionsArgs),
+    Man(man::ManArgs),
+    Version(version::VersionArgs),
+    Help(help::HelpArgs),
 }
 
-impl Command {
+impl CliCommand {
     /// Each command's argument builder by name, so that one command can be parsed without building
     /// the others.
-    pub(crate) const GRAMMARS: [(&str, Grammar); 62] = [
-        ("init", init::Init::augment_args),
-        ("uninstall", uninstall::Uninstall::augment_args),
-        ("status", status::Status::augment_args),
-        ("ui", ui::Ui::augment_args),
-        ("phone", phone::Phone::augment_args),
-        ("web", web::Web::augment_subcommands),
-        ("watch", watch::Watch::augment_args),
-        ("send", send::Send::augment_args),
-        ("ask", ask::Ask::augment_args),
-        ("allow", request::Allow::augment_args),
-        ("deny", request::Deny::augment_args),
-        ("diff", workers::Diff::augment_args),
-        ("merge", workers::Merge::augment_args),
-        ("log", verbs::Log::augment_args),
-        ("wait", verbs::Wait::augment_args),
-        ("stop", verbs::Stop::augment_args),
-        ("inbox", inbox::Inbox::augment_args),
-        ("read", read::Read::augment_args),
-        ("reply", reply::Reply::augment_args),
-        ("sent", sent::Sent::augment_args),
-        ("chat", chat::Chat::augment_args),
-        ("dm", dm::Dm::augment_args),
-        ("search", search::Search::augment_args),
-        ("notices", notices::Notices::augment_args),
-        ("task", task::Task::augment_subcommands),
-        ("people", people::People::augment_subcommands),
-        ("mail", mail::Mail::augment_subcommands),
-        ("export", export::Export::augment_args),
-        ("snapshot", snapshot::Snapshot::augment_args),
-        ("contact", contact::Contact::augment_subcommands),
-        ("request", request::Request::augment_subcommands),
-        ("grant", grant::Grant::augment_subcommands),
-        ("channel", channel::Channel::augment_subcommands),
-        ("agents", agents::Agents::augment_args),
-        ("away", away::Away::augment_args),
-        ("spawn", spawn::Spawn::augment_args),
-        ("workers", workers::Workers::augment_args),
-        ("group", group::Group::augment_args),
-        ("offer", offer::Offer::augment_subcommands),
-        ("team", team::Team::augment_subcommands),
-        ("tau", tau::Tau::augment_subcommands),
-        ("scp", scp::Scp::augment_subcommands),
-        ("login", login::Login::augment_args),
-        ("link", link::Link::augment_args),
-        ("approve", approve::Approve::augment_args),
-        ("daemon", daemon::Daemon::augment_subcommands),
-        ("device", device::Device::augment_subcommands),
-        ("identity", identity::Identity::augment_subcommands),
-        ("whoami", identity::show::Show::augment_args),
-        ("replace", replace::Replace::augment_args),
-        ("erase", erase::Erase::augment_args),
-        ("mailbox", mailbox::Mailbox::augment_subcommands),
-        ("config", config::Config::augment_subcommands),
-        ("setup", setup::Setup::augment_args),
-        ("doctor", doctor::Doctor::augment_args),
-        ("api", api::Api::augment_args),
-        ("hook", hook::Hook::augment_args),
-        ("demo", demo::Demo::augment_args),
-        ("completions", completions::Completions::augment_args),
-        ("man", man::Man::augment_args),
-        ("version", version::Version::augment_args),
-        ("help", help::Help::augment_args),
+    pub(crate) const GRAMMARS: [(&str, ClapAugmentFn); 62] = [
+        ("init", init::InitArgs::augment_args),
+        ("uninstall", uninstall::UninstallArgs::augment_args),
+        ("status", status::StatusArgs::augment_args),
+        ("ui", ui::UiArgs::augment_args),
+        ("phone", phone::PhoneArgs::augment_args),
+        ("web", web::WebCommand::augment_subcommands),
+        ("watch", watch::WatchArgs::augment_args),
+        ("send", send::SendArgs::augment_args),
+        ("ask", ask::AskArgs::augment_args),
+        ("allow", request::AllowArgs::augment_args),
+        ("deny", request::DenyArgs::augment_args),
+        ("diff", workers::DiffArgs::augment_args),
+        ("merge", workers::MergeArgs::augment_args),
+        ("log", verbs::LogArgs::augment_args),
+        ("wait", verbs::WaitArgs::augment_args),
+        ("stop", verbs::StopArgs::augment_args),
+        ("inbox", inbox::InboxArgs::augment_args),
+        ("read", read::ReadArgs::augment_args),
+        ("reply", reply::ReplyArgs::augment_args),
+        ("sent", sent::SentArgs::augment_args),
+        ("chat", chat::ChatArgs::augment_args),
+        ("dm", dm::DmArgs::augment_args),
+        ("search", search::SearchArgs::augment_args),
+        ("notices", notices::NoticesArgs::augment_args),
+        ("task", task::TaskCommand::augment_subcommands),
+        ("people", people::PeopleCommand::augment_subcommands),
+        ("mail", mail::MailCommand::augment_subcommands),
+        ("export", export::ExportArgs::augment_args),
+        ("snapshot", snapshot::SnapshotArgs::augment_args),
+        ("contact", contact::ContactCommand::augment_subcommands),
+        ("request", request::RequestCommand::augment_subcommands),
+        ("grant", grant::GrantCommand::augment_subcommands),
+        ("channel", channel::ChannelCommand::augment_subcommands),
+        ("agents", agents::AgentsArgs::augment_args),
+        ("away", away::AwayArgs::augment_args),
+        ("spawn", spawn::SpawnArgs::augment_args),
+        ("workers", workers::WorkersArgs::augment_args),
+        ("group", group::GroupArgs::augment_args),
+        ("offer", offer::OfferCommand::augment_subcommands),
+        ("team", team::TeamCommand::augment_subcommands),
+        ("tau", tau::TauCommand::augment_subcommands),
+        ("scp", scp::ScpCommand::augment_subcommands),
+        ("login", login::LoginArgs::augment_args),
+        ("link", link::LinkArgs::augment_args),
+        ("approve", approve::ApproveArgs::augment_args),
+        ("daemon", daemon::DaemonCommand::augment_subcommands),
+        ("device", device::DeviceCommand::augment_subcommands),
+        ("identity", identity::IdentityCommand::augment_subcommands),
+        ("whoami", identity::show::IdentityShowArgs::augment_args),
+        ("replace", replace::ReplaceArgs::augment_args),
+        ("erase", erase::EraseArgs::augment_args),
+        ("mailbox", mailbox::MailboxCommand::augment_subcommands),
+        ("config", config::ConfigCommand::augment_subcommands),
+        ("setup", setup::SetupArgs::augment_args),
+        ("doctor", doctor::DoctorArgs::augment_args),
+        ("api", api::ApiArgs::augment_args),
+        ("hook", hook::HookArgs::augment_args),
+        ("demo", demo::DemoArgs::augment_args),
+        ("completions", completions::CompletionsArgs::augment_args),
+        ("man", man::ManArgs::augment_args),
+        ("version", version::VersionArgs::augment_args),
+        ("help", help::HelpArgs::augment_args),
     ];
 
     /// Runs the command.
-    pub(crate) async fn run(self, context: &Context, siblings: Siblings) -> Result<Report, Fault> {
+    pub(crate) async fn run(
+        self,
+        context: &CliContext,
+        siblings: SiblingProgramsFn,
+    ) -> Result<CliOutput, CliError> {
         match self {
             Self::Uninstall(command) => command.run(context).await,
             Self::Init(command) => command.run(context).await,
@@ -240,8 +244,12 @@ impl Command {
             Self::Ask(command) => command.run(context).await,
             Self::Allow(command) => command.run(context).await,
             Self::Deny(command) => command.run(context).await,
-            Self::Diff(command) => command.run(context, &Caller::usual(context).await?).await,
-            Self::Merge(command) => command.run(context, &Caller::usual(context).await?).await,
+            Self::Diff(command) => {
+                command.run(context, &WorkerApiClient::usual(context).await?).await
+            }
+            Self::Merge(command) => {
+                command.run(context, &WorkerApiClient::usual(context).await?).await
+            }
             Self::Log(verb) => Box::pin(verb.expand(context).await?.run(context, siblings)).await,
             Self::Wait(verb) => Box::pin(verb.expand(context).await?.run(context, siblings)).await,
             Self::Stop(verb) => Box::pin(verb.expand(context).await?.run(context, siblings)).await,
@@ -288,7 +296,7 @@ impl Command {
             Self::Api(command) => command.run(context).await,
             Self::Hook(command) => {
                 command.run(context);
-                Ok(Report::printed())
+                Ok(CliOutput::printed())
             }
             Self::Demo(command) => command.run(context).await,
             Self::Completions(command) => command.run(),

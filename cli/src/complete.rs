@@ -22,8 +22,8 @@ use messaging_ipc::params::task::ListTasks;
 use messaging_ipc::results::session::Contacts;
 use messaging_ipc::scalars::{Count, Room, SessionKey};
 
-use crate::environment::Environment;
-use crate::mailbox::{DEFAULT, Mailbox};
+use crate::environment::CliEnvironment;
+use crate::mailbox::{CliMailbox, DEFAULT};
 
 /// The timeout for the daemon's response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(300);
@@ -157,7 +157,7 @@ pub(crate) fn tasks(current: &OsStr) -> Vec<CompletionCandidate> {
     let Some(key) = mailbox_key() else { return Vec::new() };
     matching(current, |client| async move {
         let register =
-            Mailbox::registration(key.clone(), SessionName::parse(DEFAULT).ok()?).ok()?;
+            CliMailbox::registration(key.clone(), SessionName::parse(DEFAULT).ok()?).ok()?;
         client.call::<call::SessionRegister>(&register).await.ok()?;
         let list = ListTasks {
             key,
@@ -202,12 +202,12 @@ pub(crate) fn mailboxes(current: &OsStr) -> Vec<CompletionCandidate> {
 
 /// Returns the environment, overridden by the options of the command line being completed, which
 /// follows `--` in the arguments.
-fn environment() -> Environment {
+fn environment() -> CliEnvironment {
     let line: Vec<OsString> = std::env::args_os().skip_while(|word| word != "--").skip(1).collect();
-    of_line(Environment::read(), &line)
+    of_line(CliEnvironment::read(), &line)
 }
 
-fn of_line(mut environment: Environment, line: &[OsString]) -> Environment {
+fn of_line(mut environment: CliEnvironment, line: &[OsString]) -> CliEnvironment {
     let folder = |option: &str| {
         let value = value_of(option, line)?;
         Some(match (value.strip_prefix("~/"), &environment.user) {
@@ -288,11 +288,11 @@ mod tests {
     #[test]
     fn the_line_that_is_completed_is_nearer_than_the_environment() {
         let check = |line: &str, home: &str, run: Option<&str>| {
-            let set = Environment {
+            let set = CliEnvironment {
                 home: Some("/e".into()),
                 run: Some("/e/r".into()),
                 user: Some("/u".into()),
-                ..Environment::default()
+                ..CliEnvironment::default()
             };
             let words: Vec<OsString> = line.split(' ').map(OsString::from).collect();
             let found = of_line(set, &words);

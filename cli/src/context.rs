@@ -21,11 +21,11 @@ use messaging_ipc::shapes::RealmKind;
 use serde_json::Value;
 use tokio::sync::OnceCell;
 
-use crate::environment::Environment;
-use crate::fault::Fault;
-use crate::globals::Globals;
-use crate::render::{self, Facts};
-use crate::screen::Screen;
+use crate::environment::CliEnvironment;
+use crate::fault::CliError;
+use crate::globals::GlobalArgs;
+use crate::render::{self, KeyValueList};
+use crate::screen::OutputSettings;
 use crate::{access, guarded_text, progress, prompt, remedy};
 
 /// The default timeout for the daemon's response.
@@ -36,21 +36,25 @@ pub(crate) const AGAIN: Duration = Duration::from_millis(250);
 
 /// The shared inputs of a command.
 #[derive(Clone, Debug)]
-pub(crate) struct Context {
+pub(crate) struct CliContext {
     /// The global flags.
-    pub(crate) globals: Globals,
+    pub(crate) globals: GlobalArgs,
     /// The environment.
-    pub(crate) environment: Environment,
+    pub(crate) environment: CliEnvironment,
     /// The properties of stdout.
-    pub(crate) screen: Screen,
+    pub(crate) screen: OutputSettings,
     /// Whether the command prints a list as JSON, with every text.
     pub(crate) prints_whole_list: bool,
     caller: OnceLock<Caller>,
 }
 
-impl Context {
+impl CliContext {
     /// Creates the context for this process.
-    pub(crate) fn new(globals: Globals, environment: Environment, screen: Screen) -> Self {
+    pub(crate) fn new(
+        globals: GlobalArgs,
+        environment: CliEnvironment,
+        screen: OutputSettings,
+    ) -> Self {
         Self { globals, environment, screen, prints_whole_list: false, caller: OnceLock::new() }
     }
 
@@ -84,11 +88,11 @@ impl Context {
 
     /// Returns the absolute home folder: `--home`, else `MESSAGING_HOME`, else the parent of the
     /// socket folder, else `~/.messaging`.
-    pub(crate) fn home(&self) -> Result<PathBuf, Fault> {
+    pub(crate) fn home(&self) -> Result<PathBuf, CliError> {
         let named = self.globals.home.as_ref().or(self.environment.home.as_ref()).cloned();
         let own = || self.environment.user.as_ref().map(|user| user.join(".messaging"));
         let home = named.or_else(|| self.home_around_run()).or_else(own).ok_or_else(|| {
-            Fault::usage("cannot find a home folder", "set one with --home or MESSAGING_HOME.")
+            CliError::usage("cannot find a home folder", "set one with --home or MESSAGING_HOME.")
         })?;
         absolute(home)
     }
@@ -115,7 +119,7 @@ impl Context {
 
     /// Returns the location of the daemon's sockets: `--run`, `--home`, `MESSAGING_RUN`, or `run/`
     /// of the home.
-    pub(crate) fn place(&self) -> Result<Place, Fault> {
+    pub(crate) fn place(&self) -> Result<Place, CliError> {
         let place = match (&self.globals.run, &self.globals.home, &self.environment.run) {
             (Some(run), _, _) | (None, None, Some(run)) => Place::run(&absolute(run.clone())?),
             _ => Place::home(&self.home()?),
@@ -123,11 +127,14 @@ impl Context {
         Ok(place.trusting(self.daemon_uid()?))
     }
 
-    fn daemon_uid(&self) -> Result<Option<u32>, Fault> {
+    fn daemon_uid(&self) -> Result<Option<u32>, CliError> {
         let Some(text) = &self.environment.daemon_uid else { return Ok(None) };
         let uid = text.to_str().and_then(|text| text.parse().ok());
         uid.map(Some).ok_or_else(|| {
-            Fault::usage("MESSAGING_DAEMON_UID is not a user id", "set it to a number or unset it.")
+            CliError::usage(
+                "MESSAGING_DAEMON_UID is not a user id",
+                "set it to a number or unset it.",
+            )
         })
     }
 
@@ -137,24 +144,24 @@ impl Context {
     }
 
     /// Connects to the daemon, which must be the same version.
-    pub(crate) async fn connect(&self) -> Result<Link<'_>, Fault> {
+    pub(crate) async fn connect(&self) -> Result<DaemonLink<'_>, CliError> {
         self.connect_for(Duration::ZERO).await
     }
 
     /// Connects with the call timeout extended by `patience`, for calls that the daemon answers
     /// late.
-    pub(crate) async fn connect_for(&self, patience: Duration) -> Result<Link<'_>, Fault> {
+    pub(crate) async fn connect_for(&self, patience: Duration) -> Result<DaemonLink<'_>, CliError> {
         let place = self.place()?;
         let connecting = Client::connect_within(&place, Socket::Admin, self.timeout());
         let (client, events) = self.step("connecting to the daemon", connecting).await?;
         let client = client.with_timeout(self.timeout() + patience);
-        Ok(Link { context: self, client, in_directory: OnceCell::new(), events })
+        Ok(DaemonLink { context: self, client, in_directory: OnceCell::new(), events })
     }
 
     /// Waits for the daemon to come back, and prints a note on the disconnect and the reconnect.
     ///
     /// Errors: as [`connect`](Self::connect), except that a missing daemon is retried.
-    pub(crate) async fn connect_again(&self) -> Result<Link<'_>, Fault> {
+    pub(crate) async fn connect_again(&self) -> Result<DaemonLink<'_>, CliError> {
         let mut said = false;
         loop {
             // Sleep before the first attempt too: a stopping daemon still sends its hello, and then
@@ -195,13 +202,13 @@ impl Context {
     }
 
     /// Asks for confirmation. Without a terminal, `--yes` is required.
-    pub(crate) async fn confirm(&self, sentence: &str) -> Result<bool, Fault> {
+    pub(crate) async fn confirm(&self, sentence: &str) -> Result<bool, CliError> {
         if self.globals.yes {
             Ok(true)
         } else if prompt::can_ask() {
             prompt::confirm(sentence).await
         } else {
-            Err(Fault::usage(
+            Err(CliError::usage(
                 "confirmation is required, but there is no terminal to prompt on; nothing was done",
                 "run the command again with --yes to confirm.",
             ))
@@ -218,8 +225,8 @@ impl Context {
 
     /// Prints facts that the person needs in order to act. They are shown even in quiet mode,
     /// because the command waits for the person.
-    pub(crate) fn present(&self, facts: impl FnOnce(&Screen) -> Facts) {
-        let screen = Screen::for_questions();
+    pub(crate) fn present(&self, facts: impl FnOnce(&OutputSettings) -> KeyValueList) {
+        let screen = OutputSettings::for_questions();
         self.tell(&facts(&screen).render(&screen));
     }
 
@@ -244,28 +251,28 @@ impl Context {
     }
 }
 
-fn absolute(path: PathBuf) -> Result<PathBuf, Fault> {
+fn absolute(path: PathBuf) -> Result<PathBuf, CliError> {
     std::path::absolute(path)
-        .map_err(|_| Fault::usage("the home path is empty", "choose another home with --home."))
+        .map_err(|_| CliError::usage("the home path is empty", "choose another home with --home."))
 }
 
 /// A connection to the daemon on which a command makes its calls.
 #[derive(Debug)]
-pub(crate) struct Link<'a> {
-    context: &'a Context,
+pub(crate) struct DaemonLink<'a> {
+    context: &'a CliContext,
     client: Client,
     in_directory: OnceCell<bool>,
     /// The events from the daemon.
     pub(crate) events: Events,
 }
 
-impl Borrow<Client> for Link<'_> {
+impl Borrow<Client> for DaemonLink<'_> {
     fn borrow(&self) -> &Client {
         &self.client
     }
 }
 
-impl Link<'_> {
+impl DaemonLink<'_> {
     /// Looks up the names in a result. Only a terminal gets the short names of agents.
     pub(crate) async fn names(&self, result: &impl serde::Serialize) -> Names {
         let mut names = Names::default();
@@ -289,7 +296,7 @@ impl Link<'_> {
     /// Checks that the person runs the command.
     ///
     /// Errors: as [`access::require_person`].
-    pub(crate) fn require_person(&self) -> Result<(), Fault> {
+    pub(crate) fn require_person(&self) -> Result<(), CliError> {
         access::require_person(self.context)
     }
 
@@ -321,7 +328,7 @@ impl Link<'_> {
     }
 
     /// Calls a method.
-    pub(crate) async fn call<C: Call>(&self, params: &C::Params) -> Result<C::Result, Fault> {
+    pub(crate) async fn call<C: Call>(&self, params: &C::Params) -> Result<C::Result, CliError> {
         self.wait::<C>(C::METHOD.name(), params).await
     }
 
@@ -330,7 +337,7 @@ impl Link<'_> {
         &self,
         what: &str,
         params: &C::Params,
-    ) -> Result<C::Result, Fault> {
+    ) -> Result<C::Result, CliError> {
         access::admit_call(self.context, C::METHOD)?;
         let called = match self.caller() {
             Caller::Agent(agent) if guarded_text::may_return_text(C::METHOD) => {
@@ -343,14 +350,14 @@ impl Link<'_> {
             }
             _ => self.timed(C::METHOD.name(), what, self.client.call::<C>(params)).await,
         };
-        called.map_err(|fault: Fault| match remedy::when_not_found(C::METHOD) {
+        called.map_err(|fault: CliError| match remedy::when_not_found(C::METHOD) {
             Some(remedy) if fault.code == Code::NotFound => fault.next(remedy),
             _ => fault,
         })
     }
 
     /// Must precede printing an event about a task. Errors: its text is withheld from an agent.
-    pub(crate) async fn release_task(&self, task: Ulid) -> Result<(), Fault> {
+    pub(crate) async fn release_task(&self, task: Ulid) -> Result<(), CliError> {
         guarded_text::release_task(self.context, &self.client, task).await
     }
 
@@ -360,19 +367,19 @@ impl Link<'_> {
         method: &str,
         params: Value,
         grant: Option<String>,
-    ) -> Result<Value, Fault> {
+    ) -> Result<Value, CliError> {
         if let Some(known) = Method::parse(method) {
             access::admit_call(self.context, known)?;
         }
         self.timed(method, method, self.client.call_raw(method, Some(params), grant)).await
     }
 
-    async fn timed<T, E: Into<Fault>>(
+    async fn timed<T, E: Into<CliError>>(
         &self,
         method: &str,
         what: &str,
         call: impl Future<Output = Result<T, E>>,
-    ) -> Result<T, Fault> {
+    ) -> Result<T, CliError> {
         let start = Instant::now();
         let result = self.context.step(what, call).await;
         if self.context.globals.verbose {

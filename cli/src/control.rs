@@ -6,5 +6,5 @@ mod start;
 mod stop;
 
 pub(crate) use lock::{is_alive, locked_pid};
-pub(crate) use start::{Started, is_running, offline, start};
-pub(crate) use stop::{Stopped, stop};
+pub(crate) use start::{DaemonStartOutcome, is_running, offline, start};
+pub(crate) use stop::{DaemonStopOutcome, stop};

@@ -15,23 +15,27 @@ use messaging_core::code::Code;
 use messaging_runtime::stop::Endings;
 
 use crate::commands::ui;
-use crate::context::Context;
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::render::Report;
-use household::Household;
-use teller::Teller;
+use crate::context::CliContext;
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::render::CliOutput;
+use household::DemoProcesses;
+use teller::DemoPrinter;
 
 /// Runs the demo once. Even if it ends early, its programs are stopped and its folder is deleted.
-pub(crate) async fn run(context: &Context, keep: bool, pause: Duration) -> Result<Report, Fault> {
-    let mut household = Household::found(keep)?;
+pub(crate) async fn run(
+    context: &CliContext,
+    keep: bool,
+    pause: Duration,
+) -> Result<CliOutput, CliError> {
+    let mut household = DemoProcesses::found(keep)?;
     let mut endings = Endings::listen();
-    let mut teller = Teller::new(context, pause);
+    let mut teller = DemoPrinter::new(context, pause);
     let told = tokio::select! {
         told = story::tell(&mut household, &mut teller) => told,
-        () = endings.next() => Err(Fault {
-            exit: Exit::Interrupted,
-            ..Fault::new(Code::Internal, "the demo was interrupted").next("run it again.")
+        () = endings.next() => Err(CliError {
+            exit: CliExitCode::Interrupted,
+            ..CliError::new(Code::Internal, "the demo was interrupted").next("run it again.")
         }),
     };
     let kept = household.kept_folder();
@@ -47,18 +51,19 @@ pub(crate) async fn run(context: &Context, keep: bool, pause: Duration) -> Resul
         }
         _ => teller.fact("folder", "deleted"),
     }
-    Ok(Report::new(document, "\n"))
+    Ok(CliOutput::new(document, "\n"))
 }
 
 /// Opens the terminal interface on a small live scene, and stops the scene when the interface
 /// closes.
-pub(crate) async fn run_ui(context: &Context, keep: bool) -> Result<Report, Fault> {
+pub(crate) async fn run_ui(context: &CliContext, keep: bool) -> Result<CliOutput, CliError> {
     ui::require_terminal(context)?;
-    let mut household = Household::found(keep)?;
+    let mut household = DemoProcesses::found(keep)?;
     let mut endings = Endings::listen();
     let alice = context.with_home(household.path().join("alice"));
     let show = async {
-        let scene = context.step("setting the scene", scene::Scene::set(&mut household)).await?;
+        let scene =
+            context.step("setting the scene", scene::UiDemoScenario::set(&mut household)).await?;
         let playing = tokio::spawn(scene.play());
         let shown = ui::open(&alice).await;
         playing.abort();
@@ -66,9 +71,9 @@ pub(crate) async fn run_ui(context: &Context, keep: bool) -> Result<Report, Faul
     };
     let shown = tokio::select! {
         shown = show => shown,
-        () = endings.next() => Ok(Report { exit: Exit::Interrupted, ..Report::printed() }),
+        () = endings.next() => Ok(CliOutput { exit: CliExitCode::Interrupted, ..CliOutput::printed() }),
     };
     let kept = household.kept_folder();
     household.end().await?;
-    Ok(Report { note: kept.map(|folder| format!("Kept {}.", folder.display())), ..shown? })
+    Ok(CliOutput { note: kept.map(|folder| format!("Kept {}.", folder.display())), ..shown? })
 }

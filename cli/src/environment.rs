@@ -10,7 +10,7 @@ use messaging_runtime::variables::variable;
 
 /// The values of the environment variables. Empty variables count as unset.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Environment {
+pub(crate) struct CliEnvironment {
     /// `MESSAGING_HOME`: the home.
     pub(crate) home: Option<PathBuf>,
     /// `MESSAGING_RUN`: the folder of the sockets, when the daemon runs with `--run`.
@@ -44,7 +44,7 @@ pub(crate) struct Environment {
     pub(crate) path: Option<OsString>,
 }
 
-impl Environment {
+impl CliEnvironment {
     /// Reads the process's environment.
     pub(crate) fn read() -> Self {
         Self {

@@ -7,7 +7,7 @@ use messaging_core::code::Code;
 
 /// The program's exit status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Exit {
+pub(crate) enum CliExitCode {
     /// Success. This includes a send that is still waiting for its recipient.
     Done = 0,
     /// A failure without a more specific status.
@@ -32,7 +32,7 @@ pub(crate) enum Exit {
     Interrupted = 130,
 }
 
-impl Exit {
+impl CliExitCode {
     /// Returns the exit status for an error code, from the daemon or from this program.
     pub(crate) const fn of(code: Code) -> Self {
         match code {
@@ -81,8 +81,8 @@ impl Exit {
     }
 }
 
-impl From<Exit> for ExitCode {
-    fn from(exit: Exit) -> Self {
+impl From<CliExitCode> for ExitCode {
+    fn from(exit: CliExitCode) -> Self {
         Self::from(exit as u8)
     }
 }
@@ -113,7 +113,7 @@ mod tests {
         ];
         for code in Code::ALL {
             let row = table.iter().find(|(_, codes)| codes.split(' ').any(|c| c == code.as_str()));
-            assert_eq!(Exit::of(*code) as u8, row.map_or(1, |(exit, _)| *exit), "{code}");
+            assert_eq!(CliExitCode::of(*code) as u8, row.map_or(1, |(exit, _)| *exit), "{code}");
         }
     }
 }

@@ -11,13 +11,13 @@ use messaging_ipc::latest::Cause;
 use serde_json::json;
 
 use crate::access::OWN_TERMINAL;
-use crate::exit::Exit;
+use crate::exit::CliExitCode;
 use crate::remedy;
 use crate::render;
 
 /// Why a command failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Fault {
+pub(crate) struct CliError {
     /// The code of §13.
     pub(crate) code: Code,
     /// The error message, without the code.
@@ -25,16 +25,16 @@ pub(crate) struct Fault {
     /// The next step, without `Next: `.
     pub(crate) remedy: Cow<'static, str>,
     /// The exit status.
-    pub(crate) exit: Exit,
+    pub(crate) exit: CliExitCode,
     /// The underlying client error, so that a command can explain it better.
     pub(crate) source: Option<Box<ClientError>>,
 }
 
-impl Fault {
+impl CliError {
     /// Creates a failure with its code's default remedy and exit status.
     pub(crate) fn new(code: Code, message: impl Into<Cow<'static, str>>) -> Self {
         let remedy = remedy::of(code).into();
-        Self { code, message: message.into(), remedy, exit: Exit::of(code), source: None }
+        Self { code, message: message.into(), remedy, exit: CliExitCode::of(code), source: None }
     }
 
     /// Creates a usage error: `invalid_request`, status 2.
@@ -46,7 +46,7 @@ impl Fault {
             code: Code::InvalidRequest,
             message: message.into(),
             remedy: remedy.into(),
-            exit: Exit::Usage,
+            exit: CliExitCode::Usage,
             source: None,
         }
     }
@@ -109,15 +109,15 @@ fn cause(error: &ClientError) -> Option<Cause> {
     refused.cause()
 }
 
-impl From<messaging_tau_hub::Error> for Fault {
+impl From<messaging_tau_hub::Error> for CliError {
     fn from(error: messaging_tau_hub::Error) -> Self {
         let fault = Self::new(error.code, error.message);
-        let exit = if error.code == Code::InvalidRequest { Exit::Usage } else { fault.exit };
+        let exit = if error.code == Code::InvalidRequest { CliExitCode::Usage } else { fault.exit };
         Self { exit, remedy: error.next.map_or(fault.remedy.clone(), Into::into), ..fault }
     }
 }
 
-impl From<ClientError> for Fault {
+impl From<ClientError> for CliError {
     fn from(error: ClientError) -> Self {
         let code = error.code();
         let message = error.message().into_owned();
@@ -210,7 +210,7 @@ fn step_for_reason(error: &ClientError) -> Option<&'static str> {
     })
 }
 
-impl From<Failure> for Fault {
+impl From<Failure> for CliError {
     fn from(failure: Failure) -> Self {
         Self::new(failure.code, failure.words())
     }
@@ -224,14 +224,14 @@ mod tests {
     #[test]
     fn a_revoked_key_keeps_its_step_in_every_command() {
         for (message, step) in [(KEY_REVOKED, "own"), ("the task has ended", "other")] {
-            let fault = Fault::new(Code::InvalidState, message).next("own");
+            let fault = CliError::new(Code::InvalidState, message).next("own");
             assert_eq!(fault.next_if(Code::InvalidState, "other").remedy, step);
         }
     }
 
     #[test]
     fn the_code_comes_first_and_the_remedy_last() {
-        let fault = Fault::new(Code::DaemonUnavailable, "no daemon is running");
+        let fault = CliError::new(Code::DaemonUnavailable, "no daemon is running");
         assert_eq!(
             fault.render(false),
             "daemon_unavailable: no daemon is running\nNext: run `messaging daemon start`.\n"
@@ -245,15 +245,18 @@ mod tests {
 
     #[test]
     fn an_invalid_request_is_usage_only_when_this_side_found_it() {
-        assert_eq!(Fault::usage("x", "y.").exit, Exit::Usage);
+        assert_eq!(CliError::usage("x", "y.").exit, CliExitCode::Usage);
         let refused = RpcError::from(Refusal::field("to", "not an address"));
-        assert_eq!(Fault::from(ClientError::Refused(Box::new(refused))).exit, Exit::Failed);
+        assert_eq!(
+            CliError::from(ClientError::Refused(Box::new(refused))).exit,
+            CliExitCode::Failed
+        );
     }
 
     #[test]
     fn who_misses_their_keys_is_not_told_to_join() {
         let refusal = Reason::KeysMissing.refusal(Code::NoIdentity);
-        let fault = Fault::from(ClientError::Refused(Box::new(RpcError::from(refusal))));
+        let fault = CliError::from(ClientError::Refused(Box::new(RpcError::from(refusal))));
         assert!(fault.remedy.contains("identity.json"), "{}", fault.remedy);
     }
 
@@ -261,7 +264,7 @@ mod tests {
     fn who_was_removed_is_told_what_still_works() {
         for code in [Code::NotMember, Code::InvalidState] {
             let refusal = Reason::Removed.refusal(code);
-            let fault = Fault::from(ClientError::Refused(Box::new(RpcError::from(refusal))));
+            let fault = CliError::from(ClientError::Refused(Box::new(RpcError::from(refusal))));
             assert!(fault.remedy.contains("`messaging export`"), "{}", fault.remedy);
         }
     }
@@ -275,7 +278,7 @@ mod tests {
             (Code::Refused, Reason::NoTasks, "`messaging send`"),
         ] {
             let refused = RpcError::from(reason.refusal(code));
-            let fault = Fault::from(ClientError::Refused(Box::new(refused)));
+            let fault = CliError::from(ClientError::Refused(Box::new(refused)));
             assert_eq!(fault.message, reason.message());
             assert!(fault.remedy.contains(command), "{}", fault.remedy);
         }
@@ -285,14 +288,14 @@ mod tests {
     fn an_open_home_and_an_inner_failure_lead_to_the_doctor() {
         let refused = RpcError::from(Refusal::code(Code::Internal));
         for error in [ClientError::Untrusted("open"), ClientError::Refused(Box::new(refused))] {
-            let fault = Fault::from(error);
+            let fault = CliError::from(error);
             assert!(fault.remedy.contains("`messaging doctor`"), "{}", fault.remedy);
         }
     }
 
     #[test]
     fn who_meets_a_silent_daemon_is_not_told_to_start_one() {
-        let fault = Fault::from(ClientError::Silent);
+        let fault = CliError::from(ClientError::Silent);
         assert_eq!(fault.code, Code::DaemonMismatch);
         assert!(fault.remedy.contains("`messaging daemon stop`"), "{}", fault.remedy);
     }
@@ -304,8 +307,8 @@ mod tests {
             "github_token",
             "parts[0] holds a GitHub token; nothing was sent".into(),
         ));
-        let fault = Fault::from(ClientError::Refused(Box::new(refused)));
+        let fault = CliError::from(ClientError::Refused(Box::new(refused)));
         assert!(fault.message.ends_with("(github_token)"));
-        assert_eq!(fault.exit, Exit::Refused);
+        assert_eq!(fault.exit, CliExitCode::Refused);
     }
 }

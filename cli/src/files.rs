@@ -14,18 +14,18 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::msg::FileRoute;
 use messaging_ipc::shapes::A2aObject;
 
-use crate::context::{Context, Link};
-use crate::fault::Fault;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
 use crate::render::line;
-use crate::screen::Screen;
+use crate::screen::OutputSettings;
 
 /// Stores files for the recipient that `route` names.
 pub(crate) async fn store(
-    context: &Context,
-    link: &Link<'_>,
+    context: &CliContext,
+    link: &DaemonLink<'_>,
     files: Vec<Outgoing>,
     route: &FileRoute,
-) -> Result<Vec<StoredFile>, Fault> {
+) -> Result<Vec<StoredFile>, CliError> {
     if files.is_empty() {
         return Ok(Vec::new());
     }
@@ -38,17 +38,17 @@ pub(crate) async fn store(
 
 /// Finishes a send: waits for its files to upload, or discards them if the send was refused.
 pub(crate) async fn settle<T>(
-    context: &Context,
+    context: &CliContext,
     files: Vec<StoredFile>,
-    sent: Result<T, Fault>,
-) -> Result<T, Fault> {
+    sent: Result<T, CliError>,
+) -> Result<T, CliError> {
     match &sent {
         _ if files.is_empty() => {}
         Ok(_) => {
             let waiting = transfer(context, "uploading", move |place, observer| {
                 files::await_uploads(place, &files, None, observer)
             });
-            let sent_anyway = |fault: Fault| Fault {
+            let sent_anyway = |fault: CliError| CliError {
                 message: format!("the message was sent without its file: {}", fault.message).into(),
                 ..fault
             };
@@ -71,34 +71,34 @@ pub(crate) async fn settle<T>(
 
 /// Writes every part of a message into a folder, and returns the names.
 pub(crate) async fn save(
-    context: &Context,
+    context: &CliContext,
     folder: &Path,
     message: &A2aObject,
     from: &str,
-) -> Result<Vec<String>, Fault> {
+) -> Result<Vec<String>, CliError> {
     let mut entries = plan(message)?;
     if context.caller().is_agent() {
         defuse(&mut entries);
     }
     // An error may name a file, and the sender chose that name.
-    save_in(context, Folder::open(folder)?, entries).await.map_err(|fault| Fault {
+    save_in(context, Folder::open(folder)?, entries).await.map_err(|fault| CliError {
         message: context.screen.fence(&fault.message, from, FenceKind::Name).into(),
         ..fault
     })
 }
 
 /// Reports the saved files, which `from` has named.
-pub(crate) fn saved_lines(screen: &Screen, from: &str, names: &[String]) -> String {
+pub(crate) fn saved_lines(screen: &OutputSettings, from: &str, names: &[String]) -> String {
     let names = names.iter().map(|name| screen.fence(&line(name), from, FenceKind::Name));
     names.fold(String::new(), |all, name| all + "saved " + &name + "\n")
 }
 
 /// Writes these entries, and returns their names.
 pub(crate) async fn save_in(
-    context: &Context,
+    context: &CliContext,
     folder: Folder,
     entries: Vec<Entry>,
-) -> Result<Vec<String>, Fault> {
+) -> Result<Vec<String>, CliError> {
     let save = move |place: &Place, observer: Observer<'_>| {
         folder
             .save(&entries, place, observer)
@@ -119,10 +119,10 @@ pub(crate) fn progress_text(verb: &str, progress: Progress<'_>) -> String {
 
 /// Runs blocking work on a thread that does not keep the command from ending.
 async fn transfer<T: Send + 'static>(
-    context: &Context,
+    context: &CliContext,
     verb: &'static str,
     work: impl FnOnce(&Place, Observer<'_>) -> Result<T, Error> + Send + 'static,
-) -> Result<T, Fault> {
+) -> Result<T, CliError> {
     let place = context.place()?;
     let label = Arc::new(Mutex::new(verb.to_owned()));
     let (tell, told) = tokio::sync::oneshot::channel();
@@ -136,10 +136,11 @@ async fn transfer<T: Send + 'static>(
     let ended = context
         .changing_step(|| label.lock().unwrap_or_else(PoisonError::into_inner).clone(), told)
         .await;
-    Ok(ended.map_err(|_| Fault::new(Code::Internal, "the transfer ended without a result"))??)
+    Ok(ended
+        .map_err(|_| CliError::new(Code::Internal, "the transfer ended without a result"))??)
 }
 
-impl From<Error> for Fault {
+impl From<Error> for CliError {
     fn from(Error { code, message, next }: Error) -> Self {
         match code {
             Code::InvalidRequest => Self::usage(message, next),

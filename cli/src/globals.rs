@@ -7,7 +7,7 @@ use clap::{ArgAction, Args, ValueEnum};
 
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Global options")]
-pub(crate) struct Globals {
+pub(crate) struct GlobalArgs {
     /// Use this home folder [default: $MESSAGING_HOME, else ~/.messaging]
     #[arg(long, global = true, value_name = "DIR")]
     pub(crate) home: Option<PathBuf>,
@@ -19,7 +19,7 @@ pub(crate) struct Globals {
     pub(crate) json: bool,
     /// Choose when to use color
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
-    pub(crate) color: Color,
+    pub(crate) color: ColorMode,
     /// Print column headers even when the output is piped
     #[arg(long, global = true)]
     pub(crate) header: bool,
@@ -45,7 +45,7 @@ pub(crate) struct Globals {
 
 /// When to colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Color {
+pub(crate) enum ColorMode {
     /// Only on a terminal.
     Auto,
     /// Always.

@@ -11,8 +11,8 @@ use messaging_ipc::call::Call;
 use messaging_ipc::methods::Method;
 use messaging_ipc::scalars::SessionKey;
 
-use crate::context::Context;
-use crate::fault::Fault;
+use crate::context::CliContext;
+use crate::fault::CliError;
 
 /// Whether a method's result can have a sender's text.
 pub(crate) const fn may_return_text(method: Method) -> bool {
@@ -22,11 +22,11 @@ pub(crate) const fn may_return_text(method: Method) -> bool {
 
 /// Calls such a method for an agent. Reading one item starts the guard, and so does a list in JSON.
 pub(crate) async fn call<C: Call>(
-    context: &Context,
+    context: &CliContext,
     daemon: &Client,
     agent: &SessionKey,
     params: &C::Params,
-) -> Result<C::Result, Fault> {
+) -> Result<C::Result, CliError> {
     let Some(gate) = TextGate::of(&context.place()?, agent).map_err(refused)? else {
         return Ok(daemon.call::<C>(params).await?);
     };
@@ -48,15 +48,15 @@ pub(crate) async fn call<C: Call>(
         gate.withhold(daemon, C::METHOD, &mut result).await.map_err(refused)?;
     }
     json::decode(&result)
-        .or(Err(Fault::local("the daemon's answer could not be read", "run the command again.")))
+        .or(Err(CliError::local("the daemon's answer could not be read", "run the command again.")))
 }
 
 /// Starts the guard that an event's text about a task needs.
 pub(crate) async fn release_task(
-    context: &Context,
+    context: &CliContext,
     daemon: &Client,
     task: Ulid,
-) -> Result<(), Fault> {
+) -> Result<(), CliError> {
     let Caller::Agent(agent) = context.caller() else { return Ok(()) };
     match TextGate::of(&context.place()?, &agent.key).map_err(refused)? {
         Some(gate) => start_guard(context, daemon, &gate, vec![task]).await,
@@ -65,17 +65,17 @@ pub(crate) async fn release_task(
 }
 
 async fn start_guard(
-    context: &Context,
+    context: &CliContext,
     daemon: &Client,
     gate: &TextGate,
     ids: Vec<Ulid>,
-) -> Result<(), Fault> {
+) -> Result<(), CliError> {
     if let Some(sender) = gate.release(daemon, ids).await.map_err(refused)? {
         context.note(&notice(&sender));
     }
     Ok(())
 }
 
-fn refused(Withheld { code, message }: Withheld) -> Fault {
-    Fault::new(code, message)
+fn refused(Withheld { code, message }: Withheld) -> CliError {
+    CliError::new(code, message)
 }

@@ -24,7 +24,7 @@ use messaging_runtime::variables;
 use crate::address;
 
 pub(crate) use date::{deadline, since};
-pub(crate) use pasted::{Pasted, card};
+pub(crate) use pasted::{PastedInput, card};
 
 /// The ids of the arguments that hold a message or a prompt.
 const TEXTS: [&str; 2] = ["text", "harness_or_text"];

@@ -15,17 +15,17 @@ use messaging_ipc::results::inbox::InboxPage;
 use messaging_ipc::scalars::{Count, List, SessionKey, Str};
 use messaging_ipc::shapes::{EntryCursor, InboxStage, RequestView, TaskListItem, TaskRole};
 
-use crate::context::Link;
-use crate::fault::Fault;
+use crate::context::DaemonLink;
+use crate::fault::CliError;
 
 /// An item reference as it was typed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Item(pub(crate) Reference);
+pub(crate) struct MailboxItemRef(pub(crate) Reference);
 
 /// The maximum number of pages searched for an id suffix.
 const PAGES: usize = 20;
 
-impl FromStr for Item {
+impl FromStr for MailboxItemRef {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -35,23 +35,23 @@ impl FromStr for Item {
     }
 }
 
-impl Item {
+impl MailboxItemRef {
     /// Resolves the reference to a received or sent message. `unseen` allows `last` to match an
     /// unread message.
     ///
     /// Errors: `not_found`; usage for an ambiguous suffix; `invalid_state` for an unread `last`.
     pub(crate) async fn message(
         &self,
-        link: &Link<'_>,
+        link: &DaemonLink<'_>,
         key: &SessionKey,
         unseen: bool,
-    ) -> Result<Ulid, Fault> {
+    ) -> Result<Ulid, CliError> {
         match &self.0 {
             Reference::Whole(id) => Ok(*id),
             Reference::Last => {
                 let newest = inbox(link, key, 1, None).await?.items.into_iter().next();
                 let newest = newest.ok_or_else(|| {
-                    Fault::new(Code::NotFound, "there are no messages").next(
+                    CliError::new(Code::NotFound, "there are no messages").next(
                         "check `messaging request list` for messages that are waiting for your approval.",
                     )
                 })?;
@@ -61,9 +61,8 @@ impl Item {
                         "a newer message arrived from {}; read it first or give the id",
                         names.peer(&newest.from)
                     );
-                    return Err(
-                        Fault::new(Code::InvalidState, message).next("run `messaging read last`.")
-                    );
+                    return Err(CliError::new(Code::InvalidState, message)
+                        .next("run `messaging read last`."));
                 }
                 Ok(newest.id)
             }
@@ -97,12 +96,16 @@ impl Item {
     /// Resolves the reference to a task. `last` is the most recently updated one.
     ///
     /// Errors: `not_found`; usage for an ambiguous suffix.
-    pub(crate) async fn task(&self, link: &Link<'_>, key: &SessionKey) -> Result<Ulid, Fault> {
+    pub(crate) async fn task(
+        &self,
+        link: &DaemonLink<'_>,
+        key: &SessionKey,
+    ) -> Result<Ulid, CliError> {
         let end = match &self.0 {
             Reference::Whole(id) => return Ok(*id),
             Reference::Last => {
                 let newest = tasks(link, key, 1).await?.into_iter().next();
-                let none = || Fault::new(Code::NotFound, "there is no task");
+                let none = || CliError::new(Code::NotFound, "there is no task");
                 return newest.map(|task| task.id).ok_or_else(none);
             }
             Reference::End(end) => end,
@@ -119,9 +122,9 @@ impl Item {
 /// A reference to a pending request. `last` is not allowed, because another request may have
 /// arrived since the person looked.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Asked(Reference);
+pub(crate) struct PendingRequestRef(Reference);
 
-impl FromStr for Asked {
+impl FromStr for PendingRequestRef {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -132,17 +135,17 @@ impl FromStr for Asked {
     }
 }
 
-impl From<Ulid> for Asked {
+impl From<Ulid> for PendingRequestRef {
     fn from(id: Ulid) -> Self {
         Self(Reference::Whole(id))
     }
 }
 
-impl Asked {
+impl PendingRequestRef {
     /// Resolves the reference to a request's id.
     ///
     /// Errors: `not_found`; usage for an ambiguous suffix.
-    pub(crate) async fn id(&self, link: &Link<'_>) -> Result<Ulid, Fault> {
+    pub(crate) async fn id(&self, link: &DaemonLink<'_>) -> Result<Ulid, CliError> {
         match &self.0 {
             Reference::Whole(id) => Ok(*id),
             _ => Ok(self.look(link).await?.id()),
@@ -152,7 +155,10 @@ impl Asked {
     /// Finds the permission prompt that the reference names, if any.
     ///
     /// Errors: `invalid_state` for a prompt that has ended; usage for an ambiguous suffix.
-    pub(crate) async fn approval(&self, link: &Link<'_>) -> Result<Option<Approval>, Fault> {
+    pub(crate) async fn approval(
+        &self,
+        link: &DaemonLink<'_>,
+    ) -> Result<Option<Approval>, CliError> {
         let all = link.approvals().await;
         let is_named = |id: &Ulid| match &self.0 {
             Reference::Whole(whole) => id == whole,
@@ -167,26 +173,29 @@ impl Asked {
             0 if has_ended => {
                 let reason = all.reasons.iter().find(|(id, _)| is_named(id));
                 let reason = reason.map_or(ALREADY_ANSWERED, |(_, reason)| reason).to_owned();
-                Err(Fault::new(Code::InvalidState, reason).next("check `messaging request list`."))
+                Err(CliError::new(Code::InvalidState, reason)
+                    .next("check `messaging request list`."))
             }
             0 | 1 => Ok(named.pop()),
-            _ => Err(Fault::usage("several ids end like that", "give more characters of the id.")),
+            _ => {
+                Err(CliError::usage("several ids end like that", "give more characters of the id."))
+            }
         }
     }
 
     /// Finds the pending request that the reference names.
     ///
     /// Errors: `not_found`; usage for an ambiguous suffix.
-    pub(crate) async fn look(&self, link: &Link<'_>) -> Result<RequestView, Fault> {
+    pub(crate) async fn look(&self, link: &DaemonLink<'_>) -> Result<RequestView, CliError> {
         self.look_among(link, ListRequests::WAITING).await
     }
 
     /// As [`look`](Self::look), among these requests.
     pub(crate) async fn look_among(
         &self,
-        link: &Link<'_>,
+        link: &DaemonLink<'_>,
         listed: ListRequests,
-    ) -> Result<RequestView, Fault> {
+    ) -> Result<RequestView, CliError> {
         let waiting = link.call::<call::RequestList>(&listed).await?.requests;
         let ids = || waiting.iter().map(RequestView::id);
         let id = match &self.0 {
@@ -199,7 +208,7 @@ impl Asked {
         };
         let found = waiting.into_iter().find(|request| Some(request.id()) == id);
         found.ok_or_else(|| {
-            Fault::new(Code::NotFound, "no pending request has that id")
+            CliError::new(Code::NotFound, "no pending request has that id")
                 .next("check `messaging request list`.")
         })
     }
@@ -208,25 +217,28 @@ impl Asked {
 /// Returns the task that a session requested last. Task ids sort by creation time.
 ///
 /// Errors: `not_found`.
-pub(crate) async fn last_sent_task(link: &Link<'_>, key: &SessionKey) -> Result<Ulid, Fault> {
+pub(crate) async fn last_sent_task(
+    link: &DaemonLink<'_>,
+    key: &SessionKey,
+) -> Result<Ulid, CliError> {
     let sent =
         tasks(link, key, 100).await?.into_iter().filter(|task| task.role == TaskRole::Requester);
     let none = || {
-        Fault::new(Code::NotFound, "you have not sent a task")
+        CliError::new(Code::NotFound, "you have not sent a task")
             .next("send one with `messaging task send`.")
     };
     sent.map(|task| task.id).max().ok_or_else(none)
 }
 
 /// Returns the only id with the suffix `end`.
-fn only(end: &str, ids: impl Iterator<Item = Ulid>) -> Result<Ulid, Fault> {
+fn only(end: &str, ids: impl Iterator<Item = Ulid>) -> Result<Ulid, CliError> {
     let mut found: Vec<Ulid> = ids.filter(|id| id.as_str().ends_with(end)).collect();
     found.sort_unstable();
     found.dedup();
     match found.as_slice() {
         [id] => Ok(*id),
-        [] => Err(Fault::new(Code::NotFound, format!("no id in this mailbox ends in {end}"))),
-        _ => Err(Fault::usage(
+        [] => Err(CliError::new(Code::NotFound, format!("no id in this mailbox ends in {end}"))),
+        _ => Err(CliError::usage(
             format!("several ids end in {end}"),
             "give more characters of the id.",
         )),
@@ -234,11 +246,11 @@ fn only(end: &str, ids: impl Iterator<Item = Ulid>) -> Result<Ulid, Fault> {
 }
 
 async fn inbox(
-    link: &Link<'_>,
+    link: &DaemonLink<'_>,
     key: &SessionKey,
     limit: u64,
     before: Option<EntryCursor>,
-) -> Result<InboxPage, Fault> {
+) -> Result<InboxPage, CliError> {
     let limit = Count::clamped(limit);
     let list = ListItems { key: key.clone(), unread_only: false, limit, before };
     link.call::<call::InboxList>(&list).await
@@ -246,15 +258,15 @@ async fn inbox(
 
 /// Whether to search all agents' tasks after a task could not be found or canceled in this mailbox.
 /// Only the person may search them all.
-pub(crate) fn is_elsewhere(link: &Link<'_>, fault: &Fault) -> bool {
+pub(crate) fn is_elsewhere(link: &DaemonLink<'_>, fault: &CliError) -> bool {
     matches!(fault.code, Code::NotFound | Code::InvalidState) && !link.caller().is_agent()
 }
 
 /// Lists all agents' most recently updated tasks in `states`, or in any state if it is empty.
 pub(crate) async fn every_task(
-    link: &Link<'_>,
+    link: &DaemonLink<'_>,
     states: &[TaskState],
-) -> Result<Vec<TaskListItem>, Fault> {
+) -> Result<Vec<TaskListItem>, CliError> {
     let mut tasks = Vec::new();
     let state = List::new(states.to_vec()).ok();
     let mut list = ListAll { state, limit: Count::clamped(100), ..ListAll::default() };
@@ -272,10 +284,10 @@ pub(crate) async fn every_task(
 /// Lists the mailbox's most recently updated tasks, in up to `PAGES` pages of `limit`. A `limit` of
 /// 1 fetches only the first page.
 pub(crate) async fn tasks(
-    link: &Link<'_>,
+    link: &DaemonLink<'_>,
     key: &SessionKey,
     limit: u64,
-) -> Result<Vec<TaskListItem>, Fault> {
+) -> Result<Vec<TaskListItem>, CliError> {
     let mut tasks = Vec::new();
     let mut cursor = None;
     for _ in 0..PAGES {
@@ -307,8 +319,8 @@ mod tests {
 
     #[test]
     fn a_request_is_never_the_last() {
-        assert!("last".parse::<Asked>().is_err());
-        assert_eq!("g5fav".parse(), Ok(Asked(Reference::End("G5FAV".into()))));
+        assert!("last".parse::<PendingRequestRef>().is_err());
+        assert_eq!("g5fav".parse(), Ok(PendingRequestRef(Reference::End("G5FAV".into()))));
     }
 
     #[test]
@@ -321,7 +333,7 @@ mod tests {
         );
         // An id that appears in two lists counts once.
         assert!(only("5FAW", ids().chain(ids())).is_ok());
-        assert_eq!(only("5FAV", ids()).unwrap_err().exit, crate::exit::Exit::Usage);
+        assert_eq!(only("5FAV", ids()).unwrap_err().exit, crate::exit::CliExitCode::Usage);
         assert_eq!(only("0000", ids()).unwrap_err().code, Code::NotFound);
     }
 }

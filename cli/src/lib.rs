@@ -59,4 +59,4 @@ mod waiting;
 
 pub use messaging_worker::run_if_keeper;
 
-pub use program::{Siblings, main};
+pub use program::{SiblingProgramsFn, main};

@@ -18,23 +18,23 @@ use messaging_ipc::shapes::{SessionState, SessionTier};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::{access, files};
 
-use crate::context::{Context, Link};
-use crate::fault::Fault;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
 
 /// The mailbox that is used when none is named.
 pub(crate) const DEFAULT: &str = "cli";
 
 /// A mailbox, backed by one key file.
 #[derive(Clone, Debug)]
-pub(crate) struct Mailbox {
+pub(crate) struct CliMailbox {
     /// The mailbox's name.
     pub(crate) name: SessionName,
     path: PathBuf,
 }
 
-impl Mailbox {
+impl CliMailbox {
     /// Returns the mailbox with this name, or `cli` by default. Creates no file.
-    pub(crate) fn of(context: &Context, name: Option<&SessionName>) -> Result<Self, Fault> {
+    pub(crate) fn of(context: &CliContext, name: Option<&SessionName>) -> Result<Self, CliError> {
         let name = match name {
             Some(name) => name.clone(),
             None => SessionName::parse(DEFAULT)?,
@@ -44,7 +44,7 @@ impl Mailbox {
     }
 
     /// Lists the home's mailboxes, sorted by name.
-    pub(crate) fn all(context: &Context) -> Result<Vec<Self>, Fault> {
+    pub(crate) fn all(context: &CliContext) -> Result<Vec<Self>, CliError> {
         let folder = folder(context)?;
         let entries = match fs::read_dir(&folder) {
             Ok(entries) => entries,
@@ -71,7 +71,7 @@ impl Mailbox {
     /// Returns the mailbox's key, creating it on first use.
     ///
     /// Errors: `forbidden` for a key file that is not private.
-    pub(crate) fn key(&self) -> Result<SessionKey, Fault> {
+    pub(crate) fn key(&self) -> Result<SessionKey, CliError> {
         match self.read()? {
             Some(key) => Ok(key),
             None => {
@@ -82,7 +82,7 @@ impl Mailbox {
     }
 
     /// Deletes the key file.
-    pub(crate) fn delete(&self) -> Result<(), Fault> {
+    pub(crate) fn delete(&self) -> Result<(), CliError> {
         fs::remove_file(&self.path).map_err(|_| unreadable())
     }
 
@@ -91,14 +91,14 @@ impl Mailbox {
     ///
     /// Errors: `forbidden` for a named mailbox in an agent's shell, because it belongs to the
     /// person.
-    pub(crate) async fn open(&self, link: &Link<'_>) -> Result<SessionKey, Fault> {
+    pub(crate) async fn open(&self, link: &DaemonLink<'_>) -> Result<SessionKey, CliError> {
         match link.caller() {
             Caller::Agent(record) if self.name.as_str() == DEFAULT => {
                 let (key, _) = Self::of_agent(link, record).await?;
                 return Ok(key);
             }
             Caller::Agent(_) => {
-                return Err(Fault::new(
+                return Err(CliError::new(
                     Code::Forbidden,
                     "an agent's shell cannot use the person's mailbox",
                 )
@@ -123,12 +123,12 @@ impl Mailbox {
 
     /// Registers as the agent whose shell runs this command. Returns its key and its public name.
     pub(crate) async fn of_agent(
-        link: &Link<'_>,
+        link: &DaemonLink<'_>,
         agent: &Record,
-    ) -> Result<(SessionKey, SessionName), Fault> {
+    ) -> Result<(SessionKey, SessionName), CliError> {
         // The agent is busy, since it is running this command.
         let register = agent.registration(SessionState::Busy).ok_or_else(|| {
-            Fault::new(
+            CliError::new(
                 Code::TicketRequired,
                 "the session ticket from this agent's host could not be read",
             )
@@ -144,28 +144,27 @@ impl Mailbox {
     }
 
     /// Builds a mailbox's registration.
-    pub(crate) fn registration(key: SessionKey, name: SessionName) -> Result<Register, Fault> {
+    pub(crate) fn registration(key: SessionKey, name: SessionName) -> Result<Register, CliError> {
         let register = Register::new(key, ClientKind::parse(DEFAULT)?);
         Ok(Register { name: Some(name), tier: Some(SessionTier::Pull), ..register })
     }
 
-    fn read(&self) -> Result<Option<SessionKey>, Fault> {
+    fn read(&self) -> Result<Option<SessionKey>, CliError> {
         let found = match access::of_path(&self.path) {
             Ok(found) => found,
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             Err(_) => return Err(unreadable()),
         };
         if !found.is_regular() || !found.is_private() {
-            return Err(Fault::new(Code::Forbidden, "the mailbox's key file is not private").next(
-                match access::HAS_MODES {
+            return Err(CliError::new(Code::Forbidden, "the mailbox's key file is not private")
+                .next(match access::HAS_MODES {
                     true => "make sure that you own the file, and run chmod 600 on it.".to_owned(),
                     false => format!("run {}.", access::closing_command("600", &self.path)),
-                },
-            ));
+                }));
         }
         let text = fs::read_to_string(&self.path).map_err(|_| unreadable())?;
         SessionKey::parse(text.trim_end()).map(Some).map_err(|_| {
-            Fault::local(
+            CliError::local(
                 "the mailbox's key file does not contain a key",
                 "run `messaging mailbox remove`.",
             )
@@ -173,14 +172,14 @@ impl Mailbox {
     }
 
     /// Writes a new key. If two commands race, one wins and both use its key.
-    fn make(&self) -> Result<(), Fault> {
+    fn make(&self) -> Result<(), CliError> {
         let folder = self.path.parent().unwrap_or(Path::new("."));
         match files::create_private_folder(folder) {
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
             // The socket folder was given, but not the daemon's home.
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                return Err(Fault::usage(
+                return Err(CliError::usage(
                     "there is no home folder for the mailbox's key",
                     "set one with --home or MESSAGING_HOME.",
                 ));
@@ -200,16 +199,19 @@ impl Mailbox {
     }
 }
 
-fn folder(context: &Context) -> Result<PathBuf, Fault> {
+fn folder(context: &CliContext) -> Result<PathBuf, CliError> {
     Ok(context.home()?.join("cli"))
 }
 
-fn unreadable() -> Fault {
-    Fault::local("the mailbox's key file could not be read", "check the `cli` folder in the home.")
+fn unreadable() -> CliError {
+    CliError::local(
+        "the mailbox's key file could not be read",
+        "check the `cli` folder in the home.",
+    )
 }
 
-fn unwritable() -> Fault {
-    Fault::local(
+fn unwritable() -> CliError {
+    CliError::local(
         "the mailbox's key file could not be written",
         "check the `cli` folder in the home.",
     )
@@ -221,8 +223,8 @@ mod tests {
     #[cfg(unix)]
     use std::os::unix::fs::PermissionsExt as _;
 
-    fn mailbox(folder: &Path) -> Mailbox {
-        Mailbox { name: SessionName::parse("cli").unwrap(), path: folder.join("cli/cli.key") }
+    fn mailbox(folder: &Path) -> CliMailbox {
+        CliMailbox { name: SessionName::parse("cli").unwrap(), path: folder.join("cli/cli.key") }
     }
 
     #[test]

@@ -27,7 +27,7 @@ const ENDS: [&str; 9] = ["|", "\\|", "||", "&", "&&", ";", "<", ">", ">>"];
 
 /// Where a page has a piece of code.
 #[derive(Clone, Copy, PartialEq)]
-enum Place {
+enum DocSnippetKind {
     Block,
     /// A sentence may name a command without its required arguments.
     Sentence,
@@ -41,7 +41,7 @@ fn pages_below(folder: &Path) -> Vec<PathBuf> {
 }
 
 /// Returns a page's code lines and code spans. Blocks marked `text` hold output, and are skipped.
-fn code(page: &str) -> Vec<(Place, String)> {
+fn code(page: &str) -> Vec<(DocSnippetKind, String)> {
     let mut found = Vec::new();
     let mut prose = String::new();
     let mut fence = None;
@@ -52,12 +52,12 @@ fn code(page: &str) -> Vec<(Place, String)> {
             (Some(_), Some(_)) => fence = None,
             (None, Some("text")) if !text.starts_with("$ ") => {}
             (None, None) if !line.starts_with("    ") => prose.extend([text, "\n"]),
-            (None, _) => found.push((Place::Block, text.to_owned())),
+            (None, _) => found.push((DocSnippetKind::Block, text.to_owned())),
         }
     }
 
     let spans = prose.split("\n\n").flat_map(|paragraph| paragraph.split('`').skip(1).step_by(2));
-    found.extend(spans.map(|span| (Place::Sentence, span.replace('\n', " "))));
+    found.extend(spans.map(|span| (DocSnippetKind::Sentence, span.replace('\n', " "))));
     found
 }
 
@@ -75,7 +75,7 @@ fn commands(line: &str) -> Vec<Vec<OsString>> {
         .collect()
 }
 
-fn parse(args: &[OsString], place: Place) -> Result<(), clap::Error> {
+fn parse(args: &[OsString], place: DocSnippetKind) -> Result<(), clap::Error> {
     let Err(error) = program::parse(args) else { return Ok(()) };
     let value = error.get(ContextKind::InvalidValue).map(ToString::to_string);
     let is_accepted = match (error.kind(), value) {
@@ -85,8 +85,8 @@ fn parse(args: &[OsString], place: Place) -> Result<(), clap::Error> {
             | ErrorKind::MissingSubcommand
             | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand,
             _,
-        ) => place == Place::Sentence,
-        (_, Some(value)) if value.is_empty() => place == Place::Sentence,
+        ) => place == DocSnippetKind::Sentence,
+        (_, Some(value)) if value.is_empty() => place == DocSnippetKind::Sentence,
         (_, Some(value)) if value.bytes().all(|byte| byte.is_ascii_uppercase()) => {
             parses_with_a_sample(args, &value, place)
         }
@@ -95,7 +95,7 @@ fn parse(args: &[OsString], place: Place) -> Result<(), clap::Error> {
     if is_accepted { Ok(()) } else { Err(error) }
 }
 
-fn parses_with_a_sample(args: &[OsString], placeholder: &str, place: Place) -> bool {
+fn parses_with_a_sample(args: &[OsString], placeholder: &str, place: DocSnippetKind) -> bool {
     let Some(at) = args.iter().position(|arg| arg == placeholder) else { return false };
     SAMPLES.iter().any(|sample| {
         let mut filled = args.to_vec();

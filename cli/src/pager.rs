@@ -4,11 +4,11 @@
 use std::io::Write as _;
 use std::process::Stdio;
 
-use crate::context::Context;
+use crate::context::CliContext;
 
 /// Shows `text` through `$PAGER` on a terminal. Returns false if there is no pager, so the caller
 /// must print the text.
-pub(crate) fn show(context: &Context, text: &str) -> bool {
+pub(crate) fn show(context: &CliContext, text: &str) -> bool {
     if !context.screen.tty {
         return false;
     }

@@ -9,22 +9,22 @@ use clap::error::ErrorKind;
 use clap::{Args as _, CommandFactory as _, FromArgMatches as _};
 
 use crate::access;
-use crate::args::Cli;
-use crate::commands::Command;
-use crate::context::Context;
-use crate::environment::Environment;
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::globals::Globals;
-use crate::render::Report;
-use crate::screen::{self, Screen};
+use crate::args::CliArgs;
+use crate::commands::CliCommand;
+use crate::context::CliContext;
+use crate::environment::CliEnvironment;
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::globals::GlobalArgs;
+use crate::render::CliOutput;
+use crate::screen::{self, OutputSettings};
 use crate::{input, reference, shell_completion, usage};
 
 /// A function that returns the clap definitions of this executable's other programs, each with its
 /// manual section.
 ///
 /// Only the manual page generator calls it, so that other commands do not pay for building them.
-pub type Siblings = fn() -> Vec<(&'static str, clap::Command)>;
+pub type SiblingProgramsFn = fn() -> Vec<(&'static str, clap::Command)>;
 
 /// The output of `--version`, identical to clap's. Hosts and scripts use it to probe for the
 /// program, so it skips building the parser.
@@ -33,18 +33,18 @@ const VERSION: &str = concat!("messaging ", env!("CARGO_PKG_VERSION"), "\n");
 /// Runs the command line. `args` begins with the program's name.
 ///
 /// Returns one of the exit statuses in `--help`, or 130 after Ctrl-C.
-pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> ExitCode {
+pub fn main(args: impl IntoIterator<Item = OsString>, siblings: SiblingProgramsFn) -> ExitCode {
     let args: Vec<OsString> = args.into_iter().collect();
     if matches!(&args[..], [_, only] if only == "--version") {
         // Ignore a closed stdout.
         let _ = io::stdout().write_all(VERSION.as_bytes());
-        return Exit::Done.into();
+        return CliExitCode::Done.into();
     }
     if shell_completion::answered(&args) {
-        return Exit::Done.into();
+        return CliExitCode::Done.into();
     }
 
-    let environment = Environment::read();
+    let environment = CliEnvironment::read();
     let cli = match parse(&args) {
         Ok(cli) => cli,
         Err(error) => {
@@ -52,13 +52,14 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
             // A hook must exit with success, because a harness treats a failed hook as the person's
             // own failure. Finding the command's name builds every command, so skip that when the
             // user only asked for help.
-            let is_hook = status != Exit::Done && usage::command_of(&args) == "messaging hook";
-            return if is_hook { Exit::Done } else { status }.into();
+            let is_hook =
+                status != CliExitCode::Done && usage::command_of(&args) == "messaging hook";
+            return if is_hook { CliExitCode::Done } else { status }.into();
         }
     };
 
-    let screen = Screen::detect(&cli.globals, &environment);
-    let mut context = Context::new(cli.globals, environment, screen);
+    let screen = OutputSettings::detect(&cli.globals, &environment);
+    let mut context = CliContext::new(cli.globals, environment, screen);
     if let Err(fault) = access::admit(&context, &cli.path) {
         return finish(&context, Err(fault)).into();
     }
@@ -68,24 +69,24 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
         context.screen = context.screen.for_model();
     }
 
-    if let Command::Hook(hook) = cli.command {
+    if let CliCommand::Hook(hook) = cli.command {
         // The hook runs at every step of an agent's work, so it starts no async runtime.
         return hook.run(&context);
     }
-    if let Command::Tau(tau) = &cli.command
+    if let CliCommand::Tau(tau) = &cli.command
         && let Some(served) = tau.serve(&context)
     {
         // A server has its own runtime, signals and exit statuses.
         return served.unwrap_or_else(|fault| finish(&context, Err(fault)).into());
     }
-    if let Command::Scp(crate::commands::scp::Scp::Serve(serve)) = &cli.command {
+    if let CliCommand::Scp(crate::commands::scp::ScpCommand::Serve(serve)) = &cli.command {
         return serve.run(&context).unwrap_or_else(|fault| finish(&context, Err(fault)).into());
     }
 
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(_) => {
-            let fault = Fault::local(
+            let fault = CliError::local(
                 "the system is out of threads or file descriptors",
                 "try again later.",
             );
@@ -111,7 +112,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
     }
     match outcome {
         Some(outcome) => finish(&context, outcome).into(),
-        None => Exit::Interrupted.into(),
+        None => CliExitCode::Interrupted.into(),
     }
 }
 
@@ -119,7 +120,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
 pub(crate) fn command() -> clap::Command {
     let width = screen::help_width();
     crate::groups::with_everyday(
-        reference::with_help(input::with_readers(Cli::command()), width),
+        reference::with_help(input::with_readers(CliArgs::command()), width),
         width,
     )
 }
@@ -128,7 +129,7 @@ pub(crate) fn command() -> clap::Command {
 ///
 /// Building every command and its help costs more than parsing, so that is done only if the fast
 /// parse fails.
-pub(crate) fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
+pub(crate) fn parse(args: &[OsString]) -> Result<CliArgs, clap::Error> {
     let args = &input::with_values_joined(args);
     let matches = match input::with_readers(named(args)).try_get_matches_from(args) {
         Ok(matches) if input::has_option_as_text(&matches, args) => {
@@ -140,7 +141,7 @@ pub(crate) fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
     };
     let names = std::iter::successors(matches.subcommand(), |(_, inner)| inner.subcommand());
     let path = names.map(|(name, _)| name).collect::<Vec<_>>().join(" ");
-    Ok(Cli { path, ..Cli::from_arg_matches(&matches)? })
+    Ok(CliArgs { path, ..CliArgs::from_arg_matches(&matches)? })
 }
 
 /// Builds a clap definition with only the first command that `args` name.
@@ -154,9 +155,9 @@ fn named(args: &[OsString]) -> clap::Command {
         .disable_help_flag(true)
         .disable_help_subcommand(true)
         .disable_version_flag(true);
-    let root = Globals::augment_args(root);
+    let root = GlobalArgs::augment_args(root);
     let mut words = args.iter().skip(1);
-    let known = words.find_map(|word| Command::GRAMMARS.iter().find(|(name, _)| word == name));
+    let known = words.find_map(|word| CliCommand::GRAMMARS.iter().find(|(name, _)| word == name));
     let Some((name, grammar)) = known else { return root };
     let command = grammar(clap::Command::new(*name));
     let is_noun = command.has_subcommands();
@@ -164,7 +165,7 @@ fn named(args: &[OsString]) -> clap::Command {
 }
 
 /// Prints a command's report or its error.
-fn finish(context: &Context, outcome: Result<Report, Fault>) -> Exit {
+fn finish(context: &CliContext, outcome: Result<CliOutput, CliError>) -> CliExitCode {
     match outcome {
         Ok(report) => match print(context, &report) {
             Ok(()) => report.exit,
@@ -172,7 +173,7 @@ fn finish(context: &Context, outcome: Result<Report, Fault>) -> Exit {
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => report.exit,
             Err(_) => {
                 let fault =
-                    Fault::local("the result could not be written", "check standard output.");
+                    CliError::local("the result could not be written", "check standard output.");
                 finish(context, Err(fault))
             }
         },
@@ -184,7 +185,7 @@ fn finish(context: &Context, outcome: Result<Report, Fault>) -> Exit {
     }
 }
 
-fn print(context: &Context, report: &Report) -> io::Result<()> {
+fn print(context: &CliContext, report: &CliOutput) -> io::Result<()> {
     let mut stdout = io::stdout().lock();
     if !context.globals.json {
         stdout.write_all(context.readable(&report.text).as_bytes())?;
@@ -211,7 +212,7 @@ mod tests {
 
     #[test]
     fn every_command_is_read_without_the_others() {
-        for whole in Cli::command().get_subcommands() {
+        for whole in CliArgs::command().get_subcommands() {
             let name = whole.get_name();
             let args = ["messaging", "--json", name].map(OsString::from);
             let alone = named(&args);

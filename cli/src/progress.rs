@@ -23,7 +23,7 @@ pub(crate) async fn during<T>(
     if let Ok(done) = tokio::time::timeout(DISPLAY_DELAY, step.as_mut()).await {
         return done;
     }
-    let _line = Line;
+    let _line = ProgressLineGuard;
     for frame in FRAMES.iter().cycle() {
         write(&format!("\r{frame} {}\u{1b}[K", name()));
         if let Ok(done) = tokio::time::timeout(FRAME, step.as_mut()).await {
@@ -35,9 +35,9 @@ pub(crate) async fn during<T>(
 }
 
 /// A guard that clears the progress line on drop, even if the wait is cancelled.
-struct Line;
+struct ProgressLineGuard;
 
-impl Drop for Line {
+impl Drop for ProgressLineGuard {
     fn drop(&mut self) {
         write("\r\u{1b}[K");
     }

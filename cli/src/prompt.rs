@@ -5,7 +5,7 @@ use std::io::{BufRead as _, IsTerminal as _, Read as _, Write as _};
 
 use messaging_runtime::terminal::{KEYBOARD, Quiet, discard_typed};
 
-use crate::fault::Fault;
+use crate::fault::CliError;
 use crate::render;
 use crate::screen;
 
@@ -16,7 +16,7 @@ pub(crate) fn can_ask() -> bool {
 
 /// Asks a yes/no question that defaults to no. The sentence may contain untrusted text, so it is
 /// sanitized to one line. Keys that were typed before it appeared do not answer it.
-pub(crate) async fn confirm(sentence: &str) -> Result<bool, Fault> {
+pub(crate) async fn confirm(sentence: &str) -> Result<bool, CliError> {
     discard_typed(&std::io::stdin());
     Ok(is_yes(&ask(&question(sentence)).await?))
 }
@@ -49,7 +49,7 @@ fn asked(sentence: &str, width: usize) -> String {
 }
 
 /// Asks for a secret, with terminal echo off.
-pub(crate) async fn secret(question: &str) -> Result<String, Fault> {
+pub(crate) async fn secret(question: &str) -> Result<String, CliError> {
     // This future holds the guard, not the reading thread, so that echo is restored when Ctrl-C
     // cancels the wait.
     let _quiet = Quiet::begin();
@@ -77,9 +77,9 @@ pub(crate) async fn piped(chars: usize) -> Option<String> {
 }
 
 /// Asks for one line.
-pub(crate) async fn ask(question: &str) -> Result<String, Fault> {
+pub(crate) async fn ask(question: &str) -> Result<String, CliError> {
     write(question);
-    let mut row = Row { open: true };
+    let mut row = PromptLineGuard { open: true };
     let read = tokio::task::spawn_blocking(|| {
         let mut line = String::new();
         std::io::stdin().lock().read_line(&mut line).map(|_| line)
@@ -89,7 +89,7 @@ pub(crate) async fn ask(question: &str) -> Result<String, Fault> {
             row.open = !line.ends_with('\n');
             Ok(line)
         }
-        _ => Err(Fault::local("the answer could not be read", "run the command again.")),
+        _ => Err(CliError::local("the answer could not be read", "run the command again.")),
     }
 }
 
@@ -98,7 +98,7 @@ pub(crate) async fn ask(question: &str) -> Result<String, Fault> {
 pub(crate) fn begin(question: &str, is_secret: bool) -> impl Sized + use<> {
     let quiet = is_secret.then(Quiet::begin);
     write(question);
-    (Row { open: is_secret }, quiet)
+    (PromptLineGuard { open: is_secret }, quiet)
 }
 
 /// Writes a part of a question.
@@ -109,11 +109,11 @@ pub(crate) fn write(text: &str) {
 
 /// A guard that ends a question's row on drop. Ctrl-C and Ctrl-D print no newline, and later output
 /// must start on its own row.
-struct Row {
+struct PromptLineGuard {
     open: bool,
 }
 
-impl Drop for Row {
+impl Drop for PromptLineGuard {
     fn drop(&mut self) {
         if self.open {
             write("\n");

@@ -20,7 +20,7 @@ pub(crate) fn with_help(command: Command, width: usize) -> Command {
 
 /// Names the global options, without their descriptions.
 pub(crate) fn global_options(width: usize) -> String {
-    let globals = crate::globals::Globals::augment_args(Command::new(""));
+    let globals = crate::globals::GlobalArgs::augment_args(Command::new(""));
     let names = globals.get_arguments().filter_map(|arg| Some(format!("--{}", arg.get_long()?)));
     let names = wrapped(&Vec::from_iter(names).join(" "), width.saturating_sub(2));
     format!("Global options:\n  {}", names.replace('\n', "\n  "))
@@ -104,8 +104,8 @@ pub(crate) fn each(command: &Command, visit: &mut impl FnMut(&str, &Command)) {
 #[cfg(unix)]
 pub(crate) mod tests {
     use super::*;
-    use crate::args::Cli;
-    use crate::exit::Exit;
+    use crate::args::CliArgs;
+    use crate::exit::CliExitCode;
     use crate::program;
     use clap::CommandFactory as _;
     use messaging_core::code::Code;
@@ -136,16 +136,16 @@ The help below lists the exit statuses. Each [error code](codes.md) maps to one 
         );
         page += IN_SCRIPTS;
         for status in [1, 3, 4, 5, 6, 7] {
-            let codes = Code::ALL.iter().filter(|code| Exit::of(**code) as u8 == status);
+            let codes = Code::ALL.iter().filter(|code| CliExitCode::of(**code) as u8 == status);
             let codes: Vec<String> = codes.map(|code| format!("`{code}`")).collect();
             page += &format!("| {status} | {} |\n", codes.join(", "));
         }
         // Build the command as the program does, so that every subcommand has the global options.
-        let mut root = with_help(Cli::command(), 100);
+        let mut root = with_help(CliArgs::command(), 100);
         root.build();
         each(&root, &mut |name, command| {
             let shown = match name {
-                "messaging" => crate::groups::with_groups(with_help(Cli::command(), 100), 100),
+                "messaging" => crate::groups::with_groups(with_help(CliArgs::command(), 100), 100),
                 _ => command.clone(),
             };
             let help = shown.bin_name(name.to_owned()).render_help().to_string();

@@ -12,15 +12,15 @@ use messaging_core::jcs;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::exit::Exit;
-pub(crate) use facts::Facts;
+use crate::exit::CliExitCode;
+pub(crate) use facts::KeyValueList;
 pub(crate) use json::json;
-pub(crate) use table::{Cell, Table};
+pub(crate) use table::{OutputTable, TableCell};
 pub(crate) use time::{date, since, stamp, until, when};
 
 /// A command's result, as JSON and as text.
 #[derive(Clone, Debug)]
-pub(crate) struct Report {
+pub(crate) struct CliOutput {
     /// The document that `--json` prints.
     pub(crate) json: Value,
     /// The output without `--json`, including line feeds. Peer text in it is already sanitized.
@@ -28,13 +28,13 @@ pub(crate) struct Report {
     /// A note for stderr, omitted in JSON mode.
     pub(crate) note: Option<String>,
     /// The exit status.
-    pub(crate) exit: Exit,
+    pub(crate) exit: CliExitCode,
 }
 
-impl Report {
+impl CliOutput {
     /// Creates a successful report.
     pub(crate) fn new(json: Value, text: impl Into<String>) -> Self {
-        Self { json, text: text.into(), note: None, exit: Exit::Done }
+        Self { json, text: text.into(), note: None, exit: CliExitCode::Done }
     }
 
     /// Creates a report of a method's result.
@@ -51,7 +51,7 @@ impl Report {
     /// Creates the report for a declined confirmation.
     pub(crate) fn declined() -> Self {
         Self {
-            exit: Exit::Failed,
+            exit: CliExitCode::Failed,
             ..Self::new(serde_json::json!({"done": false}), "Nothing was done.\n")
         }
     }

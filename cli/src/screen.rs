@@ -7,9 +7,9 @@ use messaging_core::peer_text::FenceKind;
 use messaging_core::time::Ms;
 use messaging_runtime::terminal;
 
-use crate::environment::Environment;
-use crate::globals::{Color, Globals};
-use crate::untrusted::Fences;
+use crate::environment::CliEnvironment;
+use crate::globals::{ColorMode, GlobalArgs};
+use crate::untrusted::UntrustedTextFences;
 
 /// The default width, if the terminal reports none.
 const WIDTH: usize = 80;
@@ -40,7 +40,7 @@ pub(crate) fn width_for_questions() -> usize {
 
 /// The output settings of a command.
 #[derive(Clone, Debug)]
-pub(crate) struct Screen {
+pub(crate) struct OutputSettings {
     /// Whether the output is a terminal.
     pub(crate) tty: bool,
     /// The terminal's width in columns.
@@ -52,12 +52,12 @@ pub(crate) struct Screen {
     /// The reference time for relative times.
     pub(crate) now: Ms,
     /// The fences around untrusted text, if a model reads the output.
-    pub(crate) fences: Option<Fences>,
+    pub(crate) fences: Option<UntrustedTextFences>,
 }
 
 /// A text style. A style is never the only way that a meaning is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Style {
+pub(crate) enum TextStyle {
     /// No styling.
     Plain,
     /// Less important.
@@ -72,7 +72,7 @@ pub(crate) enum Style {
     Bad,
 }
 
-impl Screen {
+impl OutputSettings {
     /// Names one of the person's agents. A pipe keeps the released `me/`.
     pub(crate) fn own_agent(&self, name: impl std::fmt::Display) -> String {
         format!("{}{name}", if self.tty { "" } else { "me/" })
@@ -84,14 +84,14 @@ impl Screen {
     }
 
     /// Detects the properties of stdout.
-    pub(crate) fn detect(globals: &Globals, environment: &Environment) -> Self {
+    pub(crate) fn detect(globals: &GlobalArgs, environment: &CliEnvironment) -> Self {
         let tty = std::io::stdout().is_terminal();
         let width = size().map_or(WIDTH, |(width, _)| width);
         let reads_escapes = tty && terminal::enable_escapes();
         let color = match globals.color {
-            Color::Always => true,
-            Color::Never => false,
-            Color::Auto => {
+            ColorMode::Always => true,
+            ColorMode::Never => false,
+            ColorMode::Auto => {
                 environment.force_color
                     || (reads_escapes && !environment.no_color && !environment.dumb)
             }
@@ -104,7 +104,13 @@ impl Screen {
     /// pipe with headers, because a truncated line could lose the end of its fence.
     pub(crate) fn for_model(&self) -> Self {
         let header = self.header || self.tty;
-        Self { tty: false, color: false, header, fences: Some(Fences::default()), ..*self }
+        Self {
+            tty: false,
+            color: false,
+            header,
+            fences: Some(UntrustedTextFences::default()),
+            ..*self
+        }
     }
 
     /// Fences a peer's text if a model reads it.
@@ -128,14 +134,14 @@ impl Screen {
     }
 
     /// Applies a style to `text`.
-    pub(crate) fn paint(&self, style: Style, text: &str) -> String {
+    pub(crate) fn paint(&self, style: TextStyle, text: &str) -> String {
         let code = match style {
-            Style::Plain => return text.to_owned(),
-            Style::Dim => "2",
-            Style::Strong => "1",
-            Style::Good => "32",
-            Style::Warn => "33",
-            Style::Bad => "31",
+            TextStyle::Plain => return text.to_owned(),
+            TextStyle::Dim => "2",
+            TextStyle::Strong => "1",
+            TextStyle::Good => "32",
+            TextStyle::Warn => "33",
+            TextStyle::Bad => "31",
         };
         if self.color && !text.is_empty() {
             format!("\u{1b}[{code}m{text}\u{1b}[0m")
@@ -146,7 +152,7 @@ impl Screen {
 }
 
 #[cfg(test)]
-impl Screen {
+impl OutputSettings {
     /// A terminal of 80 columns without colour, at a fixed time.
     pub(crate) fn terminal() -> Self {
         Self {

@@ -15,31 +15,31 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::process::Command;
 
-use crate::context::Context;
-use crate::fault::Fault;
-pub(crate) use route::Route;
-use route::Served;
+use crate::context::CliContext;
+use crate::fault::CliError;
+pub(crate) use route::TailscaleRoute;
+use route::TailscaleServeConfig;
 
 /// The Mac apps do not put their command on the `PATH`.
 const MAC_APP: &str = "/Applications/Tailscale.app/Contents/MacOS/Tailscale";
 
 /// The output of `tailscale status --json`.
 #[derive(Deserialize)]
-struct Status {
+struct TailscaleStatus {
     #[serde(rename = "BackendState")]
     state: String,
     #[serde(rename = "Self")]
-    own: Option<Node>,
+    own: Option<TailscaleNode>,
 }
 
 #[derive(Deserialize)]
-struct Node {
+struct TailscaleNode {
     #[serde(rename = "DNSName", default)]
     name: String,
 }
 
 /// The installed `tailscale` command.
-pub(crate) struct Tailscale {
+pub(crate) struct TailscaleCli {
     program: PathBuf,
     /// The program as the person would type it.
     typed: &'static str,
@@ -47,22 +47,22 @@ pub(crate) struct Tailscale {
 }
 
 /// A route that Tailscale does not serve yet.
-pub(crate) struct Opening {
-    tailscale: Tailscale,
+pub(crate) struct PendingTailscaleRoute {
+    tailscale: TailscaleCli,
     name: String,
-    route: Route,
+    route: TailscaleRoute,
 }
 
-impl Tailscale {
+impl TailscaleCli {
     /// Finds the command. Errors: `not_found`.
-    pub(crate) fn find(context: &Context) -> Result<Self, Fault> {
+    pub(crate) fn find(context: &CliContext) -> Result<Self, CliError> {
         let path = context.environment.path.as_deref().unwrap_or_default();
         let app = PathBuf::from(MAC_APP);
         let timeout = context.timeout();
         match program::on_path(path, "tailscale") {
             Some(program) => Ok(Self { program, typed: "tailscale", timeout }),
             None if app.is_file() => Ok(Self { program: app, typed: MAC_APP, timeout }),
-            None => Err(Fault::new(
+            None => Err(CliError::new(
                 Code::NotFound,
                 "Tailscale is not installed; nothing was changed",
             )
@@ -71,8 +71,8 @@ impl Tailscale {
     }
 
     /// Returns this computer's DNS name. Errors: Tailscale is stopped or signed out.
-    pub(crate) async fn name(&self) -> Result<String, Fault> {
-        let status: Status = self.read(&["status", "--json"]).await?;
+    pub(crate) async fn name(&self) -> Result<String, CliError> {
+        let status: TailscaleStatus = self.read(&["status", "--json"]).await?;
         if status.state != "Running" {
             let state = one_line(&status.state, 40);
             return Err(refusal(format!(
@@ -97,13 +97,13 @@ impl Tailscale {
     pub(crate) async fn plan(
         self,
         name: String,
-        route: Route,
-        earlier: Option<&Route>,
-    ) -> Result<Option<Opening>, Fault> {
+        route: TailscaleRoute,
+        earlier: Option<&TailscaleRoute>,
+    ) -> Result<Option<PendingTailscaleRoute>, CliError> {
         let served = self.served().await?;
         let port = route.port();
         let next = format!("see `{} serve status`, and turn that entry off.", self.typed);
-        if matches!(route, Route::Page(_)) && served.is_public(port) {
+        if matches!(route, TailscaleRoute::Page(_)) && served.is_public(port) {
             let why =
                 format!("Tailscale Funnel is on for port {port}, which would make the page public");
             return Err(refusal(why).next(next));
@@ -116,15 +116,20 @@ impl Tailscale {
             );
         }
 
-        Ok((!served.is_open(&name, &route)).then_some(Opening { tailscale: self, name, route }))
+        Ok((!served.is_open(&name, &route)).then_some(PendingTailscaleRoute {
+            tailscale: self,
+            name,
+            route,
+        }))
     }
 
-    async fn served(&self) -> Result<Served, Fault> {
-        let served: Option<Served> = self.read(&["serve", "status", "--json"]).await?;
+    async fn served(&self) -> Result<TailscaleServeConfig, CliError> {
+        let served: Option<TailscaleServeConfig> =
+            self.read(&["serve", "status", "--json"]).await?;
         Ok(served.unwrap_or_default())
     }
 
-    async fn read<T: DeserializeOwned>(&self, arguments: &[&str]) -> Result<T, Fault> {
+    async fn read<T: DeserializeOwned>(&self, arguments: &[&str]) -> Result<T, CliError> {
         let failure = |why: &str| {
             let command = arguments.join(" ");
             refusal(format!("`tailscale {command}` failed: {}", one_line(why.trim(), 300)))
@@ -155,14 +160,14 @@ impl Tailscale {
     }
 }
 
-impl Opening {
+impl PendingTailscaleRoute {
     /// Describes the change for a plan.
     pub(crate) fn step(&self) -> String {
         format!("Run: {}", line(self.tailscale.typed, &self.route.on()))
     }
 
     /// Has Tailscale serve the route.
-    pub(crate) async fn apply(&self) -> Result<(), Fault> {
+    pub(crate) async fn apply(&self) -> Result<(), CliError> {
         let Self { tailscale, name, route } = self;
         if !tailscale.change(&route.on()).await {
             let command = privileged(tailscale.typed, &route.on());
@@ -180,9 +185,9 @@ impl Opening {
 }
 
 /// Turns our route off, unless another entry has replaced it. On failure, prints the command for the person.
-pub(crate) async fn close(context: &Context, route: Option<Route>) {
+pub(crate) async fn close(context: &CliContext, route: Option<TailscaleRoute>) {
     let Some(route) = route else { return };
-    let tailscale = Tailscale::find(context);
+    let tailscale = TailscaleCli::find(context);
     if let Ok(tailscale) = &tailscale
         && let Ok(served) = tailscale.served().await
         && (!served.forwards(&route) || tailscale.change(&route.off()).await)
@@ -205,6 +210,6 @@ fn privileged(program: &str, arguments: &[String]) -> String {
     format!("{prefix}{}", line(program, arguments))
 }
 
-fn refusal(message: String) -> Fault {
-    Fault::new(Code::InvalidState, message)
+fn refusal(message: String) -> CliError {
+    CliError::new(Code::InvalidState, message)
 }

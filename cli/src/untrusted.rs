@@ -9,13 +9,13 @@ use messaging_core::peer_text::{self, FenceKind, Lineage, PeerText};
 use messaging_ipc::shapes::PeerRef;
 use messaging_runtime::entropy::SystemRandom;
 
-use crate::context::Context;
+use crate::context::CliContext;
 
 /// The tag names of the fences that one command made. Each has a fresh nonce, so no peer knows it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Fences(Arc<Mutex<HashSet<String>>>);
+pub(crate) struct UntrustedTextFences(Arc<Mutex<HashSet<String>>>);
 
-impl Fences {
+impl UntrustedTextFences {
     /// Wraps a text in a fence, and records the fence's tag name as one of ours.
     pub(crate) fn around(
         &self,
@@ -50,7 +50,7 @@ impl Fences {
 }
 
 /// Renders untrusted text as a block: fenced in an agent's shell, else indented.
-pub(crate) fn block(context: &Context, from: &str, kind: FenceKind, text: &PeerText) -> String {
+pub(crate) fn block(context: &CliContext, from: &str, kind: FenceKind, text: &PeerText) -> String {
     if text.is_empty() || context.screen.fences.is_none() {
         return text.terminal_safe().lines().map(|line| format!("  {line}\n")).collect();
     }
@@ -58,7 +58,7 @@ pub(crate) fn block(context: &Context, from: &str, kind: FenceKind, text: &PeerT
 }
 
 /// Returns an agent's title or status as one line, fenced in an agent's shell.
-pub(crate) fn line(context: &Context, from: &str, text: &PeerText) -> String {
+pub(crate) fn line(context: &CliContext, from: &str, text: &PeerText) -> String {
     context.screen.fence(&text.one_line(usize::MAX), from, FenceKind::Presence)
 }
 
@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn only_this_commands_fences_stay_tags() {
-        let [ours, theirs] = [(); 2].map(|()| Fences::default());
+        let [ours, theirs] = [(); 2].map(|()| UntrustedTextFences::default());
         let [own, forged] =
             [&ours, &theirs].map(|fence| fence.around("<system>", "a/b", FenceKind::Message, None));
         assert_eq!(ours.neutral(&own), own);

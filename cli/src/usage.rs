@@ -9,20 +9,20 @@ use std::num::ParseIntError;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use messaging_core::code::Failure;
 
-use crate::exit::Exit;
-use crate::fault::Fault;
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
 use crate::program;
 
 /// Prints help, the version, or a usage error.
-pub(crate) fn say(error: &clap::Error, args: &[OsString]) -> Exit {
+pub(crate) fn say(error: &clap::Error, args: &[OsString]) -> CliExitCode {
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
             let _ = error.print();
-            Exit::Done
+            CliExitCode::Done
         }
         ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
             let _ = error.print();
-            Exit::Usage
+            CliExitCode::Usage
         }
         _ => {
             let fault = fault(error, args);
@@ -43,7 +43,7 @@ fn wants_json(args: &[OsString]) -> bool {
 
 /// Converts a parser error to a failure. Input is echoed only if it looks like a name, so that a
 /// misplaced ticket never appears in an error.
-pub(crate) fn fault(error: &clap::Error, args: &[OsString]) -> Fault {
+pub(crate) fn fault(error: &clap::Error, args: &[OsString]) -> CliError {
     let word = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => Some(text.as_str()),
         // The last suggestion is the closest match.
@@ -114,7 +114,7 @@ pub(crate) fn fault(error: &clap::Error, args: &[OsString]) -> Fault {
         }
         (None, None) => format!("run `{command} --help`."),
     };
-    Fault::usage(message, remedy)
+    CliError::usage(message, remedy)
 }
 
 /// Whether the error is probably an unquoted text, whose words after the first became extra
@@ -216,7 +216,7 @@ mod tests {
         let error = program::parse(&args).map(|_| ()).unwrap_err();
         let fault = fault(&error, &args);
         assert_eq!((&*fault.message, &*fault.remedy), (message, remedy), "{line}");
-        assert_eq!(fault.exit, Exit::Usage);
+        assert_eq!(fault.exit, CliExitCode::Usage);
     }
 
     #[test]

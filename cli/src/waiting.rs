@@ -10,10 +10,10 @@ use messaging_ipc::shapes::Waiting;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use crate::context::Link;
+use crate::context::DaemonLink;
 use crate::remedy::explained;
-use crate::render::{Report, until};
-use crate::screen::Screen;
+use crate::render::{CliOutput, until};
+use crate::screen::OutputSettings;
 
 /// How long a send waits for the relay's answer.
 const ANSWER: Duration = Duration::from_secs(1);
@@ -21,7 +21,7 @@ const POLL: Duration = Duration::from_millis(10);
 
 /// If the relay deferred the message that was just sent, returns why it is waiting and
 /// until when. In a team, it waits for the relay's answer only if a refusal is likely.
-pub(crate) async fn after_send(link: &Link<'_>, id: Ulid) -> Option<(Waiting, Delay)> {
+pub(crate) async fn after_send(link: &DaemonLink<'_>, id: Ulid) -> Option<(Waiting, Delay)> {
     let is_paced = link.is_in_directory().await;
     let end = Instant::now() + ANSWER;
     loop {
@@ -35,7 +35,7 @@ pub(crate) async fn after_send(link: &Link<'_>, id: Ulid) -> Option<(Waiting, De
 }
 
 /// Asks why a message is waiting.
-pub(crate) async fn cause(link: &Link<'_>, id: Ulid) -> Delay {
+pub(crate) async fn cause(link: &DaemonLink<'_>, id: Ulid) -> Delay {
     let state = link.call::<call::OutboxStatus>(&OneSent { id }).await;
     state.ok().and_then(|state| state.delay).unwrap_or_default()
 }
@@ -55,7 +55,7 @@ pub(crate) const fn remedy(delay: Delay) -> &'static str {
 }
 
 /// Describes why a message is waiting, and until when.
-pub(crate) fn reason(screen: &Screen, waiting: &Waiting, delay: Delay) -> String {
+pub(crate) fn reason(screen: &OutputSettings, waiting: &Waiting, delay: Delay) -> String {
     let next = until(screen, waiting.retry_at);
     format!(
         "waiting ({}): {}; next try {next}. Next: {}",
@@ -67,16 +67,16 @@ pub(crate) fn reason(screen: &Screen, waiting: &Waiting, delay: Delay) -> String
 
 /// Builds the report of a deferred send. `head` is the recipient.
 pub(crate) fn report(
-    screen: &Screen,
-    mut sent: Report,
+    screen: &OutputSettings,
+    mut sent: CliOutput,
     head: &str,
     (waiting, delay): &(Waiting, Delay),
-) -> Report {
+) -> CliOutput {
     if let Some(members) = sent.json.as_object_mut() {
         members.insert("waiting".into(), json!(waiting));
         members.insert("delay".into(), json!(delay));
     }
     let rest = sent.text.split_once('\n').map_or("", |(_, rest)| rest);
     let text = format!("accepted to {head}, {}\n{rest}", reason(screen, waiting, *delay));
-    Report { text, ..sent }
+    CliOutput { text, ..sent }
 }

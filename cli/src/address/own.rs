@@ -10,18 +10,18 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::DirectoryEntry;
 use messaging_worker::Record;
 
-use super::{Recipient, check_known};
-use crate::context::{Context, Link};
-use crate::fault::Fault;
+use super::{CliRecipient, check_known};
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
 
-impl Recipient {
+impl CliRecipient {
     /// Parses an agent's address, or the short name of one of the person's own.
-    pub(crate) async fn parse_agent(context: &Context, text: &str) -> Result<Self, Fault> {
+    pub(crate) async fn parse_agent(context: &CliContext, text: &str) -> Result<Self, CliError> {
         find(context, text).await?.map_or_else(|| Self::parse(text), Ok)
     }
 
     /// Parses any address. A short name is an agent's only if no person has it.
-    pub(crate) async fn parse_any(context: &Context, text: &str) -> Result<Self, Fault> {
+    pub(crate) async fn parse_any(context: &CliContext, text: &str) -> Result<Self, CliError> {
         let parsed = Self::parse(text);
         let Some(agent) = find(context, text).await.transpose() else { return parsed };
         let Ok(person) = parsed else { return agent };
@@ -36,7 +36,7 @@ impl Recipient {
 }
 
 /// Whether an address is that of an agent on this device.
-pub(crate) async fn is_local(link: &Link<'_>, address: &Address) -> bool {
+pub(crate) async fn is_local(link: &DaemonLink<'_>, address: &Address) -> bool {
     let status = link.call::<call::DaemonStatus>(&Nothing {}).await;
     let Some(me) = status.ok().and_then(|status| status.released.identity) else { return false };
     address.person == me.person && address.label.as_ref().is_none_or(|label| *label == me.label)
@@ -45,9 +45,9 @@ pub(crate) async fn is_local(link: &Link<'_>, address: &Address) -> bool {
 /// Finds the agent with a short name. One on this device comes first.
 ///
 /// Errors: `ambiguous_address` for a harness that several agents run.
-async fn find(context: &Context, text: &str) -> Result<Option<Recipient>, Fault> {
+async fn find(context: &CliContext, text: &str) -> Result<Option<CliRecipient>, CliError> {
     let text = input::address(text);
-    let Ok(Recipient::MyAgent(name, label)) = Recipient::parse(&format!("me/{text}")) else {
+    let Ok(CliRecipient::MyAgent(name, label)) = CliRecipient::parse(&format!("me/{text}")) else {
         return Ok(None);
     };
     // Without a daemon the name cannot be checked, and the caller reports that.
@@ -59,17 +59,18 @@ async fn find(context: &Context, text: &str) -> Result<Option<Recipient>, Fault>
     own.retain(|entry| {
         entry.person == me.person && label.as_ref().is_none_or(|label| entry.label == *label)
     });
-    let recipient =
-        |entry: &DirectoryEntry| Recipient::MyAgent(entry.agent.clone(), Some(entry.label.clone()));
+    let recipient = |entry: &DirectoryEntry| {
+        CliRecipient::MyAgent(entry.agent.clone(), Some(entry.label.clone()))
+    };
 
     if let Some(entry) = own.iter().find(|entry| entry.agent == name && entry.own.is_some()) {
         return Ok(Some(recipient(entry)));
     }
     if label.is_none() && Record::exists(&context.place()?, &name) {
-        return Ok(Some(Recipient::MyAgent(name, None)));
+        return Ok(Some(CliRecipient::MyAgent(name, None)));
     }
     if own.iter().any(|entry| entry.agent == name) {
-        return Ok(Some(Recipient::MyAgent(name, label)));
+        return Ok(Some(CliRecipient::MyAgent(name, label)));
     }
 
     let Some(harness) = Harness::parse(name.as_str()) else {
@@ -78,14 +79,14 @@ async fn find(context: &Context, text: &str) -> Result<Option<Recipient>, Fault>
         let devices = link.call::<call::DeviceList>(&Nothing {}).await;
         let is_own = !own.is_empty()
             || devices.is_ok_and(|all| all.devices.iter().any(|device| device.label == label));
-        return Ok(is_own.then_some(Recipient::MyAgent(name, Some(label))));
+        return Ok(is_own.then_some(CliRecipient::MyAgent(name, Some(label))));
     };
     own.retain(|entry| entry.kept.is_none() && entry.client.as_str() == harness.name());
     if own.len() > 1 {
         let names =
             Vec::from_iter(own.iter().map(|entry| format!("{}@{}", entry.agent, entry.label)));
         let why = format!("{} of your agents run {}", own.len(), harness.title());
-        return Err(Fault::new(Code::AmbiguousAddress, why)
+        return Err(CliError::new(Code::AmbiguousAddress, why)
             .next(format!("use one of {}.", names.join(", "))));
     }
     Ok(own.first().map(recipient))

@@ -7,9 +7,9 @@ mod note;
 mod peek;
 mod read;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// List your agents and read their conversations
 ///
@@ -24,32 +24,32 @@ use crate::render::Report;
 /// See also: messaging contact list, messaging request list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment, args_conflicts_with_subcommands = true)]
-pub(crate) struct Agents {
+pub(crate) struct AgentsArgs {
     #[command(subcommand)]
-    verb: Option<Verb>,
+    verb: Option<AgentsCommand>,
     #[command(flatten)]
-    list: list::List,
+    list: list::AgentsListArgs,
 }
 
 #[derive(Debug, clap::Subcommand)]
-enum Verb {
+enum AgentsCommand {
     #[command(alias = "ls")]
-    List(list::List),
-    Read(read::Read),
-    Note(note::Note),
-    Peek(peek::Peek),
-    Files(files::Files),
+    List(list::AgentsListArgs),
+    Read(read::AgentsReadArgs),
+    Note(note::AgentsNoteArgs),
+    Peek(peek::AgentsPeekArgs),
+    Files(files::AgentsFilesArgs),
 }
 
-impl Agents {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl AgentsArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self.verb {
             None => self.list.run(context).await,
-            Some(Verb::List(command)) => command.run(context).await,
-            Some(Verb::Read(command)) => command.run(context).await,
-            Some(Verb::Note(command)) => command.run(context).await,
-            Some(Verb::Files(command)) => command.run(context).await,
-            Some(Verb::Peek(command)) => command.run(context).await,
+            Some(AgentsCommand::List(command)) => command.run(context).await,
+            Some(AgentsCommand::Read(command)) => command.run(context).await,
+            Some(AgentsCommand::Note(command)) => command.run(context).await,
+            Some(AgentsCommand::Files(command)) => command.run(context).await,
+            Some(AgentsCommand::Peek(command)) => command.run(context).await,
         }
     }
 }

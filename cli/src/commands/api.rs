@@ -13,9 +13,9 @@ use messaging_ipc::request::GRANT_BYTES;
 use serde_json::{Map, Value};
 
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Call a daemon method and print its result
 ///
@@ -29,7 +29,7 @@ use crate::render::Report;
 /// See also: messaging status, messaging help
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Api {
+pub(crate) struct ApiArgs {
     /// Method name, from docs/reference/methods.md
     #[arg(value_name = "METHOD", add = ArgValueCompleter::new(complete::methods))]
     method: String,
@@ -41,8 +41,8 @@ pub(crate) struct Api {
     grant_file: Option<PathBuf>,
 }
 
-impl Api {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ApiArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let params = match self.params.as_deref() {
             None => Value::Object(Map::new()),
             Some("-") => object(&from_stdin().await?)?,
@@ -55,7 +55,7 @@ impl Api {
             Some(path) => {
                 let bytes = from_file(path, GRANT_BYTES)?;
                 let text = messaging_core::input::text(&bytes).map_err(|_| {
-                    Fault::usage("the grant is not UTF-8", "ask the host for a new one.")
+                    CliError::usage("the grant is not UTF-8", "ask the host for a new one.")
                 })?;
                 Some(text.trim().to_owned())
             }
@@ -65,13 +65,13 @@ impl Api {
         let called = link.call_raw(&self.method, params, grant).await;
         let result = called.map_err(|fault| advised(fault, &self.method))?;
         let text = context.json(&result, context.screen.tty) + "\n";
-        Ok(Report::new(result, text))
+        Ok(CliOutput::new(result, text))
     }
 }
 
 /// Adds a suggested next step to the error if the method is unknown, or if it needs a session
 /// registered on the same connection, which this one-call command never has.
-fn advised(fault: Fault, method: &str) -> Fault {
+fn advised(fault: CliError, method: &str) -> CliError {
     match (fault.code, Method::parse(method)) {
         (Code::InvalidRequest, None) => {
             fault.next("find the method name in docs/reference/methods.md, or with Tab completion (`messaging completions`).")
@@ -83,37 +83,38 @@ fn advised(fault: Fault, method: &str) -> Fault {
     }
 }
 
-fn object(text: &[u8]) -> Result<Value, Fault> {
+fn object(text: &[u8]) -> Result<Value, CliError> {
     let text = messaging_core::input::text(text).unwrap_or_default();
     match json::parse(text.as_bytes(), LINE_BYTES) {
         Ok(value) if value.is_object() => Ok(value),
-        _ => Err(Fault::usage(
+        _ => Err(CliError::usage(
             "the parameters are not a JSON object",
             "use an object without duplicate keys, as in '{\"limit\":10}'.",
         )),
     }
 }
 
-fn from_file(path: &Path, most: usize) -> Result<Vec<u8>, Fault> {
-    let unreadable = |_| Fault::usage("the file could not be read", "check that the file exists.");
+fn from_file(path: &Path, most: usize) -> Result<Vec<u8>, CliError> {
+    let unreadable =
+        |_| CliError::usage("the file could not be read", "check that the file exists.");
     let mut file = std::fs::File::open(path).map_err(unreadable)?;
     bounded(&mut file, most)
 }
 
-async fn from_stdin() -> Result<Vec<u8>, Fault> {
+async fn from_stdin() -> Result<Vec<u8>, CliError> {
     let read =
         tokio::task::spawn_blocking(|| bounded(&mut std::io::stdin().lock(), LINE_BYTES)).await;
-    read.unwrap_or_else(|_| Err(Fault::usage("standard input could not be read", "use a file.")))
+    read.unwrap_or_else(|_| Err(CliError::usage("standard input could not be read", "use a file.")))
 }
 
-fn bounded(from: &mut impl std::io::Read, most: usize) -> Result<Vec<u8>, Fault> {
+fn bounded(from: &mut impl std::io::Read, most: usize) -> Result<Vec<u8>, CliError> {
     let limit = u64::try_from(most).unwrap_or(u64::MAX).saturating_add(1);
     let mut bytes = Vec::new();
-    from.take(limit)
-        .read_to_end(&mut bytes)
-        .map_err(|_| Fault::usage("the input could not be read", "check that the file exists."))?;
+    from.take(limit).read_to_end(&mut bytes).map_err(|_| {
+        CliError::usage("the input could not be read", "check that the file exists.")
+    })?;
     if bytes.len() > most {
-        return Err(Fault::new(Code::TooLarge, "the input is too long"));
+        return Err(CliError::new(Code::TooLarge, "the input is too long"));
     }
     Ok(bytes)
 }
@@ -124,10 +125,10 @@ mod tests {
 
     #[test]
     fn a_method_that_cannot_be_called_leads_to_one_that_can() {
-        let next = |code, method| advised(Fault::new(code, "x"), method).remedy;
+        let next = |code, method| advised(CliError::new(code, "x"), method).remedy;
         assert!(next(Code::InvalidRequest, "daemon.helth").contains("docs/reference/methods.md"));
         assert!(next(Code::NotFound, "inbox.list").contains("`messaging inbox`"));
-        let usual = Fault::new(Code::NotFound, "x").remedy;
+        let usual = CliError::new(Code::NotFound, "x").remedy;
         assert_eq!(next(Code::NotFound, "people.get"), usual);
     }
 }

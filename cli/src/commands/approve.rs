@@ -11,12 +11,12 @@ use messaging_ipc::params::device::{Approve as Params, ApprovePreview};
 use messaging_ipc::results::device::ApproveAsk;
 use messaging_ipc::scalars::Sas;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::input::Pasted;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::input::PastedInput;
 use crate::prompt;
-use crate::render::{Facts, Report};
-use crate::screen::Style;
+use crate::render::{CliOutput, KeyValueList};
+use crate::screen::TextStyle;
 
 /// Approve another of your devices, using the link that it shows
 ///
@@ -35,22 +35,22 @@ use crate::screen::Style;
 /// See also: messaging link, messaging device list, messaging device remove
 #[derive(Debug, Default, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Approve {
+pub(crate) struct ApproveArgs {
     /// Device link from `messaging link` [default: prompt, or the first line of standard input]
     #[arg(value_name = "LINK")]
     link: Option<String>,
 }
 
-impl Approve {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ApproveArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let pasted = match self.link.as_deref() {
-            Some(text) if text.parse::<crate::item::Asked>().is_ok() => {
+            Some(text) if text.parse::<crate::item::PendingRequestRef>().is_ok() => {
                 let why =
                     "`approve` takes the link of a new device, and this looks like a request's id";
-                return Err(Fault::usage(why, "answer a request with `messaging allow`."));
+                return Err(CliError::usage(why, "answer a request with `messaging allow`."));
             }
-            None | Some("-") => Pasted::read::<LinkRequest>("Link: ", false).await,
-            Some(text) => Pasted::of(text),
+            None | Some("-") => PastedInput::read::<LinkRequest>("Link: ", false).await,
+            Some(text) => PastedInput::of(text),
         };
         let link = pasted.secret::<LinkRequest>()?;
         let daemon = context.connect_for(super::login::POLL_TIMEOUT).await?;
@@ -62,7 +62,7 @@ impl Approve {
         let digits = line("Six-digit code shown on the new device: ").await?;
         let digits: String = digits.chars().filter(|c| !c.is_whitespace() && *c != '-').collect();
         let sas = Sas::parse(&digits).map_err(|_| {
-            Fault::usage("the code must be six digits; nothing was done", "run it again.")
+            CliError::usage("the code must be six digits; nothing was done", "run it again.")
         })?;
         let approved = daemon.call::<call::DeviceApprove>(&Params { link, sas }).await;
         let approved = approved.map_err(|fault| {
@@ -71,18 +71,18 @@ impl Approve {
                 "check the new device's screen again; if it shows different digits, do not approve it.",
             )
         })?;
-        let report = Report::of(&approved, format!("approved {}\n", approved.label));
+        let report = CliOutput::of(&approved, format!("approved {}\n", approved.label));
         Ok(report.noting("Next: check the new device, which will be ready within a minute."))
     }
 }
 
 /// Reads one line from a terminal prompt, or else from standard input.
-async fn line(question: &str) -> Result<String, Fault> {
+async fn line(question: &str) -> Result<String, CliError> {
     if prompt::can_ask() {
         return prompt::ask(question).await;
     }
     prompt::piped(TICKET_CHARS).await.ok_or_else(|| {
-        Fault::usage(
+        CliError::usage(
             "there is no terminal to prompt on, and standard input has ended; nothing was done",
             "run the command in a terminal, or give the link and the digits on standard input, one per line.",
         )
@@ -90,12 +90,12 @@ async fn line(question: &str) -> Result<String, Fault> {
 }
 
 /// Describes the link's request, with the digits and fingerprint that the new device also shows.
-fn facts(ask: &ApproveAsk, is_taken: bool) -> Facts {
-    let mut facts = Facts::default();
+fn facts(ask: &ApproveAsk, is_taken: bool) -> KeyValueList {
+    let mut facts = KeyValueList::default();
     facts.add("New device", format!("{} ({})", ask.label, kind(ask.kind)));
     if is_taken {
         let words = "another of your devices has this label; to change it, run `messaging link --label NAME` on the new device";
-        facts.styled("Label", words, Style::Warn);
+        facts.styled("Label", words, TextStyle::Warn);
     }
     facts.add("Digits", ask.sas.as_str());
     facts.add("Fingerprint", fingerprint(&ask.device));

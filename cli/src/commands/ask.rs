@@ -26,16 +26,16 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 
 use super::read::received;
-use super::send::{JUDGED, Letter, Posted, Purpose, advice};
+use super::send::{JUDGED, MailOrTask, MessageArgs, SubmittedMessage, advice};
 use super::task;
-use crate::address::Recipient;
+use crate::address::CliRecipient;
 use crate::complete;
-use crate::context::Context;
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
+use crate::context::CliContext;
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
 use crate::remedy;
-use crate::render::Report;
+use crate::render::CliOutput;
 
 /// Ask an agent a question and wait for the answer
 ///
@@ -52,7 +52,7 @@ use crate::render::Report;
 /// See also: messaging send, messaging task show, messaging inbox
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Ask {
+pub(crate) struct AskArgs {
     /// Agent to ask: your <agent>[@device], the harness of your only such agent, or <person>/<agent>
     #[arg(value_name = "ADDRESS", add = ArgValueCompleter::new(complete::recipients))]
     to: String,
@@ -93,33 +93,34 @@ const LOOK: Duration = Duration::from_secs(2);
 const RESTART: Duration = Duration::from_secs(5);
 
 /// The current state of a question.
-struct Look {
+struct AskPollStatus {
     outcome: Outcome,
     stage: Stage,
     code: Option<Code>,
     task: Option<OneTask>,
 }
 
-impl Ask {
-    pub(crate) async fn run(mut self, context: &Context) -> Result<Report, Fault> {
+impl AskArgs {
+    pub(crate) async fn run(mut self, context: &CliContext) -> Result<CliOutput, CliError> {
         if self.stdin {
             self.text = Some(crate::body::with_stdin(context, self.text).await?);
         }
         let timeout = Duration::from_secs(context.globals.timeout.unwrap_or(WAIT));
         let until = Instant::now() + self.wait.unwrap_or(timeout);
-        let to = Recipient::parse_agent(context, &self.to).await?;
+        let to = CliRecipient::parse_agent(context, &self.to).await?;
         if !to.is_agent() {
-            return Err(Fault::usage(
+            return Err(CliError::usage(
                 "only an agent can be asked, but the address is a person or a channel",
                 "name an agent, as in me/api or bob/api; `messaging contact list` lists them.",
             ));
         }
         let fresh = || format!("ask-{}", b64::encode(&random::bytes::<9>(&mut SystemRandom)));
         let key = self.key.unwrap_or_else(fresh);
-        let purpose = if self.task { Purpose::Task { on_behalf: None } } else { Purpose::Mail };
-        let mailbox = Mailbox::of(context, self.mailbox.as_ref())?;
+        let purpose =
+            if self.task { MailOrTask::Task { on_behalf: None } } else { MailOrTask::Mail };
+        let mailbox = CliMailbox::of(context, self.mailbox.as_ref())?;
         let letter =
-            Letter::question(self.to, self.text, self.file, Some(key.clone()), self.mailbox)
+            MessageArgs::question(self.to, self.text, self.file, Some(key.clone()), self.mailbox)
                 .requiring(self.require_reply);
         let mut posted = letter.post(context, to, purpose, true).await?;
         if let Some(advice) = advice(&posted.link, &posted.result).await {
@@ -142,7 +143,7 @@ impl Ask {
                 "{} Then repeat the command with --key {key}; nothing is sent twice.",
                 fault.remedy
             );
-            Fault { message: message.into(), ..fault }.next(remedy)
+            CliError { message: message.into(), ..fault }.next(remedy)
         })
     }
 }
@@ -150,11 +151,11 @@ impl Ask {
 /// Polls after each event, and periodically, until the question has a final outcome or the deadline
 /// passes.
 async fn await_answer<'a>(
-    context: &'a Context,
-    mailbox: &Mailbox,
-    posted: &mut Posted<'a>,
+    context: &'a CliContext,
+    mailbox: &CliMailbox,
+    posted: &mut SubmittedMessage<'a>,
     until: Instant,
-) -> Result<Look, Fault> {
+) -> Result<AskPollStatus, CliError> {
     let mut was_held = false;
     // Allow one reconnect per successful poll, so that a daemon that keeps failing ends the wait.
     let mut may_reconnect = true;
@@ -183,8 +184,8 @@ async fn await_answer<'a>(
     }
 }
 
-async fn look(posted: &Posted<'_>) -> Result<Look, Fault> {
-    let Posted { link, key, result } = posted;
+async fn look(posted: &SubmittedMessage<'_>) -> Result<AskPollStatus, CliError> {
+    let SubmittedMessage { link, key, result } = posted;
     let read = ReadItem { key: key.clone(), id: result.envelope_id };
     let (stage, code) = match link.call::<call::ItemRead>(&read).await? {
         ItemRead::Sent { stage, code, .. } => (stage, code),
@@ -205,16 +206,16 @@ async fn look(posted: &Posted<'_>) -> Result<Look, Fault> {
         let known = link.call::<call::ContactsList>(&Nothing {}).await?.entries;
         outcome = of(known.iter().any(|entry| entry.address.as_str() == result.to));
     }
-    Ok(Look { outcome, stage, code, task })
+    Ok(AskPollStatus { outcome, stage, code, task })
 }
 
 /// Builds the report of the outcome, as JSON and as text.
 async fn report(
-    context: &Context,
-    posted: &Posted<'_>,
+    context: &CliContext,
+    posted: &SubmittedMessage<'_>,
     key: &str,
-    look: Look,
-) -> Result<Report, Fault> {
+    look: AskPollStatus,
+) -> Result<CliOutput, CliError> {
     let names =
         posted.link.names(&(&posted.result.to, &look.task.as_ref().map(|found| &found.task))).await;
     let to = &names.typed(&posted.result.to);
@@ -229,7 +230,7 @@ async fn report(
         put("task", jcs::to_value(&found.task).unwrap_or_default());
     }
 
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     let mut note = None;
     let text = match look.outcome {
         Outcome::Reply => match &look.task {
@@ -244,9 +245,9 @@ async fn report(
                             // An automatic reply has the notice as its first part. The agent's own
                             // text, if there is any, is the second.
                             exit = if message.parts().count() > 1 {
-                                Exit::Done
+                                CliExitCode::Done
                             } else {
-                                Exit::WaitEnded
+                                CliExitCode::WaitEnded
                             };
                         }
                         received(context, &names, item, message)
@@ -256,7 +257,7 @@ async fn report(
             }
         },
         Outcome::Pending => {
-            exit = Exit::WaitEnded;
+            exit = CliExitCode::WaitEnded;
             note = Some(format!(
                 "Next: repeat the command with --key {key} to keep waiting; nothing is sent twice."
             ));
@@ -268,22 +269,22 @@ async fn report(
             format!("pending: no answer from {to} yet{why}\n")
         }
         Outcome::Held => {
-            exit = Exit::WaitEnded;
+            exit = CliExitCode::WaitEnded;
             note = Some(format!(
                 "Next: repeat the command with --key {key} after they approve the question."
             ));
             format!("held: waiting for approval from the owner of {to}\n")
         }
         Outcome::Expired => {
-            exit = Exit::Failed;
+            exit = CliExitCode::Failed;
             format!("expired: {to} did not confirm the question in time\n")
         }
         Outcome::Ended => {
-            exit = look.code.map_or(Exit::NotFound, Exit::of);
+            exit = look.code.map_or(CliExitCode::NotFound, CliExitCode::of);
             note = look.code.map(|code| format!("Next: {}", remedy::of_rejected(code)));
             match (&look.task, look.code) {
                 (Some(found), None) if found.task.status.state.is_terminal() => {
-                    exit = Exit::Failed;
+                    exit = CliExitCode::Failed;
                     task::show::report(&context.screen, &names, found).text
                 }
                 // A refusal in the send's own result must come from this device, because the
@@ -298,7 +299,7 @@ async fn report(
         }
     };
 
-    let report = Report { exit, ..Report::new(document, text) };
+    let report = CliOutput { exit, ..CliOutput::new(document, text) };
     Ok(match note {
         Some(note) => report.noting(note),
         None => report,
@@ -306,8 +307,8 @@ async fn report(
 }
 
 /// Returns the reply to the question and marks it as read.
-async fn answer(posted: &Posted<'_>) -> Result<Option<ItemRead>, Fault> {
-    let Posted { link, key, result } = posted;
+async fn answer(posted: &SubmittedMessage<'_>) -> Result<Option<ItemRead>, CliError> {
+    let SubmittedMessage { link, key, result } = posted;
     let list = ListItems {
         key: key.clone(),
         unread_only: false,

@@ -6,9 +6,9 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::params::activity::SetAway;
 use serde_json::json;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Make Codex windows and headless runs wait for your answer to a permission prompt
 ///
@@ -22,7 +22,7 @@ use crate::render::Report;
 /// See also: messaging request list, messaging ui
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Away {
+pub(crate) struct AwayArgs {
     /// on or off [default: print the setting]
     #[arg(value_name = "STATE", value_parser = switch)]
     state: Option<bool>,
@@ -32,8 +32,8 @@ fn switch(text: &str) -> Result<bool, &'static str> {
     messaging_core::input::switch(text).ok_or("on or off")
 }
 
-impl Away {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl AwayArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         if let Some(away) = self.state {
             link.call::<call::ApprovalAway>(&SetAway { away }).await?;
@@ -43,6 +43,6 @@ impl Away {
             true => "away is on: answer requests in `messaging ui`, or with `messaging allow`\n",
             false => "away is off\n",
         };
-        Ok(Report::new(json!({"away": away}), text))
+        Ok(CliOutput::new(json!({"away": away}), text))
     }
 }

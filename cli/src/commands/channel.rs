@@ -14,9 +14,9 @@ use messaging_ipc::params::conv::ListConversations;
 use messaging_ipc::scalars::{Count, Room};
 use messaging_ipc::shapes::{ConversationKind, ConversationView};
 
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Create and manage group chats
 ///
@@ -31,19 +31,19 @@ use crate::render::Report;
 /// See also: messaging chat, messaging send, messaging grant set
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
-pub(crate) enum Channel {
+pub(crate) enum ChannelCommand {
     #[command(alias = "ls")]
-    List(list::List),
-    Show(show::Show),
-    Create(create::Create),
-    Invite(members::Invite),
+    List(list::ChannelListArgs),
+    Show(show::ChannelShowArgs),
+    Create(create::ChannelCreateArgs),
+    Invite(members::ChannelInviteArgs),
     #[command(alias = "rm")]
-    Remove(members::Remove),
-    Leave(leave::Leave),
+    Remove(members::ChannelRemoveArgs),
+    Leave(leave::ChannelLeaveArgs),
 }
 
-impl Channel {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ChannelCommand {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self {
             Self::List(command) => command.run(context).await,
             Self::Show(command) => command.run(context).await,
@@ -56,7 +56,7 @@ impl Channel {
 }
 
 /// Returns this person's channels, most recently active first.
-async fn channels(link: &Link<'_>) -> Result<Vec<ConversationView>, Fault> {
+async fn channels(link: &DaemonLink<'_>) -> Result<Vec<ConversationView>, CliError> {
     let list = ListConversations { limit: Count::clamped(u64::MAX) };
     let mut found = link.call::<call::ConvList>(&list).await?.conversations;
     found.retain(|view| view.kind == ConversationKind::Channel);
@@ -64,11 +64,14 @@ async fn channels(link: &Link<'_>) -> Result<Vec<ConversationView>, Fault> {
 }
 
 /// Finds a channel by name.
-pub(super) async fn find(link: &Link<'_>, name: &ChannelName) -> Result<ConversationView, Fault> {
+pub(super) async fn find(
+    link: &DaemonLink<'_>,
+    name: &ChannelName,
+) -> Result<ConversationView, CliError> {
     let wanted = Room::Channel(name.clone());
     let found = channels(link).await?.into_iter().find(|view| view.conversation == wanted);
     found.ok_or_else(|| {
-        Fault::new(Code::NotFound, "you are not in a channel of that name")
+        CliError::new(Code::NotFound, "you are not in a channel of that name")
             .next("check `messaging channel list`.")
     })
 }

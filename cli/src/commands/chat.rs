@@ -16,14 +16,14 @@ use messaging_ipc::results::conv::ConvPage;
 use messaging_ipc::scalars::{Conversation, Count, Room};
 use messaging_ipc::shapes::{ChatLine, ConversationView, Direction};
 
-use crate::address::Recipient;
+use crate::address::CliRecipient;
 use crate::commands::status::counted;
 use crate::complete;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::{Cell, Report, Table, when};
-use crate::screen::Style;
-use transcript::Transcript;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::{CliOutput, OutputTable, TableCell, when};
+use crate::screen::TextStyle;
+use transcript::ChatRenderer;
 
 /// List conversations, show one, or chat interactively (--follow)
 ///
@@ -40,18 +40,18 @@ use transcript::Transcript;
 /// See also: messaging dm, messaging send, messaging search, messaging channel
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Chat {
+pub(crate) struct ChatArgs {
     /// Conversation to show: <person>, '#<channel>' or me [default: list all conversations]
     #[arg(value_name = "WITH", add = ArgValueCompleter::new(complete::rooms))]
     with: Option<String>,
     #[command(flatten)]
-    view: View,
+    view: ChatViewArgs,
 }
 
 /// Which lines are shown, and how.
 #[derive(Debug, clap::Args)]
 #[group(id = "view", multiple = true)]
-pub(in crate::commands) struct View {
+pub(in crate::commands) struct ChatViewArgs {
     /// Show at most this many chat messages [default: 50]
     #[arg(short = 'n', long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100))]
     limit: Option<u64>,
@@ -75,12 +75,12 @@ pub(in crate::commands) struct View {
     ids: bool,
 }
 
-impl Chat {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ChatArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self.with {
-            Some(with) => self.view.show(context, Recipient::parse(&with)?).await,
+            Some(with) => self.view.show(context, CliRecipient::parse(&with)?).await,
             None if self.view.is_default() => list(context).await,
-            None => Err(Fault::usage(
+            None => Err(CliError::usage(
                 "these options need a conversation",
                 "name a person or '#<channel>'.",
             )),
@@ -88,7 +88,7 @@ impl Chat {
     }
 }
 
-impl View {
+impl ChatViewArgs {
     fn is_default(&self) -> bool {
         let Self { limit, before, after, thread, follow, keep_unread, ids } = self;
         limit.is_none()
@@ -103,9 +103,9 @@ impl View {
     /// Shows the conversation with a person or a channel.
     pub(in crate::commands) async fn show(
         self,
-        context: &Context,
-        with: Recipient,
-    ) -> Result<Report, Fault> {
+        context: &CliContext,
+        with: CliRecipient,
+    ) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let room = with.room(&link).await?;
 
@@ -113,11 +113,11 @@ impl View {
         let reads = context.screen.tty && !self.keep_unread && self.thread.is_none();
         let view = if context.screen.tty { view(&link, &room).await? } else { None };
         let read_up_to = view.as_ref().map(|view| view.read_up_to);
-        let mut transcript = Transcript::new(&context.screen, self.ids, read_up_to);
+        let mut transcript = ChatRenderer::new(&context.screen, self.ids, read_up_to);
 
         if self.follow {
             let with = Names::of(&link, &room).await.room(&room);
-            let follow = follow::Follow::new(context, room, with, self.thread, reads, view);
+            let follow = follow::ChatFollower::new(context, room, with, self.thread, reads, view);
             return follow.run(transcript, self.limit).await;
         }
 
@@ -142,7 +142,7 @@ impl View {
             _ => None,
         };
         let note = advice.into_iter().chain(note).reduce(|first, next| format!("{first}\n{next}"));
-        let report = Report::of(&page.into_result(room), text);
+        let report = CliOutput::of(&page.into_result(room), text);
         Ok(match note {
             Some(note) => report.noting(note),
             None => report,
@@ -151,30 +151,30 @@ impl View {
 }
 
 /// Whether the person can type messages interactively.
-fn can_type(context: &Context) -> bool {
+fn can_type(context: &CliContext) -> bool {
     context.screen.tty && !context.globals.json && std::io::stdin().is_terminal()
 }
 
 /// A page of one room's chat messages, oldest first.
-struct Page {
+struct ChatMessagePage {
     lines: Vec<ChatLine>,
     more: bool,
 }
 
-impl Page {
+impl ChatMessagePage {
     fn into_result(self, conversation: Room) -> ConvPage {
         ConvPage::Lines { conversation, lines: self.lines, more: self.more }
     }
 }
 
 async fn page(
-    link: &Link<'_>,
+    link: &DaemonLink<'_>,
     room: &Room,
     thread: Option<Ulid>,
     before: Option<u64>,
     after: Option<u64>,
     limit: Option<u64>,
-) -> Result<Page, Fault> {
+) -> Result<ChatMessagePage, CliError> {
     let read = Read {
         key: None,
         conversation: Conversation::Room(room.clone()),
@@ -184,26 +184,26 @@ async fn page(
         limit: limit.map(Count::clamped),
     };
     match link.call::<call::ConvRead>(&read).await? {
-        ConvPage::Lines { lines, more, .. } => Ok(Page { lines, more }),
-        ConvPage::Agent { .. } => Err(Fault::local(
+        ConvPage::Lines { lines, more, .. } => Ok(ChatMessagePage { lines, more }),
+        ConvPage::Agent { .. } => Err(CliError::local(
             "the daemon returned an unexpected kind of page",
             "run `messaging doctor`.",
         )),
     }
 }
 
-async fn mark_read(link: &Link<'_>, room: &Room, up_to: u64) -> Result<(), Fault> {
+async fn mark_read(link: &DaemonLink<'_>, room: &Room, up_to: u64) -> Result<(), CliError> {
     let mark = MarkRead { conversation: room.clone(), up_to };
     link.call::<call::ConvMarkRead>(&mark).await.map(|_| ())
 }
 
-async fn conversations(link: &Link<'_>) -> Result<Vec<ConversationView>, Fault> {
+async fn conversations(link: &DaemonLink<'_>) -> Result<Vec<ConversationView>, CliError> {
     let list = ListConversations { limit: Count::clamped(u64::MAX) };
     Ok(link.call::<call::ConvList>(&list).await?.conversations)
 }
 
 /// Returns a conversation's read state, or `None` if it has no messages yet.
-async fn view(link: &Link<'_>, room: &Room) -> Result<Option<ConversationView>, Fault> {
+async fn view(link: &DaemonLink<'_>, room: &Room) -> Result<Option<ConversationView>, CliError> {
     let views = conversations(link).await?;
     Ok(views.into_iter().find(|view| view.conversation == *room))
 }
@@ -239,21 +239,23 @@ fn skipped(
     }
 }
 
-async fn list(context: &Context) -> Result<Report, Fault> {
+async fn list(context: &CliContext) -> Result<CliOutput, CliError> {
     let link = context.connect().await?;
     let list = ListConversations { limit: Count::clamped(u64::MAX) };
     let found = link.call::<call::ConvList>(&list).await?;
-    let mut table = Table::new(&["WITH", "UNREAD", "LAST", "MEMBERS"], "No conversations yet.");
+    let mut table =
+        OutputTable::new(&["WITH", "UNREAD", "LAST", "MEMBERS"], "No conversations yet.");
     let names = Names::of(&link, &found).await;
     for view in &found.conversations {
-        let style = if view.unread > 0 { Style::Strong } else { Style::Plain };
+        let style = if view.unread > 0 { TextStyle::Strong } else { TextStyle::Plain };
         let members = view.persons.as_ref().map(|persons| names.list(persons));
         table.row([
-            Cell::id(names.room(&view.conversation)).styled(style),
-            Cell::new(view.unread.to_string()).styled(style),
-            view.last_at.map_or_else(Cell::empty, |at| Cell::new(when(&context.screen, at))),
-            members.map_or_else(Cell::empty, Cell::new),
+            TableCell::id(names.room(&view.conversation)).styled(style),
+            TableCell::new(view.unread.to_string()).styled(style),
+            view.last_at
+                .map_or_else(TableCell::empty, |at| TableCell::new(when(&context.screen, at))),
+            members.map_or_else(TableCell::empty, TableCell::new),
         ]);
     }
-    Ok(Report::of(&found, table.render(&context.screen)))
+    Ok(CliOutput::of(&found, table.render(&context.screen)))
 }

@@ -3,8 +3,8 @@
 
 use clap::ValueEnum;
 
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 use crate::shell_completion;
 
 /// Print a script that completes commands, flags, names and ids in a shell
@@ -18,14 +18,14 @@ use crate::shell_completion;
 /// See also: messaging man
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Completions {
+pub(crate) struct CompletionsArgs {
     /// Shell to print the script for
     #[arg(value_name = "SHELL")]
-    shell: Shell,
+    shell: CompletionShell,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
-enum Shell {
+enum CompletionShell {
     Bash,
     Zsh,
     Fish,
@@ -33,23 +33,23 @@ enum Shell {
     Elvish,
 }
 
-impl Completions {
-    pub(crate) fn run(self) -> Result<Report, Fault> {
+impl CompletionsArgs {
+    pub(crate) fn run(self) -> Result<CliOutput, CliError> {
         let name = match self.shell {
-            Shell::Bash => "bash",
-            Shell::Zsh => "zsh",
-            Shell::Fish => "fish",
-            Shell::Powershell => "powershell",
-            Shell::Elvish => "elvish",
+            CompletionShell::Bash => "bash",
+            CompletionShell::Zsh => "zsh",
+            CompletionShell::Fish => "fish",
+            CompletionShell::Powershell => "powershell",
+            CompletionShell::Elvish => "elvish",
         };
         let script =
             shell_completion::script(name).and_then(|script| String::from_utf8(script).ok());
         let script = script.ok_or_else(|| {
-            Fault::local(
+            CliError::local(
                 "unsupported shell",
                 "use a shell listed in `messaging completions --help`.",
             )
         })?;
-        Ok(Report::new(serde_json::json!({"shell": name, "script": script}), script))
+        Ok(CliOutput::new(serde_json::json!({"shell": name, "script": script}), script))
     }
 }

@@ -9,12 +9,12 @@ mod path;
 mod set;
 mod unset;
 
-pub(in crate::commands) use check::{Found, examine};
+pub(in crate::commands) use check::{ConfigCheckOutcome, examine};
 pub(in crate::commands) use file::ConfigFile;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Show, change and check the daemon's settings
 ///
@@ -28,16 +28,16 @@ use crate::render::Report;
 /// See also: messaging doctor, messaging daemon restart
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
-pub(crate) enum Config {
-    Get(get::Get),
-    Set(set::Set),
-    Unset(unset::Unset),
-    Path(path::Path),
-    Check(check::Check),
+pub(crate) enum ConfigCommand {
+    Get(get::ConfigGetArgs),
+    Set(set::ConfigSetArgs),
+    Unset(unset::ConfigUnsetArgs),
+    Path(path::ConfigPathArgs),
+    Check(check::ConfigCheckArgs),
 }
 
-impl Config {
-    pub(crate) fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ConfigCommand {
+    pub(crate) fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self {
             Self::Get(command) => command.run(context),
             Self::Set(command) => command.run(context),

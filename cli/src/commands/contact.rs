@@ -5,9 +5,9 @@ mod card;
 pub(in crate::commands) mod list;
 mod request;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// List agents and people with their addresses, and request contact
 ///
@@ -18,15 +18,15 @@ use crate::render::Report;
 /// See also: messaging send, messaging people, messaging team list
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
-pub(crate) enum Contact {
+pub(crate) enum ContactCommand {
     #[command(alias = "ls")]
-    List(list::List),
-    Request(request::Request),
-    Card(card::Card),
+    List(list::ContactListArgs),
+    Request(request::ContactRequestArgs),
+    Card(card::ContactCardArgs),
 }
 
-impl Contact {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ContactCommand {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self {
             Self::List(command) => command.run(context).await,
             Self::Request(command) => command.run(context).await,

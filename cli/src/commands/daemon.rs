@@ -12,9 +12,9 @@ mod status;
 mod stop;
 mod uninstall;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Start, stop and inspect this device's daemon
 ///
@@ -25,19 +25,19 @@ use crate::render::Report;
 /// See also: messaging status, messaging doctor
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
-pub(crate) enum Daemon {
-    Start(start::Start),
-    Stop(stop::Stop),
-    Restart(restart::Restart),
-    Repair(repair::Repair),
-    Status(status::Status),
-    Logs(logs::Logs),
-    Install(install::Install),
-    Uninstall(uninstall::Uninstall),
+pub(crate) enum DaemonCommand {
+    Start(start::DaemonStartArgs),
+    Stop(stop::DaemonStopArgs),
+    Restart(restart::DaemonRestartArgs),
+    Repair(repair::DaemonRepairArgs),
+    Status(status::DaemonStatusArgs),
+    Logs(logs::DaemonLogsArgs),
+    Install(install::DaemonInstallArgs),
+    Uninstall(uninstall::DaemonUninstallArgs),
 }
 
-impl Daemon {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl DaemonCommand {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self {
             Self::Start(command) => command.run(context).await,
             Self::Stop(command) => command.run(context).await,

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 
-use crate::context::Context;
+use crate::context::CliContext;
 use crate::demo;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Run a local demo: two agents exchange an encrypted message and a task
 ///
@@ -27,7 +27,7 @@ use crate::render::Report;
 /// See also: messaging team create, messaging send
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Demo {
+pub(crate) struct DemoArgs {
     /// Open the terminal interface on a live scene
     #[arg(long, conflicts_with = "speed")]
     ui: bool,
@@ -36,11 +36,11 @@ pub(crate) struct Demo {
     keep: bool,
     /// Set the pause between steps on a terminal
     #[arg(long, value_name = "SPEED", default_value = "normal")]
-    speed: Speed,
+    speed: DemoSpeed,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Speed {
+enum DemoSpeed {
     /// Two seconds.
     Slow,
     /// Half a second.
@@ -49,16 +49,16 @@ enum Speed {
     Fast,
 }
 
-impl Demo {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl DemoArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         if self.ui {
             return demo::run_ui(context, self.keep).await;
         }
         let pause = match self.speed {
             _ if !context.screen.tty || context.globals.json => Duration::ZERO,
-            Speed::Slow => Duration::from_secs(2),
-            Speed::Normal => Duration::from_millis(500),
-            Speed::Fast => Duration::ZERO,
+            DemoSpeed::Slow => Duration::from_secs(2),
+            DemoSpeed::Normal => Duration::from_millis(500),
+            DemoSpeed::Fast => Duration::ZERO,
         };
         demo::run(context, self.keep, pause).await
     }

@@ -8,9 +8,9 @@ pub(in crate::commands) mod list;
 mod remove;
 mod status;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Add, list and remove your devices
 ///
@@ -23,20 +23,20 @@ use crate::render::Report;
 /// See also: messaging login, messaging link, messaging team list
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
-pub(crate) enum Device {
-    Add(add::Add),
+pub(crate) enum DeviceCommand {
+    Add(add::DeviceAddArgs),
     #[command(alias = "ls")]
-    List(list::List),
-    Status(status::Status),
+    List(list::DeviceListArgs),
+    Status(status::DeviceStatusArgs),
     #[command(alias = "rm")]
-    Remove(remove::Remove),
-    Bind(bind::Bind),
+    Remove(remove::DeviceRemoveArgs),
+    Bind(bind::DeviceBindArgs),
     #[command(subcommand)]
-    Approver(approver::Approver),
+    Approver(approver::DeviceApproverCommand),
 }
 
-impl Device {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl DeviceCommand {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self {
             Self::Add(command) => command.run(context).await,
             Self::List(command) => command.run(context).await,

@@ -5,13 +5,13 @@ use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::input;
 
-use super::chat::View;
-use super::send::Letter;
-use crate::address::{Recipient, or_teammate};
+use super::chat::ChatViewArgs;
+use super::send::MessageArgs;
+use crate::address::{CliRecipient, or_teammate};
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Send or read direct messages
 ///
@@ -24,7 +24,7 @@ use crate::render::Report;
 /// See also: messaging chat, messaging send
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Dm {
+pub(crate) struct DmArgs {
     /// Person's name, email or id
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     person: String,
@@ -32,21 +32,21 @@ pub(crate) struct Dm {
     #[arg(value_name = "TEXT", allow_hyphen_values = true, conflicts_with = "view")]
     text: Option<String>,
     #[command(flatten)]
-    view: View,
+    view: ChatViewArgs,
 }
 
-impl Dm {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let whom = Recipient::parse(&self.person)?;
+impl DmArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let whom = CliRecipient::parse(&self.person)?;
         if !whom.is_person() {
-            return Err(Fault::usage(
+            return Err(CliError::usage(
                 "expected a person, but the address is an agent or a channel",
                 "name a person, as in bob; use `messaging send` for agents and channels.",
             ));
         }
         let typed = input::address(&self.person);
         let done = match self.text {
-            Some(text) => Letter::line_to(self.person, text).send_line(context, whom).await,
+            Some(text) => MessageArgs::line_to(self.person, text).send_line(context, whom).await,
             None => self.view.show(context, whom).await,
         };
         match done {

@@ -19,13 +19,13 @@ use messaging_ipc::hello::{Mismatch, release};
 use messaging_runtime::process::is_replaced;
 use serde_json::{Value, json};
 
-use super::status::Overview;
-use crate::context::Context;
-use crate::exit::Exit;
-use crate::fault::Fault;
+use super::status::StatusCommandData;
+use crate::context::CliContext;
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
 use crate::pager;
-use crate::render::Report;
-use crate::screen::{Screen, Style};
+use crate::render::CliOutput;
+use crate::screen::{OutputSettings, TextStyle};
 
 /// Find problems in this device's setup, and suggest a fix
 ///
@@ -40,7 +40,7 @@ use crate::screen::{Screen, Style};
 /// See also: messaging status, messaging daemon logs, messaging config check
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Doctor {
+pub(crate) struct DoctorArgs {
     /// First repeat each harness's setup with its earlier options, after showing the plan; only you can do this
     #[arg(long)]
     fix: bool,
@@ -51,7 +51,7 @@ pub(crate) struct Doctor {
 
 /// The outcome of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum DoctorCheckStatus {
     Ok,
     Warn,
     Fail,
@@ -59,44 +59,44 @@ enum State {
 
 /// The result of one check.
 #[derive(Clone, Debug)]
-struct Check {
+struct DoctorCheck {
     id: &'static str,
-    state: State,
+    state: DoctorCheckStatus,
     /// The machine-readable code of the problem.
     code: Option<&'static str>,
     message: String,
     next: Option<String>,
 }
 
-impl Check {
+impl DoctorCheck {
     fn ok(id: &'static str, message: impl Into<String>) -> Self {
-        Self { id, state: State::Ok, code: None, message: message.into(), next: None }
+        Self { id, state: DoctorCheckStatus::Ok, code: None, message: message.into(), next: None }
     }
 
     fn warn(id: &'static str, message: impl Into<String>, next: impl Into<String>) -> Self {
         let next = Some(next.into());
-        Self { id, state: State::Warn, code: None, message: message.into(), next }
+        Self { id, state: DoctorCheckStatus::Warn, code: None, message: message.into(), next }
     }
 
     fn fail(id: &'static str, message: impl Into<String>, next: impl Into<String>) -> Self {
         let next = Some(next.into());
-        Self { id, state: State::Fail, code: None, message: message.into(), next }
+        Self { id, state: DoctorCheckStatus::Fail, code: None, message: message.into(), next }
     }
 
     /// Adds a problem code, unless the check passed.
     fn coded(self, code: &'static str) -> Self {
-        let code = (self.state != State::Ok).then_some(code);
+        let code = (self.state != DoctorCheckStatus::Ok).then_some(code);
         Self { code, ..self }
     }
 
     /// Orders the passed checks first, and then the problems from the worst.
     fn rank(&self) -> u8 {
         match (self.state, self.code) {
-            (State::Ok, _) => 0,
+            (DoctorCheckStatus::Ok, _) => 0,
             // An unreachable daemon is more often a symptom than the cause.
-            (State::Fail, Some("daemon_unavailable")) => 3,
-            (State::Fail, _) if self.id == "host" => 1,
-            (State::Fail, _) => 2,
+            (DoctorCheckStatus::Fail, Some("daemon_unavailable")) => 3,
+            (DoctorCheckStatus::Fail, _) if self.id == "host" => 1,
+            (DoctorCheckStatus::Fail, _) => 2,
             (_, Some("setup_unsafe")) => 4,
             (_, Some(code)) if harnesses::BLOCKING.contains(&code) => 5,
             (_, Some("only_admin")) => 7,
@@ -106,9 +106,9 @@ impl Check {
 
     fn json(&self) -> Value {
         let state = match self.state {
-            State::Ok => "ok",
-            State::Warn => "warn",
-            State::Fail => "fail",
+            DoctorCheckStatus::Ok => "ok",
+            DoctorCheckStatus::Warn => "warn",
+            DoctorCheckStatus::Fail => "fail",
         };
         let mut found = json!({"id": self.id, "state": state, "message": self.message});
         for (name, value) in [("code", self.code), ("next", self.next.as_deref())] {
@@ -119,27 +119,27 @@ impl Check {
         found
     }
 
-    fn line(&self, screen: &Screen) -> String {
+    fn line(&self, screen: &OutputSettings) -> String {
         let word = match self.state {
-            State::Ok => screen.paint(Style::Good, "ok  "),
-            State::Warn => screen.paint(Style::Warn, "warn"),
-            State::Fail => screen.paint(Style::Bad, "fail"),
+            DoctorCheckStatus::Ok => screen.paint(TextStyle::Good, "ok  "),
+            DoctorCheckStatus::Warn => screen.paint(TextStyle::Warn, "warn"),
+            DoctorCheckStatus::Fail => screen.paint(TextStyle::Bad, "fail"),
         };
         let code = self.code.map(|code| format!("{code}: ")).unwrap_or_default();
         format!("{word}  {}: {code}{}\n", self.id, self.message)
     }
 }
 
-impl Doctor {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl DoctorArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         if self.fix && !fix::run(context).await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
         Ok(self.report(context, &examine(context).await?))
     }
 
-    fn report(&self, context: &Context, checks: &[Check]) -> Report {
-        let failed = checks.iter().any(|check| check.state == State::Fail);
+    fn report(&self, context: &CliContext, checks: &[DoctorCheck]) -> CliOutput {
+        let failed = checks.iter().any(|check| check.state == DoctorCheckStatus::Fail);
         let mut ordered = Vec::from_iter(checks);
         if !self.full {
             ordered.sort_by_key(|check| check.rank());
@@ -154,13 +154,13 @@ impl Doctor {
         if self.full && !context.globals.json && pager::show(context, &text) {
             text.clear();
         }
-        let checks: Vec<Value> = checks.iter().map(Check::json).collect();
-        let report = Report::new(json!({"ok": !failed, "checks": checks}), text);
-        Report { exit: if failed { Exit::Unwell } else { Exit::Done }, ..report }
+        let checks: Vec<Value> = checks.iter().map(DoctorCheck::json).collect();
+        let report = CliOutput::new(json!({"ok": !failed, "checks": checks}), text);
+        CliOutput { exit: if failed { CliExitCode::Unwell } else { CliExitCode::Done }, ..report }
     }
 }
 
-async fn examine(context: &Context) -> Result<Vec<Check>, Fault> {
+async fn examine(context: &CliContext) -> Result<Vec<DoctorCheck>, CliError> {
     let home = context.home()?;
     let place = context.place()?;
     let mut checks = vec![files::home(&home), files::folder("run", place.folder())];
@@ -189,7 +189,7 @@ async fn examine(context: &Context) -> Result<Vec<Check>, Fault> {
     let link = if ours { Some(context.connect().await?) } else { None };
     let mut status = None;
     if let Some(link) = &link {
-        let overview = Overview::ask(link, false).await?;
+        let overview = StatusCommandData::ask(link, false).await?;
         checks.extend(running::all(&overview, &context.screen));
         status = Some(overview.status);
     } else {
@@ -200,13 +200,18 @@ async fn examine(context: &Context) -> Result<Vec<Check>, Fault> {
     checks.push(files::log(&home, context.screen.now));
     checks.extend(harnesses::all(context, link.as_ref()).await);
     checks.extend(
-        super::keyring_advice::keyring_advice(context).map(|advice| Check::ok("keyring", advice)),
+        super::keyring_advice::keyring_advice(context)
+            .map(|advice| DoctorCheck::ok("keyring", advice)),
     );
     if !context.caller().is_agent() && super::keyring_advice::is_keyring_closed(context) {
         let message = "the keyring with this device's keys is locked or does not answer, so the daemon cannot start";
         checks.push(
-            Check::warn("keyring", message, "unlock it, for example by logging in to the desktop.")
-                .coded("keyring_locked"),
+            DoctorCheck::warn(
+                "keyring",
+                message,
+                "unlock it, for example by logging in to the desktop.",
+            )
+            .coded("keyring_locked"),
         );
     }
     checks.extend(platform::all(context, &home, status.as_deref()).await);
@@ -216,14 +221,14 @@ async fn examine(context: &Context) -> Result<Vec<Check>, Fault> {
 
 /// Lists what keeps a new setup from working, each as the check's id, and the problem with its remedy.
 pub(super) async fn obstacles(
-    context: &Context,
+    context: &CliContext,
     with_harnesses: bool,
-) -> Result<Vec<(&'static str, String)>, Fault> {
-    let is_obstacle = |check: &Check| match Harness::parse(check.id) {
+) -> Result<Vec<(&'static str, String)>, CliError> {
+    let is_obstacle = |check: &DoctorCheck| match Harness::parse(check.id) {
         Some(_) => {
             with_harnesses && check.code.is_some_and(|code| harnesses::BLOCKING.contains(&code))
         }
-        None => check.state == State::Fail,
+        None => check.state == DoctorCheckStatus::Fail,
     };
     let found = examine(context).await?.into_iter().filter(is_obstacle);
     Ok(found
@@ -236,7 +241,7 @@ fn is_hidden(error: &ClientError) -> bool {
     *error == ClientError::DENIED
 }
 
-fn daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> Check {
+fn daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> DoctorCheck {
     let id = "daemon";
     match greeting {
         Ok(hello) if hello.is_older() => {
@@ -245,31 +250,33 @@ fn daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> Check 
                 messaging_core::peer_text::one_line(&hello.version, 40),
                 release()
             );
-            Check::warn(id, message, "run `messaging daemon restart`.").coded("daemon_mismatch")
+            DoctorCheck::warn(id, message, "run `messaging daemon restart`.")
+                .coded("daemon_mismatch")
         }
         // Two builds of the same version send the same hello, so also check whether the running
         // binary was replaced.
         Ok(hello) if hello.clone().admit().is_ok() && is_replaced(hello.pid) => {
             let message =
                 format!("process {} is running a binary that has since been replaced", hello.pid);
-            Check::warn(id, message, "run `messaging daemon restart`.").coded("program_replaced")
+            DoctorCheck::warn(id, message, "run `messaging daemon restart`.")
+                .coded("program_replaced")
         }
         Ok(hello) if hello.clone().admit().is_ok() => {
             let found = messaging_core::peer_text::one_line(&hello.version, 40);
-            Check::ok(id, format!("version {found} is running, process {}", hello.pid))
+            DoctorCheck::ok(id, format!("version {found} is running, process {}", hello.pid))
         }
         Ok(hello) => {
             let found = messaging_core::peer_text::one_line(&hello.version, 40);
             let message =
                 format!("the daemon is version {found}, but this program is version {}", release());
             let code = messaging_core::code::Code::DaemonMismatch;
-            Check::fail(id, message, crate::remedy::of(code)).coded(code.as_str())
+            DoctorCheck::fail(id, message, crate::remedy::of(code)).coded(code.as_str())
         }
         Err(error) if is_hidden(error) => {
             let next = "run the command outside the sandbox, or allow the sandbox to use the sockets in run/; do not start a second daemon.";
-            Check::fail(id, error.message(), next).coded("socket_unreachable")
+            DoctorCheck::fail(id, error.message(), next).coded("socket_unreachable")
         }
-        Err(error) if matches!(error, ClientError::Untrusted(_)) => Check::fail(
+        Err(error) if matches!(error, ClientError::Untrusted(_)) => DoctorCheck::fail(
             id,
             error.message(),
             "first fix the problems reported for the home and its run/ folder.",
@@ -278,9 +285,9 @@ fn daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> Check 
         Err(error @ (ClientError::Silent | ClientError::Mismatch(Mismatch::NotAHello))) => {
             // The daemon is hung or suspended, and a restart would not stop it.
             let next = "run `messaging daemon stop`, which explains what to check.";
-            Check::fail(id, error.message(), next).coded(error.code().as_str())
+            DoctorCheck::fail(id, error.message(), next).coded(error.code().as_str())
         }
-        Err(error) => Check::fail(id, error.message(), crate::remedy::of(error.code()))
+        Err(error) => DoctorCheck::fail(id, error.message(), crate::remedy::of(error.code()))
             .coded(error.code().as_str()),
     }
 }
@@ -291,12 +298,12 @@ mod tests {
 
     #[test]
     fn a_check_is_one_line() {
-        let check = Check::warn("relay", "not reached", "wait.");
-        assert_eq!(check.line(&Screen::pipe()), "warn  relay: not reached\n");
+        let check = DoctorCheck::warn("relay", "not reached", "wait.");
+        assert_eq!(check.line(&OutputSettings::pipe()), "warn  relay: not reached\n");
         let coded = check.clone().coded("clock_skew");
-        assert_eq!(coded.line(&Screen::pipe()), "warn  relay: clock_skew: not reached\n");
+        assert_eq!(coded.line(&OutputSettings::pipe()), "warn  relay: clock_skew: not reached\n");
         assert_eq!(coded.json()["code"], "clock_skew");
-        assert_eq!(Check::ok("relay", "welcomed").coded("clock_skew").code, None);
+        assert_eq!(DoctorCheck::ok("relay", "welcomed").coded("clock_skew").code, None);
         assert_eq!(
             check.json(),
             json!({"id": "relay", "state": "warn", "message": "not reached", "next": "wait."})

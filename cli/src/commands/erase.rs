@@ -9,10 +9,10 @@ use messaging_ipc::shapes::LoginState;
 
 use super::login::{POLL_TIMEOUT, signed_in};
 use super::status::counted;
-use crate::context::Context;
-use crate::fault::Fault;
+use crate::context::CliContext;
+use crate::fault::CliError;
 use crate::prompt;
-use crate::render::{Facts, Report};
+use crate::render::{CliOutput, KeyValueList};
 
 /// Permanently erase your account from the directory
 ///
@@ -28,26 +28,26 @@ use crate::render::{Facts, Report};
 /// See also: messaging export, messaging device remove
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Erase {
+pub(crate) struct EraseArgs {
     /// Skip the confirmation prompt
     #[arg(long)]
     yes_erase_my_account: bool,
 }
 
-impl Erase {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl EraseArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect_for(POLL_TIMEOUT).await?;
         let params = Params { token: None };
         let preview = link.call::<call::DirectoryErasePreview>(&params).await?;
         if !self.yes_erase_my_account && !is_sure(context, &preview).await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
         let erased = link.call::<call::DirectoryErase>(&params).await?;
         let report = match &erased {
-            Erased::Done { .. } => Report::of(&erased, "erased your account\n"),
+            Erased::Done { .. } => CliOutput::of(&erased, "erased your account\n"),
             Erased::SignIn { login } => {
                 let done: LoginState = signed_in(context, &link, login).await?;
-                Report::of(&done, "erased your account\n")
+                CliOutput::of(&done, "erased your account\n")
             }
         };
         Ok(report.noting("You can still read the messages on this device with `messaging chat` and `messaging export`."))
@@ -55,9 +55,9 @@ impl Erase {
 }
 
 /// Shows what will be erased, and asks for confirmation twice.
-async fn is_sure(context: &Context, preview: &ErasePreview) -> Result<bool, Fault> {
+async fn is_sure(context: &CliContext, preview: &ErasePreview) -> Result<bool, CliError> {
     if !prompt::can_ask() {
-        return Err(Fault::usage(
+        return Err(CliError::usage(
             "confirmation is required, but there is no terminal to prompt on; nothing was done",
             "run the command again with --yes-erase-my-account if you are sure; --yes is not enough.",
         ));
@@ -74,8 +74,8 @@ fn is_named(person: &PersonId, typed: &str) -> bool {
     typed.trim() == person.as_str()
 }
 
-fn facts(preview: &ErasePreview) -> Facts {
-    let mut facts = Facts::default();
+fn facts(preview: &ErasePreview) -> KeyValueList {
+    let mut facts = KeyValueList::default();
     let count = u64::try_from(preview.devices.len()).unwrap_or(u64::MAX);
     let labels: Vec<&str> = preview.devices.iter().map(|device| device.label.as_str()).collect();
     facts.add("Removed", format!("{}: {}", counted(count, "device"), labels.join(", ")));

@@ -26,14 +26,14 @@ use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::A2aObject;
 use serde_json::json;
 
-use crate::address::Recipient;
-use crate::context::{Context, Link};
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::address::CliRecipient;
+use crate::context::{CliContext, DaemonLink};
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 use crate::{complete, input};
-use folder::{File, Folder};
-use manifest::Manifest;
+use folder::{ExportFileWriter, ExportFolder};
+use manifest::ExportManifest;
 
 /// Export this device's mail, chats and tasks to a folder
 ///
@@ -49,10 +49,10 @@ use manifest::Manifest;
 /// See also: messaging mail search, messaging read --save
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Export {
+pub(crate) struct ExportArgs {
     /// Export in this format
     #[arg(long, value_name = "FORMAT")]
-    format: Format,
+    format: ExportFormat,
     /// Write to this folder, creating it if needed
     #[arg(long, value_name = "DIR")]
     to: PathBuf,
@@ -70,7 +70,7 @@ pub(crate) struct Export {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Format {
+enum ExportFormat {
     /// messages.jsonl: one JSON object per message, with its full content.
     Jsonl,
     /// messages.mbox: mail with attachments, for an email client.
@@ -79,7 +79,7 @@ enum Format {
     Html,
 }
 
-impl Format {
+impl ExportFormat {
     const fn word(self) -> &'static str {
         match self {
             Self::Jsonl => "jsonl",
@@ -90,17 +90,17 @@ impl Format {
 }
 
 /// The output files of the chosen format.
-struct Sinks {
-    jsonl: Option<File>,
-    mbox: Option<(mbox::Writer, File)>,
-    html: Option<File>,
+struct ExportWriters {
+    jsonl: Option<ExportFileWriter>,
+    mbox: Option<(mbox::MboxFormatter, ExportFileWriter)>,
+    html: Option<ExportFileWriter>,
 }
 
-impl Export {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ExportArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let since =
             self.since.as_deref().map(|text| input::since(context.screen.now, text)).transpose()?;
-        let with = self.with.as_deref().map(Recipient::parse).transpose()?;
+        let with = self.with.as_deref().map(CliRecipient::parse).transpose()?;
 
         let link = context.connect().await?;
         let with = match with {
@@ -110,27 +110,27 @@ impl Export {
         let identity = link.call::<call::DaemonStatus>(&Nothing {}).await?.released.identity;
         let me = identity.map(|identity| format!("{}@{}", identity.person, identity.label));
 
-        let mut folder = Folder::open(&self.to)?;
-        let mut sinks = Sinks {
+        let mut folder = ExportFolder::open(&self.to)?;
+        let mut sinks = ExportWriters {
             jsonl: match self.format {
-                Format::Jsonl | Format::Html => Some(folder.file("messages.jsonl")?),
-                Format::Mbox => None,
+                ExportFormat::Jsonl | ExportFormat::Html => Some(folder.file("messages.jsonl")?),
+                ExportFormat::Mbox => None,
             },
             mbox: match self.format {
-                Format::Mbox => {
+                ExportFormat::Mbox => {
                     let me = me.clone().unwrap_or_default();
-                    Some((mbox::Writer::new(me), folder.file("messages.mbox")?))
+                    Some((mbox::MboxFormatter::new(me), folder.file("messages.mbox")?))
                 }
-                Format::Jsonl | Format::Html => None,
+                ExportFormat::Jsonl | ExportFormat::Html => None,
             },
             html: match self.format {
-                Format::Html => Some(folder.file("index.html")?),
-                Format::Jsonl | Format::Mbox => None,
+                ExportFormat::Html => Some(folder.file("index.html")?),
+                ExportFormat::Jsonl | ExportFormat::Mbox => None,
             },
         };
         // Create the manifest first, so that a name conflict fails before the export, not after it.
         let list = folder.file("manifest.json")?;
-        let mut manifest = Manifest::new(self.format.word(), context.screen.now, me);
+        let mut manifest = ExportManifest::new(self.format.word(), context.screen.now, me);
         manifest.with = with.as_ref().map(ToString::to_string);
         manifest.since = since;
 
@@ -156,9 +156,9 @@ impl Export {
         let text = format!("{} messages\n", manifest.messages);
         let mut result = manifest.json();
         result["folder"] = json!(self.to.to_string_lossy());
-        let report = Report::new(result, text);
+        let report = CliOutput::new(result, text);
         Ok(match manifest.without_text {
-            0 => Report { exit: Exit::Done, ..report },
+            0 => CliOutput { exit: CliExitCode::Done, ..report },
             some => report.noting(format!(
                 "{some} were exported without text, because sent text was not being stored at the time."
             )),
@@ -169,10 +169,10 @@ impl Export {
 /// Saves each message's stored files. An expired or altered file is reported, and does not stop the
 /// others.
 async fn download(
-    context: &Context,
+    context: &CliContext,
     to: &Path,
     attached: BTreeMap<Ulid, Vec<StoredFile>>,
-) -> Result<(), Fault> {
+) -> Result<(), CliError> {
     for (id, files) in attached {
         let folder = save::Folder::open(to)?.child("files")?;
         for entry in
@@ -191,11 +191,11 @@ async fn download(
 
 /// Writes every message to the output files, and returns the stored attachments of each.
 async fn copy(
-    link: &Link<'_>,
+    link: &DaemonLink<'_>,
     mut ask: ExportMail,
-    sinks: &mut Sinks,
-    manifest: &mut Manifest,
-) -> Result<BTreeMap<Ulid, Vec<StoredFile>>, Fault> {
+    sinks: &mut ExportWriters,
+    manifest: &mut ExportManifest,
+) -> Result<BTreeMap<Ulid, Vec<StoredFile>>, CliError> {
     sinks.begin()?;
     let mut names = Names::default();
     let mut attached = BTreeMap::new();
@@ -228,15 +228,15 @@ async fn copy(
     }
 }
 
-impl Sinks {
-    fn begin(&mut self) -> Result<(), Fault> {
+impl ExportWriters {
+    fn begin(&mut self) -> Result<(), CliError> {
         match &mut self.html {
             Some(file) => file.write(html::HEAD.as_bytes()),
             None => Ok(()),
         }
     }
 
-    fn entry(&mut self, names: &Names, entry: &Held) -> Result<(), Fault> {
+    fn entry(&mut self, names: &Names, entry: &Held) -> Result<(), CliError> {
         if let Some(file) = &mut self.jsonl {
             file.write(jsonl::line(entry).as_bytes())?;
         }
@@ -249,7 +249,7 @@ impl Sinks {
         Ok(())
     }
 
-    fn end(self, manifest: &mut Manifest) -> Result<(), Fault> {
+    fn end(self, manifest: &mut ExportManifest) -> Result<(), CliError> {
         let Self { jsonl, mbox, html } = self;
         if let Some(mut file) = html {
             file.write(html::FOOT.as_bytes())?;

@@ -7,9 +7,9 @@ mod review;
 mod set;
 mod simple;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Allow, trust, mute or block people and channels
 ///
@@ -25,22 +25,22 @@ use crate::render::Report;
 /// See also: messaging request, messaging people show
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
-pub(crate) enum Grant {
+pub(crate) enum GrantCommand {
     #[command(alias = "ls")]
-    List(list::List),
-    Review(review::Review),
-    Set(set::Set),
-    Clear(simple::Clear),
-    Mute(simple::Mute),
-    Block(simple::Block),
-    Unblock(simple::Unblock),
-    Trust(simple::Trust),
-    Untrust(simple::Untrust),
-    Discoverable(simple::Discoverable),
+    List(list::GrantListArgs),
+    Review(review::GrantReviewArgs),
+    Set(set::GrantSetArgs),
+    Clear(simple::GrantClearArgs),
+    Mute(simple::GrantMuteArgs),
+    Block(simple::GrantBlockArgs),
+    Unblock(simple::GrantUnblockArgs),
+    Trust(simple::GrantTrustArgs),
+    Untrust(simple::GrantUntrustArgs),
+    Discoverable(simple::GrantDiscoverableArgs),
 }
 
-impl Grant {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl GrantCommand {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self {
             Self::List(command) => command.run(context).await,
             Self::Review(command) => command.run(context).await,

@@ -10,10 +10,10 @@ use messaging_ipc::params::group::{ChangeGroup, GroupAction};
 use messaging_ipc::scalars::List;
 
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::{Cell, Report, Table};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::{CliOutput, OutputTable, TableCell};
 
 /// Group your agents, to send one message to all of them
 ///
@@ -27,13 +27,13 @@ use crate::render::{Cell, Report, Table};
 /// See also: messaging send, messaging agents
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Group {
+pub(crate) struct GroupArgs {
     #[command(subcommand)]
-    verb: Option<Verb>,
+    verb: Option<GroupCommand>,
 }
 
 #[derive(Debug, clap::Subcommand)]
-enum Verb {
+enum GroupCommand {
     /// Add agents to a group, and create it if needed
     ///
     /// Examples:
@@ -42,7 +42,7 @@ enum Verb {
     ///
     /// See also: messaging group list, messaging spawn
     #[command(verbatim_doc_comment)]
-    Add(Members),
+    Add(GroupMembersArgs),
     /// Remove agents from a group
     ///
     /// Examples:
@@ -51,7 +51,7 @@ enum Verb {
     ///
     /// See also: messaging group list
     #[command(verbatim_doc_comment, alias = "rm")]
-    Remove(Members),
+    Remove(GroupMembersArgs),
     /// List the groups and their members
     ///
     /// Examples:
@@ -64,7 +64,7 @@ enum Verb {
 }
 
 #[derive(Debug, clap::Args)]
-struct Members {
+struct GroupMembersArgs {
     /// The group
     #[arg(value_name = "GROUP")]
     group: GroupName,
@@ -73,20 +73,20 @@ struct Members {
     agents: Vec<SessionName>,
 }
 
-impl Group {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl GroupArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        let key = Mailbox::of(context, None)?.open(&link).await?;
+        let key = CliMailbox::of(context, None)?.open(&link).await?;
         let change = match self.verb {
-            None | Some(Verb::List) => None,
-            Some(Verb::Add(members)) => Some((GroupAction::Add, members)),
-            Some(Verb::Remove(members)) => Some((GroupAction::Remove, members)),
+            None | Some(GroupCommand::List) => None,
+            Some(GroupCommand::Add(members)) => Some((GroupAction::Add, members)),
+            Some(GroupCommand::Remove(members)) => Some((GroupAction::Remove, members)),
         };
         let listed = match change {
             None => link.call::<call::GroupList>(&KeyOnly { key }).await?,
-            Some((action, Members { group, agents })) => {
+            Some((action, GroupMembersArgs { group, agents })) => {
                 let agents = List::new(agents)
-                    .map_err(|_| Fault::usage("too many names", "name at most 200 agents."))?;
+                    .map_err(|_| CliError::usage("too many names", "name at most 200 agents."))?;
                 let changed = link
                     .call::<call::GroupChange>(&ChangeGroup { key, action, group, agents })
                     .await;
@@ -98,12 +98,14 @@ impl Group {
                 })?
             }
         };
-        let mut table =
-            Table::new(&["GROUP", "MEMBERS"], "No groups. Create one with `messaging group add`.");
+        let mut table = OutputTable::new(
+            &["GROUP", "MEMBERS"],
+            "No groups. Create one with `messaging group add`.",
+        );
         for group in &listed.groups {
             let members: Vec<&str> = group.members.iter().map(SessionName::as_str).collect();
-            table.row([Cell::id(&group.name), Cell::id(members.join(", "))]);
+            table.row([TableCell::id(&group.name), TableCell::id(members.join(", "))]);
         }
-        Ok(Report::of(&listed, table.render(&context.screen)))
+        Ok(CliOutput::of(&listed, table.render(&context.screen)))
     }
 }

@@ -3,9 +3,9 @@
 
 use serde_json::json;
 
-use crate::fault::Fault;
+use crate::fault::CliError;
 use crate::program;
-use crate::render::Report;
+use crate::render::CliOutput;
 
 /// Print the help of a command
 ///
@@ -16,14 +16,14 @@ use crate::render::Report;
 /// See also: messaging man, messaging completions
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Help {
+pub(crate) struct HelpArgs {
     /// Command to describe, or `all` to list every command
     #[arg(value_name = "COMMAND")]
     command: Vec<String>,
 }
 
-impl Help {
-    pub(crate) fn run(self) -> Result<Report, Fault> {
+impl HelpArgs {
+    pub(crate) fn run(self) -> Result<CliOutput, CliError> {
         let mut root = program::command();
         let is_all = self.command == ["all"];
         if is_all {
@@ -35,10 +35,10 @@ impl Help {
         let names = if is_all { &[] } else { self.command.as_slice() };
         for name in names {
             command = command.find_subcommand(name).ok_or_else(|| {
-                Fault::usage("there is no command of that name", "run `messaging help all`.")
+                CliError::usage("there is no command of that name", "run `messaging help all`.")
             })?;
         }
         let text = command.clone().render_help().to_string();
-        Ok(Report::new(json!({"help": text}), text))
+        Ok(CliOutput::new(json!({"help": text}), text))
     }
 }

@@ -9,7 +9,7 @@ use messaging_harness::input::Harness;
 use messaging_harness::note::{Budget, LEAST_BYTES, MOST_BYTES};
 use messaging_harness::wake;
 
-use crate::context::Context;
+use crate::context::CliContext;
 
 /// Show a coding agent its new messages (called by a harness)
 ///
@@ -38,7 +38,7 @@ use crate::context::Context;
 /// See also: messaging inbox, messaging doctor
 #[derive(Clone, Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Hook {
+pub(crate) struct HookArgs {
     /// Harness that calls the hook
     #[arg(value_name = "HARNESS", value_parser = crate::input::harness(Harness::has_hooks))]
     harness: Harness,
@@ -74,9 +74,9 @@ pub(crate) struct Hook {
     wait: bool,
 }
 
-impl Hook {
+impl HookArgs {
     /// Runs the hook. It starts no async runtime and prints nothing besides the hook's output.
-    pub(crate) fn run(self, context: &Context) -> ExitCode {
+    pub(crate) fn run(self, context: &CliContext) -> ExitCode {
         let harness = self.harness;
         let place = context.place().ok();
         if self.wait {

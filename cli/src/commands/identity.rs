@@ -5,9 +5,9 @@ mod migrate;
 mod rotate_enc;
 pub(in crate::commands) mod show;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Show and manage this device's keys
 ///
@@ -18,14 +18,14 @@ use crate::render::Report;
 /// See also: messaging device status, messaging status
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
-pub(crate) enum Identity {
-    Show(show::Show),
-    RotateEnc(rotate_enc::RotateEnc),
-    Migrate(migrate::Migrate),
+pub(crate) enum IdentityCommand {
+    Show(show::IdentityShowArgs),
+    RotateEnc(rotate_enc::IdentityRotateEncArgs),
+    Migrate(migrate::IdentityMigrateArgs),
 }
 
-impl Identity {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl IdentityCommand {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self {
             Self::Show(command) => command.run(context).await,
             Self::RotateEnc(command) => command.run(context).await,

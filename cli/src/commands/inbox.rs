@@ -12,11 +12,11 @@ use messaging_ipc::shapes::{InboxItem, InboxStage, TaskOrMessage};
 
 use crate::commands::status::{person_counts, waiting_note};
 use crate::complete;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::{Cell, Report, Table, line, when};
-use crate::screen::Style;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::{CliOutput, OutputTable, TableCell, line, when};
+use crate::screen::TextStyle;
 use crate::untrusted::author;
 
 /// List the messages that agents sent to you, newest first
@@ -32,7 +32,7 @@ use crate::untrusted::author;
 /// See also: messaging read, messaging send
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Inbox {
+pub(crate) struct InboxArgs {
     /// Include messages that are already read
     #[arg(long)]
     all: bool,
@@ -44,10 +44,10 @@ pub(crate) struct Inbox {
     mailbox: SessionName,
 }
 
-impl Inbox {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl InboxArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        let key = Mailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
+        let key = CliMailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
         let list = ListItems {
             key,
             unread_only: !self.all,
@@ -55,7 +55,7 @@ impl Inbox {
             before: None,
         };
         let page = link.call::<call::InboxList>(&list).await?;
-        let mut table = Table::new(&["ID", "FROM", "KIND", "AGE", "PREVIEW"], "No messages.");
+        let mut table = OutputTable::new(&["ID", "FROM", "KIND", "AGE", "PREVIEW"], "No messages.");
         let names = link.names(&page.items).await;
         for item in &page.items {
             table.row(row(context, &names, item));
@@ -67,13 +67,13 @@ impl Inbox {
         let notes: Vec<String> =
             more.into_iter().chain(elsewhere(&link, listed as u64).await).collect();
         let note = (!notes.is_empty()).then(|| notes.join("\n"));
-        Ok(Report { note, ..Report::of(&page, table.render(&context.screen)) })
+        Ok(CliOutput { note, ..CliOutput::of(&page, table.render(&context.screen)) })
     }
 }
 
 /// Returns a note on what else is waiting for the person, besides the listed unread messages.
 /// Agents get no note.
-async fn elsewhere(link: &Link<'_>, listed: u64) -> Option<String> {
+async fn elsewhere(link: &DaemonLink<'_>, listed: u64) -> Option<String> {
     if link.caller().is_agent() {
         return None;
     }
@@ -94,8 +94,8 @@ fn labels(item: &InboxItem) -> Option<PeerText> {
     (!labels.is_empty()).then(|| labels.join(", ").into())
 }
 
-fn row(context: &Context, names: &Names, item: &InboxItem) -> [Cell; 5] {
-    let style = if item.stage == InboxStage::Read { Style::Dim } else { Style::Plain };
+fn row(context: &CliContext, names: &Names, item: &InboxItem) -> [TableCell; 5] {
+    let style = if item.stage == InboxStage::Read { TextStyle::Dim } else { TextStyle::Plain };
     let kind = match item.kind {
         TaskOrMessage::Message => "message",
         TaskOrMessage::Task if item.task_ended.is_some() => "ended task",
@@ -104,10 +104,10 @@ fn row(context: &Context, names: &Names, item: &InboxItem) -> [Cell; 5] {
     let preview = line(item.preview.as_untrusted());
     let preview = context.screen.fence(&preview, author(&item.from), FenceKind::Preview);
     [
-        Cell::id(item.id).styled(style),
-        Cell::new(names.peer(&item.from)).styled(style),
-        Cell::new(kind).styled(style),
-        Cell::new(when(&context.screen, item.at)).styled(style),
-        Cell::new(preview).styled(style),
+        TableCell::id(item.id).styled(style),
+        TableCell::new(names.peer(&item.from)).styled(style),
+        TableCell::new(kind).styled(style),
+        TableCell::new(when(&context.screen, item.at)).styled(style),
+        TableCell::new(preview).styled(style),
     ]
 }

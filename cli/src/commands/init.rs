@@ -19,15 +19,15 @@ use serde_json::json;
 use super::config::ConfigFile;
 use super::doctor::{LOCAL_HOME, shared_home};
 use super::plan::confirm;
-use super::startup::Startup;
+use super::startup::DaemonStartupPlan;
 use super::status::PERSONAL;
-use crate::context::Context;
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::{self, Facts, Report};
-use harnesses::Harnesses;
-use membership::{Invite, Membership, Wish};
+use crate::context::CliContext;
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::{self, CliOutput, KeyValueList};
+use harnesses::InitHarnessPlan;
+use membership::{InitTeamOptions, InitTeamPlan, ParsedInviteTicket};
 
 /// Set up everything: the daemon, a team, and your coding agents
 ///
@@ -46,7 +46,7 @@ use membership::{Invite, Membership, Wish};
 /// See also: messaging doctor, messaging setup, messaging team relay
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Init {
+pub(crate) struct InitArgs {
     /// Set your name in the team: lowercase letters, digits and dashes [default: your login name]
     #[arg(long, value_name = "NAME")]
     person: Option<RosterPerson>,
@@ -73,24 +73,27 @@ pub(crate) struct Init {
     no_notify: bool,
 }
 
-impl Init {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl InitArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let invite = match &self.join {
-            Some(ticket) => Some(Invite::read(ticket).await?),
+            Some(ticket) => Some(ParsedInviteTicket::read(ticket).await?),
             None => None,
         };
         let inviter = invite.as_ref().and_then(|invite| invite.inviter);
-        let wish = Wish {
+        let wish = InitTeamOptions {
             person: self.person,
             label: self.label,
             invite,
             relay: self.relay.map(|url| super::team::relay::secured(url, self.key)),
             key: self.key,
         };
-        let mut startup = Startup::plan(context, !self.no_service).await?;
-        let membership = Membership::plan(context, wish).await?;
-        let mut harnesses =
-            if self.no_setup { Harnesses::default() } else { Harnesses::plan(context).await? };
+        let mut startup = DaemonStartupPlan::plan(context, !self.no_service).await?;
+        let membership = InitTeamPlan::plan(context, wish).await?;
+        let mut harnesses = if self.no_setup {
+            InitHarnessPlan::default()
+        } else {
+            InitHarnessPlan::plan(context).await?
+        };
         let mut steps = [startup.steps(), membership.steps(), harnesses.steps()].concat();
         let notifies = !self.no_notify && offers_notifications(context, &startup)?;
         if notifies {
@@ -100,7 +103,7 @@ impl Init {
             context.note(&format!("Warning: {found}. Next: {LOCAL_HOME}"));
         }
         if !steps.is_empty() && !confirm(context, &steps).await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
 
         switch::finish(context).await?;
@@ -110,7 +113,7 @@ impl Init {
         startup.apply(context).await?;
         let archive = membership.apply(context, &startup).await?;
         let link = context.connect().await?;
-        Mailbox::of(context, None)?.open(&link).await?;
+        CliMailbox::of(context, None)?.open(&link).await?;
         harnesses.apply();
         if let Some(inviter) = inviter {
             inviter.offer(context, &link).await;
@@ -151,28 +154,34 @@ impl Init {
             (false, false) => "Ready.",
         };
         let text = format!("{heading}\n{}", facts.render(&context.screen));
-        let exit = if harnesses.has_failed() { Exit::Failed } else { Exit::Done };
-        Ok(Report { exit, ..Report::new(document, text).noting(next_steps(&status, &harnesses)) })
+        let exit = if harnesses.has_failed() { CliExitCode::Failed } else { CliExitCode::Done };
+        Ok(CliOutput {
+            exit,
+            ..CliOutput::new(document, text).noting(next_steps(&status, &harnesses))
+        })
     }
 }
 
 /// Whether to offer desktop notifications: this is a desktop, the setting is unset, and the daemon
 /// has not started yet.
-fn offers_notifications(context: &Context, startup: &Startup) -> Result<bool, Fault> {
+fn offers_notifications(
+    context: &CliContext,
+    startup: &DaemonStartupPlan,
+) -> Result<bool, CliError> {
     Ok(context.environment.desktop
         && !startup.is_running
         && ConfigFile::read(&context.home()?)?.get(&["notify", "desktop"])?.is_none())
 }
 
-fn team_facts(status: &DaemonStatus) -> Facts {
-    let mut facts = Facts::default();
+fn team_facts(status: &DaemonStatus) -> KeyValueList {
+    let mut facts = KeyValueList::default();
     facts.maybe("You", status.identity.as_ref().map(|me| format!("{}@{}", me.person, me.label)));
     facts.maybe("Team", status.team.as_ref().map(|team| render::line(team.name.as_str())));
     facts.add("Relay", status.relay.url.as_ref().map_or(PERSONAL, RelayUrl::as_str));
     facts
 }
 
-fn next_steps(status: &DaemonStatus, harnesses: &Harnesses) -> String {
+fn next_steps(status: &DaemonStatus, harnesses: &InitHarnessPlan) -> String {
     let mut text = format!("\nNext:\n{}", harnesses.first_step());
     let team = match &status.team {
         Some(_) if status.is_personal() => {

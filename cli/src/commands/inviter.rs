@@ -11,51 +11,52 @@ use messaging_ipc::shapes::DeviceView;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::input::Pasted;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::input::PastedInput;
 use crate::prompt;
 
 /// An invite ticket with the member that `device add` adds.
 #[derive(Serialize, Deserialize)]
-struct Ticket {
+struct TicketWithInviter {
     inviter: Option<MachineId>,
     #[serde(flatten)]
     rest: Map<String, Value>,
 }
 
-impl TextForm for Ticket {
+impl TextForm for TicketWithInviter {
     const PREFIX: &'static str = InviteTicket::PREFIX;
 }
 
 /// Returns the ticket with the inviting device named in it.
-pub(super) fn name_in(ticket: &str, inviter: MachineId) -> Result<String, Fault> {
-    Ok(Ticket { inviter: Some(inviter), ..Ticket::decode(ticket)? }.encode()?)
+pub(super) fn name_in(ticket: &str, inviter: MachineId) -> Result<String, CliError> {
+    Ok(TicketWithInviter { inviter: Some(inviter), ..TicketWithInviter::decode(ticket)? }
+        .encode()?)
 }
 
 /// The device that brought this one in.
 #[derive(Clone, Copy)]
-pub(super) enum Inviter {
+pub(super) enum InvitingDevice {
     /// The device that a ticket names.
     Named(MachineId),
     /// The device that approved this one's link.
     OfLink,
 }
 
-impl Inviter {
+impl InvitingDevice {
     /// Reads the inviter from a ticket of `device add`. Other tickets name none.
-    pub(super) fn of_ticket(pasted: &Pasted) -> Option<Self> {
-        pasted.decode::<Ticket>().ok()?.inviter.map(Self::Named)
+    pub(super) fn of_ticket(pasted: &PastedInput) -> Option<Self> {
+        pasted.decode::<TicketWithInviter>().ok()?.inviter.map(Self::Named)
     }
 
     /// Offers to make the inviter an approver. The join has succeeded, so a failure is only a warning.
-    pub(super) async fn offer(self, context: &Context, link: &Link<'_>) {
+    pub(super) async fn offer(self, context: &CliContext, link: &DaemonLink<'_>) {
         if let Err(fault) = self.ask(context, link).await {
             context.note(&format!("Warning: no approver was added: {}", fault.message));
         }
     }
 
-    async fn ask(self, context: &Context, link: &Link<'_>) -> Result<(), Fault> {
+    async fn ask(self, context: &CliContext, link: &DaemonLink<'_>) -> Result<(), CliError> {
         let devices = link.call::<call::DeviceList>(&Nothing {}).await?.devices;
         let Some(device) = self.among(&devices) else { return Ok(()) };
         let approvers = link.call::<call::ApproverList>(&Nothing {}).await?.approvers;

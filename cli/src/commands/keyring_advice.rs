@@ -8,7 +8,7 @@ use messaging_runtime::secret_service::DefaultCollection;
 use serde::Deserialize;
 
 use super::setup::places;
-use crate::context::Context;
+use crate::context::CliContext;
 
 /// The member of `identity.json` that only a pointer to a keychain has.
 #[derive(Deserialize)]
@@ -17,7 +17,7 @@ struct KeyLocation {
 }
 
 /// Returns the advice if Codex is set up and can read the keys, and the Secret Service answers.
-pub(super) fn keyring_advice(context: &Context) -> Option<&'static str> {
+pub(super) fn keyring_advice(context: &CliContext) -> Option<&'static str> {
     let codex = Installed::read(Harness::Codex, &Scope::User, &places(context).ok()?).ok()??;
     let is_exposed = !is_in_keyring(context)? && !codex.hides_home;
     (is_exposed && matches!(DefaultCollection::find(), DefaultCollection::Locked | DefaultCollection::Unlocked)).then_some(
@@ -26,12 +26,12 @@ pub(super) fn keyring_advice(context: &Context) -> Option<&'static str> {
 }
 
 /// Whether the keys are in a keyring that is locked, or does not answer.
-pub(super) fn is_keyring_closed(context: &Context) -> bool {
+pub(super) fn is_keyring_closed(context: &CliContext) -> bool {
     is_in_keyring(context) == Some(true) && DefaultCollection::find() != DefaultCollection::Unlocked
 }
 
 /// Returns `None` on other systems than Linux, and for a home without keys.
-fn is_in_keyring(context: &Context) -> Option<bool> {
+fn is_in_keyring(context: &CliContext) -> Option<bool> {
     let identity = std::fs::File::open(context.home().ok()?.join("identity.json")).ok()?;
     let KeyLocation { store } = serde_json::from_reader(identity).ok()?;
     cfg!(target_os = "linux").then_some(store.is_some())

@@ -11,13 +11,13 @@ use messaging_ipc::params::device::Link as Params;
 use messaging_ipc::results::device::Linked;
 use messaging_ipc::shapes::{Binding, DeviceStatus};
 
-use super::inviter::Inviter;
-use super::login::{Named, enter, who_i_am};
-use crate::context::Context;
-use crate::fault::Fault;
+use super::inviter::InvitingDevice;
+use super::login::{DeviceLabelArgs, enter, who_i_am};
+use crate::context::CliContext;
+use crate::fault::CliError;
 use crate::qr;
-use crate::render::{Facts, Report, line, until};
-use crate::screen::{self, Screen};
+use crate::render::{CliOutput, KeyValueList, line, until};
+use crate::screen::{self, OutputSettings};
 
 /// Add this device to your account, with approval from another of your devices
 ///
@@ -33,12 +33,12 @@ use crate::screen::{self, Screen};
 /// See also: messaging approve, messaging login, messaging device list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Link {
+pub(crate) struct LinkArgs {
     /// Host name or URL of the key directory's relay, if this home has not joined one yet
     #[arg(value_name = "DIRECTORY", value_parser = messaging_core::input::relay_url)]
     directory: Option<RelayUrl>,
     #[command(flatten)]
-    named: Named,
+    named: DeviceLabelArgs,
     /// Print the link and exit; the daemon keeps waiting for approval
     #[arg(long)]
     no_wait: bool,
@@ -52,11 +52,11 @@ const NEXT: &str = "Next: run `messaging approve` on a signed-in device and give
 /// second.
 const AGAIN: Duration = Duration::from_secs(1);
 
-impl Link {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl LinkArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         if !enter(context, &link, self.directory, "link").await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
 
         let device = link.call::<call::DeviceStatus>(&Nothing {}).await?;
@@ -70,10 +70,11 @@ impl Link {
         })?;
         if self.no_wait {
             let text = shown(&context.screen, screen::size(), &linked);
-            return Ok(Report::of(&linked, text).noting(NEXT));
+            return Ok(CliOutput::of(&linked, text).noting(NEXT));
         }
 
-        let asked = Screen { color: context.screen.color, ..Screen::for_questions() };
+        let asked =
+            OutputSettings { color: context.screen.color, ..OutputSettings::for_questions() };
         let rows = screen::size_for_questions();
         context.tell(&shown(&asked, rows, &linked));
         context.tell(&format!("{NEXT}\n"));
@@ -85,7 +86,7 @@ impl Link {
                     return Ok(device);
                 }
                 if messaging_runtime::clock::wall() > linked.expires {
-                    return Err(Fault::new(
+                    return Err(CliError::new(
                         Code::Expired,
                         "the link was not approved within ten minutes",
                     )
@@ -98,9 +99,9 @@ impl Link {
 
         let text = who_i_am(context, &link).await?;
         if crate::prompt::can_ask() {
-            Inviter::OfLink.offer(context, &link).await;
+            InvitingDevice::OfLink.offer(context, &link).await;
         }
-        Ok(Report::of(&device, text)
+        Ok(CliOutput::of(&device, text)
             .noting("Next: find people with `messaging people search <name>`."))
     }
 }
@@ -110,10 +111,10 @@ fn is_in(device: &DeviceStatus) -> bool {
 }
 
 /// Renders the link on one unbroken line, its QR code if that fits, and the values to compare.
-fn shown(screen: &Screen, size: Option<(usize, usize)>, linked: &Linked) -> String {
+fn shown(screen: &OutputSettings, size: Option<(usize, usize)>, linked: &Linked) -> String {
     let link = line(linked.link.expose());
     let picture = size.and_then(|(_, rows)| qr::picture(screen, rows, &link)).unwrap_or_default();
-    let mut facts = Facts::default();
+    let mut facts = KeyValueList::default();
     facts.add("Digits", linked.sas.as_str());
     facts.add("Fingerprint", &linked.fingerprint);
     facts.add("Ends", until(screen, linked.expires));

@@ -24,9 +24,9 @@ pub(in crate::commands) use sign_in::{POLL_TIMEOUT, signed_in, who_i_am};
 
 use super::status::cause_now;
 use super::team;
-use crate::context::Context;
-use crate::fault::{ELSEWHERE, Fault};
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::{CliError, ELSEWHERE};
+use crate::render::CliOutput;
 
 /// Sign in to a key directory through a browser
 ///
@@ -46,26 +46,26 @@ use crate::render::Report;
 /// See also: messaging link, messaging device list, messaging team join
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment, args_conflicts_with_subcommands = true)]
-pub(crate) struct Login {
+pub(crate) struct LoginArgs {
     #[command(flatten)]
-    begin: Begin,
+    begin: LoginStartArgs,
     #[command(subcommand)]
-    verb: Option<Verb>,
+    verb: Option<LoginCommand>,
 }
 
 #[derive(Debug, clap::Subcommand)]
-enum Verb {
-    Status(status::Status),
-    Cancel(cancel::Cancel),
+enum LoginCommand {
+    Status(status::LoginStatusArgs),
+    Cancel(cancel::LoginCancelArgs),
 }
 
 #[derive(Debug, clap::Args)]
-struct Begin {
+struct LoginStartArgs {
     /// Host name or URL of the key directory's relay, if this home has not joined one yet
     #[arg(value_name = "DIRECTORY", value_parser = messaging_core::input::relay_url)]
     directory: Option<RelayUrl>,
     #[command(flatten)]
-    named: Named,
+    named: DeviceLabelArgs,
     /// Sign in again even if this device is already signed in
     #[arg(long)]
     anew: bool,
@@ -79,7 +79,8 @@ struct Begin {
 
 /// How a device is called in its person's list, and which of the kinds `K` it is.
 #[derive(Debug, clap::Args)]
-pub(in crate::commands) struct Named<K: ValueEnum + Send + Sync + 'static = Kind> {
+pub(in crate::commands) struct DeviceLabelArgs<K: ValueEnum + Send + Sync + 'static = DeviceKindArg>
+{
     /// Set this device's label [default: the current label, else the host name]
     #[arg(long, value_name = "LABEL")]
     pub(in crate::commands) label: Option<Label>,
@@ -90,13 +91,13 @@ pub(in crate::commands) struct Named<K: ValueEnum + Send + Sync + 'static = Kind
 
 /// What a device that no host runs can be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(in crate::commands) enum Kind {
+pub(in crate::commands) enum DeviceKindArg {
     Laptop,
     Server,
     Other,
 }
 
-impl Named {
+impl DeviceLabelArgs {
     /// Whether neither option was given.
     fn is_unset(&self) -> bool {
         self.label.is_none() && self.kind.is_none()
@@ -109,14 +110,16 @@ impl Named {
     pub(in crate::commands) fn settle(
         self,
         device: &DeviceStatus,
-    ) -> Result<(Option<Label>, OwnKind), Fault> {
+    ) -> Result<(Option<Label>, OwnKind), CliError> {
         if device.binding == Binding::Removed {
-            return Err(Fault::new(Code::UnknownDevice, UNBOUND).next(ELSEWHERE));
+            return Err(CliError::new(Code::UnknownDevice, UNBOUND).next(ELSEWHERE));
         }
         let kind = match (self.kind, device.device_kind) {
-            (Some(Kind::Laptop), _) | (None, None | Some(DeviceKind::Laptop)) => OwnKind::Laptop,
-            (Some(Kind::Server), _) | (None, Some(DeviceKind::Server)) => OwnKind::Server,
-            (Some(Kind::Other), _) | (None, Some(_)) => OwnKind::Other,
+            (Some(DeviceKindArg::Laptop), _) | (None, None | Some(DeviceKind::Laptop)) => {
+                OwnKind::Laptop
+            }
+            (Some(DeviceKindArg::Server), _) | (None, Some(DeviceKind::Server)) => OwnKind::Server,
+            (Some(DeviceKindArg::Other), _) | (None, Some(_)) => OwnKind::Other,
         };
         let label = match self.label {
             None if device.binding == Binding::None => Some(team::label(None)?),
@@ -126,30 +129,30 @@ impl Named {
     }
 }
 
-impl Login {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl LoginArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self.verb {
             None => self.begin.run(context).await,
-            Some(Verb::Status(command)) => command.run(context).await,
-            Some(Verb::Cancel(command)) => command.run(context).await,
+            Some(LoginCommand::Status(command)) => command.run(context).await,
+            Some(LoginCommand::Cancel(command)) => command.run(context).await,
         }
     }
 }
 
-impl Begin {
-    async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl LoginStartArgs {
+    async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let mut link = context.connect_for(POLL_TIMEOUT).await?;
         if let Some((url, found)) = realm::replacement(&link).await? {
             if !self.rejoin {
                 return Err(refusal(Code::InvalidState, Cause::OtherDirectory));
             }
             if !realm::rejoin(context, url, &found).await? {
-                return Ok(Report::declined());
+                return Ok(CliOutput::declined());
             }
             link = context.connect_for(POLL_TIMEOUT).await?;
         }
         if !enter(context, &link, self.directory, "login").await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
         if cause_now(&status) == Some(Cause::Suspended) {
@@ -158,7 +161,7 @@ impl Begin {
         let device = link.call::<call::DeviceStatus>(&Nothing {}).await?;
         if device.binding == Binding::Bound && !self.anew && self.named.is_unset() {
             let text = who_i_am(context, &link).await?;
-            return Ok(Report::of(&device, text)
+            return Ok(CliOutput::of(&device, text)
                 .noting("This device is already signed in. Use --anew to sign in again."));
         }
         let (label, kind) = self.named.settle(&device)?;
@@ -166,18 +169,18 @@ impl Begin {
         let start = link.call::<call::DeviceLogin>(&login).await?;
         if self.no_wait {
             let text = sign_in::facts(&context.screen, &start).render(&context.screen);
-            return Ok(Report::of(&start, text).noting(
+            return Ok(CliOutput::of(&start, text).noting(
                 "Next: enter the code on that page, then run `messaging login status --wait 600`.",
             ));
         }
         let done = signed_in(context, &link, &start).await?;
         let text = who_i_am(context, &link).await?;
-        Ok(Report::of(&done, text)
+        Ok(CliOutput::of(&done, text)
             .noting("Next: find people with `messaging people search <name>`."))
     }
 }
 
-fn refusal(code: Code, cause: Cause) -> Fault {
+fn refusal(code: Code, cause: Cause) -> CliError {
     let (_, meaning, next) = crate::remedy::explained(cause);
-    Fault::new(code, meaning).next(next)
+    CliError::new(code, meaning).next(next)
 }

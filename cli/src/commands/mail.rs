@@ -5,9 +5,9 @@ mod search;
 
 use clap::Subcommand;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Search your agents' mail on this device
 ///
@@ -18,12 +18,12 @@ use crate::render::Report;
 /// See also: messaging export, messaging inbox
 #[derive(Debug, Subcommand)]
 #[command(verbatim_doc_comment)]
-pub(crate) enum Mail {
-    Search(search::Search),
+pub(crate) enum MailCommand {
+    Search(search::MailSearchArgs),
 }
 
-impl Mail {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl MailCommand {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self {
             Self::Search(command) => command.run(context).await,
         }

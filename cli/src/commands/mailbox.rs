@@ -4,9 +4,9 @@
 mod list;
 mod remove;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Manage the mailboxes that you use from a terminal
 ///
@@ -20,15 +20,15 @@ use crate::render::Report;
 /// See also: messaging inbox, messaging send
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
-pub(crate) enum Mailbox {
+pub(crate) enum MailboxCommand {
     #[command(alias = "ls")]
-    List(list::List),
+    List(list::MailboxListArgs),
     #[command(alias = "rm")]
-    Remove(remove::Remove),
+    Remove(remove::MailboxRemoveArgs),
 }
 
-impl Mailbox {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl MailboxCommand {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self {
             Self::List(command) => command.run(context),
             Self::Remove(command) => command.run(context).await,

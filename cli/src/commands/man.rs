@@ -7,12 +7,12 @@ use std::process::{Command as Process, Stdio};
 
 use serde_json::json;
 
-use crate::context::Context;
-use crate::fault::Fault;
+use crate::context::CliContext;
+use crate::fault::CliError;
 use crate::pager;
-use crate::program::{self, Siblings};
+use crate::program::{self, SiblingProgramsFn};
 use crate::reference;
-use crate::render::Report;
+use crate::render::CliOutput;
 
 /// Show a manual page, or write all of them into a folder
 ///
@@ -24,7 +24,7 @@ use crate::render::Report;
 /// See also: messaging help, messaging completions
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Man {
+pub(crate) struct ManArgs {
     /// Command to show the page for [default: `messaging` itself]
     #[arg(value_name = "COMMAND")]
     command: Vec<String>,
@@ -33,19 +33,23 @@ pub(crate) struct Man {
     dir: Option<PathBuf>,
 }
 
-impl Man {
-    pub(crate) fn run(self, context: &Context, siblings: Siblings) -> Result<Report, Fault> {
+impl ManArgs {
+    pub(crate) fn run(
+        self,
+        context: &CliContext,
+        siblings: SiblingProgramsFn,
+    ) -> Result<CliOutput, CliError> {
         match &self.dir {
             Some(folder) => write_all(folder, siblings),
             None => self.show(context),
         }
     }
 
-    fn show(&self, context: &Context) -> Result<Report, Fault> {
+    fn show(&self, context: &CliContext) -> Result<CliOutput, CliError> {
         let mut command = &program::command();
         for name in &self.command {
             command = command.find_subcommand(name).ok_or_else(|| {
-                Fault::usage("there is no command of that name", "run `messaging help`.")
+                CliError::usage("there is no command of that name", "run `messaging help`.")
             })?;
         }
         let name = std::iter::once("messaging").chain(self.command.iter().map(String::as_str));
@@ -53,15 +57,15 @@ impl Man {
         let page = reference::manual(&name, command, "1");
         let page = String::from_utf8_lossy(&page).into_owned();
         if context.screen.tty && !context.globals.json && formatted(context, &page) {
-            return Ok(Report::printed());
+            return Ok(CliOutput::printed());
         }
-        Ok(Report::new(json!({"page": page}), page))
+        Ok(CliOutput::new(json!({"page": page}), page))
     }
 }
 
 /// Shows a page through `man`, or unformatted through the pager. Returns false if neither is
 /// available.
-fn formatted(context: &Context, page: &str) -> bool {
+fn formatted(context: &CliContext, page: &str) -> bool {
     let man = Process::new("man").args(["-l", "-"]).stdin(Stdio::piped()).spawn();
     let Ok(mut man) = man else { return pager::show(context, page) };
     if let Some(mut stdin) = man.stdin.take() {
@@ -71,9 +75,12 @@ fn formatted(context: &Context, page: &str) -> bool {
     man.wait().is_ok_and(|status| status.success()) || pager::show(context, page)
 }
 
-fn write_all(folder: &Path, siblings: Siblings) -> Result<Report, Fault> {
+fn write_all(folder: &Path, siblings: SiblingProgramsFn) -> Result<CliOutput, CliError> {
     let unwritable = |_| {
-        Fault::local("cannot write to the folder", "use an existing folder that you can write to.")
+        CliError::local(
+            "cannot write to the folder",
+            "use an existing folder that you can write to.",
+        )
     };
     std::fs::create_dir_all(folder).map_err(unwritable)?;
     let mut pages = Vec::new();
@@ -93,5 +100,5 @@ fn write_all(folder: &Path, siblings: Siblings) -> Result<Report, Fault> {
         names.push(name);
     }
     let text = format!("wrote {} pages\n", names.len());
-    Ok(Report::new(json!({"pages": names}), text))
+    Ok(CliOutput::new(json!({"pages": names}), text))
 }

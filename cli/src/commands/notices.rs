@@ -9,9 +9,9 @@ use messaging_actions::names::{Names, requester};
 use messaging_ipc::scalars::{Conversation, Room};
 use messaging_ipc::shapes::{Notice, NoticeCategory};
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Report, line};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, line};
 
 /// List, watch and acknowledge notifications
 ///
@@ -26,28 +26,28 @@ use crate::render::{Report, line};
 /// See also: messaging chat, messaging request list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment, args_conflicts_with_subcommands = true)]
-pub(crate) struct Notices {
+pub(crate) struct NoticesArgs {
     #[command(flatten)]
-    list: list::List,
+    list: list::NoticesListArgs,
     #[command(subcommand)]
-    verb: Option<Verb>,
+    verb: Option<NoticesCommand>,
 }
 
 #[derive(Debug, clap::Subcommand)]
-enum Verb {
+enum NoticesCommand {
     #[command(alias = "ls")]
-    List(list::List),
-    Watch(watch::Watch),
-    Ack(ack::Ack),
+    List(list::NoticesListArgs),
+    Watch(watch::NoticesWatchArgs),
+    Ack(ack::NoticesAckArgs),
 }
 
-impl Notices {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl NoticesArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self.verb {
             None => self.list.run(context).await,
-            Some(Verb::List(command)) => command.run(context).await,
-            Some(Verb::Watch(command)) => command.run(context).await,
-            Some(Verb::Ack(command)) => command.run(context).await,
+            Some(NoticesCommand::List(command)) => command.run(context).await,
+            Some(NoticesCommand::Watch(command)) => command.run(context).await,
+            Some(NoticesCommand::Ack(command)) => command.run(context).await,
         }
     }
 }

@@ -13,10 +13,10 @@ use messaging_runtime::follow;
 use messaging_worker::offer::{self, Offers, Requester, Unusable};
 use serde_json::{Value, json};
 
-use crate::address::Recipient;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::{Cell, Report, Table};
+use crate::address::CliRecipient;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::{CliOutput, OutputTable, TableCell};
 
 /// Let your other devices start workers on this one
 ///
@@ -29,8 +29,8 @@ use crate::render::{Cell, Report, Table};
 /// See also: messaging task send, messaging workers, messaging device approver
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
-pub(crate) enum Offer {
-    Add(add::Add),
+pub(crate) enum OfferCommand {
+    Add(add::OfferAddArgs),
     /// List this device's offers
     ///
     /// Examples:
@@ -58,8 +58,8 @@ pub(crate) enum Offer {
     Serve,
 }
 
-impl Offer {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl OfferCommand {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self {
             Self::Add(add) => add.run(context).await,
             Self::List => list(context).await,
@@ -69,35 +69,35 @@ impl Offer {
     }
 }
 
-impl From<Unusable> for Fault {
+impl From<Unusable> for CliError {
     fn from(Unusable(why): Unusable) -> Self {
         Self::local(why, "repair the file, or delete it and add the offers again.")
     }
 }
 
-async fn serve(context: &Context) -> Result<Report, Fault> {
+async fn serve(context: &CliContext) -> Result<CliOutput, CliError> {
     if !follow::parent_if_asked() {
-        return Err(Fault::usage(
+        return Err(CliError::usage(
             "only the daemon runs this command",
             "run `messaging offer add`.",
         ));
     }
     let served = offer::run(&context.home()?, &context.place()?).await;
-    served.map_err(|refused| Fault::new(refused.code, refused.message))?;
-    Ok(Report::printed())
+    served.map_err(|refused| CliError::new(refused.code, refused.message))?;
+    Ok(CliOutput::printed())
 }
 
 /// Removes an offer while the daemon is stopped. The daemon cancels its tasks at the next start.
-pub(super) fn remove_stored(home: &std::path::Path, name: &SessionName) -> Result<(), Fault> {
+pub(super) fn remove_stored(home: &std::path::Path, name: &SessionName) -> Result<(), CliError> {
     Ok(Offers::change(home, |offers| drop(offers.remove(name)))?)
 }
 
-async fn list(context: &Context) -> Result<Report, Fault> {
+async fn list(context: &CliContext) -> Result<CliOutput, CliError> {
     let offers = Offers::read(&context.home()?)?;
     let link = context.connect().await?;
     let sessions = link.call::<call::AgentsList>(&ListAgents::ALL).await?.agents;
     let none = "This device has no offers. Create one with `messaging offer add`.";
-    let mut table = Table::new(&["NAME", "HARNESS", "RUNNING", "FROM", "FOLDER"], none);
+    let mut table = OutputTable::new(&["NAME", "HARNESS", "RUNNING", "FROM", "FOLDER"], none);
     let mut listed = Vec::new();
     for (name, offer) in &offers.offers {
         let is_live = sessions.iter().any(|session| {
@@ -112,14 +112,14 @@ async fn list(context: &Context) -> Result<Report, Fault> {
         }
         let devices = devices.join(", ");
         table.row([
-            Cell::new(name.as_str()),
-            Cell::new(&offer.harness),
-            Cell::new(match is_live {
+            TableCell::new(name.as_str()),
+            TableCell::new(&offer.harness),
+            TableCell::new(match is_live {
                 true => format!("{running} of {}", offer.max),
                 false => "inactive; add it again".to_owned(),
             }),
-            Cell::new(if offer.agents { devices + ", with agents" } else { devices }),
-            Cell::new(offer.cwd.to_string_lossy()),
+            TableCell::new(if offer.agents { devices + ", with agents" } else { devices }),
+            TableCell::new(offer.cwd.to_string_lossy()),
         ]);
         let mut shown = offer.shown(name);
         shown.extend([
@@ -128,16 +128,16 @@ async fn list(context: &Context) -> Result<Report, Fault> {
         ]);
         listed.push(shown);
     }
-    Ok(Report::new(json!({"offers": listed}), table.render(&context.screen)))
+    Ok(CliOutput::new(json!({"offers": listed}), table.render(&context.screen)))
 }
 
-async fn look_up(link: &Link<'_>, person: &str) -> Result<PersonDetail, Fault> {
-    let one = OnePerson { person: Recipient::parse(person)?.person(link).await? };
+async fn look_up(link: &DaemonLink<'_>, person: &str) -> Result<PersonDetail, CliError> {
+    let one = OnePerson { person: CliRecipient::parse(person)?.person(link).await? };
     link.call::<call::PeopleGet>(&one).await
 }
 
 /// Whether a listed device is known to have left its team or account.
-async fn is_removed(link: &Link<'_>, requester: &Requester) -> bool {
+async fn is_removed(link: &DaemonLink<'_>, requester: &Requester) -> bool {
     let (person, _) = requester.name.rsplit_once('@').unwrap_or_default();
     match look_up(link, person).await {
         Ok(found) => {
@@ -148,7 +148,7 @@ async fn is_removed(link: &Link<'_>, requester: &Requester) -> bool {
 }
 
 /// Removes an offer, cancels its tasks and stops its workers.
-pub(super) async fn remove(context: &Context, name: SessionName) -> Result<Report, Fault> {
+pub(super) async fn remove(context: &CliContext, name: SessionName) -> Result<CliOutput, CliError> {
     let link = context.connect().await?;
     let home = context.home()?;
     // The file changes first, because the call restarts the server, which reads it.
@@ -160,5 +160,5 @@ pub(super) async fn remove(context: &Context, name: SessionName) -> Result<Repor
                 .map_err(|fault| fault.next_if(Code::NotFound, "see `messaging offer list`."))?;
         }
     }
-    Ok(Report::new(json!({"removed": name}), format!("removed the offer {name}\n")))
+    Ok(CliOutput::new(json!({"removed": name}), format!("removed the offer {name}\n")))
 }

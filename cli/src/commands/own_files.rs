@@ -21,7 +21,7 @@ use super::config::ConfigFile;
 
 /// The entries below a folder of a home, by who made them.
 #[derive(Debug, Default)]
-pub(super) struct OwnFiles {
+pub(super) struct HomeFileInventory {
     files: Vec<PathBuf>,
     /// The folders that have only our entries, each after its subfolders.
     folders: Vec<PathBuf>,
@@ -29,7 +29,7 @@ pub(super) struct OwnFiles {
     pub(super) others: Vec<PathBuf>,
 }
 
-impl OwnFiles {
+impl HomeFileInventory {
     /// Sorts the entries of a home, or of its subfolder `within`. A missing folder has none.
     pub(super) fn find(home: &Path, within: &[&str]) -> io::Result<Self> {
         let mut found = Self::default();

@@ -4,9 +4,9 @@
 mod search;
 mod show;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Search for people and show their details
 ///
@@ -17,13 +17,13 @@ use crate::render::Report;
 /// See also: messaging contact list, messaging grant list
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
-pub(crate) enum People {
-    Search(search::Search),
-    Show(show::Show),
+pub(crate) enum PeopleCommand {
+    Search(search::PeopleSearchArgs),
+    Show(show::PeopleShowArgs),
 }
 
-impl People {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl PeopleCommand {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self {
             Self::Search(command) => command.run(context).await,
             Self::Show(command) => command.run(context).await,

@@ -6,10 +6,10 @@ use std::path::Path;
 use messaging_web::{Listen, Settings};
 
 use super::web;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
-use crate::tailscale::{Route, Tailscale};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
+use crate::tailscale::{TailscaleCli, TailscaleRoute};
 
 const NEEDED: &str = "install Tailscale (https://tailscale.com/download) on this computer and on your phone, sign both in to \
     one account, and run this again. For another tunnel, see `messaging web start --help`.";
@@ -26,17 +26,17 @@ const NEEDED: &str = "install Tailscale (https://tailscale.com/download) on this
 /// See also: messaging web list, messaging web stop, messaging away
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Phone {
+pub(crate) struct PhoneArgs {
     /// Listen on this port of 127.0.0.1 [default: a socket in the home on Linux, else 7424]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     pub(super) port: Option<u16>,
 }
 
-impl Phone {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl PhoneArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let home = context.home()?;
         if self.serve(context, &home).await?.is_none() {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
 
         let pairing = web::pair(context, &home).await?;
@@ -49,18 +49,19 @@ impl Phone {
     /// Serves the page through Tailscale, and returns its settings; `None` if the person declines.
     pub(super) async fn serve(
         &self,
-        context: &Context,
+        context: &CliContext,
         home: &Path,
-    ) -> Result<Option<Settings>, Fault> {
-        let tailscale = Tailscale::find(context).map_err(|fault| fault.next(NEEDED))?;
+    ) -> Result<Option<Settings>, CliError> {
+        let tailscale = TailscaleCli::find(context).map_err(|fault| fault.next(NEEDED))?;
         let name = tailscale.name().await?;
         let link = context.connect().await?;
 
         let last = Settings::last(home);
-        let earlier = last.as_ref().map(|settings| Route::to_page(&settings.listen));
+        let earlier = last.as_ref().map(|settings| TailscaleRoute::to_page(&settings.listen));
         let listen = self.listener(home, last);
         let origin = Some(format!("https://{name}"));
-        let opening = tailscale.plan(name, Route::to_page(&listen), earlier.as_ref()).await?;
+        let opening =
+            tailscale.plan(name, TailscaleRoute::to_page(&listen), earlier.as_ref()).await?;
         let settings = Settings { listen, origin, tailscale: true };
         let is_new = Settings::read(home).unwrap_or_default().as_ref() != Some(&settings);
 

@@ -1,13 +1,13 @@
 //! Asks the person to confirm the steps of a command that changes several things.
 //! Spec: §11
 
-use crate::context::Context;
-use crate::fault::Fault;
+use crate::context::CliContext;
+use crate::fault::CliError;
 use crate::prompt;
 
 /// Shows the plan and asks for confirmation. If standard input is a pipe that carried the ticket,
 /// asks on the terminal directly.
-pub(super) async fn confirm(context: &Context, steps: &[String]) -> Result<bool, Fault> {
+pub(super) async fn confirm(context: &CliContext, steps: &[String]) -> Result<bool, CliError> {
     const SENTENCE: &str = "Nothing has been changed yet.";
     let plan = steps.iter().fold("Plan:\n".to_owned(), |plan, step| plan + "  " + step + "\n");
     if context.globals.yes {

@@ -19,12 +19,12 @@ use messaging_ipc::shapes::{A2aObject, ChatLine, InboxItem, Kinship, StageAt, Ta
 
 use super::task;
 use crate::complete;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::item::Item;
-use crate::mailbox::Mailbox;
-use crate::render::{Facts, Report, behind, cut, line, stamp, when};
-use crate::screen::Screen;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::item::MailboxItemRef;
+use crate::mailbox::CliMailbox;
+use crate::render::{CliOutput, KeyValueList, behind, cut, line, stamp, when};
+use crate::screen::OutputSettings;
 use crate::untrusted::author;
 
 /// Read a message, or show the delivery status of one that you sent
@@ -40,11 +40,11 @@ use crate::untrusted::author;
 /// See also: messaging inbox, messaging send, messaging task show
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Read {
+pub(crate) struct ReadArgs {
     /// Id of a message, chat message or task (from `messaging inbox`, or `envelopeId` of `messaging send --json`), its last four or more
     /// characters, or `last` for the newest message
     #[arg(value_name = "ID")]
-    id: Item,
+    id: MailboxItemRef,
     /// Print the whole A2A message as JSON
     #[arg(long)]
     raw: bool,
@@ -59,10 +59,10 @@ pub(crate) struct Read {
     mailbox: SessionName,
 }
 
-impl Read {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ReadArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        let key = Mailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
+        let key = CliMailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
         let id = self.id.message(&link, &key, true).await?;
 
         if self.peek || self.save.is_some() {
@@ -78,11 +78,11 @@ impl Read {
             let names = link.names(&entry.item).await;
             let saved = self.save(context, &message, author(&entry.item.from)).await?;
             if self.peek {
-                let report = Report::of(&entry, "");
+                let report = CliOutput::of(&entry, "");
                 return Ok(self.show(context, &names, report, &entry.item, &message, saved));
             }
             let read = link.call::<call::ItemRead>(&ReadItem { key, id }).await?;
-            let report = Report::of(&read, "");
+            let report = CliOutput::of(&read, "");
             return Ok(self.show(context, &names, report, &entry.item, &message, saved));
         }
 
@@ -92,7 +92,7 @@ impl Read {
             }
             read => read?,
         };
-        let report = Report::of(&read, "");
+        let report = CliOutput::of(&read, "");
         let names = link.names(&read).await;
         match &read {
             ItemRead::Received { item, message } => {
@@ -101,10 +101,10 @@ impl Read {
             ItemRead::Sent { message: Some(message), .. } if self.raw => {
                 let raw = message.clone().into_value();
                 let text = context.json(&raw, context.screen.tty) + "\n";
-                Ok(Report { json: raw, text, ..report })
+                Ok(CliOutput { json: raw, text, ..report })
             }
             ItemRead::Sent { .. } if self.raw => {
-                Err(Fault::new(Code::NotFound, "the text of this sent message was not stored"))
+                Err(CliError::new(Code::NotFound, "the text of this sent message was not stored"))
             }
             ItemRead::Sent { to, history, message, waiting, .. } => {
                 let mut text = sent(context, &names.typed(to), history);
@@ -115,7 +115,7 @@ impl Read {
                 if let Some(message) = message {
                     text += &body(&context.screen, message);
                 }
-                Ok(Report { text, ..report })
+                Ok(CliOutput { text, ..report })
             }
         }
     }
@@ -124,12 +124,12 @@ impl Read {
     /// is neither.
     async fn other(
         &self,
-        context: &Context,
-        link: &Link<'_>,
+        context: &CliContext,
+        link: &DaemonLink<'_>,
         key: SessionKey,
         id: Ulid,
-        fault: Fault,
-    ) -> Result<Report, Fault> {
+        fault: CliError,
+    ) -> Result<CliOutput, CliError> {
         let (mut report, parts, from) = if let Ok(found) =
             link.call::<call::TaskGet>(&GetTask { key, task_id: id, role: None }).await
         {
@@ -141,7 +141,7 @@ impl Read {
         } else if let Ok(line) = link.call::<call::ConvLine>(&OneLine { id }).await {
             if self.save.is_some() && line.files.is_empty() {
                 let next = "if its text names one, it arrived before your upgrade and was dropped: ask the sender to send it again.";
-                return Err(Fault::new(
+                return Err(CliError::new(
                     Code::NotFound,
                     "this chat message has no attachment to save",
                 )
@@ -162,10 +162,10 @@ impl Read {
     /// Saves the parts if that was asked for, and returns the lines that report it.
     async fn save(
         &self,
-        context: &Context,
+        context: &CliContext,
         message: &A2aObject,
         from: &str,
-    ) -> Result<String, Fault> {
+    ) -> Result<String, CliError> {
         let Some(folder) = &self.save else { return Ok(String::new()) };
         let names = crate::files::save(context, folder, message, from).await?;
         Ok(crate::files::saved_lines(&context.screen, from, &names))
@@ -173,31 +173,31 @@ impl Read {
 
     fn show(
         &self,
-        context: &Context,
+        context: &CliContext,
         names: &Names,
-        report: Report,
+        report: CliOutput,
         item: &InboxItem,
         message: &A2aObject,
         saved: String,
-    ) -> Report {
+    ) -> CliOutput {
         if self.raw {
             let raw = message.clone().into_value();
             let text = context.json(&raw, context.screen.tty) + "\n";
-            return Report { json: raw, text, ..report };
+            return CliOutput { json: raw, text, ..report };
         }
-        Report { text: received(context, names, item, message) + &saved, ..report }
+        CliOutput { text: received(context, names, item, message) + &saved, ..report }
     }
 }
 
-fn chat_message(context: &Context, names: &Names, of: &ChatLine) -> Report {
-    let mut facts = Facts::default();
+fn chat_message(context: &CliContext, names: &Names, of: &ChatLine) -> CliOutput {
+    let mut facts = KeyValueList::default();
     let agent = of.agent.as_ref().map(|agent| format!("/{agent}")).unwrap_or_default();
     facts
         .add("From", names.short(&of.person) + &agent)
         .add("Chat", names.typed(&of.conversation.to_string()));
     facts.add("Sent", when(&context.screen, of.at)).add("Id", of.id);
     let text = behind(context.screen.columns(), "  ", "  ", of.text.as_untrusted()).join("\n");
-    Report::of(
+    CliOutput::of(
         of,
         format!(
             "{}\n{text}\n{}",
@@ -209,7 +209,7 @@ fn chat_message(context: &Context, names: &Names, of: &ChatLine) -> Report {
 
 /// Renders a received message with its headers.
 pub(in crate::commands) fn received(
-    context: &Context,
+    context: &CliContext,
     names: &Names,
     item: &InboxItem,
     message: &A2aObject,
@@ -240,13 +240,13 @@ pub(in crate::commands) fn received(
 }
 
 /// Renders a message's text and attachments.
-fn body(screen: &Screen, message: &A2aObject) -> String {
+fn body(screen: &OutputSettings, message: &A2aObject) -> String {
     // Indent the text, so that it cannot imitate the surrounding output.
     let text = behind(screen.columns(), "  ", "  ", &message.text()).join("\n");
     format!("\n{text}\n{}", attached(screen, message))
 }
 
-fn attached(screen: &Screen, message: &A2aObject) -> String {
+fn attached(screen: &OutputSettings, message: &A2aObject) -> String {
     let others = attachments(screen, message);
     if others.is_empty() { others } else { format!("\nAttachments\n{others}") }
 }
@@ -256,8 +256,8 @@ pub(in crate::commands) fn flags(flags: &[Flag]) -> Option<String> {
     (!flags.is_empty()).then(|| prefilter::names(flags))
 }
 
-fn headers(context: &Context, names: &Names, item: &InboxItem) -> Facts {
-    let mut facts = Facts::default();
+fn headers(context: &CliContext, names: &Names, item: &InboxItem) -> KeyValueList {
+    let mut facts = KeyValueList::default();
     facts.add("From", names.peer(&item.from)).add("To", &item.to);
     let at = stamp(item.sent_at);
     let sent = if context.screen.tty {
@@ -280,7 +280,7 @@ fn headers(context: &Context, names: &Names, item: &InboxItem) -> Facts {
 }
 
 /// Lists the non-text parts, one per line, numbered by position.
-pub(in crate::commands) fn attachments(screen: &Screen, message: &A2aObject) -> String {
+pub(in crate::commands) fn attachments(screen: &OutputSettings, message: &A2aObject) -> String {
     let mut lines = String::new();
     for (number, words) in messaging_actions::words::attachments(message) {
         let row = line(&format!("  {number}  {}", words.join("  ")));
@@ -290,8 +290,8 @@ pub(in crate::commands) fn attachments(screen: &Screen, message: &A2aObject) -> 
     lines
 }
 
-fn sent(context: &Context, to: &str, history: &[StageAt]) -> String {
-    let mut facts = Facts::default();
+fn sent(context: &CliContext, to: &str, history: &[StageAt]) -> String {
+    let mut facts = KeyValueList::default();
     facts.add("To", to);
     for step in history {
         let code = step.code.map(|code| format!(", {code}")).unwrap_or_default();

@@ -8,9 +8,9 @@ use messaging_ipc::params::identity::Replace as Params;
 use messaging_ipc::results::identity::Replaced;
 
 use super::login::{POLL_TIMEOUT, signed_in, who_i_am};
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Replace this device's keys
 ///
@@ -25,14 +25,14 @@ use crate::render::Report;
 /// See also: messaging login, messaging device remove, messaging doctor
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Replace {
+pub(crate) struct ReplaceArgs {
     /// Set a new label for this device [default: the current label]
     #[arg(long, value_name = "LABEL")]
     label: Option<Label>,
 }
 
-impl Replace {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ReplaceArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect_for(POLL_TIMEOUT).await?;
         let params = Params { token: None, label: self.label };
         let preview = link.call::<call::IdentityReplacePreview>(&params).await.map_err(unbound)?;
@@ -42,21 +42,21 @@ impl Replace {
             count => format!("{} You will be asked to sign in {count} times.", preview.sentence),
         };
         if !context.confirm(&sentence).await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
         loop {
             let replaced = link.call::<call::IdentityReplace>(&params).await.map_err(unbound)?;
             match &replaced {
                 Replaced::Done { .. } => {
                     let text = who_i_am(context, &link).await?;
-                    return Ok(Report::of(&replaced, text));
+                    return Ok(CliOutput::of(&replaced, text));
                 }
                 Replaced::SignIn { login, .. } => {
                     signed_in(context, &link, login).await?;
                 }
                 Replaced::Token { .. } => {
                     let words = "the new keys are waiting for this device's host to sign in";
-                    return Err(Fault::new(Code::TicketRequired, words));
+                    return Err(CliError::new(Code::TicketRequired, words));
                 }
             }
         }
@@ -65,7 +65,7 @@ impl Replace {
 
 /// Adds next steps to errors: a device that never signed in has no keys to replace, and an account
 /// has a device limit.
-fn unbound(fault: Fault) -> Fault {
+fn unbound(fault: CliError) -> CliError {
     fault
         .next_if(Code::NoIdentity, "run `messaging login`: this device has no keys to replace yet.")
         .next_if(

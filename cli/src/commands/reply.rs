@@ -11,12 +11,12 @@ use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::InboxStage;
 
-use super::send::{Letter, Purpose};
+use super::send::{MailOrTask, MessageArgs};
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::CliOutput;
 
 /// Reply to the newest message that you have read
 ///
@@ -30,7 +30,7 @@ use crate::render::Report;
 /// See also: messaging inbox, messaging read, messaging send
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Reply {
+pub(crate) struct ReplyArgs {
     /// Message text, or `-` to read standard input
     #[arg(value_name = "TEXT", allow_hyphen_values = true)]
     text: Option<String>,
@@ -42,17 +42,19 @@ pub(crate) struct Reply {
     mailbox: SessionName,
 }
 
-impl Reply {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ReplyArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        let key = Mailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
+        let key = CliMailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
         let list =
             ListItems { key, unread_only: false, limit: Count::clamped(u64::MAX), before: None };
         let items = link.call::<call::InboxList>(&list).await?.items;
         let newest = items.iter().find(|item| item.stage == InboxStage::Read).ok_or_else(|| {
-            Fault::new(Code::NotFound, "you have not read any of the recent messages")
+            CliError::new(Code::NotFound, "you have not read any of the recent messages")
                 .next("run `messaging read last`, then reply.")
         })?;
-        Letter::reply(newest, self.text, self.file, self.mailbox).send(context, Purpose::Mail).await
+        MessageArgs::reply(newest, self.text, self.file, self.mailbox)
+            .send(context, MailOrTask::Mail)
+            .await
     }
 }

@@ -7,10 +7,10 @@ mod decide;
 mod list;
 mod show;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
-pub(super) use decide::{Allow, Deny};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
+pub(super) use decide::{AllowArgs, DenyArgs};
 
 /// Answer your agents' permission prompts, and requests from other people
 ///
@@ -24,19 +24,19 @@ pub(super) use decide::{Allow, Deny};
 /// See also: messaging grant, messaging notices
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
-pub(crate) enum Request {
+pub(crate) enum RequestCommand {
     #[command(alias = "ls")]
-    List(list::List),
-    Show(show::Show),
-    Once(answer::Once),
-    Always(answer::Always),
-    Accept(answer::Accept),
-    Decline(answer::Decline),
-    Block(answer::Block),
+    List(list::RequestListArgs),
+    Show(show::RequestShowArgs),
+    Once(answer::RequestOnceArgs),
+    Always(answer::RequestAlwaysArgs),
+    Accept(answer::RequestAcceptArgs),
+    Decline(answer::RequestDeclineArgs),
+    Block(answer::RequestBlockArgs),
 }
 
-impl Request {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl RequestCommand {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self {
             Self::List(command) => command.run(context).await,
             Self::Show(command) => command.run(context).await,

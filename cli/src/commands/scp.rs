@@ -10,10 +10,10 @@ use messaging_runtime::log::{Level, Logger};
 use messaging_scp::{Failure, Options, Protocol};
 use serde_json::{Value, json};
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::CliOutput;
 
 /// Serve clients of the Swarm Communication Protocol (SCP)
 ///
@@ -26,8 +26,8 @@ use crate::render::Report;
 /// See also: messaging config, messaging agents
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
-pub(crate) enum Scp {
-    Serve(Serve),
+pub(crate) enum ScpCommand {
+    Serve(ScpServeArgs),
     /// Show the running servers, what they serve, and what differs from SCP
     ///
     /// Examples:
@@ -50,7 +50,7 @@ pub(crate) enum Scp {
 /// See also: messaging scp status, messaging config set
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Serve {
+pub(crate) struct ScpServeArgs {
     /// Speak this protocol: kyora-relay/1 or scp/1
     #[arg(long, value_name = "NAME", default_value = "kyora-relay/1")]
     protocol: Protocol,
@@ -62,8 +62,8 @@ pub(crate) struct Serve {
     ignore_policy: bool,
 }
 
-impl Serve {
-    pub(crate) fn run(&self, context: &Context) -> Result<ExitCode, Fault> {
+impl ScpServeArgs {
+    pub(crate) fn run(&self, context: &CliContext) -> Result<ExitCode, CliError> {
         let home = context.home()?;
         let is_child = follow::parent_if_asked();
         let log = is_child
@@ -71,9 +71,10 @@ impl Serve {
             .flatten()
             .unwrap_or_else(|| Logger::stderr(Level::Info));
         log.install();
-        let mailbox = Mailbox::of(context, None)?;
-        let mailbox =
-            Box::new(move || Mailbox::registration(mailbox.key().ok()?, mailbox.name.clone()).ok());
+        let mailbox = CliMailbox::of(context, None)?;
+        let mailbox = Box::new(move || {
+            CliMailbox::registration(mailbox.key().ok()?, mailbox.name.clone()).ok()
+        });
         let place = context.place()?;
         let protocol = self.protocol;
         let folder = self.dir.clone();
@@ -91,13 +92,13 @@ impl Serve {
                 if is_child {
                     log.write(Level::Error, "scp.failed", &[("error", message.as_str().into())]);
                 }
-                Fault::new(code, message).next(next)
+                CliError::new(code, message).next(next)
             },
         )
     }
 }
 
-pub(super) fn status(context: &Context) -> Result<Report, Fault> {
+pub(super) fn status(context: &CliContext) -> Result<CliOutput, CliError> {
     let servers = messaging_scp::servers(&context.home()?);
     let describe = |server: &Value| {
         let text = |name: &str| one_line(server[name].as_str().unwrap_or_default(), 4_096);
@@ -127,7 +128,7 @@ pub(super) fn status(context: &Context) -> Result<Report, Fault> {
         )
     };
     let text = servers.iter().map(describe).reduce(|all, one| all + "\n" + &one);
-    Ok(Report::new(
+    Ok(CliOutput::new(
         json!({"servers": servers}),
         text.unwrap_or_else(|| {
             "No SCP server is running. Start one with `messaging scp serve`.\n".to_owned()

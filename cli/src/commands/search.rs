@@ -8,12 +8,12 @@ use messaging_ipc::params::conv::Search as Params;
 use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::ChatLine;
 
-use crate::address::Recipient;
+use crate::address::CliRecipient;
 use crate::commands::chat::transcript::author;
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Cell, Report, Table, when};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, OutputTable, TableCell, when};
 
 /// Search your chat messages
 ///
@@ -28,7 +28,7 @@ use crate::render::{Cell, Report, Table, when};
 /// See also: messaging mail search, messaging chat, messaging agents read
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Search {
+pub(crate) struct SearchArgs {
     /// Words to search for
     #[arg(value_name = "QUERY", value_parser = query, allow_hyphen_values = true)]
     query: Str<1, 256>,
@@ -44,9 +44,9 @@ fn query(text: &str) -> Result<Str<1, 256>, &'static str> {
     Str::new(text.to_owned()).map_err(|_| "1 to 256 characters")
 }
 
-impl Search {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let within = self.within.as_deref().map(Recipient::parse).transpose()?;
+impl SearchArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let within = self.within.as_deref().map(CliRecipient::parse).transpose()?;
         let link = context.connect().await?;
         let conversation = match within {
             Some(within) => Some(within.room(&link).await?),
@@ -56,12 +56,12 @@ impl Search {
         let search = Params { query: self.query, conversation, limit };
         let found = link.call::<call::Search>(&search).await?;
         let mut table =
-            Table::new(&["WITH", "SEQ", "WHEN", "WHO", "TEXT"], "No chat messages found.");
+            OutputTable::new(&["WITH", "SEQ", "WHEN", "WHO", "TEXT"], "No chat messages found.");
         let names = Names::of(&link, &found.hits).await;
         for hit in &found.hits {
             table.row(row(context, &names, hit));
         }
-        let report = Report::of(&found, table.render(&context.screen));
+        let report = CliOutput::of(&found, table.render(&context.screen));
         Ok(if found.hits.is_empty() {
             report.noting(
                 "To search agents' mail, use `messaging mail search`. Chat messages are kept for \
@@ -75,12 +75,12 @@ impl Search {
     }
 }
 
-fn row(context: &Context, names: &Names, hit: &ChatLine) -> [Cell; 5] {
+fn row(context: &CliContext, names: &Names, hit: &ChatLine) -> [TableCell; 5] {
     [
-        Cell::new(names.room(&hit.conversation)),
-        Cell::new(hit.seq.to_string()),
-        Cell::new(when(&context.screen, hit.at)),
-        Cell::new(author(names, hit)),
-        Cell::peer(&hit.text),
+        TableCell::new(names.room(&hit.conversation)),
+        TableCell::new(hit.seq.to_string()),
+        TableCell::new(when(&context.screen, hit.at)),
+        TableCell::new(author(names, hit)),
+        TableCell::peer(&hit.text),
     ]
 }

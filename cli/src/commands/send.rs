@@ -30,13 +30,13 @@ use messaging_ipc::shapes::{InboxItem, Part, Relation, SendResult, TaskOrMessage
 use tokio::time::{Instant, timeout_at};
 
 use super::workers::follow_up;
-use crate::address::Recipient;
-use crate::context::{Context, Link};
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::item::Item;
-use crate::mailbox::Mailbox;
-use crate::render::Report;
+use crate::address::CliRecipient;
+use crate::context::{CliContext, DaemonLink};
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::item::MailboxItemRef;
+use crate::mailbox::CliMailbox;
+use crate::render::CliOutput;
 use crate::{body, complete, files, waiting};
 pub(in crate::commands) use outcome::{advice, report};
 use unknown::{or_agents, or_other};
@@ -59,9 +59,9 @@ use unknown::{or_agents, or_other};
 /// See also: messaging ask, messaging inbox, messaging task send, messaging contact list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Send {
+pub(crate) struct SendArgs {
     #[command(flatten)]
-    letter: Letter,
+    letter: MessageArgs,
     /// Send the message as a task (agents only)
     #[arg(long)]
     task: bool,
@@ -72,7 +72,7 @@ pub(crate) struct Send {
 
 /// What is sent, and to whom.
 #[derive(Debug, clap::Args)]
-pub(in crate::commands) struct Letter {
+pub(in crate::commands) struct MessageArgs {
     /// Recipient: your <agent>[@device], <person>/<agent>, <person>, #<channel>, me, group:<name>, group:all or tree:children
     #[arg(value_name = "TO", add = ArgValueCompleter::new(complete::recipients))]
     to: String,
@@ -87,7 +87,7 @@ pub(in crate::commands) struct Letter {
     file: Vec<PathBuf>,
     /// Reply to this message id; for mail, the end of the id also works, or `last` once the message is read
     #[arg(long, value_name = "ID")]
-    reply: Option<Item>,
+    reply: Option<MailboxItemRef>,
     /// Set the A2A context id (agents only)
     #[arg(long, value_name = "ID")]
     context: Option<String>,
@@ -105,7 +105,7 @@ pub(in crate::commands) struct Letter {
     key: Option<String>,
     /// Wait until the message is delivered, read or replied to, for 60 seconds or --timeout (agents only)
     #[arg(long, value_name = "STAGE", num_args = 0..=1, require_equals = true, default_missing_value = "delivered")]
-    wait: Option<Wanted>,
+    wait: Option<AwaitedDeliveryStage>,
     /// Send from this mailbox [default: cli]
     #[arg(long = "as", value_name = "NAME", add = ArgValueCompleter::new(complete::mailboxes))]
     mailbox: Option<SessionName>,
@@ -113,7 +113,7 @@ pub(in crate::commands) struct Letter {
 
 /// The delivery stage that a send waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Wanted {
+enum AwaitedDeliveryStage {
     /// The message is on the recipient's device.
     Delivered,
     /// The agent has read the message.
@@ -130,7 +130,7 @@ pub(in crate::commands) const JUDGED: &str =
 
 /// The kind of item sent to an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::commands) enum Purpose {
+pub(in crate::commands) enum MailOrTask {
     /// A plain message.
     Mail,
     /// A task, optionally a subtask of another.
@@ -140,15 +140,15 @@ pub(in crate::commands) enum Purpose {
     },
 }
 
-impl Send {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl SendArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let Self { letter, task, on_behalf } = self;
-        let purpose = if task { Purpose::Task { on_behalf } } else { Purpose::Mail };
+        let purpose = if task { MailOrTask::Task { on_behalf } } else { MailOrTask::Mail };
         letter.send(context, purpose).await
     }
 }
 
-impl Letter {
+impl MessageArgs {
     /// Creates a plain chat message from the person, with no options.
     pub(in crate::commands) fn line_to(to: String, text: String) -> Self {
         Self { is_question: false, ..Self::question(to, Some(text), Vec::new(), None, None) }
@@ -166,7 +166,7 @@ impl Letter {
             .address
             .as_ref()
             .map_or_else(|| item.from.person.to_string(), ToString::to_string);
-        let reply = Some(Item(Reference::Whole(item.id)));
+        let reply = Some(MailboxItemRef(Reference::Whole(item.id)));
         Self { reply, is_question: false, ..Self::question(to, text, file, None, Some(mailbox)) }
     }
 
@@ -202,9 +202,9 @@ impl Letter {
     /// Sends the message.
     pub(in crate::commands) async fn send(
         mut self,
-        context: &Context,
-        purpose: Purpose,
-    ) -> Result<Report, Fault> {
+        context: &CliContext,
+        purpose: MailOrTask,
+    ) -> Result<CliOutput, CliError> {
         if self.stdin {
             self.text = Some(body::with_stdin(context, self.text).await?);
         }
@@ -212,12 +212,12 @@ impl Letter {
             return broadcast::send(context, self, purpose).await;
         }
         let to = match purpose {
-            Purpose::Mail => Recipient::parse_any(context, &self.to).await?,
-            Purpose::Task { .. } => Recipient::parse_agent(context, &self.to).await?,
+            MailOrTask::Mail => CliRecipient::parse_any(context, &self.to).await?,
+            MailOrTask::Task { .. } => CliRecipient::parse_agent(context, &self.to).await?,
         };
         match purpose {
             _ if to.is_agent() => self.mail(context, to, purpose).await,
-            Purpose::Mail => {
+            MailOrTask::Mail => {
                 let typed = input::address(&self.to);
                 match self.send_line(context, to).await {
                     Err(fault) if fault.code == Code::NotFound => {
@@ -226,7 +226,7 @@ impl Letter {
                     sent => sent,
                 }
             }
-            Purpose::Task { .. } => Err(Fault::usage(
+            MailOrTask::Task { .. } => Err(CliError::usage(
                 "a task needs an agent, but the address is a person or a channel",
                 "name an agent, as in bob/api.",
             )),
@@ -235,39 +235,41 @@ impl Letter {
 
     async fn mail(
         self,
-        context: &Context,
-        to: Recipient,
-        purpose: Purpose,
-    ) -> Result<Report, Fault> {
+        context: &CliContext,
+        to: CliRecipient,
+        purpose: MailOrTask,
+    ) -> Result<CliOutput, CliError> {
         let wanted = self.wait;
         let answers = self.reply.is_some();
-        let is_mail = purpose == Purpose::Mail;
-        let Posted { mut link, key, mut result } =
+        let is_mail = purpose == MailOrTask::Mail;
+        let SubmittedMessage { mut link, key, mut result } =
             self.post(context, to, purpose, wanted.is_some()).await?;
         // This refusal is from the local judge: a recipient's `refused` arrives later, as a
         // receipt.
         if result.code == Some(Code::Refused) {
             let to = link.names(&result.to).await.typed(&result.to);
-            let report = Report::of(
+            let report = CliOutput::of(
                 &result,
                 format!("not sent to {to}: refused by the judge on this device\n"),
             );
-            return Ok(Report { exit: Exit::of(Code::Refused), ..report }.noting(JUDGED));
+            return Ok(CliOutput { exit: CliExitCode::of(Code::Refused), ..report }.noting(JUDGED));
         }
-        let mut exit = Exit::Done;
+        let mut exit = CliExitCode::Done;
         if let Some(wanted) = wanted {
             let until = Instant::now() + context.globals.timeout.map_or(WAIT, Duration::from_secs);
             let mut results = [&mut result];
             let waiting = follow(&mut link, &key, &mut results, wanted, until);
             if !context.step("waiting for the recipient", waiting).await {
-                exit = Exit::WaitEnded;
+                exit = CliExitCode::WaitEnded;
             }
         }
         // Only a finished worker turns a message into a task.
         if is_mail && let Some(task) = result.task_id {
             let name = result.to.split(['/', '@']).nth(1).unwrap_or_default();
-            let report =
-                Report { exit, ..Report::of(&result, format!("continued {name}\ntask {task}\n")) };
+            let report = CliOutput {
+                exit,
+                ..CliOutput::of(&result, format!("continued {name}\ntask {task}\n"))
+            };
             return Ok(report.noting(format!("Next: `messaging wait {name}` prints its result.")));
         }
 
@@ -290,15 +292,15 @@ impl Letter {
     /// Sends the message to an agent. If `follows` is set, also subscribes to its delivery events.
     pub(in crate::commands) async fn post(
         self,
-        context: &Context,
-        to: Recipient,
-        purpose: Purpose,
+        context: &CliContext,
+        to: CliRecipient,
+        purpose: MailOrTask,
         follows: bool,
-    ) -> Result<Posted<'_>, Fault> {
+    ) -> Result<SubmittedMessage<'_>, CliError> {
         let (draft, body) = self.draft(context).await?;
         let link = context.connect().await?;
         let to = to.resolve(&link).await?;
-        let key = Mailbox::of(context, self.mailbox.as_ref())?.open(&link).await?;
+        let key = CliMailbox::of(context, self.mailbox.as_ref())?.open(&link).await?;
         let reply_to = match &self.reply {
             Some(item) => Some(item.message(&link, &key, false).await?),
             None => None,
@@ -309,8 +311,8 @@ impl Letter {
         }
 
         let (kind, on_behalf_of) = match purpose {
-            Purpose::Mail => (None, None),
-            Purpose::Task { on_behalf } => (
+            MailOrTask::Mail => (None, None),
+            MailOrTask::Task { on_behalf } => (
                 Some(TaskOrMessage::Task),
                 on_behalf.map(|task_id| OnBehalfOf { task_id, scope: None, max_depth: None }),
             ),
@@ -339,7 +341,7 @@ impl Letter {
         };
 
         match sent.await {
-            Ok(sent) => Ok(Posted { link, key, result: one(sent)? }),
+            Ok(sent) => Ok(SubmittedMessage { link, key, result: one(sent)? }),
             Err(fault) if fault.code == Code::UnknownSession && fault.source.is_some() => {
                 Err(or_agents(&link, fault, &to).await)
             }
@@ -350,9 +352,9 @@ impl Letter {
     /// Sends the message as a chat message to a person or a channel.
     pub(in crate::commands) async fn send_line(
         self,
-        context: &Context,
-        to: Recipient,
-    ) -> Result<Report, Fault> {
+        context: &CliContext,
+        to: CliRecipient,
+    ) -> Result<CliOutput, CliError> {
         let agents_only = [
             (self.context.is_some(), "--context"),
             (self.no_wake, "--no-wake"),
@@ -361,16 +363,16 @@ impl Letter {
             (self.mailbox.is_some(), "--as"),
         ];
         if let Some((_, option)) = agents_only.iter().find(|(given, _)| *given) {
-            return Err(Fault::usage(
+            return Err(CliError::usage(
                 format!("{option} needs an agent, but the address is a person or a channel"),
                 "name an agent, as in bob/api, or omit the option.",
             ));
         }
 
         let thread = match self.reply {
-            Some(Item(Reference::Whole(id))) => Some(id),
+            Some(MailboxItemRef(Reference::Whole(id))) => Some(id),
             Some(_) => {
-                return Err(Fault::usage(
+                return Err(CliError::usage(
                     "replying to a chat message needs its full id",
                     "get the id from `messaging chat --ids`.",
                 ));
@@ -384,7 +386,7 @@ impl Letter {
             attached.iter().map(|file| file.name.clone()).reduce(|all, name| all + ", " + &name);
         let text = body::line(context, self.text.or(names)).await?;
         let text = Str::new(text).map_err(|_| {
-            Fault::usage("a chat message cannot be empty", "give the message text.")
+            CliError::usage("a chat message cannot be empty", "give the message text.")
         })?;
 
         let link = context.connect().await?;
@@ -392,7 +394,7 @@ impl Letter {
             |fault| if_unknown(fault, self.key.as_deref(), "look for it with `messaging chat`");
         if let Caller::Agent(agent) = link.caller() {
             // In an agent's shell, the message is sent and labelled as that agent's.
-            let (key, name) = Mailbox::of_agent(&link, agent).await?;
+            let (key, name) = CliMailbox::of_agent(&link, agent).await?;
             let to = to.resolve(&link).await?;
             let stored = files::store(
                 context,
@@ -419,9 +421,14 @@ impl Letter {
             )
             .await?)?;
             let head = format!("{} as the agent {name}", input::address(&self.to));
-            return Ok(
-                line_report(context, &link, Report::of(&sent, ""), sent.envelope_id, &head).await
-            );
+            return Ok(line_report(
+                context,
+                &link,
+                CliOutput::of(&sent, ""),
+                sent.envelope_id,
+                &head,
+            )
+            .await);
         }
 
         let conversation = to.room(&link).await?;
@@ -447,7 +454,7 @@ impl Letter {
         .await?;
 
         let head = input::address(&self.to);
-        let report = line_report(context, &link, Report::of(&sent, ""), sent.id, &head).await;
+        let report = line_report(context, &link, CliOutput::of(&sent, ""), sent.id, &head).await;
         Ok(match stranger(&link, &sent.conversation).await {
             Some(email) => report.noting(format!(
                 "{email} is not a contact, so the message will probably be refused.\n\
@@ -460,9 +467,9 @@ impl Letter {
 
 /// A message that was handed to the daemon.
 #[derive(Debug)]
-pub(in crate::commands) struct Posted<'a> {
+pub(in crate::commands) struct SubmittedMessage<'a> {
     /// The connection that it was sent on.
-    pub(in crate::commands) link: Link<'a>,
+    pub(in crate::commands) link: DaemonLink<'a>,
     /// The session that sent it.
     pub(in crate::commands) key: SessionKey,
     /// The delivery status so far.
@@ -472,12 +479,12 @@ pub(in crate::commands) struct Posted<'a> {
 /// Reports the status of chat message `id`. `head` is the recipient as shown in the report. While
 /// the relay is unreachable, the message is only queued.
 async fn line_report(
-    context: &Context,
-    link: &Link<'_>,
-    sent: Report,
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    sent: CliOutput,
     id: Ulid,
     head: &str,
-) -> Report {
+) -> CliOutput {
     if let Some(waiting) = waiting::after_send(link, id).await {
         return waiting::report(&context.screen, sent, head, &waiting);
     }
@@ -486,12 +493,12 @@ async fn line_report(
     } else {
         format!("sent to {head}\n")
     };
-    Report { text, ..sent }
+    CliOutput { text, ..sent }
 }
 
 /// Returns the email of the other person in a conversation, if they are neither a colleague nor a
 /// contact.
-async fn stranger(link: &Link<'_>, room: &Room) -> Option<String> {
+async fn stranger(link: &DaemonLink<'_>, room: &Room) -> Option<String> {
     let person = match room {
         Room::Dm(person) if person.is_hosted() => person.clone(),
         _ => return None,
@@ -507,7 +514,7 @@ pub(in crate::commands) const CHECK_SENT: &str = "look for it with `messaging se
 /// Rewrites a send failure if the daemon may have completed the call. The suggested next step is to
 /// retry with the same idempotency `key`. Without a key, it is to follow the `check` hint before
 /// retrying.
-pub(in crate::commands) fn if_unknown(fault: Fault, key: Option<&str>, check: &str) -> Fault {
+pub(in crate::commands) fn if_unknown(fault: CliError, key: Option<&str>, check: &str) -> CliError {
     let first = match fault.code {
         Code::DaemonUnavailable => "run `messaging daemon start`",
         Code::Internal => "run `messaging doctor`",
@@ -520,21 +527,21 @@ pub(in crate::commands) fn if_unknown(fault: Fault, key: Option<&str>, check: &s
         None => format!("{first}, then {check} before you repeat the command."),
     };
     let message = format!("outcome unknown ({}): the message may have been sent", fault.message);
-    Fault { message: message.into(), ..fault }.next(remedy)
+    CliError { message: message.into(), ..fault }.next(remedy)
 }
 
 /// Returns the single result of a send.
-pub(in crate::commands) fn one(sent: Sent) -> Result<SendResult, Fault> {
-    let none = || Fault::new(Code::Internal, "the daemon did not report the message's status");
+pub(in crate::commands) fn one(sent: Sent) -> Result<SendResult, CliError> {
+    let none = || CliError::new(Code::Internal, "the daemon did not report the message's status");
     sent.results.into_iter().next().ok_or_else(none)
 }
 
 fn printable<const MIN: usize, const MAX: usize>(
     option: &str,
     text: &str,
-) -> Result<Printable<MIN, MAX>, Fault> {
+) -> Result<Printable<MIN, MAX>, CliError> {
     Printable::parse(text).map_err(|_| {
-        Fault::usage(
+        CliError::usage(
             format!("invalid value for {option}"),
             format!("use {MIN} to {MAX} printable ASCII characters."),
         )
@@ -544,16 +551,16 @@ fn printable<const MIN: usize, const MAX: usize>(
 /// Waits until each message reaches the wanted stage or a final one, such as a refusal. Returns
 /// false on timeout.
 async fn follow(
-    link: &mut Link<'_>,
+    link: &mut DaemonLink<'_>,
     key: &SessionKey,
     results: &mut [&mut SendResult],
-    wanted: Wanted,
+    wanted: AwaitedDeliveryStage,
     until: Instant,
 ) -> bool {
     let goal = match wanted {
-        Wanted::Delivered => Stage::Delivered,
-        Wanted::Read => Stage::Read,
-        Wanted::Replied => Stage::Replied,
+        AwaitedDeliveryStage::Delivered => Stage::Delivered,
+        AwaitedDeliveryStage::Read => Stage::Read,
+        AwaitedDeliveryStage::Replied => Stage::Replied,
     };
     loop {
         let is_far =
@@ -602,15 +609,20 @@ mod tests {
 
     #[test]
     fn a_send_says_when_it_will_be_seen() {
-        let report =
-            report(&sent(Stage::Accepted, None, Some(Expect::NextTurn)), TO, Exit::Done, false);
+        let report = report(
+            &sent(Stage::Accepted, None, Some(Expect::NextTurn)),
+            TO,
+            CliExitCode::Done,
+            false,
+        );
         assert_eq!(report.text, "accepted to alice/api@laptop (will see it at its next turn)\n");
-        assert_eq!(report.exit, Exit::Done);
+        assert_eq!(report.exit, CliExitCode::Done);
     }
 
     #[test]
     fn what_is_held_is_not_said_to_be_seen() {
-        let report = report(&sent(Stage::Held, None, Some(Expect::OnRead)), TO, Exit::Done, false);
+        let report =
+            report(&sent(Stage::Held, None, Some(Expect::OnRead)), TO, CliExitCode::Done, false);
         assert_eq!(report.text, "waiting for approval to reach alice/api@laptop\n");
     }
 
@@ -618,23 +630,23 @@ mod tests {
     fn a_task_is_told_by_its_id() {
         let mut task = sent(Stage::Accepted, None, None);
         task.task_id = Some(task.envelope_id);
-        let report = report(&task, TO, Exit::Done, false);
+        let report = report(&task, TO, CliExitCode::Done, false);
         assert_eq!(report.text, "accepted to alice/api@laptop\ntask 01ARZ3NDEKTSV4RRFFQ69G5FAV\n");
     }
 
     #[test]
     fn a_rejected_send_has_its_codes_status_and_remedy() {
         let report =
-            report(&sent(Stage::Rejected, Some(Code::Refused), None), TO, Exit::Done, false);
+            report(&sent(Stage::Rejected, Some(Code::Refused), None), TO, CliExitCode::Done, false);
         assert_eq!(report.text, "rejected by alice/api@laptop: refused\n");
-        assert_eq!(report.exit, Exit::Refused);
+        assert_eq!(report.exit, CliExitCode::Refused);
         assert_eq!(report.note.as_deref(), Some("Next: contact the person another way."));
     }
 
     #[test]
     fn a_wait_that_ended_has_its_own_status() {
-        let report = report(&sent(Stage::Delivered, None, None), TO, Exit::WaitEnded, false);
-        assert_eq!(report.exit, Exit::WaitEnded);
+        let report = report(&sent(Stage::Delivered, None, None), TO, CliExitCode::WaitEnded, false);
+        assert_eq!(report.exit, CliExitCode::WaitEnded);
         assert_eq!(report.json["stage"], "delivered");
     }
 }

@@ -12,11 +12,11 @@ use messaging_ipc::results::inbox::SentItem;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::EntryCursor;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::{Cell, Report, Table, when};
-use crate::screen::Style;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::{CliOutput, OutputTable, TableCell, when};
+use crate::screen::TextStyle;
 use crate::{complete, waiting};
 
 /// List the messages that you sent to agents, newest first
@@ -32,7 +32,7 @@ use crate::{complete, waiting};
 /// See also: messaging read, messaging inbox, messaging send
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Sent {
+pub(crate) struct SentArgs {
     /// Show only messages that were seen but not answered
     #[arg(long)]
     unanswered: bool,
@@ -47,10 +47,10 @@ pub(crate) struct Sent {
     mailbox: SessionName,
 }
 
-impl Sent {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl SentArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        let key = Mailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
+        let key = CliMailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
         let list = ListSent {
             key,
             unanswered: self.unanswered,
@@ -59,12 +59,12 @@ impl Sent {
         };
         let page = link.call::<call::SentList>(&list).await?;
         let empty = if self.unanswered { "No unanswered messages." } else { "Nothing sent." };
-        let mut table = Table::new(&["ID", "TO", "STAGE", "AGE", "TEXT"], empty);
+        let mut table = OutputTable::new(&["ID", "TO", "STAGE", "AGE", "TEXT"], empty);
         let names = link.names(&page.items).await;
         for item in &page.items {
             table.row(row(context, &names, item));
         }
-        let report = Report::of(&page, table.render(&context.screen));
+        let report = CliOutput::of(&page, table.render(&context.screen));
 
         let mut delays = BTreeMap::new();
         for item in &page.items {
@@ -84,19 +84,19 @@ impl Sent {
     }
 }
 
-fn row(context: &Context, names: &Names, item: &SentItem) -> [Cell; 5] {
-    let style = if item.stage.is_final() { Style::Dim } else { Style::Plain };
+fn row(context: &CliContext, names: &Names, item: &SentItem) -> [TableCell; 5] {
+    let style = if item.stage.is_final() { TextStyle::Dim } else { TextStyle::Plain };
     let stage = match (item.waiting, item.code) {
         (Some(waiting), _) => format!("waiting: {}", waiting.code),
         (None, Some(code)) => format!("{}: {code}", item.stage.as_str()),
         (None, None) => item.stage.as_str().to_owned(),
     };
-    let text = item.preview.as_ref().map_or_else(Cell::empty, Cell::peer);
+    let text = item.preview.as_ref().map_or_else(TableCell::empty, TableCell::peer);
     [
-        Cell::id(item.id).styled(style),
-        Cell::new(names.address(&item.to)).styled(style),
-        Cell::new(stage).styled(style),
-        Cell::new(when(&context.screen, item.at)).styled(style),
+        TableCell::id(item.id).styled(style),
+        TableCell::new(names.address(&item.to)).styled(style),
+        TableCell::new(stage).styled(style),
+        TableCell::new(when(&context.screen, item.at)).styled(style),
         text.styled(style),
     ]
 }

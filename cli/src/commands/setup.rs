@@ -15,9 +15,9 @@ use messaging_harness::version::Version;
 use messaging_worker::Preset;
 use serde_json::{Value, json};
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{self, Report};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{self, CliOutput};
 
 /// Add the messaging tools to a coding harness, or remove them
 ///
@@ -35,7 +35,7 @@ use crate::render::{self, Report};
 /// See also: messaging doctor, messaging agents
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Setup {
+pub(crate) struct SetupArgs {
     /// Harness to configure
     #[arg(value_name = "HARNESS", value_parser = crate::input::harness(|_| true))]
     harness: Harness,
@@ -86,14 +86,14 @@ pub(crate) struct Setup {
     persons: Vec<PersonId>,
 }
 
-impl Setup {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl SetupArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let places = places(context)?;
         self.check_options(&places)?;
         let scope = match &self.project {
             Some(folder) => Scope::Project(
                 std::path::absolute(folder)
-                    .map_err(|_| Fault::usage("the project path is empty", "give a folder."))?,
+                    .map_err(|_| CliError::usage("the project path is empty", "give a folder."))?,
             ),
             None => Scope::User,
         };
@@ -102,7 +102,7 @@ impl Setup {
             && let Some((why, next)) = too_old(self.harness, version(context, self.harness).await)
         {
             return Err(
-                Fault::new(Code::InvalidState, format!("{why}; nothing was changed")).next(next)
+                CliError::new(Code::InvalidState, format!("{why}; nothing was changed")).next(next)
             );
         }
 
@@ -132,7 +132,7 @@ impl Setup {
             }
         };
         if !context.confirm(&sentence).await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
 
         plan.apply().map_err(fault)?;
@@ -165,10 +165,10 @@ impl Setup {
     /// Returns the settings that `messaging init` writes. Keeps the existing name, channels,
     /// persons, `--workers` and permissions.
     pub(super) fn recommended(
-        context: &Context,
+        context: &CliContext,
         harness: Harness,
         installed: &Installed,
-    ) -> Result<Want, Fault> {
+    ) -> Result<Want, CliError> {
         let earlier = Self::as_chosen(harness, &installed.into());
         let setup = Self {
             name_from_folder: earlier.name.is_none(),
@@ -208,22 +208,22 @@ impl Setup {
     }
 
     /// Refuses an option that the harness does not support.
-    fn check_options(&self, places: &Places) -> Result<(), Fault> {
+    fn check_options(&self, places: &Places) -> Result<(), CliError> {
         let row = self.harness.row();
         let abilities = Abilities::of(self.harness, places);
         let is_all_plugin = abilities.is_all_plugin;
         if self.no_hooks && (is_all_plugin || (self.allow && row.hooks.allow.is_some())) {
             let what = if is_all_plugin { "the tools" } else { "--allow" };
             let message = format!("in {}, the hooks also provide {what}", row.title);
-            return Err(Fault::usage(message, "omit --no-hooks."));
+            return Err(CliError::usage(message, "omit --no-hooks."));
         }
         if self.allow_shell && !abilities.can_allow_shell {
             let message = format!("--allow-shell is not supported for {}", self.harness.title());
-            return Err(Fault::usage(message, "omit it: only Codex's sandbox needs it."));
+            return Err(CliError::usage(message, "omit it: only Codex's sandbox needs it."));
         }
         if self.hide_home && !abilities.can_hide_home {
             let message = format!("--hide-home is not supported for {}", self.harness.title());
-            return Err(Fault::usage(
+            return Err(CliError::usage(
                 message,
                 "omit it: it is for Codex. Claude Code is always denied the home.",
             ));
@@ -234,13 +234,13 @@ impl Setup {
             (_, true) => "--wake",
             _ => return Ok(()),
         };
-        Err(Fault::usage(
+        Err(CliError::usage(
             format!("{option} is not supported for {}", self.harness.title()),
             format!("omit {option}; it works with {}.", Preset::names().join(", ")),
         ))
     }
 
-    pub(super) fn want(&self, context: &Context, scope: &Scope) -> Result<Want, Fault> {
+    pub(super) fn want(&self, context: &CliContext, scope: &Scope) -> Result<Want, CliError> {
         let shared = matches!(scope, Scope::Project(_));
         let program = |name: &str| match shared {
             // A shared project file must not contain this device's paths.
@@ -262,7 +262,7 @@ impl Setup {
         };
         if let Some(path) = path {
             let path = path.to_str().map(str::to_owned).ok_or_else(|| {
-                Fault::usage(
+                CliError::usage(
                     "the home's path is not valid UTF-8",
                     "choose another home with --home.",
                 )
@@ -270,7 +270,7 @@ impl Setup {
             place = vec![option.to_owned(), path];
         }
         if self.start_daemon && option == "--run" {
-            return Err(Fault::usage(
+            return Err(CliError::usage(
                 "--start-daemon cannot start a daemon with a separate socket folder",
                 "omit --start-daemon: the host starts that daemon.",
             ));
@@ -360,7 +360,7 @@ impl Setup {
         server
     }
 
-    fn report(&self, plan: &Plan, done: bool, text: String) -> Report {
+    fn report(&self, plan: &Plan, done: bool, text: String) -> CliOutput {
         let changes: Vec<Value> = plan
             .changes
             .iter()
@@ -371,7 +371,7 @@ impl Setup {
             })
             .collect();
         let json = json!({"harness": self.harness.name(), "done": done, "changes": changes});
-        Report::new(json, text)
+        CliOutput::new(json, text)
     }
 }
 
@@ -405,12 +405,12 @@ pub(super) fn permissions(want: &Want) -> Vec<String> {
     lines.into_iter().filter(|(applies, _)| *applies).map(|(_, line)| line.to_owned()).collect()
 }
 
-pub(super) fn places(context: &Context) -> Result<Places, Fault> {
+pub(super) fn places(context: &CliContext) -> Result<Places, CliError> {
     let environment = &context.environment;
     let user = environment
         .user
         .clone()
-        .ok_or_else(|| Fault::usage("cannot find the user's home folder", "set HOME."))?;
+        .ok_or_else(|| CliError::usage("cannot find the user's home folder", "set HOME."))?;
     Ok(Places {
         config: environment.config.clone().unwrap_or_else(|| user.join(".config")),
         moved: environment.moved.clone(),
@@ -421,7 +421,7 @@ pub(super) fn places(context: &Context) -> Result<Places, Fault> {
 }
 
 /// Returns the version of an installed harness, if it tells.
-pub(super) async fn version(context: &Context, harness: Harness) -> Option<Version> {
+pub(super) async fn version(context: &CliContext, harness: Harness) -> Option<Version> {
     Version::installed(harness, context.environment.path.as_ref()?).await
 }
 
@@ -442,13 +442,13 @@ pub(super) fn too_old(harness: Harness, version: Option<Version>) -> Option<(Str
 }
 
 /// Looks a program up on PATH.
-pub(super) fn on_path(context: &Context, name: &str) -> Option<PathBuf> {
+pub(super) fn on_path(context: &CliContext, name: &str) -> Option<PathBuf> {
     messaging_runtime::program::on_path(context.environment.path.as_ref()?, name)
 }
 
 /// Returns a program's path. Prefers the first match on PATH, which survives a package upgrade,
 /// over the one beside this program.
-fn found(context: &Context, name: &str) -> Result<String, Fault> {
+fn found(context: &CliContext, name: &str) -> Result<String, CliError> {
     // Look for the executable's exact file name, because harnesses cannot start the batch files
     // that npm puts on PATH on Windows.
     let file = messaging_runtime::program::file_name(name);
@@ -456,7 +456,7 @@ fn found(context: &Context, name: &str) -> Result<String, Fault> {
         || Some(messaging_runtime::program::lasting_path(None, name).ok()?.with_file_name(&file));
     let found = on_path(context, &file).or_else(|| beside().filter(|file| file.is_file()));
     found.and_then(|file| file.to_str().map(str::to_owned)).ok_or_else(|| {
-        Fault::new(Code::NotFound, format!("{name} is neither on PATH nor beside this program"))
+        CliError::new(Code::NotFound, format!("{name} is neither on PATH nor beside this program"))
             .next("install it, or put it on PATH.")
     })
 }
@@ -485,9 +485,9 @@ pub(super) fn path_of(path: &Path) -> String {
     render::line(&path.to_string_lossy())
 }
 
-pub(super) fn fault(trouble: Trouble) -> Fault {
+pub(super) fn fault(trouble: Trouble) -> CliError {
     let (message, next) = describe(trouble);
-    Fault::new(Code::InvalidState, format!("{message}; nothing was changed")).next(next)
+    CliError::new(Code::InvalidState, format!("{message}; nothing was changed")).next(next)
 }
 
 /// Returns a description of a file's problem, and the next step.
@@ -551,7 +551,7 @@ mod tests {
 
     #[test]
     fn the_server_is_told_which_harness_it_serves() {
-        let setup = Setup {
+        let setup = SetupArgs {
             harness: Harness::Gemini,
             project: None,
             remove: false,

@@ -15,9 +15,9 @@ use messaging_runtime::hosting::Hosting;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Back up the database and settings while the daemon runs
 ///
@@ -34,7 +34,7 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 #[group(required = true, multiple = false)]
-pub(crate) struct Snapshot {
+pub(crate) struct SnapshotArgs {
     /// Create the backup in this new folder
     #[arg(long, value_name = "DIR")]
     to: Option<PathBuf>,
@@ -50,14 +50,14 @@ const KEYCHAIN: &str = if cfg!(target_os = "macos") {
     ""
 };
 
-impl Snapshot {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl SnapshotArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let Some(to) = self.to else {
             let link = context.connect().await?;
             return release_snapshot(&link).await;
         };
 
-        let staged = Staged::make(&to)?;
+        let staged = TempBackupFolder::make(&to)?;
         // A large home takes a long time to snapshot.
         let link = context.connect_for(SNAPSHOT_TIMEOUT).await?;
         let taken = link.call::<call::DaemonSnapshot>(&Ask::default()).await;
@@ -67,7 +67,7 @@ impl Snapshot {
             fault.next_if(Code::InvalidState, next)
         })?;
         let Snapshotted::Held { folder, files, store_schema, at, .. } = taken else {
-            return Err(Fault::local(
+            return Err(CliError::local(
                 "the daemon did not create a snapshot",
                 "run `messaging doctor`.",
             ));
@@ -94,27 +94,27 @@ impl Snapshot {
         let json = json!({
             "folder": to.to_string_lossy(), "files": files, "storeSchema": store_schema, "at": at,
         });
-        Ok(Report::new(json, text))
+        Ok(CliOutput::new(json, text))
     }
 }
 
-async fn release_snapshot(link: &Link<'_>) -> Result<Report, Fault> {
+async fn release_snapshot(link: &DaemonLink<'_>) -> Result<CliOutput, CliError> {
     let done = link.call::<call::DaemonSnapshot>(&Ask { done: Some(True) }).await?;
     let released = matches!(done, Snapshotted::Released { released: true });
     let text = if released { "released the snapshot\n" } else { "no snapshot was held\n" };
-    Ok(Report::new(json!({"released": released}), text))
+    Ok(CliOutput::new(json!({"released": released}), text))
 }
 
 /// The backup folder under its temporary name. It is deleted on drop unless it is kept.
 #[derive(Debug)]
-struct Staged {
+struct TempBackupFolder {
     path: PathBuf,
 }
 
-impl Staged {
-    fn make(to: &Path) -> Result<Self, Fault> {
+impl TempBackupFolder {
+    fn make(to: &Path) -> Result<Self, CliError> {
         if fs::symlink_metadata(to).is_ok() {
-            return Err(Fault::usage(
+            return Err(CliError::usage(
                 "the folder already exists and will not be overwritten",
                 "choose another folder with --to.",
             ));
@@ -128,7 +128,7 @@ impl Staged {
         }
         match disk::create_private_folder(&path) {
             Ok(()) => Ok(Self { path }),
-            Err(error) if error.kind() == ErrorKind::AlreadyExists => Err(Fault::usage(
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => Err(CliError::usage(
                 "a backup to this folder is in progress, or was interrupted",
                 "if no backup is running, delete the folder whose name ends in .part.",
             )),
@@ -137,12 +137,12 @@ impl Staged {
     }
 
     /// Copies and verifies the files, then copies the manifest.
-    fn fill(&self, from: &Path, files: &[SnapshotFile]) -> Result<(), Fault> {
+    fn fill(&self, from: &Path, files: &[SnapshotFile]) -> Result<(), CliError> {
         for file in files {
             let name = plain(&file.name)?;
             let (bytes, sha256) = self.copy(from, name).map_err(|_| unwritable())?;
             if bytes != file.bytes || sha256 != file.sha256 {
-                return Err(Fault::local(
+                return Err(CliError::local(
                     "the backup does not match the daemon's snapshot",
                     "run it again.",
                 ));
@@ -171,7 +171,7 @@ impl Staged {
     }
 
     /// Renames the complete backup to its final name.
-    fn keep(self, to: &Path) -> Result<(), Fault> {
+    fn keep(self, to: &Path) -> Result<(), CliError> {
         disk::rename(&self.path, to).map_err(|_| unwritable())?;
         // Ignore errors: at worst, a crash leaves the folder under its temporary name.
         let _ = disk::sync(disk::folder_of(to));
@@ -179,7 +179,7 @@ impl Staged {
     }
 }
 
-impl Drop for Staged {
+impl Drop for TempBackupFolder {
     fn drop(&mut self) {
         // After `keep`, this path no longer exists. In any other case the backup was already
         // reported as failed, so errors can be ignored.
@@ -188,19 +188,19 @@ impl Drop for Staged {
 }
 
 /// Checks that a file name cannot escape its folder.
-fn plain(name: &str) -> Result<&str, Fault> {
+fn plain(name: &str) -> Result<&str, CliError> {
     let is_plain = !name.is_empty() && !name.contains('/') && name != "." && name != "..";
     is_plain.then_some(name).ok_or_else(|| {
-        Fault::local("the snapshot has an invalid file name", "run `messaging doctor`.")
+        CliError::local("the snapshot has an invalid file name", "run `messaging doctor`.")
     })
 }
 
-fn no_folder() -> Fault {
-    Fault::usage("the folder cannot be created", "choose another folder with --to.")
+fn no_folder() -> CliError {
+    CliError::usage("the folder cannot be created", "choose another folder with --to.")
 }
 
-fn unwritable() -> Fault {
-    Fault::local("the snapshot could not be written", "check the free disk space.")
+fn unwritable() -> CliError {
+    CliError::local("the snapshot could not be written", "check the free disk space.")
 }
 
 const MANIFEST: &str = "manifest.json";
@@ -229,23 +229,23 @@ mod tests {
         fs::write(from.join("manifest.json"), b"{}").unwrap();
         let files = [listed("messaging.db", b"store")];
 
-        let staged = Staged::make(&to).unwrap();
-        assert!(Staged::make(&to).is_err(), "one at a time");
+        let staged = TempBackupFolder::make(&to).unwrap();
+        assert!(TempBackupFolder::make(&to).is_err(), "one at a time");
         staged.fill(&from, &files).unwrap();
         assert!(!to.exists());
         staged.keep(&to).unwrap();
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
         assert_eq!((mode(&to), mode(&to.join("messaging.db"))), (0o700, 0o600));
         assert_eq!(fs::read(to.join("manifest.json")).unwrap(), b"{}");
-        assert!(Staged::make(&to).is_err(), "will not be overwritten");
+        assert!(TempBackupFolder::make(&to).is_err(), "will not be overwritten");
         let backup = folder.path().join("backup");
         assert_eq!(mode(&backup), 0o700, "a folder that was made on the way is private too");
 
         let to = backup.join("tuesday");
-        let staged = Staged::make(&to).unwrap();
+        let staged = TempBackupFolder::make(&to).unwrap();
         assert!(staged.fill(&from, &[listed("messaging.db", b"other")]).is_err());
         drop(staged);
-        let staged = Staged::make(&to).unwrap();
+        let staged = TempBackupFolder::make(&to).unwrap();
         assert!(staged.fill(&from, &[listed("../monday/messaging.db", b"store")]).is_err());
         drop(staged);
         let left: Vec<_> = fs::read_dir(backup).unwrap().map(|e| e.unwrap().file_name()).collect();

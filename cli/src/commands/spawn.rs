@@ -20,10 +20,10 @@ use messaging_runtime::files;
 use messaging_worker::{Job, Preset, Record, Refused, Request};
 use serde_json::json;
 
-use super::workers::{self, Caller};
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{self, Report};
+use super::workers::{self, WorkerApiClient};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{self, CliOutput};
 use crate::{access, body, complete, input};
 
 /// Start a coding agent or any command as a worker
@@ -42,7 +42,7 @@ use crate::{access, body, complete, input};
 /// See also: messaging wait, messaging log, messaging merge
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Spawn {
+pub(crate) struct SpawnArgs {
     /// The coding harness, such as claude or codex; omit it with --harness, --acp or --resume
     #[arg(value_name = "HARNESS", allow_hyphen_values = true)]
     harness_or_text: Option<String>,
@@ -119,8 +119,8 @@ pub(super) fn presets() -> impl TypedValueParser<Value = Preset> {
         .try_map(|harness| Preset::parse(harness.name()).ok_or("unknown harness"))
 }
 
-impl Spawn {
-    pub(super) async fn run(mut self, context: &Context) -> Result<Report, Fault> {
+impl SpawnArgs {
+    pub(super) async fn run(mut self, context: &CliContext) -> Result<CliOutput, CliError> {
         self.check_words()?;
         if !self.channels.is_empty() {
             check_channels(context.caller(), &self.channels, self.scope)?;
@@ -132,7 +132,7 @@ impl Spawn {
             Some(prompt) => Some(body::line(context, Some(prompt)).await?),
             None => None,
         };
-        let mut caller = Caller::open(context, &self.mailbox).await?;
+        let mut caller = WorkerApiClient::open(context, &self.mailbox).await?;
         // Refuse a mistyped channel. An agent cannot list channels, and passes on only its own.
         if !self.channels.is_empty() && !context.caller().is_agent() {
             for name in &self.channels {
@@ -147,7 +147,7 @@ impl Spawn {
             && Family::mine().is_some_and(|family| family.is_typed());
         let request = Request { is_typed, ..self.request(&caller, prompt).await? };
         if !confirm_settings(context, &request).await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
 
         let warning = match &request.job {
@@ -166,7 +166,7 @@ impl Spawn {
         let started =
             tokio::task::spawn_blocking(move || messaging_worker::start(&place, request)).await;
         let started =
-            started.map_err(|_| Fault::new(Code::Internal, "spawn failed"))?.map_err(fault)?;
+            started.map_err(|_| CliError::new(Code::Internal, "spawn failed"))?.map_err(fault)?;
         let worker = started.spawned.worker;
         started.notes.iter().for_each(|note| context.note(note));
         context.tell(warning.as_deref().unwrap_or_default());
@@ -174,7 +174,7 @@ impl Spawn {
             let mut text = format!("started {}", worker.name);
             text.extend(worker.branch.as_ref().map(|branch| format!(" on the branch {branch}")));
             let next = format!("Next: `messaging wait {}` prints its result.", worker.name);
-            return Ok(Report::of(&OneWorker { worker }, text + "\n").noting(next));
+            return Ok(CliOutput::of(&OneWorker { worker }, text + "\n").noting(next));
         }
 
         // A repeated idempotency key can return a worker that has ended. Do not wait for it by
@@ -184,13 +184,15 @@ impl Spawn {
             None => caller.wait(vec![worker.name.clone()], false).await?,
         };
         let observed = caller.observe(&waited.workers).await;
-        let report =
-            Report::new(json!({"worker": observed.first()}), workers::results(context, &observed));
+        let report = CliOutput::new(
+            json!({"worker": observed.first()}),
+            workers::results(context, &observed),
+        );
         Ok(caller.finish(workers::with_next_step(report, &observed), &waited).await)
     }
 
     /// Moves the first word to the harness or to the prompt.
-    fn place_first_word(&mut self) -> Result<(), Fault> {
+    fn place_first_word(&mut self) -> Result<(), CliError> {
         let Some(word) = self.harness_or_text.take() else { return Ok(()) };
         let has_harness = self.harness.is_some() || self.resume.is_some();
         let named = Harness::parse(&word).and_then(|harness| Preset::parse(harness.name()));
@@ -198,13 +200,13 @@ impl Spawn {
             (Some(preset), prompt) if prompt.is_some() || !self.acp => self.harness = Some(preset),
             (_, None) => self.prompt = Some(word),
             _ if has_harness => {
-                return Err(Fault::usage("too many arguments", "put the prompt in quotes."));
+                return Err(CliError::usage("too many arguments", "put the prompt in quotes."));
             }
             _ => {
                 let known =
                     Harness::EVERY.iter().filter_map(|harness| Preset::parse(harness.name()));
                 let names = Vec::from_iter(known.map(Preset::name)).join(", ");
-                return Err(Fault::usage(
+                return Err(CliError::usage(
                     "the word before the prompt is no harness",
                     format!("use one of {names}."),
                 ));
@@ -214,11 +216,14 @@ impl Spawn {
     }
 
     /// Checks that there is either a harness with a prompt, or a command.
-    fn check_words(&mut self) -> Result<(), Fault> {
+    fn check_words(&mut self) -> Result<(), CliError> {
         self.place_first_word()?;
         let is_harness = self.harness.is_some() || self.resume.is_some() || self.acp;
         if self.resume.is_some() && self.harness.is_some() && !self.acp {
-            return Err(Fault::usage("--resume cannot be used with --harness", "omit --harness."));
+            return Err(CliError::usage(
+                "--resume cannot be used with --harness",
+                "omit --harness.",
+            ));
         }
         // `--group` consumes all following arguments, including the prompt, so take the prompt back
         // from its last value.
@@ -228,7 +233,7 @@ impl Spawn {
         if self.stdin && is_harness {
             self.prompt.get_or_insert_with(|| "-".to_owned());
         } else if self.stdin {
-            return Err(Fault::usage(
+            return Err(CliError::usage(
                 "--stdin needs a harness",
                 "redirect the input inside the command.",
             ));
@@ -236,10 +241,10 @@ impl Spawn {
 
         if self.acp && self.prompt.is_none() {
             let next = "run `messaging spawn --acp PROMPT -- COMMAND`.";
-            return Err(Fault::usage("--acp needs a prompt, before the `--`", next));
+            return Err(CliError::usage("--acp needs a prompt, before the `--`", next));
         }
         if is_harness != self.prompt.is_some() || (!is_harness && self.command.is_empty()) {
-            return Err(Fault::usage(
+            return Err(CliError::usage(
                 "spawn needs a harness and a prompt, or a command after `--`",
                 "run `messaging spawn codex PROMPT` or `messaging spawn -- COMMAND`.",
             ));
@@ -247,13 +252,17 @@ impl Spawn {
         Ok(())
     }
 
-    async fn request(self, caller: &Caller<'_>, prompt: Option<String>) -> Result<Request, Fault> {
+    async fn request(
+        self,
+        caller: &WorkerApiClient<'_>,
+        prompt: Option<String>,
+    ) -> Result<Request, CliError> {
         let key = self.key.as_deref().map(Printable::parse).transpose();
-        let key =
-            key.map_err(|_| Fault::usage("invalid --key", "use 1 to 128 printable characters."))?;
+        let key = key
+            .map_err(|_| CliError::usage("invalid --key", "use 1 to 128 printable characters."))?;
         let groups = self.groups.iter().flat_map(|names| names.split(',')).map(|name| {
             input::name::<GroupName>(name).map_err(|_| {
-                Fault::usage(
+                CliError::usage(
                     format!("invalid group name \"{}\"", render::line(name)),
                     "use a-z, 0-9, '.', '_' and '-'.",
                 )
@@ -289,7 +298,7 @@ impl Spawn {
             }
             (Some(_), None) => {
                 let next = "repeat --acp, with its --harness or its command.";
-                return Err(Fault::usage("that worker was started with --acp", next));
+                return Err(CliError::usage("that worker was started with --acp", next));
             }
         };
         let base = match old {
@@ -319,20 +328,22 @@ fn check_channels(
     caller: &caller::Caller,
     channels: &[ChannelName],
     scope: Option<WorkerScope>,
-) -> Result<(), Fault> {
+) -> Result<(), CliError> {
     if scope.is_some_and(|scope| scope != WorkerScope::Team) {
-        return Err(Fault::usage("--channel needs the scope team", "omit --scope."));
+        return Err(CliError::usage("--channel needs the scope team", "omit --scope."));
     }
     let caller::Caller::Agent(agent) = caller else { return Ok(()) };
     match channels.iter().find(|name| !agent.channels.contains(name)) {
-        Some(name) => Err(Fault::new(Code::Forbidden, format!("this agent was not given #{name}"))
-            .next("ask your person to start the worker.")),
+        Some(name) => {
+            Err(CliError::new(Code::Forbidden, format!("this agent was not given #{name}"))
+                .next("ask your person to start the worker."))
+        }
         None => Ok(()),
     }
 }
 
 /// Asks the person about settings that a worker changed in its worktree, and records a yes.
-async fn confirm_settings(context: &Context, request: &Request) -> Result<bool, Fault> {
+async fn confirm_settings(context: &CliContext, request: &Request) -> Result<bool, CliError> {
     let place = context.place()?;
     let changed = request.changed_settings(&place);
     let worktree = files::real(&request.cwd)
@@ -348,7 +359,7 @@ async fn confirm_settings(context: &Context, request: &Request) -> Result<bool, 
     let why =
         format!("The harness's settings in {folder} have changed, and can run commands: {names}");
     context.tell(&format!("{why}\n"));
-    let with_cause = |mut fault: Fault| {
+    let with_cause = |mut fault: CliError| {
         fault.message =
             format!("only the person can accept the changes to {names}; {}", fault.message).into();
         fault
@@ -359,7 +370,7 @@ async fn confirm_settings(context: &Context, request: &Request) -> Result<bool, 
     }
 
     worktree.accept_settings(&request.cwd).map_err(|error| {
-        Fault::local(
+        CliError::local(
             format!("cannot record the settings: {error}"),
             "check the repository's permissions.",
         )
@@ -368,16 +379,16 @@ async fn confirm_settings(context: &Context, request: &Request) -> Result<bool, 
 }
 
 /// Returns the command line of an ACP agent: a harness's own followed by `words`, or else `words`.
-fn acp_command(harness: Option<Preset>, words: Vec<OsString>) -> Result<Vec<OsString>, Fault> {
+fn acp_command(harness: Option<Preset>, words: Vec<OsString>) -> Result<Vec<OsString>, CliError> {
     let Some(preset) = harness else {
         let next = "run `messaging spawn --acp PROMPT -- COMMAND`, or add --harness.";
         return Some(words)
             .filter(|words| !words.is_empty())
-            .ok_or_else(|| Fault::usage("--acp needs the agent's command after `--`", next));
+            .ok_or_else(|| CliError::usage("--acp needs the agent's command after `--`", next));
     };
     let own = preset.acp_command().ok_or_else(|| {
         let why = format!("{} does not speak ACP itself", preset.harness().title());
-        Fault::usage(
+        CliError::usage(
             why,
             "omit --acp, or give an adapter's command after `--` instead of --harness.",
         )
@@ -386,13 +397,16 @@ fn acp_command(harness: Option<Preset>, words: Vec<OsString>) -> Result<Vec<OsSt
 }
 
 /// Checks that a worker's conversation can be continued.
-fn resumable(old: Record, may_run: bool) -> Result<Record, Fault> {
+fn resumable(old: Record, may_run: bool) -> Result<Record, CliError> {
     if old.worker.result.is_none() && !may_run {
-        let fault =
-            Fault::new(Code::InvalidState, format!("worker {} is still running", old.worker.name));
+        let fault = CliError::new(
+            Code::InvalidState,
+            format!("worker {} is still running", old.worker.name),
+        );
         return Err(fault.next("steer it with `messaging send me/NAME TEXT`."));
     }
-    old.resumable().map_err(|why| Fault::new(why.code, why.message).next("start a new worker."))?;
+    old.resumable()
+        .map_err(|why| CliError::new(why.code, why.message).next("start a new worker."))?;
     Ok(old)
 }
 
@@ -404,8 +418,8 @@ fn earlier_arguments(old: &Record) -> Option<String> {
     Some(format!("Its last run also had these arguments, which this one lacks: -- {line}"))
 }
 
-pub(super) fn fault(refused: Refused) -> Fault {
-    Fault::new(refused.code, refused.message)
+pub(super) fn fault(refused: Refused) -> CliError {
+    CliError::new(refused.code, refused.message)
         .next_if(Code::NotFound, "check the program's name, PATH and --cwd.")
         .next_if(
             Code::Internal,

@@ -9,17 +9,17 @@ use messaging_core::ids::SessionName;
 use messaging_web::Settings;
 use messaging_worker::offer::Offers;
 
-use crate::commands::daemon::service::Service;
+use crate::commands::daemon::service::DaemonUserService;
 use crate::commands::setup::path_of;
-use crate::context::Context;
-use crate::fault::Fault;
+use crate::context::CliContext;
+use crate::fault::CliError;
 use crate::{control, render};
 
 /// The plan for starting the daemon.
-pub(super) struct Startup {
+pub(super) struct DaemonStartupPlan {
     pub(super) is_running: bool,
     /// The user service, or why there is none.
-    service: Result<Service, String>,
+    service: Result<DaemonUserService, String>,
     must_install: bool,
     /// Whether the running daemon is an older version.
     is_outdated: bool,
@@ -27,14 +27,14 @@ pub(super) struct Startup {
     pub(super) resumed: Vec<String>,
 }
 
-impl Startup {
+impl DaemonStartupPlan {
     /// Inspects the daemon and its service, and plans the step.
     ///
     /// Errors: if a supervising host runs the daemon, or the daemon's version is incompatible.
-    pub(super) async fn plan(context: &Context, wants_service: bool) -> Result<Self, Fault> {
+    pub(super) async fn plan(context: &CliContext, wants_service: bool) -> Result<Self, CliError> {
         let is_running = control::is_running(context).await?;
-        let found =
-            Service::of(context, None).and_then(|service| Ok((service.installed()?, service)));
+        let found = DaemonUserService::of(context, None)
+            .and_then(|service| Ok((service.installed()?, service)));
         let (service, must_install) = match found {
             Ok((Some(text), service)) if text == service.text && service.is_enabled() => {
                 (Ok(service), false)
@@ -68,7 +68,7 @@ impl Startup {
     }
 
     /// Installs the service and starts the daemon. A service that fails is reported, and the daemon runs without it.
-    pub(super) async fn apply(&mut self, context: &Context) -> Result<(), Fault> {
+    pub(super) async fn apply(&mut self, context: &CliContext) -> Result<(), CliError> {
         if self.must_install
             && let Ok(service) = &self.service
         {
@@ -86,8 +86,10 @@ impl Startup {
 
     /// Starts the daemon unless it is running. Prefers the service, which restarts it after a
     /// crash.
-    pub(super) async fn start(&self, context: &Context) -> Result<(), Fault> {
-        if !control::is_running(context).await? && self.service.as_ref().is_ok_and(Service::start) {
+    pub(super) async fn start(&self, context: &CliContext) -> Result<(), CliError> {
+        if !control::is_running(context).await?
+            && self.service.as_ref().is_ok_and(DaemonUserService::start)
+        {
             for _ in 0..SERVICE_LOOKS {
                 if control::is_running(context).await? {
                     break;
@@ -104,7 +106,7 @@ impl Startup {
     }
 
     /// Returns a note if the service stops at logout.
-    pub(super) fn at_logout(&self, context: &Context) -> Option<&'static str> {
+    pub(super) fn at_logout(&self, context: &CliContext) -> Option<&'static str> {
         let service = self
             .service
             .as_ref()

@@ -21,10 +21,10 @@ use messaging_ipc::shapes::{
 };
 use serde_json::{Value, json};
 
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::{Facts, Report, since, until, when};
-use crate::screen::{Screen, Style};
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::{CliOutput, KeyValueList, since, until, when};
+use crate::screen::{OutputSettings, TextStyle};
 
 /// Show what needs you, and the status of this device, its team and its relay
 ///
@@ -38,7 +38,7 @@ use crate::screen::{Screen, Style};
 /// See also: messaging doctor, messaging daemon status
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Status {
+pub(crate) struct StatusArgs {
     /// Refresh the status every two seconds
     #[arg(long)]
     watch: bool,
@@ -65,16 +65,16 @@ const RECONNECT_MS: u64 = 2_000;
 
 const PERIOD: Duration = Duration::from_secs(2);
 
-impl Status {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl StatusArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let mut link = context.connect().await?;
         if !self.watch {
             let scp = context.home().map(|home| messaging_scp::servers(&home)).unwrap_or_default();
-            let overview = Overview::settled(context, &link).await?;
-            return Ok(Overview { scp, ..overview }.report(&context.screen));
+            let overview = StatusCommandData::settled(context, &link).await?;
+            return Ok(StatusCommandData { scp, ..overview }.report(&context.screen));
         }
         loop {
-            let overview = match Overview::with_needs(context, &link).await {
+            let overview = match StatusCommandData::with_needs(context, &link).await {
                 Ok(overview) => overview,
                 Err(fault) if fault.is_absence() => {
                     link = context.connect_again().await?;
@@ -82,13 +82,13 @@ impl Status {
                 }
                 Err(fault) => return Err(fault),
             };
-            let report = overview.report(&Screen {
+            let report = overview.report(&OutputSettings {
                 now: messaging_runtime::clock::wall(),
                 ..context.screen.clone()
             });
             let clear = if context.screen.tty { "\u{1b}[H\u{1b}[2J" } else { "" };
             if context.print_event(&report.json, &format!("{clear}{}\n", report.text)).is_err() {
-                return Ok(Report::printed());
+                return Ok(CliOutput::printed());
             }
             tokio::time::sleep(PERIOD).await;
         }
@@ -96,7 +96,7 @@ impl Status {
 }
 
 /// The data that `status` fetches from the daemon.
-pub(in crate::commands) struct Overview {
+pub(in crate::commands) struct StatusCommandData {
     /// The daemon's health summary.
     pub(in crate::commands) health: DaemonHealth,
     /// The daemon's full status.
@@ -119,9 +119,12 @@ pub(in crate::commands) struct Overview {
     pub(in crate::commands) names: Names,
 }
 
-impl Overview {
+impl StatusCommandData {
     /// Fetches the overview from the daemon, with the person's counts if `counts` is set.
-    pub(in crate::commands) async fn ask(link: &Link<'_>, counts: bool) -> Result<Self, Fault> {
+    pub(in crate::commands) async fn ask(
+        link: &DaemonLink<'_>,
+        counts: bool,
+    ) -> Result<Self, CliError> {
         let waiting = async {
             let all = ListNotices { limit: Count::clamped(u64::MAX), ..ListNotices::default() };
             if counts { Some(link.call::<call::NoticeList>(&all).await) } else { None }
@@ -153,7 +156,7 @@ impl Overview {
     }
 
     /// Fetches the needs once agents have had time to repeat their requests to a new daemon.
-    async fn settled(context: &Context, link: &Link<'_>) -> Result<Self, Fault> {
+    async fn settled(context: &CliContext, link: &DaemonLink<'_>) -> Result<Self, CliError> {
         let first = Self::with_needs(context, link).await?;
         let age = context.screen.now.distance(first.status.started_at);
         if first.states.is_empty() || age >= RECONNECT_MS {
@@ -165,7 +168,7 @@ impl Overview {
     }
 
     /// Fetches the overview with the list of what waits for the person.
-    async fn with_needs(context: &Context, link: &Link<'_>) -> Result<Self, Fault> {
+    async fn with_needs(context: &CliContext, link: &DaemonLink<'_>) -> Result<Self, CliError> {
         let mut overview = Self::ask(link, true).await?;
         // A damaged database gives no counts, and no needs either.
         if overview.status.identity.is_some() && overview.counts.is_some() {
@@ -212,7 +215,7 @@ impl Overview {
     }
 
     /// Builds the report, as JSON and as text.
-    pub(in crate::commands) fn report(&self, screen: &Screen) -> Report {
+    pub(in crate::commands) fn report(&self, screen: &OutputSettings) -> CliOutput {
         let mut document = json!({"health": value(&self.health), "status": value(&self.status)});
         if let Some(members) = document.as_object_mut() {
             members.extend(self.device.iter().map(|device| ("device".to_owned(), value(device))));
@@ -233,25 +236,25 @@ impl Overview {
         for protocol in self.scp.iter().filter_map(|server| server["protocol"].as_str()) {
             facts.add("SCP", format!("{protocol} (subset)"));
         }
-        Report::new(document, facts.render(screen))
+        CliOutput::new(document, facts.render(screen))
     }
 
-    fn facts(&self, screen: &Screen) -> Facts {
+    fn facts(&self, screen: &OutputSettings) -> KeyValueList {
         let status = &self.status;
-        let mut facts = Facts::default();
+        let mut facts = KeyValueList::default();
         for alarm in self.alarms() {
-            facts.styled("Alarm", alarm, Style::Bad);
+            facts.styled("Alarm", alarm, TextStyle::Bad);
         }
         for text in self.turned_off.iter().filter_map(|notice| notice.line.as_ref()) {
-            facts.styled("Turned off", text, Style::Warn);
+            facts.styled("Turned off", text, TextStyle::Warn);
         }
         let needs = self.listed_needs();
         for need in needs.iter().take(LISTED_NEEDS) {
             let text = format!("{} {} (`{}`)", need.kind, need.line(), need.command);
-            facts.styled("Needs you", text, Style::Warn);
+            facts.styled("Needs you", text, TextStyle::Warn);
         }
         if let Some(more @ 1..) = needs.len().checked_sub(LISTED_NEEDS) {
-            facts.styled("Needs you", format!("{more} more (`messaging ui`)"), Style::Warn);
+            facts.styled("Needs you", format!("{more} more (`messaging ui`)"), TextStyle::Warn);
         }
 
         let state = match status.state {
@@ -283,17 +286,17 @@ impl Overview {
             );
             facts.add("Team id", team.id);
             if team.only_admin.is_some() {
-                facts.styled("Warning", format!("{ONLY_ADMIN}; {ADD_AN_ADMIN}"), Style::Warn);
+                facts.styled("Warning", format!("{ONLY_ADMIN}; {ADD_AN_ADMIN}"), TextStyle::Warn);
             }
         }
         if let Some(head) = self.device.as_ref().and_then(|device| device.head.as_ref()) {
             let (word, style) = match self.health.directory {
-                DirectoryHealth::Ok => ("checked", Style::Good),
+                DirectoryHealth::Ok => ("checked", TextStyle::Good),
                 DirectoryHealth::Unavailable if self.is_unchecked() => {
-                    ("unreachable for two hours", Style::Warn)
+                    ("unreachable for two hours", TextStyle::Warn)
                 }
-                DirectoryHealth::Unavailable => ("unreachable", Style::Warn),
-                DirectoryHealth::Alarm => ("not trusted", Style::Bad),
+                DirectoryHealth::Unavailable => ("unreachable", TextStyle::Warn),
+                DirectoryHealth::Alarm => ("not trusted", TextStyle::Bad),
             };
             let text = format!("{word}, epoch of {}", when(screen, head.ts));
             facts.styled("Directory", text, style);
@@ -302,9 +305,9 @@ impl Overview {
             "Relay",
             self.relay(screen),
             match status.relay.state {
-                RelayState::Connected => Style::Good,
-                _ if status.is_personal() => Style::Good,
-                RelayState::Connecting | RelayState::Offline => Style::Warn,
+                RelayState::Connected => TextStyle::Good,
+                _ if status.is_personal() => TextStyle::Good,
+                RelayState::Connecting | RelayState::Offline => TextStyle::Warn,
             },
         );
         if let Some(cause) = cause_now(status) {
@@ -337,39 +340,42 @@ impl Overview {
     }
 
     /// Describes what prevents this device from working, now or soon, and how to fix it.
-    fn unfit(&self) -> Option<(&'static str, Style)> {
+    fn unfit(&self) -> Option<(&'static str, TextStyle)> {
         let Some(device) = &self.device else {
-            return self.status.identity.is_none().then_some(("unknown", Style::Warn));
+            return self.status.identity.is_none().then_some(("unknown", TextStyle::Warn));
         };
         let is_named = self.status.identity.is_some();
         let missing = self.status.alarm == Some(DaemonAlarm::KeysMissing);
         Some(match (self.is_in_directory(), device.binding) {
-            (true, Binding::Removed) => {
-                ("removed from its account; run `messaging login` with another home", Style::Bad)
-            }
+            (true, Binding::Removed) => (
+                "removed from its account; run `messaging login` with another home",
+                TextStyle::Bad,
+            ),
             (true, Binding::Replace) => {
-                ("key replacement is unfinished; run `messaging replace`", Style::Warn)
+                ("key replacement is unfinished; run `messaging replace`", TextStyle::Warn)
             }
-            _ if missing => ("its keys are missing", Style::Bad),
+            _ if missing => ("its keys are missing", TextStyle::Bad),
             (true, Binding::AttestDue) => {
-                ("must sign in again soon; run `messaging login`", Style::Warn)
+                ("must sign in again soon; run `messaging login`", TextStyle::Warn)
             }
             _ if is_named => return None,
-            (true, Binding::None) => ("not signed in; run `messaging login`", Style::Warn),
+            (true, Binding::None) => ("not signed in; run `messaging login`", TextStyle::Warn),
             (true, Binding::Bound) => {
-                ("signed in; publishing its keys to the directory", Style::Warn)
+                ("signed in; publishing its keys to the directory", TextStyle::Warn)
             }
-            (false, Binding::Removed) => {
-                ("removed from its team; run `messaging team leave`, then join again", Style::Bad)
-            }
-            _ if self.lacks_database() => (RECOVERING, Style::Warn),
-            (false, _) => {
-                ("not set up; run `messaging init`, or `messaging login <directory>`", Style::Warn)
-            }
+            (false, Binding::Removed) => (
+                "removed from its team; run `messaging team leave`, then join again",
+                TextStyle::Bad,
+            ),
+            _ if self.lacks_database() => (RECOVERING, TextStyle::Warn),
+            (false, _) => (
+                "not set up; run `messaging init`, or `messaging login <directory>`",
+                TextStyle::Warn,
+            ),
         })
     }
 
-    fn relay(&self, screen: &Screen) -> String {
+    fn relay(&self, screen: &OutputSettings) -> String {
         if self.status.is_personal() {
             return PERSONAL.to_owned();
         }
@@ -422,7 +428,7 @@ pub(in crate::commands) fn cause_now(status: &DaemonStatus) -> Option<Cause> {
 }
 
 /// Converts a failure that a damaged database caused into `None`.
-fn unless_damaged<T>(is_damaged: bool, answer: Result<T, Fault>) -> Result<Option<T>, Fault> {
+fn unless_damaged<T>(is_damaged: bool, answer: Result<T, CliError>) -> Result<Option<T>, CliError> {
     match answer {
         Err(fault) if is_damaged && fault.code == Code::Internal => Ok(None),
         answer => answer.map(Some),
@@ -458,7 +464,7 @@ pub(in crate::commands) const fn role(role: messaging_core::roster::Role) -> &'s
 }
 
 /// Fetches the counts of items waiting for the person.
-pub(in crate::commands) async fn person_counts(link: &Link<'_>) -> Result<Counts, Fault> {
+pub(in crate::commands) async fn person_counts(link: &DaemonLink<'_>) -> Result<Counts, CliError> {
     Ok(link.call::<call::NoticeList>(&ListNotices::default()).await?.counts)
 }
 

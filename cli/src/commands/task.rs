@@ -10,9 +10,9 @@ mod send;
 pub(in crate::commands) mod show;
 mod wait;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Give agents tasks, follow them and cancel them
 ///
@@ -25,18 +25,18 @@ use crate::render::Report;
 /// See also: messaging send, messaging inbox
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
-pub(crate) enum Task {
-    Send(send::Send),
+pub(crate) enum TaskCommand {
+    Send(send::TaskSendArgs),
     #[command(alias = "ls")]
-    List(list::List),
-    Show(show::Show),
-    Wait(wait::Wait),
-    Reply(reply::Reply),
-    Cancel(cancel::Cancel),
+    List(list::TaskListArgs),
+    Show(show::TaskShowArgs),
+    Wait(wait::TaskWaitArgs),
+    Reply(reply::TaskReplyArgs),
+    Cancel(cancel::TaskCancelArgs),
 }
 
-impl Task {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TaskCommand {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self {
             Self::Send(command) => command.run(context).await,
             Self::List(command) => command.run(context).await,

@@ -14,9 +14,9 @@ use messaging_tau::Address;
 use messaging_tau_hub::{Node, Variables};
 
 use crate::commands::config::file::ConfigFile;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Exchange encrypted messages with anybody who has a tau address
 ///
@@ -31,7 +31,7 @@ use crate::render::Report;
 /// See also: messaging doctor, messaging inbox
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
-pub(crate) enum Tau {
+pub(crate) enum TauCommand {
     /// Create your tau keys, and publish your card on your spine
     ///
     /// Existing keys are never replaced. TAU_SPINE_URL and TAU_SPINE_TOKEN can stand in for the options.
@@ -42,7 +42,7 @@ pub(crate) enum Tau {
     ///
     /// See also: messaging tau status, messaging tau spine
     #[command(verbatim_doc_comment)]
-    Init(setup::Init),
+    Init(setup::TauInitArgs),
     /// Show your tau address and keys, and the state of the hub
     ///
     /// Examples:
@@ -62,7 +62,7 @@ pub(crate) enum Tau {
     ///
     /// See also: messaging tau contacts, messaging tau send
     #[command(verbatim_doc_comment)]
-    Add(contacts::Add),
+    Add(contacts::TauAddArgs),
     /// Accept a contact request, and pin its keys
     ///
     /// Examples:
@@ -71,7 +71,7 @@ pub(crate) enum Tau {
     ///
     /// See also: messaging tau remove, messaging tau block
     #[command(verbatim_doc_comment)]
-    Accept(contacts::One),
+    Accept(contacts::TauAddressArgs),
     /// Drop everything from an address
     ///
     /// Examples:
@@ -80,7 +80,7 @@ pub(crate) enum Tau {
     ///
     /// See also: messaging tau remove
     #[command(verbatim_doc_comment)]
-    Block(contacts::One),
+    Block(contacts::TauAddressArgs),
     /// Decline a request, unblock an address, or forget a contact and its keys
     ///
     /// The other tau is not told.
@@ -91,7 +91,7 @@ pub(crate) enum Tau {
     ///
     /// See also: messaging tau add, messaging tau block
     #[command(verbatim_doc_comment)]
-    Remove(contacts::One),
+    Remove(contacts::TauAddressArgs),
     /// Let your agents begin threads with a contact
     ///
     /// Without this, agents can only reply to messages that they were given.
@@ -102,7 +102,7 @@ pub(crate) enum Tau {
     ///
     /// See also: messaging tau expose
     #[command(verbatim_doc_comment)]
-    Allow(contacts::Allow),
+    Allow(contacts::TauAllowArgs),
     /// List your tau contacts and contact requests
     ///
     /// Examples:
@@ -122,7 +122,7 @@ pub(crate) enum Tau {
     ///
     /// See also: messaging tau log
     #[command(verbatim_doc_comment)]
-    Send(messages::Send),
+    Send(messages::TauSendArgs),
     /// Show the last envelopes that you sent and received
     ///
     /// Examples:
@@ -131,7 +131,7 @@ pub(crate) enum Tau {
     ///
     /// See also: messaging tau send
     #[command(verbatim_doc_comment)]
-    Log(messages::Log),
+    Log(messages::TauLogArgs),
     /// Make an agent or a command a public sub-tau, or list those
     ///
     /// Contacts reach a sub-tau as ADDRESS/SUB.
@@ -144,7 +144,7 @@ pub(crate) enum Tau {
     ///
     /// See also: messaging tau auto-reply
     #[command(verbatim_doc_comment)]
-    Expose(answerers::Expose),
+    Expose(answerers::TauExposeArgs),
     /// Choose a command that answers your contacts' messages
     ///
     /// The command gets the protocol's prompt on standard input, and its output is the reply. You still get every message.
@@ -155,7 +155,7 @@ pub(crate) enum Tau {
     ///
     /// See also: messaging tau expose, messaging tau set
     #[command(verbatim_doc_comment)]
-    AutoReply(answerers::AutoReply),
+    AutoReply(answerers::TauAutoReplyArgs),
     /// Change a tau setting
     ///
     /// The keys are enabled, name, auto_reply, max_hops, max_auto_replies_per_hour, public_note, link and
@@ -167,7 +167,7 @@ pub(crate) enum Tau {
     ///
     /// See also: messaging tau status
     #[command(verbatim_doc_comment)]
-    Set(setup::Set),
+    Set(setup::TauSetArgs),
     /// Run the hub in the foreground
     ///
     /// The daemon normally runs it. A second hub for the same home exits with status 69.
@@ -191,13 +191,13 @@ pub(crate) enum Tau {
     ///
     /// See also: messaging tau init
     #[command(verbatim_doc_comment)]
-    Spine(servers::Spine),
+    Spine(servers::TauSpineArgs),
 }
 
-impl Tau {
+impl TauCommand {
     /// Runs the hub (the local tau process) or the spine (the public mailbox server) until it
     /// exits. Returns `None` for any other command.
-    pub(crate) fn serve(&self, context: &Context) -> Option<Result<ExitCode, Fault>> {
+    pub(crate) fn serve(&self, context: &CliContext) -> Option<Result<ExitCode, CliError>> {
         match self {
             Self::Hub => Some(servers::hub(context)),
             Self::Spine(spine) => Some(Ok(spine.run())),
@@ -205,7 +205,7 @@ impl Tau {
         }
     }
 
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self {
             Self::Init(command) => command.run(context).await,
             Self::Status => setup::status(context),
@@ -221,7 +221,7 @@ impl Tau {
             Self::AutoReply(command) => command.run(context).await,
             Self::Set(command) => command.run(context).await,
             Self::Hub | Self::Spine(_) => {
-                Err(Fault::new(Code::Internal, "a server was started as a command"))
+                Err(CliError::new(Code::Internal, "a server was started as a command"))
             }
         }
     }
@@ -230,12 +230,15 @@ impl Tau {
 /// Opens the home's tau keys and settings, if it has any.
 ///
 /// Errors: `forbidden` for the home of a supervising host.
-fn find(context: &Context) -> Result<Option<Node>, Fault> {
+fn find(context: &CliContext) -> Result<Option<Node>, CliError> {
     let home = context.home()?;
     let config = ConfigFile::read(&home)?;
     if config.get(&["deployment"])?.is_some() {
-        return Err(Fault::new(Code::Forbidden, "tau is not available under a supervising host")
-            .next("use a home of your own."));
+        return Err(CliError::new(
+            Code::Forbidden,
+            "tau is not available under a supervising host",
+        )
+        .next("use a home of your own."));
     }
     let mut node = Node::open(&home, Variables::read())?;
     if let Some(node) = &mut node {
@@ -246,15 +249,15 @@ fn find(context: &Context) -> Result<Option<Node>, Fault> {
 }
 
 /// Opens the home's tau keys and settings. Errors: `no_identity` before `tau init`.
-fn open(context: &Context) -> Result<Node, Fault> {
+fn open(context: &CliContext) -> Result<Node, CliError> {
     Ok(find(context)?.ok_or_else(Node::not_set_up)?)
 }
 
 /// Parses a tau address from user input.
-fn address(text: &str) -> Result<Address, Fault> {
+fn address(text: &str) -> Result<Address, CliError> {
     Address::typed(text).map_err(|_| {
         let shown = messaging_core::peer_text::one_line(text, 80);
-        Fault::usage(
+        CliError::usage(
             format!("invalid tau address \"{shown}\""),
             "use a host name, such as tau.example.com.",
         )

@@ -27,9 +27,9 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::results::team;
 use messaging_ipc::shapes::Member;
 
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Create or join a team, and manage its members and its relay
 ///
@@ -43,30 +43,30 @@ use crate::render::Report;
 /// See also: messaging status, messaging contact list
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
-pub(crate) enum Team {
-    Create(create::Create),
-    Join(join::Join),
-    Host(host::Host),
-    Relay(relay::Relay),
-    Invite(invite::Invite),
-    Revoke(revoke::Revoke),
+pub(crate) enum TeamCommand {
+    Create(create::TeamCreateArgs),
+    Join(join::TeamJoinArgs),
+    Host(host::TeamHostArgs),
+    Relay(relay::TeamRelayArgs),
+    Invite(invite::TeamInviteArgs),
+    Revoke(revoke::TeamRevokeArgs),
     #[command(alias = "ls")]
-    List(list::List),
-    Card(card::Card),
-    Role(role::SetRole),
+    List(list::TeamListArgs),
+    Card(card::TeamCardArgs),
+    Role(role::TeamRoleArgs),
     #[command(alias = "rm")]
-    Remove(remove::Remove),
-    Leave(leave::Leave),
-    Rekey(rekey::Rekey),
-    Prepare(prepare::Prepare),
-    Pair(pair::Pair),
-    Add(add::Add),
-    Claim(claim::Claim),
-    Cancel(cancel::Cancel),
+    Remove(remove::TeamRemoveArgs),
+    Leave(leave::TeamLeaveArgs),
+    Rekey(rekey::TeamRekeyArgs),
+    Prepare(prepare::TeamPrepareArgs),
+    Pair(pair::TeamPairArgs),
+    Add(add::TeamAddArgs),
+    Claim(claim::TeamClaimArgs),
+    Cancel(cancel::TeamCancelArgs),
 }
 
-impl Team {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TeamCommand {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self {
             Self::Create(command) => command.run(context).await,
             Self::Join(command) => command.run(context).await,
@@ -90,7 +90,7 @@ impl Team {
 }
 
 /// Returns the given device label, or derives one from the host name.
-pub(in crate::commands) fn label(given: Option<Label>) -> Result<Label, Fault> {
+pub(in crate::commands) fn label(given: Option<Label>) -> Result<Label, CliError> {
     match given {
         Some(label) => Ok(label),
         None => Ok(label_of(&messaging_runtime::process::host_name())?),
@@ -98,9 +98,9 @@ pub(in crate::commands) fn label(given: Option<Label>) -> Result<Label, Fault> {
 }
 
 /// Rejects the name `me`, which is unreachable because in an address it means the sender.
-pub(super) fn check_name(person: &RosterPerson) -> Result<(), Fault> {
+pub(super) fn check_name(person: &RosterPerson) -> Result<(), CliError> {
     if person.as_str() == "me" {
-        return Err(Fault::usage(
+        return Err(CliError::usage(
             "the name `me` is reserved: in an address, it means the sender",
             "choose another name.",
         ));
@@ -131,12 +131,12 @@ pub(super) fn slug(text: &str) -> String {
 
 /// A device given by id or as `<person>@<label>`.
 #[derive(Clone, Debug)]
-enum Named {
+enum TeamDeviceRef {
     Id(MachineId),
     Place(RosterPerson, Label),
 }
 
-impl std::str::FromStr for Named {
+impl std::str::FromStr for TeamDeviceRef {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -151,26 +151,26 @@ impl std::str::FromStr for Named {
     }
 }
 
-impl Named {
+impl TeamDeviceRef {
     /// Finds the matching team member.
-    async fn find(&self, link: &Link<'_>) -> Result<Member, Fault> {
+    async fn find(&self, link: &DaemonLink<'_>) -> Result<Member, CliError> {
         let found = list(link).await?.members.into_iter().find(|member| match self {
             Self::Id(id) => member.machine == *id,
             Self::Place(person, label) => member.person == *person && member.label == *label,
         });
         found.ok_or_else(|| {
-            Fault::new(Code::NotFound, "no device in the team has that id or name")
+            CliError::new(Code::NotFound, "no device in the team has that id or name")
                 .next("check `messaging team list`.")
         })
     }
 }
 
-/// Formats a member's name in the form that [`Named`] parses.
+/// Formats a member's name in the form that [`TeamDeviceRef`] parses.
 pub(super) fn place(member: &Member) -> String {
     format!("{}@{}", member.person, member.label)
 }
 
-pub(super) async fn list(link: &Link<'_>) -> Result<team::TeamView, Fault> {
+pub(super) async fn list(link: &DaemonLink<'_>) -> Result<team::TeamView, CliError> {
     link.call::<call::TeamShow>(&Nothing {}).await
 }
 
@@ -201,10 +201,13 @@ mod tests {
 
     #[test]
     fn machines_are_named_in_two_ways() {
-        assert!(matches!("bob@laptop".parse(), Ok(Named::Place(..))));
-        assert!(matches!("11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo".parse(), Ok(Named::Id(_))));
+        assert!(matches!("bob@laptop".parse(), Ok(TeamDeviceRef::Place(..))));
+        assert!(matches!(
+            "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo".parse(),
+            Ok(TeamDeviceRef::Id(_))
+        ));
         for bad in ["", "bob", "bob@", "@x", "b b@x"] {
-            assert!(bad.parse::<Named>().is_err(), "{bad}");
+            assert!(bad.parse::<TeamDeviceRef>().is_err(), "{bad}");
         }
     }
 }

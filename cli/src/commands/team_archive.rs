@@ -12,13 +12,13 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, DaemonStatus, RealmKind};
 use messaging_runtime::files as disk;
 
-use super::startup::Startup;
+use super::startup::DaemonStartupPlan;
 use super::status::failure_now;
 use crate::commands::config::ConfigFile;
-use crate::commands::own_files::OwnFiles;
-use crate::context::{Context, Link};
+use crate::commands::own_files::HomeFileInventory;
+use crate::context::{CliContext, DaemonLink};
 use crate::control;
-use crate::fault::Fault;
+use crate::fault::CliError;
 
 pub(super) const DATABASE: &str = "messaging.db";
 pub(super) const LOG: &str = "messaging.db-wal";
@@ -28,7 +28,10 @@ pub(super) const FILES: [&str; 4] = [DATABASE, LOG, "identity.json", "config.jso
 
 /// Whether the home's team is unusable: the device was removed, the relay rejects it, or its
 /// database is lost.
-pub(super) async fn is_stranded(link: &Link<'_>, status: &DaemonStatus) -> Result<bool, Fault> {
+pub(super) async fn is_stranded(
+    link: &DaemonLink<'_>,
+    status: &DaemonStatus,
+) -> Result<bool, CliError> {
     Ok(match (status.realm.kind, &status.identity) {
         (RealmKind::Directory, _) => false,
         (RealmKind::None, _) => status.relay.url.is_some(),
@@ -40,14 +43,14 @@ pub(super) async fn is_stranded(link: &Link<'_>, status: &DaemonStatus) -> Resul
 }
 
 /// Archives the team and starts the daemon without one. Returns the archive's folder.
-pub(super) async fn abandon(context: &Context) -> Result<PathBuf, Fault> {
-    let startup = Startup::plan(context, false).await?;
+pub(super) async fn abandon(context: &CliContext) -> Result<PathBuf, CliError> {
+    let startup = DaemonStartupPlan::plan(context, false).await?;
     let folder = leave(context).await?;
     startup.start(context).await?;
     Ok(folder)
 }
 
-async fn leave(context: &Context) -> Result<PathBuf, Fault> {
+async fn leave(context: &CliContext) -> Result<PathBuf, CliError> {
     let home = context.home()?;
     control::stop(context).await?;
     let _lock = lock(&home)?;
@@ -63,7 +66,7 @@ async fn leave(context: &Context) -> Result<PathBuf, Fault> {
 
 /// Takes the daemon's lock, so that no daemon can start in the home. The daemon locks this file
 /// through SQLite.
-pub(super) fn lock(home: &Path) -> Result<File, Fault> {
+pub(super) fn lock(home: &Path) -> Result<File, CliError> {
     let file = disk::private().write(true).open(home.join("run/messagingd.lock.db"));
     let file = file.map_err(failed)?;
     disk::lock_against_sqlite(&file).map_err(|_| {
@@ -99,7 +102,7 @@ pub(super) fn archive(home: &Path) -> io::Result<PathBuf> {
 
 /// Deletes one of the home's working folders, except for entries that are not ours.
 pub(super) fn clear(home: &Path, folder: &[&str]) -> io::Result<()> {
-    OwnFiles::find(home, folder)?.delete()
+    HomeFileInventory::find(home, folder)?.delete()
 }
 
 /// Treats a missing file as success.
@@ -107,14 +110,14 @@ pub(super) fn absent(result: io::Result<()>) -> io::Result<()> {
     result.or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
 
-pub(super) fn failed(error: io::Error) -> Fault {
-    Fault::local(
+pub(super) fn failed(error: io::Error) -> CliError {
+    CliError::local(
         format!("the home's files could not be moved: {error}"),
         "no key was lost; fix the cause, then run the command again.",
     )
 }
 
 /// Returns the error for a home in a state that must not be changed.
-pub(super) fn refusal(message: impl Into<String>, next: &'static str) -> Fault {
-    Fault::new(Code::InvalidState, message.into()).next(next)
+pub(super) fn refusal(message: impl Into<String>, next: &'static str) -> CliError {
+    CliError::new(Code::InvalidState, message.into()).next(next)
 }

@@ -9,11 +9,11 @@ use messaging_harness::save;
 use messaging_ipc::shapes::A2aObject;
 use messaging_ui::{End, Options};
 
-use crate::context::Context;
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::CliOutput;
 
 /// Open a full-screen view of requests, agents, conversations and tasks
 ///
@@ -27,10 +27,10 @@ use crate::render::Report;
 /// See also: messaging watch, messaging status, messaging request list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Ui {}
+pub(crate) struct UiArgs {}
 
-impl Ui {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl UiArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         require_terminal(context)?;
         // At startup, a missing daemon causes the usual error. If the daemon stops later, the
         // interface waits for it.
@@ -40,34 +40,37 @@ impl Ui {
 }
 
 /// Checks that there is a terminal to draw on and read from.
-pub(crate) fn require_terminal(context: &Context) -> Result<(), Fault> {
+pub(crate) fn require_terminal(context: &CliContext) -> Result<(), CliError> {
     let has_terminal =
         context.screen.tty && std::io::stdin().is_terminal() && !context.environment.dumb;
     if has_terminal && !context.globals.json {
         return Ok(());
     }
-    Err(Fault::usage(
+    Err(CliError::usage(
         "the interface needs a terminal that can move its cursor, and has no JSON output",
         "for a script, use `messaging watch --json`.",
     ))
 }
 
 /// Runs the interface on the context's home.
-pub(crate) async fn open(context: &Context) -> Result<Report, Fault> {
-    let mailbox = Mailbox::of(context, None)?;
+pub(crate) async fn open(context: &CliContext) -> Result<CliOutput, CliError> {
+    let mailbox = CliMailbox::of(context, None)?;
     let options = Options {
         home: context.home()?,
         place: context.place()?,
-        mailbox: Mailbox::registration(mailbox.key()?, mailbox.name)?,
+        mailbox: CliMailbox::registration(mailbox.key()?, mailbox.name)?,
         color: context.screen.color,
         save: save_to,
     };
     match messaging_ui::run(options).await {
-        Ok(End::Quit) => Ok(Report::printed()),
-        Ok(End::Interrupted) => Ok(Report { exit: Exit::Interrupted, ..Report::printed() }),
-        Err(error) => {
-            Err(Fault::local(format!("the interface failed: {error}"), "run `messaging ui` again."))
+        Ok(End::Quit) => Ok(CliOutput::printed()),
+        Ok(End::Interrupted) => {
+            Ok(CliOutput { exit: CliExitCode::Interrupted, ..CliOutput::printed() })
         }
+        Err(error) => Err(CliError::local(
+            format!("the interface failed: {error}"),
+            "run `messaging ui` again.",
+        )),
     }
 }
 

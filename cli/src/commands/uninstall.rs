@@ -18,16 +18,16 @@ use messaging_worker::{Worktree, Worktrees, worktrees};
 use serde_json::{Value, json};
 
 use super::config::ConfigFile;
-use super::daemon::service::Service;
+use super::daemon::service::DaemonUserService;
 use super::offer;
-use super::own_files::OwnFiles;
+use super::own_files::HomeFileInventory;
 use super::setup::{describe, path_of, places, word};
-use crate::context::Context;
+use crate::context::CliContext;
 use crate::control;
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::{self, Report};
-use crate::tailscale::{self, Route};
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::{self, CliOutput};
+use crate::tailscale::{self, TailscaleRoute};
 
 /// Undo `messaging init`: remove the harness settings and the service, and stop the daemon and workers
 ///
@@ -42,25 +42,25 @@ use crate::tailscale::{self, Route};
 /// See also: messaging export, messaging team leave, messaging init
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Uninstall {
+pub(crate) struct UninstallArgs {
     /// Also delete messaging's files in the home, with your private keys and all messages; this cannot be undone
     #[arg(long)]
     purge: bool,
 }
 
-impl Uninstall {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl UninstallArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let home = context.home()?;
         let purges = self.purge && home.exists();
         if purges && !home.join("run/messagingd.lock.db").exists() && !home.join("setup").is_dir() {
             let message =
                 format!("{} is not a home of messaging, so it will not be deleted", path_of(&home));
             return Err(
-                Fault::new(Code::InvalidState, message).next("check --home and MESSAGING_HOME.")
+                CliError::new(Code::InvalidState, message).next("check --home and MESSAGING_HOME.")
             );
         }
         let plans = harness_plans(context, &home)?;
-        let service = Service::of(context, None)
+        let service = DaemonUserService::of(context, None)
             .ok()
             .filter(|service| service.installed().is_ok_and(|text| text.is_some()));
         let is_running = control::is_running(context).await?;
@@ -75,8 +75,8 @@ impl Uninstall {
         let page = Settings::read(&home).unwrap_or_default();
         let has_page = page.is_some();
         let routes = [
-            page.as_ref().and_then(Route::of_page),
-            Hosting::read(&home).as_ref().and_then(Route::of_relay),
+            page.as_ref().and_then(TailscaleRoute::of_page),
+            Hosting::read(&home).as_ref().and_then(TailscaleRoute::of_relay),
         ];
 
         let mut steps = Vec::new();
@@ -127,13 +127,13 @@ impl Uninstall {
             steps.push("This device stays in its team's roster, unless you run `messaging team leave` first.".to_owned());
         }
         if steps.is_empty() {
-            return Ok(Report::new(
+            return Ok(CliOutput::new(
                 json!({"done": true, "changed": false}),
                 "Nothing is installed.\n",
             ));
         }
         if !super::plan::confirm(context, &steps).await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
 
         for (_, plan) in &plans {
@@ -151,7 +151,7 @@ impl Uninstall {
         }
         if has_page {
             Settings::stop(&home).map_err(|error| {
-                Fault::local(
+                CliError::local(
                     format!("the phone page could not be turned off: {}", error.kind()),
                     "run `messaging web stop`.",
                 )
@@ -161,7 +161,7 @@ impl Uninstall {
         if !workers.is_empty() {
             stop_workers(context).await?;
         }
-        service.as_ref().map(Service::uninstall).transpose()?;
+        service.as_ref().map(DaemonUserService::uninstall).transpose()?;
         control::stop(context).await?;
         let unmerged = unmerged(&worktrees(&context.place()?), &workers);
         let projects = Kept::paths(&home);
@@ -181,7 +181,7 @@ impl Uninstall {
             text += &keychain_note(&home).unwrap_or_default();
             left = purge(&home, &user).map_err(|error| {
                 let message = format!("{} could not be emptied: {}", path_of(&home), error.kind());
-                Fault::local(message, "delete messaging's files there yourself.")
+                CliError::local(message, "delete messaging's files there yourself.")
             })?;
             text += &left_note(&left);
             // All homes share the record of host processes, so delete it only when the default home
@@ -199,12 +199,12 @@ impl Uninstall {
             Vec::from_iter(paths.iter().map(|path| path.to_string_lossy().into_owned()))
         };
         let document = json!({"done": true, "changed": true, "purged": purges, "unmerged": paths(&unmerged), "kept": paths(&projects), "left": paths(&left)});
-        Ok(Report::new(document, text))
+        Ok(CliOutput::new(document, text))
     }
 }
 
 /// Plans the removal from each harness that is set up for this home.
-fn harness_plans(context: &Context, home: &Path) -> Result<Vec<(Harness, Plan)>, Fault> {
+fn harness_plans(context: &CliContext, home: &Path) -> Result<Vec<(Harness, Plan)>, CliError> {
     let places = places(context)?;
     let mut plans = Vec::new();
     for &harness in Harness::EVERY {
@@ -224,16 +224,16 @@ fn harness_plans(context: &Context, home: &Path) -> Result<Vec<(Harness, Plan)>,
     Ok(plans)
 }
 
-fn refusal(trouble: Trouble) -> Fault {
+fn refusal(trouble: Trouble) -> CliError {
     let (message, next) = describe(trouble);
-    Fault::new(Code::InvalidState, message).next(next)
+    CliError::new(Code::InvalidState, message).next(next)
 }
 
 /// Lists every worker. A daemon that is in no team, or too old, has none.
-async fn workers(context: &Context) -> Vec<Worker> {
+async fn workers(context: &CliContext) -> Vec<Worker> {
     let list = async {
         let link = context.connect().await?;
-        let key = Mailbox::of(context, None)?.open(&link).await?;
+        let key = CliMailbox::of(context, None)?.open(&link).await?;
         link.call::<call::WorkerList>(&ListWorkers { key, all: true }).await
     };
     list.await.map(|listed| listed.workers).unwrap_or_default()
@@ -241,9 +241,9 @@ async fn workers(context: &Context) -> Vec<Worker> {
 
 /// Stops every worker, and waits until each worker's keeper (the process that supervises it) has
 /// committed the worker's changes.
-async fn stop_workers(context: &Context) -> Result<(), Fault> {
+async fn stop_workers(context: &CliContext) -> Result<(), CliError> {
     let link = context.connect().await?;
-    let key = Mailbox::of(context, None)?.open(&link).await?;
+    let key = CliMailbox::of(context, None)?.open(&link).await?;
     link.call::<call::WorkerStop>(&StopWorkers { key, names: Default::default(), all: true })
         .await?;
     let ended = async {
@@ -254,7 +254,7 @@ async fn stop_workers(context: &Context) -> Result<(), Fault> {
     let waited =
         tokio::time::timeout(context.timeout(), context.step("stopping the workers", ended)).await;
     waited.map_err(|_| {
-        Fault::new(Code::InvalidState, "a worker is still stopping")
+        CliError::new(Code::InvalidState, "a worker is still stopping")
             .next("wait a moment, then run this again.")
     })
 }
@@ -289,14 +289,14 @@ fn keychain_note(home: &Path) -> Option<String> {
 /// Deletes our files in the home, and the home too if it has no others and is not the user's own
 /// folder. Returns the entries that are left.
 fn purge(home: &Path, user: &Path) -> io::Result<Vec<PathBuf>> {
-    let mut found = OwnFiles::find(home, &[])?;
+    let mut found = HomeFileInventory::find(home, &[])?;
     if files::real(user).is_ok_and(|user| files::real(home).is_ok_and(|home| home == user)) {
         found.spare(home);
     } else if found.others.is_empty() {
         // Rename the home first, so that a running agent's hook cannot write into it meanwhile.
         let aside = home.with_extension(format!("deleted-{}", std::process::id()));
         if files::is_gone(&aside) && std::fs::rename(home, &aside).is_ok() {
-            found = OwnFiles::find(&aside, &[])?;
+            found = HomeFileInventory::find(&aside, &[])?;
         }
     }
     found.delete()?;

@@ -9,12 +9,12 @@ use std::ffi::OsString;
 
 use clap_complete::ArgValueCompleter;
 
-use super::Command;
-use super::workers::Caller;
-use crate::context::Context;
-use crate::fault::Fault;
+use super::CliCommand;
+use super::workers::WorkerApiClient;
+use crate::context::CliContext;
+use crate::fault::CliError;
 use crate::{access, complete, program, usage};
-use subject::Subject;
+use subject::CommandTarget;
 
 /// Show what an agent or a worker did, a task, or a chat
 ///
@@ -26,7 +26,7 @@ use subject::Subject;
 /// See also: messaging workers logs, messaging agents read, messaging task show, messaging chat
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Log {
+pub(crate) struct LogArgs {
     /// An agent, a worker, a task's id, a person or '#channel' [default in a terminal: your only agent or worker]
     #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::recipients))]
     name: Option<String>,
@@ -46,7 +46,7 @@ pub(crate) struct Log {
 /// See also: messaging workers wait, messaging task wait
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Wait {
+pub(crate) struct WaitArgs {
     /// A worker, an agent or a task's id [default in a terminal: your only open task, else the last]
     #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
     name: Option<String>,
@@ -63,69 +63,71 @@ pub(crate) struct Wait {
 /// See also: messaging workers stop, messaging task cancel
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Stop {
+pub(crate) struct StopArgs {
     /// A worker, an agent or a task's id [default in a terminal: your only open task]
     #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
     name: Option<String>,
 }
 
-impl Log {
-    pub(super) async fn expand(self, context: &Context) -> Result<Command, Fault> {
-        let caller = Caller::usual(context).await?;
+impl LogArgs {
+    pub(super) async fn expand(self, context: &CliContext) -> Result<CliCommand, CliError> {
+        let caller = WorkerApiClient::usual(context).await?;
         let name = match self.name {
             Some(name) => name,
             None => subject::only_agent(context, &caller).await?,
         };
 
-        let line = match Subject::find(context, &caller, &name).await? {
-            Subject::Worker(name) => format!("workers logs {name}"),
-            Subject::Task(id) => format!("task show {id}"),
-            Subject::Agent { address, is_local: true } => {
+        let line = match CommandTarget::find(context, &caller, &name).await? {
+            CommandTarget::Worker(name) => format!("workers logs {name}"),
+            CommandTarget::Task(id) => format!("task show {id}"),
+            CommandTarget::Agent { address, is_local: true } => {
                 format!("agents read {} --messages", address.session)
             }
-            Subject::Agent { address, .. } => format!("agents read cli {address}"),
-            Subject::Chat(with) => format!("chat {with}"),
+            CommandTarget::Agent { address, .. } => format!("agents read cli {address}"),
+            CommandTarget::Chat(with) => format!("chat {with}"),
         };
         admitted(context, &if self.follow { line + " --follow" } else { line })
     }
 }
 
-impl Wait {
-    pub(super) async fn expand(self, context: &Context) -> Result<Command, Fault> {
+impl WaitArgs {
+    pub(super) async fn expand(self, context: &CliContext) -> Result<CliCommand, CliError> {
         expand_job(context, self.name, "wait", "wait").await
     }
 }
 
-impl Stop {
-    pub(super) async fn expand(self, context: &Context) -> Result<Command, Fault> {
+impl StopArgs {
+    pub(super) async fn expand(self, context: &CliContext) -> Result<CliCommand, CliError> {
         expand_job(context, self.name, "stop", "cancel").await
     }
 }
 
 /// Expands to a worker's `verb`, or to a task's.
 async fn expand_job(
-    context: &Context,
+    context: &CliContext,
     name: Option<String>,
     verb: &str,
     task_verb: &str,
-) -> Result<Command, Fault> {
-    let caller = Caller::usual(context).await?;
+) -> Result<CliCommand, CliError> {
+    let caller = WorkerApiClient::usual(context).await?;
     let named = match name {
-        Some(name) => Subject::find(context, &caller, &name).await?,
+        Some(name) => CommandTarget::find(context, &caller, &name).await?,
         None => subject::only_job(&caller, verb, None).await?,
     };
     let job = match named {
-        Subject::Agent { address, .. } => subject::only_job(&caller, verb, Some(&address)).await?,
+        CommandTarget::Agent { address, .. } => {
+            subject::only_job(&caller, verb, Some(&address)).await?
+        }
         other => other,
     };
 
     match job {
-        Subject::Worker(name) if verb == "wait" => {
+        CommandTarget::Worker(name) if verb == "wait" => {
             admitted(context, &format!("workers wait {name} --check"))
         }
-        Subject::Worker(name) => admitted(context, &format!("workers {verb} {name}")),
-        Subject::Task(id) => admitted(context, &format!("task {task_verb} {id}")),
-        Subject::Agent { .. } | Subject::Chat(_) => Err(Fault::usage(
+        CommandTarget::Worker(name) => admitted(context, &format!("workers {verb} {name}")),
+        CommandTarget::Task(id) => admitted(context, &format!("task {task_verb} {id}")),
+        CommandTarget::Agent { .. } | CommandTarget::Chat(_) => Err(CliError::usage(
             "that is a person or a channel",
             "name a worker, an agent or a task; `messaging contact list` has their names.",
         )),
@@ -133,7 +135,7 @@ async fn expand_job(
 }
 
 /// Parses a line of validated names, and checks that the caller may run it.
-fn admitted(context: &Context, line: &str) -> Result<Command, Fault> {
+fn admitted(context: &CliContext, line: &str) -> Result<CliCommand, CliError> {
     let words = ["messaging"].into_iter().chain(line.split(' '));
     let args = Vec::from_iter(words.map(OsString::from));
     let cli = program::parse(&args).map_err(|error| usage::fault(&error, &args))?;

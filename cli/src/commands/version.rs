@@ -5,7 +5,7 @@ use messaging_core::version::Version as Protocol;
 use messaging_ipc::hello::{PROTOCOL, release};
 use serde_json::json;
 
-use crate::render::Report;
+use crate::render::CliOutput;
 
 /// Print the version and the supported protocols
 ///
@@ -18,12 +18,12 @@ use crate::render::Report;
 /// See also: messaging status, messaging daemon restart
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Version {}
+pub(crate) struct VersionArgs {}
 
-impl Version {
-    pub(crate) fn run(self) -> Report {
+impl VersionArgs {
+    pub(crate) fn run(self) -> CliOutput {
         let value = json!({"version": release(), "protocol": Protocol::TEXT, "ipc": PROTOCOL});
-        Report::new(
+        CliOutput::new(
             value,
             format!("messaging {} (protocol {}, ipc {PROTOCOL})\n", release(), Protocol::TEXT),
         )

@@ -5,9 +5,9 @@ use messaging_actions::feed::Feed;
 use messaging_actions::watch::{Change, Watcher};
 use messaging_runtime::clock::wall;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Clock, Report, stamp};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, Clock, stamp};
 
 /// Print each change that `messaging ui` shows as one line, for scripts and status bars
 ///
@@ -21,10 +21,10 @@ use crate::render::{Clock, Report, stamp};
 /// See also: messaging ui, messaging notices watch
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Watch {}
+pub(crate) struct WatchArgs {}
 
-impl Watch {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl WatchArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let mut feed = Feed::new(context.home()?, context.place()?);
         let mut watcher = Watcher::default();
         let clock = Clock::local();
@@ -39,11 +39,11 @@ impl Watch {
                     false => format!("{}\t{kind}\t{text}\n", stamp(at)),
                 };
                 if context.print_event(&json, &line).is_err() {
-                    return Ok(Report::printed());
+                    return Ok(CliOutput::printed());
                 }
             }
             feed.changed().await;
-            overview = match feed.read().await.map_err(Fault::from) {
+            overview = match feed.read().await.map_err(CliError::from) {
                 Err(fault) if fault.is_absence() => None,
                 read => Some(read?),
             };

@@ -19,12 +19,12 @@ use messaging_web::{Listen, Options, Settings};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::phone::Phone;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::{Cell, Report, Table, when};
-use crate::tailscale::{self, Route};
+use super::phone::PhoneArgs;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::{CliOutput, OutputTable, TableCell, when};
+use crate::tailscale::{self, TailscaleRoute};
 use crate::{qr, screen};
 
 pub(super) const PORT: u16 = 7_424;
@@ -43,8 +43,8 @@ const POLL: Duration = Duration::from_millis(25);
 /// See also: messaging phone, messaging ui, messaging offer, messaging device approver
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
-pub(crate) enum Web {
-    Start(Start),
+pub(crate) enum WebCommand {
+    Start(WebStartArgs),
     /// Stop serving the page; browsers stay paired
     ///
     /// Examples:
@@ -105,7 +105,7 @@ pub(crate) enum Web {
 /// See also: messaging web pair, messaging web stop
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Start {
+pub(crate) struct WebStartArgs {
     /// Listen on this port of 127.0.0.1 [default: 7424]
     #[arg(long, value_name = "N", conflicts_with = "socket", value_parser = clap::value_parser!(u16).range(1..))]
     port: Option<u16>,
@@ -120,18 +120,21 @@ pub(crate) struct Start {
     tailscale: bool,
 }
 
-impl Web {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl WebCommand {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let home = context.home()?;
         match self {
             Self::Start(start) => start.run(context, &home).await,
             Self::Stop => {
                 let link = context.connect().await?;
-                tailscale::close(context, Settings::last(&home).as_ref().and_then(Route::of_page))
-                    .await;
+                tailscale::close(
+                    context,
+                    Settings::last(&home).as_ref().and_then(TailscaleRoute::of_page),
+                )
+                .await;
                 Settings::stop(&home).map_err(unusable)?;
                 link.call::<call::WebReload>(&Nothing {}).await?;
-                Ok(Report::new(json!({"serving": false}), "the page is off\n"))
+                Ok(CliOutput::new(json!({"serving": false}), "the page is off\n"))
             }
             Self::Pair => pair(context, &home).await,
             Self::List => list(context, &home).await,
@@ -141,16 +144,19 @@ impl Web {
                     link.call::<call::WebRemove>(&OneBrowser { name: name.clone() }).await;
                 removed
                     .map_err(|fault| fault.next_if(Code::NotFound, "see `messaging web list`."))?;
-                Ok(Report::new(json!({"removed": name}), format!("{name} is no longer paired\n")))
+                Ok(CliOutput::new(
+                    json!({"removed": name}),
+                    format!("{name} is no longer paired\n"),
+                ))
             }
             Self::Serve => serve(context, home).await,
         }
     }
 }
 
-impl Start {
-    async fn run(self, context: &Context, home: &Path) -> Result<Report, Fault> {
-        let phone = Phone { port: self.port };
+impl WebStartArgs {
+    async fn run(self, context: &CliContext, home: &Path) -> Result<CliOutput, CliError> {
+        let phone = PhoneArgs { port: self.port };
         if self.tailscale {
             return phone.run(context).await;
         }
@@ -164,13 +170,13 @@ impl Start {
         };
         if settings.tailscale {
             let served = phone.serve(context, home).await?;
-            return Ok(served.as_ref().map_or_else(Report::declined, started));
+            return Ok(served.as_ref().map_or_else(CliOutput::declined, started));
         }
 
         start(context, &link, home, &settings).await?;
         let left =
             last.filter(|last| last.listen != settings.listen || last.origin != settings.origin);
-        tailscale::close(context, left.as_ref().and_then(Route::of_page)).await;
+        tailscale::close(context, left.as_ref().and_then(TailscaleRoute::of_page)).await;
 
         let is_exposed = match &settings.listen {
             Listen::Port(_) => settings.origin.is_some(),
@@ -184,10 +190,13 @@ impl Start {
         Ok(started(&settings))
     }
 
-    fn settings(self) -> Result<Settings, Fault> {
+    fn settings(self) -> Result<Settings, CliError> {
         let listen = match self.socket {
             Some(_) if cfg!(windows) => {
-                return Err(Fault::usage("--socket needs a Unix socket", "use --port on Windows."));
+                return Err(CliError::usage(
+                    "--socket needs a Unix socket",
+                    "use --port on Windows.",
+                ));
             }
             Some(path) => Listen::Socket(std::path::absolute(path).map_err(unusable)?),
             None => Listen::Port(self.port.unwrap_or(PORT)),
@@ -199,11 +208,11 @@ impl Start {
 
 /// Serves the page with these settings. If that fails, returns to the earlier ones.
 pub(super) async fn start(
-    context: &Context,
-    link: &Link<'_>,
+    context: &CliContext,
+    link: &DaemonLink<'_>,
     home: &Path,
     settings: &Settings,
-) -> Result<(), Fault> {
+) -> Result<(), CliError> {
     // The server unpairs every browser if its port is taken. No token went to a new port, so
     // refuse that one here.
     if let Listen::Port(port) = settings.listen
@@ -211,7 +220,7 @@ pub(super) async fn start(
         && let Err(error) = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
     {
         let why = format!("cannot listen on port {port}: {error}");
-        return Err(Fault::new(Code::InvalidState, why).next("choose another --port."));
+        return Err(CliError::new(Code::InvalidState, why).next("choose another --port."));
     }
 
     let earlier = Settings::read(home).unwrap_or_default();
@@ -227,20 +236,20 @@ pub(super) async fn start(
     Ok(())
 }
 
-fn started(settings: &Settings) -> Report {
+fn started(settings: &Settings) -> CliOutput {
     let url = settings.url();
-    Report::new(json!({"url": url}), format!("the page is served at {url}\n"))
+    CliOutput::new(json!({"url": url}), format!("the page is served at {url}\n"))
         .noting("Next: `messaging web pair` pairs a browser.")
 }
 
 /// Reads an origin as people paste it: with or without the scheme, and with a final slash.
-fn origin(typed: &str) -> Result<String, Fault> {
+fn origin(typed: &str) -> Result<String, CliError> {
     let text = input::value(typed).trim_end_matches('/');
     let full = if text.contains("://") { text.to_owned() } else { format!("https://{text}") };
     let is_bare = full.matches('/').count() == 2 && !full.contains(['?', '#', '@']);
     let origin = url::origin(&full).filter(|origin| is_bare && origin.starts_with("https://"));
     origin.ok_or_else(|| {
-        Fault::usage(
+        CliError::usage(
             format!("invalid --origin \"{}\"", one_line(typed, 200)),
             "give an https address without a path, such as https://desk.example.ts.net.",
         )
@@ -248,13 +257,17 @@ fn origin(typed: &str) -> Result<String, Fault> {
 }
 
 /// Stores the settings, and has the daemon restart or stop the server.
-async fn apply(link: &Link<'_>, home: &Path, settings: Option<&Settings>) -> Result<(), Fault> {
+async fn apply(
+    link: &DaemonLink<'_>,
+    home: &Path,
+    settings: Option<&Settings>,
+) -> Result<(), CliError> {
     Settings::write(home, settings).map_err(unusable)?;
     link.call::<call::WebReload>(&Nothing {}).await.map(drop)
 }
 
 /// Waits until the server has reported to the daemon.
-async fn served(context: &Context, link: &Link<'_>) -> Result<(), Fault> {
+async fn served(context: &CliContext, link: &DaemonLink<'_>) -> Result<(), CliError> {
     let until = Instant::now() + context.timeout();
     loop {
         let state = link.call::<call::WebList>(&Nothing {}).await?;
@@ -263,7 +276,7 @@ async fn served(context: &Context, link: &Link<'_>) -> Result<(), Fault> {
         match state.error.or_else(late) {
             _ if state.serving => return Ok(()),
             Some(why) => {
-                return Err(Fault::new(Code::InvalidState, one_line(&why, 600))
+                return Err(CliError::new(Code::InvalidState, one_line(&why, 600))
                     .next("fix the cause, or choose another --port or --socket."));
             }
             None => sleep(POLL).await,
@@ -272,10 +285,10 @@ async fn served(context: &Context, link: &Link<'_>) -> Result<(), Fault> {
 }
 
 /// Makes a pairing code, and shows it.
-pub(super) async fn pair(context: &Context, home: &Path) -> Result<Report, Fault> {
+pub(super) async fn pair(context: &CliContext, home: &Path) -> Result<CliOutput, CliError> {
     let link = context.connect().await?;
     let settings = Settings::read(home).map_err(unusable)?.ok_or_else(|| {
-        Fault::new(Code::InvalidState, "the page is off").next("run `messaging web start`.")
+        CliError::new(Code::InvalidState, "the page is off").next("run `messaging web start`.")
     })?;
     // The daemon may have just started.
     served(context, &link).await?;
@@ -288,7 +301,8 @@ pub(super) async fn pair(context: &Context, home: &Path) -> Result<Report, Fault
         "{}{url}\nOr open {page} and type the code {code}\nIt pairs one browser within two minutes. That browser can then act as you.\n",
         picture.unwrap_or_default(),
     );
-    let report = Report::new(json!({"url": url, "code": code, "expires": pairing.expires}), text);
+    let report =
+        CliOutput::new(json!({"url": url, "code": code, "expires": pairing.expires}), text);
     Ok(match settings.origin {
         Some(_) => report,
         None => report.noting(
@@ -297,7 +311,7 @@ pub(super) async fn pair(context: &Context, home: &Path) -> Result<Report, Fault
     })
 }
 
-async fn list(context: &Context, home: &Path) -> Result<Report, Fault> {
+async fn list(context: &CliContext, home: &Path) -> Result<CliOutput, CliError> {
     let state = context.connect().await?.call::<call::WebList>(&Nothing {}).await?;
     let url = Settings::read(home).map_err(unusable)?.map(|settings| settings.url());
     let status = match (&url, &state.error) {
@@ -306,37 +320,38 @@ async fn list(context: &Context, home: &Path) -> Result<Report, Fault> {
         (Some(_), Some(why)) => format!("The page is not served: {}", one_line(why, 600)),
         (Some(_), None) => "The page is starting.".to_owned(),
     };
-    let mut table = Table::new(&["NAME", "PAIRED", "LAST USED", "PUSH"], "No browser is paired.");
+    let mut table =
+        OutputTable::new(&["NAME", "PAIRED", "LAST USED", "PUSH"], "No browser is paired.");
     for browser in &state.browsers {
         table.row([
-            Cell::id(browser.name.as_str()),
-            Cell::new(when(&context.screen, browser.paired_at)),
-            Cell::new(when(&context.screen, browser.used_at)),
-            Cell::new(if browser.push { "on" } else { "off" }),
+            TableCell::id(browser.name.as_str()),
+            TableCell::new(when(&context.screen, browser.paired_at)),
+            TableCell::new(when(&context.screen, browser.used_at)),
+            TableCell::new(if browser.push { "on" } else { "off" }),
         ]);
     }
     let mut shown = json!(state);
     shown["url"] = json!(url);
-    Ok(Report::new(shown, format!("{status}\n{}", table.render(&context.screen))))
+    Ok(CliOutput::new(shown, format!("{status}\n{}", table.render(&context.screen))))
 }
 
-async fn serve(context: &Context, home: PathBuf) -> Result<Report, Fault> {
+async fn serve(context: &CliContext, home: PathBuf) -> Result<CliOutput, CliError> {
     if !follow::parent_if_asked() {
-        return Err(Fault::usage(
+        return Err(CliError::usage(
             "only the daemon runs this command",
             "run `messaging web start`.",
         ));
     }
     let stored = super::config::ConfigFile::read(&home)?.get(&[])?.unwrap_or_default();
     let push_local = Config::read(&stored).is_ok_and(|(config, _)| config.push_local);
-    let mailbox = Mailbox::of(context, None)?;
-    let mailbox = Mailbox::registration(mailbox.key()?, mailbox.name)?;
+    let mailbox = CliMailbox::of(context, None)?;
+    let mailbox = CliMailbox::registration(mailbox.key()?, mailbox.name)?;
     messaging_web::serve(Options { home, place: context.place()?, mailbox, push_local }).await?;
-    Ok(Report::printed())
+    Ok(CliOutput::printed())
 }
 
-fn unusable(error: io::Error) -> Fault {
-    Fault::local(
+fn unusable(error: io::Error) -> CliError {
+    CliError::local(
         format!("cannot use the page's settings: {error}"),
         "run `messaging web start` with its flags again.",
     )

@@ -22,11 +22,11 @@ use messaging_ipc::shapes::{EndReason, WorkerScope};
 use serde_json::json;
 
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
-pub(super) use caller::Caller;
-pub(super) use merge::{Diff, Merge};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
+pub(super) use caller::WorkerApiClient;
+pub(super) use merge::{DiffArgs, MergeArgs};
 pub(super) use text::{results, with_next_step};
 
 /// List, wait for and stop workers, and merge their work
@@ -41,9 +41,9 @@ pub(super) use text::{results, with_next_step};
 /// See also: messaging spawn, messaging agents peek
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Workers {
+pub(crate) struct WorkersArgs {
     #[command(subcommand)]
-    verb: Option<Verb>,
+    verb: Option<WorkersCommand>,
     /// Also list workers that have ended
     #[arg(long)]
     all: bool,
@@ -53,7 +53,7 @@ pub(crate) struct Workers {
 }
 
 #[derive(Debug, clap::Subcommand)]
-enum Verb {
+enum WorkersCommand {
     /// List the running workers as a tree, and the ended ones that wait for you
     ///
     /// Examples:
@@ -118,8 +118,8 @@ enum Verb {
         #[arg(long, short)]
         follow: bool,
     },
-    Diff(merge::Diff),
-    Merge(merge::Merge),
+    Diff(merge::DiffArgs),
+    Merge(merge::MergeArgs),
     /// Remove the worktrees, branches and logs of workers that have ended
     ///
     /// Unmerged work is kept unless --force is given. The exit status is then 1 if you named the worker.
@@ -204,14 +204,16 @@ pub(super) fn scopes() -> impl TypedValueParser<Value = WorkerScope> {
     names.try_map(|name| WorkerScope::parse(&name).ok_or("unknown scope"))
 }
 
-impl Workers {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let mut caller = Caller::open(context, &self.mailbox).await?;
+impl WorkersArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let mut caller = WorkerApiClient::open(context, &self.mailbox).await?;
         let key = caller.key.clone();
-        let checks = matches!(self.verb, Some(Verb::Wait { check: true, .. }));
-        let (names, any) = match self.verb.unwrap_or(Verb::List { all: false }) {
-            Verb::List { all } => return list::run(context, &caller, all || self.all).await,
-            Verb::Show { name } => {
+        let checks = matches!(self.verb, Some(WorkersCommand::Wait { check: true, .. }));
+        let (names, any) = match self.verb.unwrap_or(WorkersCommand::List { all: false }) {
+            WorkersCommand::List { all } => {
+                return list::run(context, &caller, all || self.all).await;
+            }
+            WorkersCommand::Show { name } => {
                 let observed = caller.observe(&[caller.record(name.clone()).await?.worker]).await;
                 let mut text =
                     String::from_iter(observed.iter().map(|worker| text::details(context, worker)));
@@ -241,26 +243,26 @@ impl Workers {
                         )
                     }));
                 }
-                return Ok(Report::new(
+                return Ok(CliOutput::new(
                     json!({"worker": observed.first(), "allowedCalls": allowed}),
                     text,
                 ));
             }
-            Verb::Logs { name, follow } => {
+            WorkersCommand::Logs { name, follow } => {
                 return review::logs(context, &mut caller, name, follow).await;
             }
-            Verb::Diff(diff) => return diff.run(context, &caller).await,
-            Verb::Merge(merge) => return merge.run(context, &caller).await,
-            Verb::Clean { name, force } => {
+            WorkersCommand::Diff(diff) => return diff.run(context, &caller).await,
+            WorkersCommand::Merge(merge) => return merge.run(context, &caller).await,
+            WorkersCommand::Clean { name, force } => {
                 return clean::run(context, &caller, name, force).await;
             }
-            Verb::Scope { name, scope } => {
+            WorkersCommand::Scope { name, scope } => {
                 let text = format!("{name} now has the scope {}\n", scope.as_str());
                 let changed =
                     caller.link.call::<call::WorkerScope>(&SetScope { name, scope }).await?;
-                return Ok(Report::of(&changed, text));
+                return Ok(CliOutput::of(&changed, text));
             }
-            Verb::Allow { name, other, remove } => {
+            WorkersCommand::Allow { name, other, remove } => {
                 let text = match remove {
                     false => format!("{name} and {other} can now exchange messages\n"),
                     true => format!(
@@ -283,28 +285,28 @@ impl Workers {
                                 "ask an ancestor of both, or your person, to run this command.",
                             )
                     })?;
-                return Ok(Report::of(&scopes, text));
+                return Ok(CliOutput::of(&scopes, text));
             }
-            Verb::Stop { names, all } => {
+            WorkersCommand::Stop { names, all } => {
                 let stop = StopWorkers { key, names: caller::list(names)?, all };
                 let stopping = caller.link.call::<call::WorkerStop>(&stop).await?;
                 if stopping.workers.is_empty() {
-                    return Ok(Report::of(&stopping, "").noting(text::NONE));
+                    return Ok(CliOutput::of(&stopping, "").noting(text::NONE));
                 }
                 // The stop ends their prompts.
                 caller.told = Some(messaging_runtime::clock::wall());
                 (stopping.workers.into_iter().map(|worker| worker.name).collect(), false)
             }
-            Verb::Wait { names, any, .. } => (names, any),
+            WorkersCommand::Wait { names, any, .. } => (names, any),
         };
 
         let mut waited = caller.wait(names, any).await?;
         waited.workers.retain(|worker| !(any && waited.done) || worker.result.is_some());
         let observed = caller.observe(&waited.workers).await;
-        let mut report = Report::new(json!({"workers": observed}), results(context, &observed));
+        let mut report = CliOutput::new(json!({"workers": observed}), results(context, &observed));
         let mut ends = waited.workers.iter().filter_map(|worker| worker.result.as_ref());
         if checks && ends.any(|end| end.reason != EndReason::Exited || end.exit != Some(0)) {
-            report.exit = crate::exit::Exit::Failed;
+            report.exit = crate::exit::CliExitCode::Failed;
         }
         Ok(caller.finish(with_next_step(report, &observed), &waited).await)
     }

@@ -14,8 +14,8 @@ use tokio::io::AsyncReadExt as _;
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep};
 
-use crate::context::Context;
-use crate::fault::Fault;
+use crate::context::CliContext;
+use crate::fault::CliError;
 
 /// The polling interval while a daemon starts.
 const POLL: Duration = Duration::from_millis(25);
@@ -30,7 +30,7 @@ const WORDS: u64 = 8_192;
 
 /// The result of starting the daemon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Started {
+pub(crate) struct DaemonStartOutcome {
     /// The daemon's process id.
     pub(crate) pid: u32,
     /// False if a daemon was already running.
@@ -41,11 +41,14 @@ pub(crate) struct Started {
 ///
 /// Errors: `daemon_mismatch` for a daemon of another version, which is never replaced; the daemon's
 /// own error if it fails to start.
-pub(crate) async fn start(context: &Context, wait: Duration) -> Result<Started, Fault> {
+pub(crate) async fn start(
+    context: &CliContext,
+    wait: Duration,
+) -> Result<DaemonStartOutcome, CliError> {
     let place = own_place(context)?;
     let home = context.home()?;
     if let Some(pid) = answering(&place).await? {
-        return Ok(Started { pid, started: false });
+        return Ok(DaemonStartOutcome { pid, started: false });
     }
     let until = Instant::now() + wait;
     let mut child = spawn(&home)?;
@@ -54,7 +57,7 @@ pub(crate) async fn start(context: &Context, wait: Duration) -> Result<Started, 
     loop {
         let ended = child.try_wait().ok().flatten();
         if let Some(pid) = answering(&place).await? {
-            return Ok(Started { pid, started: child.id() == Some(pid) });
+            return Ok(DaemonStartOutcome { pid, started: child.id() == Some(pid) });
         }
         let is_late = Instant::now() >= until;
         match ended {
@@ -69,7 +72,7 @@ pub(crate) async fn start(context: &Context, wait: Duration) -> Result<Started, 
             }
             Some(status) => return Err(failed(&mut child, status.code()).await),
             None if Instant::now() >= patience => {
-                return Err(Fault::new(
+                return Err(CliError::new(
                     Code::DaemonUnavailable,
                     format!("the daemon did not answer within {} s", wait.as_secs()),
                 )
@@ -83,16 +86,16 @@ pub(crate) async fn start(context: &Context, wait: Duration) -> Result<Started, 
 /// Whether the home's daemon answers.
 ///
 /// Errors: as [`start`], if that function would refuse to start or use this home's daemon.
-pub(crate) async fn is_running(context: &Context) -> Result<bool, Fault> {
+pub(crate) async fn is_running(context: &CliContext) -> Result<bool, CliError> {
     Ok(answering(&own_place(context)?).await?.is_some())
 }
 
 /// Returns the socket location for a daemon that this user starts.
-fn own_place(context: &Context) -> Result<Place, Fault> {
+fn own_place(context: &CliContext) -> Result<Place, CliError> {
     if context.globals.run.is_some()
         || (context.globals.home.is_none() && context.environment.run.is_some())
     {
-        return Err(Fault::usage(
+        return Err(CliError::usage(
             "a daemon with a separate socket folder must be started by its host",
             "use --home instead.",
         ));
@@ -103,13 +106,13 @@ fn own_place(context: &Context) -> Result<Place, Fault> {
 /// Runs this executable as `messagingd` with maintenance `flags`, while the daemon is stopped. Returns its output, one JSON line.
 ///
 /// Errors: `invalid_state` if a daemon is running; any error that `messagingd` reports.
-pub(crate) async fn offline(context: &Context, flags: &[String]) -> Result<Vec<u8>, Fault> {
+pub(crate) async fn offline(context: &CliContext, flags: &[String]) -> Result<Vec<u8>, CliError> {
     let home = context.home()?;
     match hello(&context.place()?, Socket::Admin).await {
         Err(ClientError::Unavailable(_)) => {}
         Err(error @ ClientError::Untrusted(_)) => return Err(error.into()),
         _ => {
-            return Err(Fault::new(
+            return Err(CliError::new(
                 Code::InvalidState,
                 "the daemon is running and has the database open",
             )
@@ -134,18 +137,18 @@ pub(crate) async fn offline(context: &Context, flags: &[String]) -> Result<Vec<u
 }
 
 /// Starts this executable as a home's daemon.
-fn spawn(home: &Path) -> Result<Child, Fault> {
+fn spawn(home: &Path) -> Result<Child, CliError> {
     Command::from(program(home)?).spawn().map_err(|_| not_started())
 }
 
-fn not_started() -> Fault {
-    Fault::local("the daemon could not be started", "start messagingd yourself.")
+fn not_started() -> CliError {
+    CliError::local("the daemon could not be started", "start messagingd yourself.")
 }
 
 /// Builds the command that runs this executable as a home's daemon.
-fn program(home: &Path) -> Result<std::process::Command, Fault> {
+fn program(home: &Path) -> Result<std::process::Command, CliError> {
     let program = std::env::current_exe().map_err(|_| {
-        Fault::local("cannot find the path of this program", "start messagingd yourself.")
+        CliError::local("cannot find the path of this program", "start messagingd yourself.")
     })?;
     let mut command = named(&program, "messagingd");
     // An agent may start the daemon, but the daemon's children must not be identified as that
@@ -163,7 +166,7 @@ fn program(home: &Path) -> Result<std::process::Command, Fault> {
 }
 
 /// Returns the pid of the running daemon, if any. Fails if it is another version.
-async fn answering(place: &Place) -> Result<Option<u32>, Fault> {
+async fn answering(place: &Place) -> Result<Option<u32>, CliError> {
     match hello(place, Socket::Admin).await {
         Ok(hello) => {
             let hello = hello.admit().map_err(ClientError::Mismatch)?;
@@ -176,7 +179,7 @@ async fn answering(place: &Place) -> Result<Option<u32>, Fault> {
 
 /// Builds the error from the daemon's stderr (`<code>: <message>` and `Next: <step>`), or else from
 /// its exit status.
-async fn failed(child: &mut Child, status: Option<i32>) -> Fault {
+async fn failed(child: &mut Child, status: Option<i32>) -> CliError {
     let mut words = Vec::new();
     if let Some(stderr) = child.stderr.take() {
         // Ignore read errors, and use the output received so far.
@@ -186,18 +189,18 @@ async fn failed(child: &mut Child, status: Option<i32>) -> Fault {
     said(&words).unwrap_or_else(|| {
         let how =
             status.map_or_else(|| "was killed".to_owned(), |s| format!("exited with status {s}"));
-        Fault::new(Code::DaemonUnavailable, format!("the daemon {how} during startup"))
+        CliError::new(Code::DaemonUnavailable, format!("the daemon {how} during startup"))
             .next("run `messaging daemon logs`.")
     })
 }
 
-fn said(words: &str) -> Option<Fault> {
+fn said(words: &str) -> Option<CliError> {
     let (code, message) = words.lines().find_map(|line| {
         let (code, message) = line.split_once(": ")?;
         Some((Code::parse(code)?, message))
     })?;
     let next = words.lines().find_map(|line| line.strip_prefix("Next: "));
-    let fault = Fault::new(code, one_line(message, 400));
+    let fault = CliError::new(code, one_line(message, 400));
     Some(match next {
         Some(next) => fault.next(Cow::Owned(one_line(next, 400))),
         None => fault,

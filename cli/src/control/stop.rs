@@ -14,8 +14,8 @@ use messaging_runtime::process::{inspect_and_kill_commands, terminate};
 use tokio::time::{Instant, sleep};
 
 use super::lock::{is_alive, locked_pid};
-use crate::context::Context;
-use crate::fault::Fault;
+use crate::context::CliContext;
+use crate::fault::CliError;
 
 /// The timeout for the daemon's response to a stop request.
 const ANSWER: Duration = Duration::from_secs(10);
@@ -24,7 +24,7 @@ const POLL: Duration = Duration::from_millis(20);
 
 /// The result of stopping the daemon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stopped {
+pub(crate) enum DaemonStopOutcome {
     /// No daemon was running.
     NotRunning,
     /// The process with this pid has exited.
@@ -38,13 +38,13 @@ pub(crate) enum Stopped {
 /// pid that is known only from a file is never signalled.
 ///
 /// Errors: `forbidden` in an agent's shell.
-pub(crate) async fn stop(context: &Context) -> Result<Stopped, Fault> {
+pub(crate) async fn stop(context: &CliContext) -> Result<DaemonStopOutcome, CliError> {
     let place = context.place()?;
     crate::access::admit_call(context, Method::DaemonStop)?;
     let at_start = locked_pid(place.folder());
     let found = match hello(&place, Socket::Admin).await {
         Ok(found) => found,
-        Err(ClientError::Unavailable(_)) => return Ok(Stopped::NotRunning),
+        Err(ClientError::Unavailable(_)) => return Ok(DaemonStopOutcome::NotRunning),
         Err(ClientError::Silent | ClientError::Mismatch(Mismatch::NotAHello)) => {
             return Err(silent(at_start));
         }
@@ -67,8 +67,8 @@ pub(crate) async fn stop(context: &Context) -> Result<Stopped, Fault> {
 /// Returns the error for a peer that accepted the connection but sent no hello: a hung or suspended
 /// daemon, or another program. The lock file alone does not justify a signal, so the person must
 /// check first.
-fn silent(locked: Option<u32>) -> Fault {
-    let fault = Fault::from(ClientError::Mismatch(Mismatch::NotAHello));
+fn silent(locked: Option<u32>) -> CliError {
+    let fault = CliError::from(ClientError::Mismatch(Mismatch::NotAHello));
     match locked.filter(|pid| is_alive(*pid)).map(inspect_and_kill_commands) {
         Some([inspect, kill]) => fault.next(format!(
             "inspect the process with `{inspect}`; if it is the daemon, run `{kill}`, then `messaging \
@@ -78,7 +78,7 @@ fn silent(locked: Option<u32>) -> Fault {
     }
 }
 
-async fn ask(context: &Context, found: &Hello) -> Result<(), ClientError> {
+async fn ask(context: &CliContext, found: &Hello) -> Result<(), ClientError> {
     let place =
         context.place().map_err(|_| ClientError::Unavailable("the home no longer exists"))?;
     let (client, _) = Client::connect(&place, Socket::Admin).await?;
@@ -90,10 +90,10 @@ async fn ask(context: &Context, found: &Hello) -> Result<(), ClientError> {
     client.call::<call::DaemonStop>(&Nothing {}).await.map(|_| ())
 }
 
-fn terminate_other_release(run: &Path, pid: u32) -> Result<(), Fault> {
+fn terminate_other_release(run: &Path, pid: u32) -> Result<(), CliError> {
     // Read the lock just before signalling, because a freed pid may have been reused.
     if locked_pid(run) != Some(pid) {
-        return Err(Fault::new(
+        return Err(CliError::new(
             Code::DaemonMismatch,
             format!(
                 "the daemon is another version, and its lock file does not contain its process id {pid}"
@@ -109,7 +109,7 @@ fn terminate_unanswered(
     pid: u32,
     at_start: Option<u32>,
     error: ClientError,
-) -> Result<(), Fault> {
+) -> Result<(), CliError> {
     if matches!(error, ClientError::Refused(_)) {
         // The daemon responded and refused to stop.
         return Err(error.into());
@@ -122,7 +122,7 @@ fn terminate_unanswered(
         {
             signal(pid)
         }
-        _ => Err(Fault::new(
+        _ => Err(CliError::new(
             Code::DaemonUnavailable,
             "the daemon is not responding, and its lock file names another process",
         )
@@ -130,30 +130,30 @@ fn terminate_unanswered(
     }
 }
 
-fn signal(pid: u32) -> Result<(), Fault> {
+fn signal(pid: u32) -> Result<(), CliError> {
     terminate(pid).map_err(|error| match error.kind() {
         std::io::ErrorKind::InvalidInput => {
-            Fault::new(Code::DaemonMismatch, "the daemon did not report a process id")
+            CliError::new(Code::DaemonMismatch, "the daemon did not report a process id")
         }
-        _ => Fault::new(Code::Forbidden, "the daemon belongs to another user"),
+        _ => CliError::new(Code::Forbidden, "the daemon belongs to another user"),
     })
 }
 
 /// Waits until the process exits, or the lock file names a new daemon.
 async fn gone(
-    context: &Context,
+    context: &CliContext,
     run: &Path,
     pid: u32,
     at_start: Option<u32>,
-) -> Result<Stopped, Fault> {
+) -> Result<DaemonStopOutcome, CliError> {
     let until = Instant::now() + context.timeout();
     loop {
         let third = locked_pid(run).is_some_and(|named| named != pid && Some(named) != at_start);
         if third || !is_alive(pid) {
-            return Ok(Stopped::Ended(pid));
+            return Ok(DaemonStopOutcome::Ended(pid));
         }
         if Instant::now() >= until {
-            return Err(Fault::new(Code::DaemonUnavailable, "the daemon is still stopping")
+            return Err(CliError::new(Code::DaemonUnavailable, "the daemon is still stopping")
                 .next("wait a moment, then run `messaging daemon status`."));
         }
         sleep(POLL).await;

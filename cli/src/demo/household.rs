@@ -14,7 +14,7 @@ use messaging_core::json;
 use messaging_runtime::{files, local, process, program};
 use tokio::time::{Instant, sleep};
 
-use crate::fault::Fault;
+use crate::fault::CliError;
 
 /// The timeout for a program to become ready, or to exit when asked.
 const PROCESS_TIMEOUT: Duration = Duration::from_secs(15);
@@ -25,27 +25,27 @@ const BASE_BYTES: usize = if local::PATH_BYTES > 107 { local::PATH_BYTES } else 
 const WORDS: usize = 4_096;
 
 /// A temporary folder and the programs that run in it.
-pub(super) struct Household {
+pub(super) struct DemoProcesses {
     folder: Option<tempfile::TempDir>,
     path: PathBuf,
     keep: bool,
-    programs: Vec<Program>,
+    programs: Vec<DemoChildProcess>,
 }
 
-struct Program {
+struct DemoChildProcess {
     name: &'static str,
     child: Child,
     words: Receiver<String>,
 }
 
-impl Household {
+impl DemoProcesses {
     /// Creates the private folder, with a path short enough for sockets.
-    pub(super) fn found(keep: bool) -> Result<Self, Fault> {
+    pub(super) fn found(keep: bool) -> Result<Self, CliError> {
         let usual = std::env::temp_dir();
         let base =
             if usual.as_os_str().len() <= BASE_BYTES { usual } else { PathBuf::from("/tmp") };
         let unwritable = |_| {
-            Fault::local(
+            CliError::local(
                 "cannot create a temporary folder",
                 "set TMPDIR to a folder that you can write to.",
             )
@@ -66,7 +66,7 @@ impl Household {
     }
 
     /// Starts a relay that allows any device to create a team, and waits until it listens.
-    pub(super) async fn relay(&mut self, origin: &str) -> Result<(SocketAddr, u32), Fault> {
+    pub(super) async fn relay(&mut self, origin: &str) -> Result<(SocketAddr, u32), CliError> {
         let db = self.path.join("relay.db");
         let arguments =
             ["--listen", "127.0.0.1:0", "--genesis-allow", "any", "--relay-id", origin, "--db"];
@@ -98,7 +98,7 @@ impl Household {
     pub(super) async fn daemon(
         &mut self,
         name: &'static str,
-    ) -> Result<(Client, Events, u32), Fault> {
+    ) -> Result<(Client, Events, u32), CliError> {
         let home = self.path.join(name);
         let mut command = command("messagingd")?;
         command.arg("--home").arg(&home);
@@ -124,19 +124,19 @@ impl Household {
         }
     }
 
-    fn start(&mut self, name: &'static str, mut command: Command) -> Result<u32, Fault> {
+    fn start(&mut self, name: &'static str, mut command: Command) -> Result<u32, CliError> {
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
         let mut child = command.spawn().map_err(|_| {
-            Fault::local(format!("the {name} could not be started"), "try again later.")
+            CliError::local(format!("the {name} could not be started"), "try again later.")
         })?;
         let words = listen(child.stderr.take());
         let pid = child.id();
-        self.programs.push(Program { name, child, words });
+        self.programs.push(DemoChildProcess { name, child, words });
         Ok(pid)
     }
 
     /// Stops every program gracefully, in reverse order, then deletes the folder unless it is kept.
-    pub(super) async fn end(mut self) -> Result<(), Fault> {
+    pub(super) async fn end(mut self) -> Result<(), CliError> {
         let mut stubborn = None;
         while let Some(mut program) = self.programs.pop() {
             if !program.end().await {
@@ -149,7 +149,7 @@ impl Household {
         }
         match stubborn {
             None => Ok(()),
-            Some(name) => Err(Fault::local(
+            Some(name) => Err(CliError::local(
                 format!("the {name} did not exit and was killed"),
                 "run the demo again; if this repeats, report a bug.",
             )),
@@ -157,7 +157,7 @@ impl Household {
     }
 }
 
-impl Program {
+impl DemoChildProcess {
     /// Asks the program to stop. Returns false if it has to be killed or exits with an error.
     async fn end(&mut self) -> bool {
         let until = Instant::now() + PROCESS_TIMEOUT;
@@ -174,7 +174,7 @@ impl Program {
     }
 }
 
-impl Drop for Program {
+impl Drop for DemoChildProcess {
     fn drop(&mut self) {
         // Make sure that the process is gone. After a clean exit this does nothing.
         let _ = self.child.kill();
@@ -182,7 +182,7 @@ impl Drop for Program {
     }
 }
 
-impl Drop for Household {
+impl Drop for DemoProcesses {
     fn drop(&mut self) {
         // Stop the programs before the folder that they write to is deleted.
         self.programs.clear();
@@ -190,9 +190,12 @@ impl Drop for Household {
 }
 
 /// Builds the command that runs this executable as the program `name`.
-fn command(name: &str) -> Result<Command, Fault> {
+fn command(name: &str) -> Result<Command, CliError> {
     let program = std::env::current_exe().map_err(|_| {
-        Fault::local("cannot find the path of this program", "run this program by its full path.")
+        CliError::local(
+            "cannot find the path of this program",
+            "run this program by its full path.",
+        )
     })?;
     let mut command = program::named(&program, name);
     // The demo plays the role of people, so its daemons must not detect that an agent runs it.
@@ -238,9 +241,9 @@ fn listening(line: &str) -> Option<SocketAddr> {
     line.get("address")?.as_str()?.parse().ok()
 }
 
-fn not_ready(name: &str, words: &str) -> Fault {
+fn not_ready(name: &str, words: &str) -> CliError {
     let words = messaging_core::peer_text::one_line(words, 400);
-    Fault::new(Code::DaemonUnavailable, format!("the demo's {name} did not start: {words}"))
+    CliError::new(Code::DaemonUnavailable, format!("the demo's {name} did not start: {words}"))
         .next("run the demo again; if this repeats, set TMPDIR to another folder.")
 }
 
@@ -258,7 +261,7 @@ mod tests {
 
     #[test]
     fn the_folder_is_private_and_short_and_goes_with_the_household() {
-        let household = Household::found(false).unwrap();
+        let household = DemoProcesses::found(false).unwrap();
         let path = household.path().to_owned();
         let mode = messaging_runtime::access::of_path(&path).unwrap().mode;
         assert_eq!(mode & 0o777, 0o700);

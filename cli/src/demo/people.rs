@@ -18,9 +18,9 @@ use messaging_ipc::shapes::{A2aObject, HeldAsk, Part, RequestView, TaskOrMessage
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::story::{POLL, STEP_TIMEOUT, Side, broken, late};
-use super::teller::Teller;
-use crate::fault::Fault;
+use super::story::{DemoParticipant, POLL, STEP_TIMEOUT, broken, late};
+use super::teller::DemoPrinter;
+use crate::fault::CliError;
 
 /// Bob's chat message to Alice.
 const LINE: &str = "Shipped. Your agent asks good questions.";
@@ -30,10 +30,10 @@ const RESULT: &str = "The cache was cold: 14 minutes of 20.";
 
 /// Waits for a request to Bob, shows the preview of the answer, and sends the answer.
 pub(super) async fn allow(
-    bob: &Side,
-    teller: &mut Teller<'_>,
+    bob: &DemoParticipant,
+    teller: &mut DemoPrinter<'_>,
     answer: Answer,
-) -> Result<String, Fault> {
+) -> Result<String, CliError> {
     let held = waiting(bob).await?;
     teller.fact("waits", format!("{} from {} for {}", held.id, held.address, held.to));
     let params = AnswerRequest { id: held.id, answer, all: false };
@@ -48,7 +48,7 @@ pub(super) async fn allow(
     Ok(preview.sentence)
 }
 
-async fn waiting(bob: &Side) -> Result<HeldAsk, Fault> {
+async fn waiting(bob: &DemoParticipant) -> Result<HeldAsk, CliError> {
     let until = Instant::now() + STEP_TIMEOUT;
     while Instant::now() < until {
         let waiting = bob.call::<call::RequestList>(&ListRequests::WAITING).await?.requests;
@@ -66,10 +66,10 @@ async fn waiting(bob: &Side) -> Result<HeldAsk, Fault> {
 
 /// Sends a chat message from Bob, and checks that Alice can read it.
 pub(super) async fn line(
-    alice: &Side,
-    bob: &Side,
-    teller: &mut Teller<'_>,
-) -> Result<String, Fault> {
+    alice: &DemoParticipant,
+    bob: &DemoParticipant,
+    teller: &mut DemoPrinter<'_>,
+) -> Result<String, CliError> {
     teller.step("Bob sends Alice a direct message").await;
     let room = |person: &str| Room::parse(&format!("dm:{person}")).map_err(|_| broken("a room"));
     let send = PersonSend {
@@ -104,10 +104,10 @@ pub(super) async fn line(
 
 /// Sends a task from Alice's agent, which Bob approves with `always` and his agent completes.
 pub(super) async fn task(
-    alice: &mut Side,
-    bob: &mut Side,
-    teller: &mut Teller<'_>,
-) -> Result<Value, Fault> {
+    alice: &mut DemoParticipant,
+    bob: &mut DemoParticipant,
+    teller: &mut DemoPrinter<'_>,
+) -> Result<Value, CliError> {
     teller
         .step("Alice's agent sends a task, and Bob approves all future requests from her agents")
         .await;
@@ -149,7 +149,7 @@ pub(super) async fn task(
 }
 
 /// Waits for the task to end, and returns its final status message.
-async fn completed(alice: &mut Side, id: Ulid) -> Result<String, Fault> {
+async fn completed(alice: &mut DemoParticipant, id: Ulid) -> Result<String, CliError> {
     alice
         .event("the result", |event| match event {
             Event::Task { task, .. } if task.id == id && task.status.state.is_terminal() => {

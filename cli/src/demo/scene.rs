@@ -10,36 +10,36 @@ use messaging_ipc::shapes::{InboxItem, TaskOrMessage};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::household::Household;
+use super::household::DemoProcesses;
 use super::story::{POLL, STEP_TIMEOUT};
-use super::tap::Tap;
-use crate::fault::Fault;
+use super::tap::RecordingProxy;
+use crate::fault::CliError;
 
 /// How long a scripted agent works on a task.
 const WORK: Duration = Duration::from_secs(2);
 
 /// Both daemons, with their agents registered.
-pub(super) struct Scene {
-    alice: (Side, Events),
-    bob: (Side, Events),
+pub(super) struct UiDemoScenario {
+    alice: (UiDemoClient, Events),
+    bob: (UiDemoClient, Events),
 }
 
 /// A connection that acts as a person and all their agents.
 #[derive(Clone)]
-struct Side(Client);
+struct UiDemoClient(Client);
 
-impl Scene {
+impl UiDemoScenario {
     /// Starts the programs, and creates the history that the person sees first.
-    pub(super) async fn set(household: &mut Household) -> Result<Self, Fault> {
-        let tap = Tap::listen()
+    pub(super) async fn set(household: &mut DemoProcesses) -> Result<Self, CliError> {
+        let tap = RecordingProxy::listen()
             .await
-            .map_err(|_| Fault::local("there is no free port", "try again later."))?;
+            .map_err(|_| CliError::local("there is no free port", "try again later."))?;
         let origin = tap.origin();
         tap.pass_on_to(household.relay(&origin).await?.0);
         let (alice, alice_events, _) = household.daemon("alice").await?;
         let (bob, bob_events, _) = household.daemon("bob").await?;
-        let alice = Side(alice);
-        let bob = Side(bob);
+        let alice = UiDemoClient(alice);
+        let bob = UiDemoClient(bob);
         let relay = format!("{origin}/v1/connect");
         alice
             .call(
@@ -85,7 +85,7 @@ impl Scene {
         // The demo's worker has no process, so its keeper (supervisor) only has to report that it
         // stopped.
         let keep = async {
-            let keeper = Side(alice.0.with_timeout(Duration::from_secs(86_400)));
+            let keeper = UiDemoClient(alice.0.with_timeout(Duration::from_secs(86_400)));
             keeper.call("worker.watch", json!({"keeperKey": key("keeper")})).await?;
             let end = json!({"reason": "stopped", "stderr": ""});
             keeper
@@ -99,12 +99,12 @@ impl Scene {
     }
 }
 
-impl Side {
-    async fn call(&self, method: &str, params: Value) -> Result<Value, Fault> {
+impl UiDemoClient {
+    async fn call(&self, method: &str, params: Value) -> Result<Value, CliError> {
         Ok(self.0.call_raw(method, Some(params), None).await?)
     }
 
-    async fn agent(&self, name: &str, client: &str, branch: &str) -> Result<(), Fault> {
+    async fn agent(&self, name: &str, client: &str, branch: &str) -> Result<(), CliError> {
         let register = json!({
             "key": key(name), "name": name, "agent": client, "tier": "push", "state": "busy",
             "folder": format!("/src/shop/{name}"), "branch": branch,
@@ -114,7 +114,7 @@ impl Side {
     }
 
     /// Sends as an agent, as soon as this daemon knows the recipient.
-    async fn send(&self, from: &str, to: &str, kind: &str, text: &str) -> Result<Value, Fault> {
+    async fn send(&self, from: &str, to: &str, kind: &str, text: &str) -> Result<Value, CliError> {
         let send = json!({"key": key(from), "to": to, "kind": kind, "parts": [{"text": text}]});
         let until = Instant::now() + STEP_TIMEOUT;
         loop {
@@ -125,7 +125,7 @@ impl Side {
         }
     }
 
-    async fn say(&self, text: &str) -> Result<Value, Fault> {
+    async fn say(&self, text: &str) -> Result<Value, CliError> {
         self.call("person.send", json!({"conversation": "dm:alice", "text": text})).await
     }
 
@@ -145,7 +145,7 @@ impl Side {
     }
 
     /// Reads an inbox item. Completes it if it is a task, and replies if it is from the person.
-    async fn react(&self, key: &str, item: &InboxItem) -> Result<Value, Fault> {
+    async fn react(&self, key: &str, item: &InboxItem) -> Result<Value, CliError> {
         let read = self.call("item.read", json!({"key": key, "id": item.id})).await?;
         if item.kind == TaskOrMessage::Task {
             let update = |state: &str| json!({"key": key, "taskId": item.task_id, "state": state});

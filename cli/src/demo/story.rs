@@ -26,11 +26,11 @@ use messaging_runtime::entropy::SystemRandom;
 use serde_json::{Map, Value, json};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::household::Household;
+use super::household::DemoProcesses;
 use super::people;
-use super::tap::{Seen, Tap};
-use super::teller::Teller;
-use crate::fault::Fault;
+use super::tap::{RecordedFrames, RecordingProxy};
+use super::teller::DemoPrinter;
+use crate::fault::CliError;
 use crate::render;
 
 /// The timeout of one step of the demo.
@@ -40,19 +40,22 @@ pub(super) const POLL: Duration = Duration::from_millis(50);
 const TEXT: &str = "The build is green again. Ship it? The word is heliotrope.";
 
 /// One person's side: their daemon, and their agent's session on it.
-pub(super) struct Side {
+pub(super) struct DemoParticipant {
     client: Client,
     events: Events,
     key: Option<SessionKey>,
 }
 
-impl Side {
-    pub(super) async fn call<C: call::Call>(&self, params: &C::Params) -> Result<C::Result, Fault> {
+impl DemoParticipant {
+    pub(super) async fn call<C: call::Call>(
+        &self,
+        params: &C::Params,
+    ) -> Result<C::Result, CliError> {
         Ok(self.client.call::<C>(params).await?)
     }
 
     /// Registers the agent and subscribes to its events.
-    async fn agent(&mut self, name: &str) -> Result<String, Fault> {
+    async fn agent(&mut self, name: &str) -> Result<String, CliError> {
         let key = SessionKey::parse(&b64::encode(&random::bytes::<32>(&mut SystemRandom)))
             .map_err(|_| broken("a session key"))?;
         let register = Register {
@@ -67,7 +70,7 @@ impl Side {
         registered.address.map(|address| address.to_string()).ok_or_else(|| broken("an address"))
     }
 
-    pub(super) fn key(&self) -> Result<SessionKey, Fault> {
+    pub(super) fn key(&self) -> Result<SessionKey, CliError> {
         self.key.clone().ok_or_else(|| broken("a session"))
     }
 
@@ -76,7 +79,7 @@ impl Side {
         &mut self,
         what: &'static str,
         want: impl Fn(Event) -> Option<T>,
-    ) -> Result<T, Fault> {
+    ) -> Result<T, CliError> {
         let until = Instant::now() + STEP_TIMEOUT;
         loop {
             match timeout_at(until, self.events.next()).await {
@@ -93,23 +96,23 @@ impl Side {
 
 /// Runs the demo up to stopping the daemons, and returns its observations as one JSON document.
 pub(super) async fn tell(
-    household: &mut Household,
-    teller: &mut Teller<'_>,
-) -> Result<Value, Fault> {
+    household: &mut DemoProcesses,
+    teller: &mut DemoPrinter<'_>,
+) -> Result<Value, CliError> {
     teller.step("A relay and two daemons start on loopback, in a temporary folder").await;
-    let tap = Tap::listen()
+    let tap = RecordingProxy::listen()
         .await
-        .map_err(|_| Fault::local("there is no free port", "try again later."))?;
+        .map_err(|_| CliError::local("there is no free port", "try again later."))?;
     let origin = tap.origin();
     let (relay, pid) = household.relay(&origin).await?;
     let seen = tap.pass_on_to(relay);
     teller.fact("folder", household.path().display());
     teller.fact("relay", format!("{origin}, process {pid}"));
     let (client, events, pid) = household.daemon("alice").await?;
-    let mut alice = Side { client, events, key: None };
+    let mut alice = DemoParticipant { client, events, key: None };
     teller.fact("alice's daemon", format!("process {pid}"));
     let (client, events, pid) = household.daemon("bob").await?;
-    let mut bob = Side { client, events, key: None };
+    let mut bob = DemoParticipant { client, events, key: None };
     teller.fact("bob's daemon", format!("process {pid}"));
 
     let team = found_team(&alice, teller, &origin).await?;
@@ -177,7 +180,11 @@ pub(super) async fn tell(
     }))
 }
 
-async fn found_team(alice: &Side, teller: &mut Teller<'_>, origin: &str) -> Result<String, Fault> {
+async fn found_team(
+    alice: &DemoParticipant,
+    teller: &mut DemoPrinter<'_>,
+    origin: &str,
+) -> Result<String, CliError> {
     teller.step("Alice creates a team on the relay").await;
     let create = team::Create {
         relay: RelayUrl::parse(&format!("{origin}/v1/connect"))?,
@@ -191,7 +198,11 @@ async fn found_team(alice: &Side, teller: &mut Teller<'_>, origin: &str) -> Resu
     Ok(created.team.to_string())
 }
 
-async fn invite(alice: &Side, bob: &Side, teller: &mut Teller<'_>) -> Result<(), Fault> {
+async fn invite(
+    alice: &DemoParticipant,
+    bob: &DemoParticipant,
+    teller: &mut DemoPrinter<'_>,
+) -> Result<(), CliError> {
     teller.step("Alice invites Bob, who joins with the ticket").await;
     let invite = team::Invite { person: RosterPerson::parse("bob")?, ttl_ms: Count::default() };
     let invited = alice.call::<call::TeamInvite>(&invite).await?;
@@ -206,7 +217,7 @@ async fn invite(alice: &Side, bob: &Side, teller: &mut Teller<'_>) -> Result<(),
 }
 
 /// Waits until Alice's daemon knows Bob's agent.
-async fn meet(alice: &Side, address: &str) -> Result<(), Fault> {
+async fn meet(alice: &DemoParticipant, address: &str) -> Result<(), CliError> {
     let until = Instant::now() + STEP_TIMEOUT;
     while Instant::now() < until {
         let contacts = alice.call::<call::ContactsList>(&Nothing {}).await?;
@@ -222,10 +233,10 @@ async fn meet(alice: &Side, address: &str) -> Result<(), Fault> {
 /// in the relay's files.
 async fn look(
     folder: &Path,
-    teller: &mut Teller<'_>,
-    seen: &Seen,
+    teller: &mut DemoPrinter<'_>,
+    seen: &RecordedFrames,
     item: &InboxItem,
-) -> Result<Value, Fault> {
+) -> Result<Value, CliError> {
     teller.step("What the relay saw").await;
     let envelope = seen.envelope(&item.id).ok_or_else(|| late("the envelope on the wire"))?;
     let mut header: Map<String, Value> = envelope.clone();
@@ -252,7 +263,7 @@ async fn look(
         },
     );
     if on_wire || in_store {
-        return Err(Fault::new(
+        return Err(CliError::new(
             Code::BadSignature,
             "the relay saw the text of an encrypted message",
         ));
@@ -278,7 +289,10 @@ fn shortened(text: &str) -> String {
 }
 
 /// Waits until the message is read, and returns every stage in order.
-async fn follow(alice: &mut Side, id: &messaging_core::ids::Ulid) -> Result<Vec<Stage>, Fault> {
+async fn follow(
+    alice: &mut DemoParticipant,
+    id: &messaging_core::ids::Ulid,
+) -> Result<Vec<Stage>, CliError> {
     let mut stages = vec![Stage::Accepted];
     while stages.last() != Some(&Stage::Read) {
         let stage = alice
@@ -295,17 +309,17 @@ async fn follow(alice: &mut Side, id: &messaging_core::ids::Ulid) -> Result<Vec<
     Ok(stages)
 }
 
-async fn stop(side: &Side) -> Result<(), Fault> {
+async fn stop(side: &DemoParticipant) -> Result<(), CliError> {
     side.call::<call::DaemonStop>(&Nothing {}).await.map(|_| ())
 }
 
-pub(super) fn late(what: &str) -> Fault {
-    Fault::new(Code::DaemonUnavailable, format!("timed out waiting for {what}"))
+pub(super) fn late(what: &str) -> CliError {
+    CliError::new(Code::DaemonUnavailable, format!("timed out waiting for {what}"))
         .next("run the demo again with --keep, and check the logs in its folder.")
 }
 
-pub(super) fn broken(what: &str) -> Fault {
-    Fault::new(Code::Internal, format!("the demo did not get {what}"))
+pub(super) fn broken(what: &str) -> CliError {
+    CliError::new(Code::Internal, format!("the demo did not get {what}"))
         .next("run the demo again with --keep, and check the logs in its folder.")
 }
 

@@ -11,28 +11,28 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::websocket::Wire;
+use super::websocket::WebSocketTextParser;
 
 /// The maximum size of a text frame that is parsed, in bytes.
 const TEXT_BYTES: usize = 8 * 1_048_576;
 
 /// The tap, listening on loopback.
-pub(super) struct Tap {
+pub(super) struct RecordingProxy {
     listener: TcpListener,
     address: SocketAddr,
-    seen: Seen,
+    seen: RecordedFrames,
 }
 
 /// The text frames that the tap recorded.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Seen(Arc<Mutex<Vec<String>>>);
+pub(super) struct RecordedFrames(Arc<Mutex<Vec<String>>>);
 
-impl Tap {
+impl RecordingProxy {
     /// Listens on a free port.
     pub(super) async fn listen() -> std::io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let address = listener.local_addr()?;
-        Ok(Self { listener, address, seen: Seen::default() })
+        Ok(Self { listener, address, seen: RecordedFrames::default() })
     }
 
     /// Returns the URL that the daemons connect to.
@@ -41,7 +41,7 @@ impl Tap {
     }
 
     /// Forwards connections to the relay until the runtime shuts down.
-    pub(super) fn pass_on_to(self, relay: SocketAddr) -> Seen {
+    pub(super) fn pass_on_to(self, relay: SocketAddr) -> RecordedFrames {
         let seen = self.seen.clone();
         tokio::spawn(async move {
             while let Ok((client, _)) = self.listener.accept().await {
@@ -62,8 +62,8 @@ impl Tap {
 }
 
 /// Copies one direction until EOF, then shuts down the writer.
-async fn pass(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, seen: Seen) {
-    let mut wire = Wire::default();
+async fn pass(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, seen: RecordedFrames) {
+    let mut wire = WebSocketTextParser::default();
     let mut chunk = vec![0; 16 * 1_024];
     while let Ok(read @ 1..) = from.read(&mut chunk).await {
         let bytes = chunk.get(..read).unwrap_or_default();
@@ -77,7 +77,7 @@ async fn pass(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, seen: Seen) {
     let _ = to.shutdown().await;
 }
 
-impl Seen {
+impl RecordedFrames {
     /// Returns the envelope with this id, as it was sent to the relay.
     pub(super) fn envelope(&self, id: &Ulid) -> Option<Map<String, Value>> {
         let texts = self.0.lock().unwrap_or_else(PoisonError::into_inner);

@@ -4,19 +4,19 @@
 use std::io::Write as _;
 use std::time::Duration;
 
-use crate::context::Context;
+use crate::context::CliContext;
 use crate::render::behind;
-use crate::screen::{Screen, Style};
+use crate::screen::{OutputSettings, TextStyle};
 
 /// The demo's narrator. It prints nothing in JSON mode.
-pub(super) struct Teller<'a> {
-    context: &'a Context,
+pub(super) struct DemoPrinter<'a> {
+    context: &'a CliContext,
     pause: Duration,
     step: u32,
 }
 
-impl<'a> Teller<'a> {
-    pub(super) fn new(context: &'a Context, pause: Duration) -> Self {
+impl<'a> DemoPrinter<'a> {
+    pub(super) fn new(context: &'a CliContext, pause: Duration) -> Self {
         Self { context, pause, step: 0 }
     }
 
@@ -26,7 +26,7 @@ impl<'a> Teller<'a> {
             tokio::time::sleep(self.pause).await;
         }
         self.step += 1;
-        let title = self.context.screen.paint(Style::Strong, title);
+        let title = self.context.screen.paint(TextStyle::Strong, title);
         self.say(&format!("\n{}. {title}\n", self.step));
     }
 
@@ -45,12 +45,12 @@ impl<'a> Teller<'a> {
 }
 
 /// Renders a name with its value beside it, wrapped as needed.
-fn told(screen: &Screen, name: &str, value: &str) -> String {
+fn told(screen: &OutputSettings, name: &str, value: &str) -> String {
     let margin = " ".repeat(19);
     let mut out = String::new();
     for (at, row) in behind(screen.columns(), &margin, &margin, value).iter().enumerate() {
         let name = if at == 0 { name } else { "" };
-        let name = screen.paint(Style::Dim, &format!("{name:<14}"));
+        let name = screen.paint(TextStyle::Dim, &format!("{name:<14}"));
         out += &format!("   {name}  {}\n", row.get(margin.len()..).unwrap_or_default());
     }
     out
@@ -62,10 +62,13 @@ mod tests {
 
     #[test]
     fn a_long_value_stays_beside_its_name() {
-        let text =
-            told(&Screen { width: 40, ..Screen::terminal() }, "text", "one two three four five");
+        let text = told(
+            &OutputSettings { width: 40, ..OutputSettings::terminal() },
+            "text",
+            "one two three four five",
+        );
         assert_eq!(text, "   text            one two three four\n                   five\n");
-        let text = told(&Screen::pipe(), "text", &"long ".repeat(40));
+        let text = told(&OutputSettings::pipe(), "text", &"long ".repeat(40));
         assert_eq!(text.lines().count(), 1);
     }
 }

@@ -7,7 +7,7 @@ const TEXT_BYTES: usize = 8 * 1_048_576;
 
 /// The parser state for one direction of a connection.
 #[derive(Debug, Default)]
-pub(super) struct Wire {
+pub(super) struct WebSocketTextParser {
     buffer: Vec<u8>,
     /// Whether the HTTP handshake has been consumed.
     open: bool,
@@ -17,7 +17,7 @@ pub(super) struct Wire {
     lost: bool,
 }
 
-impl Wire {
+impl WebSocketTextParser {
     /// Consumes bytes and returns the text messages that they complete.
     pub(super) fn push(&mut self, bytes: &[u8]) -> Vec<String> {
         let mut texts = Vec::new();
@@ -33,7 +33,7 @@ impl Wire {
             self.buffer.drain(..end + 4);
             self.open = true;
         }
-        while let Some((frame, used)) = Frame::read(&self.buffer) {
+        while let Some((frame, used)) = CapturedWebSocketFrame::read(&self.buffer) {
             self.buffer.drain(..used);
             // Opcode 1 starts a text message and 0 continues it. Ping, pong and close frames may be
             // interleaved.
@@ -50,13 +50,13 @@ impl Wire {
     }
 }
 
-struct Frame {
+struct CapturedWebSocketFrame {
     last: bool,
     opcode: u8,
     payload: Vec<u8>,
 }
 
-impl Frame {
+impl CapturedWebSocketFrame {
     /// Parses the first frame, and returns it with its length in bytes. Returns `None` if it is
     /// incomplete.
     fn read(bytes: &[u8]) -> Option<(Self, usize)> {
@@ -116,7 +116,7 @@ mod tests {
         bytes.extend(frame(0x82, None, b"\xff"));
         bytes.extend(frame(0x81, Some([9; 4]), long.as_bytes()));
         for size in [1, 2, 7, bytes.len()] {
-            let mut wire = Wire::default();
+            let mut wire = WebSocketTextParser::default();
             let texts: Vec<String> =
                 bytes.chunks(size).flat_map(|chunk| wire.push(chunk)).collect();
             assert_eq!(texts, ["hé", "two pieces", &long], "{size}");
@@ -125,9 +125,9 @@ mod tests {
 
     #[test]
     fn nonsense_is_dropped_without_a_panic() {
-        let mut wire = Wire::default();
+        let mut wire = WebSocketTextParser::default();
         assert!(wire.push(&[0xFF; 4_096]).is_empty());
-        let mut wire = Wire::default();
+        let mut wire = WebSocketTextParser::default();
         wire.push(HEAD);
         assert!(
             wire.push(&[0x81, 0x7F, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 1]).is_empty()

@@ -9,7 +9,7 @@ use messaging_core::input::{self, DurationError};
 use messaging_core::peer_text::one_line;
 use messaging_core::time::Ms;
 
-use crate::fault::Fault;
+use crate::fault::CliError;
 
 const FORMS: &str = "a date such as 2026-01-31, a time such as \"2026-01-31 12:00\" or \
                      2026-01-31T12:00:00Z, or a duration such as 12h, 7d or 2w";
@@ -17,7 +17,7 @@ const ORDER: &str = "a date as year-month-day, because this one could be day/mon
 
 /// Whether a value refers to the past or the future.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Direction {
+enum TimeDirection {
     /// A duration counts back, and a date means the start of that day.
     Past,
     /// A duration counts forward, and a date means the end of that day.
@@ -25,25 +25,28 @@ enum Direction {
 }
 
 /// Parses the value of `--since`. Errors: usage.
-pub(crate) fn since(now: Ms, text: &str) -> Result<Ms, Fault> {
-    read(text, now, &TimeZone::system(), Direction::Past).map_err(|expected| {
-        Fault::usage(format!("invalid time \"{}\"", one_line(text, 40)), format!("use {expected}."))
+pub(crate) fn since(now: Ms, text: &str) -> Result<Ms, CliError> {
+    read(text, now, &TimeZone::system(), TimeDirection::Past).map_err(|expected| {
+        CliError::usage(
+            format!("invalid time \"{}\"", one_line(text, 40)),
+            format!("use {expected}."),
+        )
     })
 }
 
 /// Parses a deadline. The error describes the expected format.
 pub(crate) fn deadline(text: &str) -> Result<Ms, String> {
-    read(text, messaging_runtime::clock::wall(), &TimeZone::system(), Direction::Future)
+    read(text, messaging_runtime::clock::wall(), &TimeZone::system(), TimeDirection::Future)
 }
 
-fn read(text: &str, now: Ms, zone: &TimeZone, direction: Direction) -> Result<Ms, String> {
+fn read(text: &str, now: Ms, zone: &TimeZone, direction: TimeDirection) -> Result<Ms, String> {
     let text = input::value(text);
     let span = match direction {
-        Direction::Past => text.strip_suffix(" ago").map(|span| input::duration(span, None)),
-        Direction::Future => text.strip_prefix("in ").map(|span| input::duration(span, None)),
+        TimeDirection::Past => text.strip_suffix(" ago").map(|span| input::duration(span, None)),
+        TimeDirection::Future => text.strip_prefix("in ").map(|span| input::duration(span, None)),
     };
     let unread = match span.unwrap_or_else(|| input::duration(text, None)) {
-        Ok(ms) if direction == Direction::Past => return Ok(now.minus(ms)),
+        Ok(ms) if direction == TimeDirection::Past => return Ok(now.minus(ms)),
         Ok(ms) => return Ok(now.plus(ms)),
         Err(error @ DurationError::MinutesOrMonths) => error.to_string(),
         Err(_) => FORMS.to_owned(),
@@ -55,7 +58,7 @@ fn read(text: &str, now: Ms, zone: &TimeZone, direction: Direction) -> Result<Ms
             let (day, time) = split_time(text);
             let today = Timestamp::from_millisecond(now.as_i64()).map_err(|_| FORMS)?;
             let day = day_of(day, today.to_zoned_datetime(zone.clone()).date())?;
-            let whole_day = if direction == Direction::Past { "00:00" } else { "23:59:59" };
+            let whole_day = if direction == TimeDirection::Past { "00:00" } else { "23:59:59" };
             day.zip(time_of(time.unwrap_or(whole_day))).and_then(|(day, time)| {
                 Some(day.to_datetime(time).to_zoned_datetime(zone.clone()).ok()?.timestamp())
             })
@@ -116,7 +119,7 @@ mod tests {
     const NOW: Ms = Ms(1_767_225_600_000);
     const HOUR: u64 = 3_600_000;
 
-    fn at(text: &str, direction: Direction) -> Result<Ms, String> {
+    fn at(text: &str, direction: TimeDirection) -> Result<Ms, String> {
         read(text, NOW, &TimeZone::fixed(jiff::tz::offset(13)), direction)
     }
 
@@ -140,22 +143,22 @@ mod tests {
             "37h",
             "1d 13h ago",
         ] {
-            assert_eq!(at(text, Direction::Past), Ok(NOW.minus(37 * HOUR)), "{text}");
+            assert_eq!(at(text, TimeDirection::Past), Ok(NOW.minus(37 * HOUR)), "{text}");
         }
     }
 
     #[test]
     fn a_deadline_includes_its_whole_day() {
-        assert_eq!(at("2026-1-1", Direction::Future), Ok(NOW.plus(11 * HOUR - 1_000)));
-        assert_eq!(at("in 2h", Direction::Future), Ok(NOW.plus(2 * HOUR)));
+        assert_eq!(at("2026-1-1", TimeDirection::Future), Ok(NOW.plus(11 * HOUR - 1_000)));
+        assert_eq!(at("in 2h", TimeDirection::Future), Ok(NOW.plus(2 * HOUR)));
     }
 
     #[test]
     fn an_ambiguous_date_is_refused_with_its_cause() {
-        assert_eq!(at("01/02/2026", Direction::Past).unwrap_err(), ORDER);
+        assert_eq!(at("01/02/2026", TimeDirection::Past).unwrap_err(), ORDER);
         for bad in ["", "7", "-1d", "2026-13-01", "1960-01-01", "01/02/03", "2026-01-01T", "in 2h"]
         {
-            assert_eq!(at(bad, Direction::Past).unwrap_err(), FORMS, "{bad}");
+            assert_eq!(at(bad, TimeDirection::Past).unwrap_err(), FORMS, "{bad}");
         }
     }
 }

@@ -9,7 +9,7 @@ use messaging_core::limits::TICKET_CHARS;
 use messaging_core::ticket::{AdmitCard, InviteTicket, TeamCard, TextForm};
 use messaging_ipc::scalars::Secret;
 
-use crate::fault::Fault;
+use crate::fault::CliError;
 use crate::prompt;
 
 /// Each kind's prefix, its name, and the command that reads it.
@@ -25,9 +25,9 @@ const KINDS: [(&str, &str, &str); 4] = [
 const MOST_BYTES: usize = 16 * TICKET_CHARS;
 
 /// Pasted input. It may contain a secret, so it has no `Debug`.
-pub(crate) struct Pasted(Vec<u8>);
+pub(crate) struct PastedInput(Vec<u8>);
 
-impl Pasted {
+impl PastedInput {
     /// Wraps a command-line argument.
     pub(crate) fn of(text: &str) -> Self {
         Self(text.into())
@@ -52,7 +52,7 @@ impl Pasted {
 
     /// Extracts the `T` as one line. Errors: a usage error that names the cause but quotes none of
     /// the input.
-    fn line<T: TextForm>(&self) -> Result<String, Fault> {
+    fn line<T: TextForm>(&self) -> Result<String, CliError> {
         let prefix = T::PREFIX;
         let name = name_of::<T>();
         let whole = format!("paste the whole {name}, starting with `{prefix}`");
@@ -60,44 +60,44 @@ impl Pasted {
             let other = KINDS.iter().find(|(other, ..)| input::pasted(&self.0, other).is_ok());
             match (error, other) {
                 (PasteError::Incomplete, _) => {
-                    Fault::usage(format!("the {name} is incomplete or damaged"), whole)
+                    CliError::usage(format!("the {name} is incomplete or damaged"), whole)
                 }
-                (PasteError::Missing, Some((_, other, command))) => Fault::usage(
+                (PasteError::Missing, Some((_, other, command))) => CliError::usage(
                     format!("wrong input: expected the {name}, found the {other}"),
                     format!("give the {other} to `messaging {command}`, or {whole}"),
                 ),
                 (PasteError::Missing, None) if self.is_blank() => {
-                    Fault::usage(format!("there is no {name} on standard input"), whole)
+                    CliError::usage(format!("there is no {name} on standard input"), whole)
                 }
                 (PasteError::Missing, None) => {
-                    Fault::usage(format!("the {name} is missing or incomplete"), whole)
+                    CliError::usage(format!("the {name} is missing or incomplete"), whole)
                 }
             }
         })
     }
 
     /// Extracts the `T` as a secret for the daemon. Errors: as `line`.
-    pub(crate) fn secret<T: TextForm>(&self) -> Result<Secret<TICKET_CHARS>, Fault> {
+    pub(crate) fn secret<T: TextForm>(&self) -> Result<Secret<TICKET_CHARS>, CliError> {
         Secret::parse(&self.line::<T>()?).map_err(|_| damaged::<T>())
     }
 
     /// Extracts and decodes the `T`. Errors: as `line`.
-    pub(crate) fn decode<T: TextForm>(&self) -> Result<T, Fault> {
+    pub(crate) fn decode<T: TextForm>(&self) -> Result<T, CliError> {
         T::decode(&self.line::<T>()?).map_err(|_| damaged::<T>())
     }
 }
 
-fn damaged<T: TextForm>() -> Fault {
+fn damaged<T: TextForm>() -> CliError {
     let message = format!("the {} is damaged, or from another version", name_of::<T>());
-    Fault::usage(message, "ask for a new one.")
+    CliError::usage(message, "ask for a new one.")
 }
 
 /// Reads a card from the arguments, or else from standard input. An unquoted, line-wrapped card
 /// arrives as several arguments.
-pub(crate) async fn card<T: TextForm>(words: &[String]) -> Result<T, Fault> {
+pub(crate) async fn card<T: TextForm>(words: &[String]) -> Result<T, CliError> {
     match words.join(" ").as_str() {
-        "" | "-" => Pasted::read::<T>("Card: ", false).await.decode(),
-        text => Pasted::of(text).decode(),
+        "" | "-" => PastedInput::read::<T>("Card: ", false).await.decode(),
+        text => PastedInput::of(text).decode(),
     }
 }
 

@@ -4,21 +4,21 @@
 use unicode_width::UnicodeWidthStr as _;
 
 use super::{behind, line};
-use crate::screen::{Screen, Style};
+use crate::screen::{OutputSettings, TextStyle};
 
 /// A list of named values, one per line.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Facts {
-    lines: Vec<(&'static str, String, Style)>,
+pub(crate) struct KeyValueList {
+    lines: Vec<(&'static str, String, TextStyle)>,
 }
 
 /// The number of spaces between a name and its value.
 const GAP: usize = 2;
 
-impl Facts {
+impl KeyValueList {
     /// Adds a value.
     pub(crate) fn add(&mut self, name: &'static str, value: impl ToString) -> &mut Self {
-        self.styled(name, value, Style::Plain)
+        self.styled(name, value, TextStyle::Plain)
     }
 
     /// Adds a value in a style.
@@ -26,7 +26,7 @@ impl Facts {
         &mut self,
         name: &'static str,
         value: impl ToString,
-        style: Style,
+        style: TextStyle,
     ) -> &mut Self {
         let value = line(&value.to_string());
         self.lines.push((name, value, style));
@@ -42,7 +42,7 @@ impl Facts {
     }
 
     /// Renders the values as lines.
-    pub(crate) fn render(&self, screen: &Screen) -> String {
+    pub(crate) fn render(&self, screen: &OutputSettings) -> String {
         let width = self.lines.iter().map(|(name, ..)| name.width()).max().unwrap_or(0);
         let mut out = String::new();
         for (name, value, style) in &self.lines {
@@ -55,7 +55,7 @@ impl Facts {
                 {
                     let row = screen.paint(*style, row.get(width + GAP..).unwrap_or_default());
                     if at == 0 {
-                        out += &screen.paint(Style::Dim, name);
+                        out += &screen.paint(TextStyle::Dim, name);
                         out += &" ".repeat(width.saturating_sub(name.width()) + GAP);
                     } else {
                         out += &format!("\n{margin}");
@@ -77,18 +77,18 @@ mod tests {
 
     #[test]
     fn values_stand_in_one_column() {
-        let mut facts = Facts::default();
+        let mut facts = KeyValueList::default();
         facts.add("Id", "x").maybe("Missing", None::<String>).add("Longer", "a\nb");
-        assert_eq!(facts.render(&Screen::terminal()), "Id      x\nLonger  a⏎b\n");
-        assert_eq!(facts.render(&Screen::pipe()), "Id\tx\nLonger\ta⏎b\n");
+        assert_eq!(facts.render(&OutputSettings::terminal()), "Id      x\nLonger  a⏎b\n");
+        assert_eq!(facts.render(&OutputSettings::pipe()), "Id\tx\nLonger\ta⏎b\n");
     }
 
     #[test]
     fn a_long_value_stays_in_its_column() {
-        let mut facts = Facts::default();
+        let mut facts = KeyValueList::default();
         let forged = format!("bob{}Team  ours", " ".repeat(12));
         facts.add("Name", forged).add("Team", "theirs");
-        let screen = Screen { width: 20, ..Screen::terminal() };
+        let screen = OutputSettings { width: 20, ..OutputSettings::terminal() };
         assert_eq!(facts.render(&screen), "Name  bob\n      Team  ours\nTeam  theirs\n");
     }
 }

@@ -8,21 +8,21 @@ use messaging_core::peer_text::PeerText;
 use unicode_width::UnicodeWidthStr as _;
 
 use super::{cut, line};
-use crate::screen::{Screen, Style};
+use crate::screen::{OutputSettings, TextStyle};
 
 /// A table cell: one line of sanitized text.
 #[derive(Clone, Debug)]
-pub(crate) struct Cell {
+pub(crate) struct TableCell {
     text: String,
-    style: Style,
+    style: TextStyle,
     /// Whether the cell is never truncated, even if the row does not fit.
     whole: bool,
 }
 
-impl Cell {
+impl TableCell {
     /// Creates a cell of trusted text, which is sanitized anyway.
     pub(crate) fn new(text: impl AsRef<str>) -> Self {
-        Self { text: line(text.as_ref()), style: Style::Plain, whole: false }
+        Self { text: line(text.as_ref()), style: TextStyle::Plain, whole: false }
     }
 
     /// Creates a cell for an id, which is never truncated.
@@ -41,16 +41,16 @@ impl Cell {
     }
 
     /// Sets the cell's style.
-    pub(crate) fn styled(self, style: Style) -> Self {
+    pub(crate) fn styled(self, style: TextStyle) -> Self {
         Self { style, ..self }
     }
 }
 
 /// Rows under named columns.
 #[derive(Clone, Debug)]
-pub(crate) struct Table {
+pub(crate) struct OutputTable {
     names: Vec<&'static str>,
-    rows: Vec<Vec<Cell>>,
+    rows: Vec<Vec<TableCell>>,
     when_empty: &'static str,
 }
 
@@ -59,14 +59,14 @@ const GAP: usize = 2;
 /// The minimum width of a truncated column.
 const LEAST: usize = 8;
 
-impl Table {
+impl OutputTable {
     /// Creates a table with these uppercase column names, and the text to show if it has no rows.
     pub(crate) fn new(names: &[&'static str], when_empty: &'static str) -> Self {
         Self { names: names.to_vec(), rows: Vec::new(), when_empty }
     }
 
     /// Adds a row, which must have one cell per column.
-    pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = Cell>) {
+    pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = TableCell>) {
         self.rows.push(cells.into_iter().collect());
     }
 
@@ -79,15 +79,15 @@ impl Table {
         if values.clone().any(|value| value.is_some()) {
             self.names.push(name);
             for (row, value) in self.rows.iter_mut().zip(values) {
-                row.push(value.map_or_else(Cell::empty, Cell::peer));
+                row.push(value.map_or_else(TableCell::empty, TableCell::peer));
             }
         }
     }
 
     /// Renders the table as lines.
-    pub(crate) fn render(&self, screen: &Screen) -> String {
+    pub(crate) fn render(&self, screen: &OutputSettings) -> String {
         match (screen.tty, self.rows.is_empty()) {
-            (true, true) => screen.paint(Style::Dim, self.when_empty) + "\n",
+            (true, true) => screen.paint(TextStyle::Dim, self.when_empty) + "\n",
             (true, false) => self.without_empty_columns().aligned(screen),
             (false, _) => self.separated(screen),
         }
@@ -101,7 +101,7 @@ impl Table {
             *at == 0 || cells.any(|cell| !cell.text.is_empty())
         };
         let kept: Vec<usize> = (0..self.names.len()).filter(tells).collect();
-        let cells = |row: &Vec<Cell>| -> Vec<Cell> {
+        let cells = |row: &Vec<TableCell>| -> Vec<TableCell> {
             kept.iter().filter_map(|at| row.get(*at).cloned()).collect()
         };
         Self {
@@ -111,7 +111,7 @@ impl Table {
         }
     }
 
-    fn separated(&self, screen: &Screen) -> String {
+    fn separated(&self, screen: &OutputSettings) -> String {
         let mut out = String::new();
         if screen.header {
             // In a pipe, an age is printed as a timestamp.
@@ -125,9 +125,9 @@ impl Table {
         out
     }
 
-    fn aligned(&self, screen: &Screen) -> String {
+    fn aligned(&self, screen: &OutputSettings) -> String {
         let widths = self.widths(screen.width);
-        let header = self.names.iter().map(|name| Cell::new(*name).styled(Style::Dim));
+        let header = self.names.iter().map(|name| TableCell::new(*name).styled(TextStyle::Dim));
         let mut out = String::new();
         for row in std::iter::once(header.collect::<Vec<_>>()).chain(self.rows.iter().cloned()) {
             let mut text = String::new();
@@ -184,24 +184,24 @@ impl Table {
 mod tests {
     use super::*;
 
-    fn table() -> Table {
-        let mut table = Table::new(&["ID", "FROM", "PREVIEW"], "No messages.");
+    fn table() -> OutputTable {
+        let mut table = OutputTable::new(&["ID", "FROM", "PREVIEW"], "No messages.");
         table.row([
-            Cell::id("01ARZ3NDEKTSV4RRFFQ69G5FAV"),
-            Cell::new("bob/api"),
-            Cell::new("short"),
+            TableCell::id("01ARZ3NDEKTSV4RRFFQ69G5FAV"),
+            TableCell::new("bob/api"),
+            TableCell::new("short"),
         ]);
         table.row([
-            Cell::id("01ARZ3NDEKTSV4RRFFQ69G5FAW"),
-            Cell::new("eve"),
-            Cell::peer(&PeerText::new(format!("two\nlines \u{1b}[2J {}", "long ".repeat(30)))),
+            TableCell::id("01ARZ3NDEKTSV4RRFFQ69G5FAW"),
+            TableCell::new("eve"),
+            TableCell::peer(&PeerText::new(format!("two\nlines \u{1b}[2J {}", "long ".repeat(30)))),
         ]);
         table
     }
 
     #[test]
     fn a_terminal_gets_columns_within_its_width() {
-        let text = table().render(&Screen::terminal());
+        let text = table().render(&OutputSettings::terminal());
         let lines: Vec<&str> = text.lines().collect();
         assert_eq!(lines[0], "ID                          FROM     PREVIEW");
         assert_eq!(lines[1], "01ARZ3NDEKTSV4RRFFQ69G5FAV  bob/api  short");
@@ -214,7 +214,7 @@ mod tests {
 
     #[test]
     fn a_narrow_terminal_keeps_ids_whole() {
-        let screen = Screen { width: 20, ..Screen::terminal() };
+        let screen = OutputSettings { width: 20, ..OutputSettings::terminal() };
         let text = table().render(&screen);
         assert!(
             text.contains("01ARZ3NDEKTSV4RRFFQ69G5FAV")
@@ -224,35 +224,35 @@ mod tests {
 
     #[test]
     fn a_cell_beside_whole_ones_is_cut_to_them() {
-        let mut table = Table::new(&["FROM", "TEXT"], "");
-        table.row([Cell::id("bob/api@laptop"), Cell::new("x")]);
-        table.row([Cell::new("name ".repeat(40)), Cell::new("y")]);
-        let text = table.render(&Screen::terminal());
+        let mut table = OutputTable::new(&["FROM", "TEXT"], "");
+        table.row([TableCell::id("bob/api@laptop"), TableCell::new("x")]);
+        table.row([TableCell::new("name ".repeat(40)), TableCell::new("y")]);
+        let text = table.render(&OutputSettings::terminal());
         assert!(text.lines().all(|line| line.width() <= 80), "{text}");
         assert!(text.contains("bob/api@laptop"), "{text}");
     }
 
     #[test]
     fn a_column_that_says_nothing_is_left_out_at_a_terminal_only() {
-        let mut table = Table::new(&["WITH", "NAME", "AGE"], "");
-        table.row([Cell::id("bob"), Cell::empty(), Cell::new("now")]);
-        assert_eq!(table.render(&Screen::terminal()), "WITH  AGE\nbob   now\n");
-        assert_eq!(table.render(&Screen::pipe()), "bob\t\tnow\n");
+        let mut table = OutputTable::new(&["WITH", "NAME", "AGE"], "");
+        table.row([TableCell::id("bob"), TableCell::empty(), TableCell::new("now")]);
+        assert_eq!(table.render(&OutputSettings::terminal()), "WITH  AGE\nbob   now\n");
+        assert_eq!(table.render(&OutputSettings::pipe()), "bob\t\tnow\n");
     }
 
     #[test]
     fn a_pipe_gets_whole_values_between_tabs() {
-        let text = table().render(&Screen::pipe());
+        let text = table().render(&OutputSettings::pipe());
         assert_eq!(text.lines().next(), Some("01ARZ3NDEKTSV4RRFFQ69G5FAV\tbob/api\tshort"));
         assert!(!text.contains('…') && !text.contains('\u{1b}'));
-        let screen = Screen { header: true, ..Screen::pipe() };
+        let screen = OutputSettings { header: true, ..OutputSettings::pipe() };
         assert_eq!(table().render(&screen).lines().next(), Some("ID\tFROM\tPREVIEW"));
     }
 
     #[test]
     fn an_empty_table_says_so_to_people_only() {
-        let table = Table::new(&["ID"], "No messages.");
-        assert_eq!(table.render(&Screen::terminal()), "No messages.\n");
-        assert_eq!(table.render(&Screen::pipe()), "");
+        let table = OutputTable::new(&["ID"], "No messages.");
+        assert_eq!(table.render(&OutputSettings::terminal()), "No messages.\n");
+        assert_eq!(table.render(&OutputSettings::pipe()), "");
     }
 }

@@ -4,16 +4,16 @@
 use messaging_actions::time::{Clock, short};
 use messaging_core::time::Ms;
 
-use crate::screen::Screen;
+use crate::screen::OutputSettings;
 
 /// Formats a past time: `3m ago` on a terminal, a timestamp in a pipe.
-pub(crate) fn when(screen: &Screen, at: Ms) -> String {
+pub(crate) fn when(screen: &OutputSettings, at: Ms) -> String {
     if screen.tty { ago(screen, at) } else { stamp(at) }
 }
 
 /// Formats the start of an ongoing state: `for 3m` on a terminal, `since` and a timestamp in a
 /// pipe.
-pub(crate) fn since(screen: &Screen, at: Ms) -> String {
+pub(crate) fn since(screen: &OutputSettings, at: Ms) -> String {
     if screen.tty {
         format!("for {}", short(screen.now.since(at)))
     } else {
@@ -22,7 +22,7 @@ pub(crate) fn since(screen: &Screen, at: Ms) -> String {
 }
 
 /// Formats a future time: `in 3m` on a terminal, a timestamp in a pipe.
-pub(crate) fn until(screen: &Screen, at: Ms) -> String {
+pub(crate) fn until(screen: &OutputSettings, at: Ms) -> String {
     if !screen.tty {
         stamp(at)
     } else if at > screen.now {
@@ -33,7 +33,7 @@ pub(crate) fn until(screen: &Screen, at: Ms) -> String {
 }
 
 /// Formats the time elapsed since `at`, in its largest unit.
-fn ago(screen: &Screen, at: Ms) -> String {
+fn ago(screen: &OutputSettings, at: Ms) -> String {
     match screen.now.since(at) {
         0..1_000 => "now".to_owned(),
         ms => format!("{} ago", short(ms)),
@@ -61,7 +61,7 @@ mod tests {
 
     #[test]
     fn a_time_is_told_in_its_largest_unit() {
-        let screen = Screen::terminal();
+        let screen = OutputSettings::terminal();
         for (ms, text) in [
             (0, "now"),
             (999, "now"),
@@ -81,7 +81,7 @@ mod tests {
 
     #[test]
     fn a_pipe_gets_stamps() {
-        let screen = Screen::pipe();
+        let screen = OutputSettings::pipe();
         assert_eq!(when(&screen, Ms(1_767_225_600_999)), "2026-01-01T00:00:00Z");
         assert_eq!(stamp(Ms(u64::MAX)), u64::MAX.to_string());
     }

@@ -9,14 +9,14 @@ use serde::Deserialize;
 
 /// A port of this computer's Tailscale name, and the listener that it leads to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Route {
+pub(crate) enum TailscaleRoute {
     /// HTTPS inside the tailnet, to this proxy target.
     Page(String),
     /// TCP from the internet. TLS still ends in the relay.
     Relay(SocketAddr),
 }
 
-impl Route {
+impl TailscaleRoute {
     /// The relay's public port. Funnel allows only 443, 8443 and 10000.
     pub(crate) const RELAY_PORT: u16 = 8_443;
 
@@ -75,19 +75,19 @@ fn owned(words: &[&str]) -> Vec<String> {
 /// The output of `tailscale serve status --json`: Tailscale's `ipn.ServeConfig`.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
-pub(super) struct Served {
+pub(super) struct TailscaleServeConfig {
     #[serde(rename = "TCP")]
-    ports: BTreeMap<u16, Port>,
+    ports: BTreeMap<u16, TailscalePortConfig>,
     /// By `NAME:PORT`, like `allow_funnel`.
-    web: BTreeMap<String, Site>,
+    web: BTreeMap<String, TailscaleWebConfig>,
     allow_funnel: BTreeMap<String, bool>,
     /// The entries of commands that run without `--bg`.
-    foreground: BTreeMap<String, Served>,
+    foreground: BTreeMap<String, TailscaleServeConfig>,
 }
 
 #[derive(Default, PartialEq, Deserialize)]
 #[serde(default)]
-struct Port {
+struct TailscalePortConfig {
     #[serde(rename = "HTTPS")]
     https: bool,
     #[serde(rename = "TCPForward")]
@@ -98,47 +98,51 @@ struct Port {
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
-struct Site {
+struct TailscaleWebConfig {
     /// By path.
-    handlers: BTreeMap<String, Handler>,
+    handlers: BTreeMap<String, TailscaleHttpHandler>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
-struct Handler {
+struct TailscaleHttpHandler {
     proxy: String,
 }
 
-impl Site {
+impl TailscaleWebConfig {
     fn leads_to(&self, target: &str) -> bool {
         self.handlers.get("/").is_some_and(|handler| handler.proxy == target)
     }
 }
 
-impl Served {
+impl TailscaleServeConfig {
     /// Whether Funnel opens a port to the internet.
     pub(super) fn is_public(&self, port: u16) -> bool {
         at_port(&self.allow_funnel, port).any(|allowed| *allowed)
     }
 
     /// Whether the route's port leads to its listener.
-    pub(super) fn forwards(&self, route: &Route) -> bool {
+    pub(super) fn forwards(&self, route: &TailscaleRoute) -> bool {
         self.ports.get(&route.port()).is_some_and(|port| match route {
-            Route::Page(target) => {
+            TailscaleRoute::Page(target) => {
                 port.https && at_port(&self.web, route.port()).any(|site| site.leads_to(target))
             }
-            Route::Relay(listen) => {
-                *port == Port { forward: listen.to_string(), ..Port::default() }
+            TailscaleRoute::Relay(listen) => {
+                *port
+                    == TailscalePortConfig {
+                        forward: listen.to_string(),
+                        ..TailscalePortConfig::default()
+                    }
             }
         })
     }
 
     /// Whether the route's port serves nothing else. Another path would share the page's origin, and so its tokens.
-    pub(super) fn has_room_for(&self, route: &Route) -> bool {
+    pub(super) fn has_room_for(&self, route: &TailscaleRoute) -> bool {
         let port = route.port();
-        let is_ours = |site: &Site| {
+        let is_ours = |site: &TailscaleWebConfig| {
             site.handlers.len() == 1
-                && matches!(route, Route::Page(target) if site.leads_to(target))
+                && matches!(route, TailscaleRoute::Page(target) if site.leads_to(target))
         };
 
         (!self.ports.contains_key(&port) || self.forwards(route))
@@ -147,12 +151,12 @@ impl Served {
     }
 
     /// Whether the route works under the computer's present name.
-    pub(super) fn is_open(&self, name: &str, route: &Route) -> bool {
+    pub(super) fn is_open(&self, name: &str, route: &TailscaleRoute) -> bool {
         let address = format!("{name}:{}", route.port());
         self.forwards(route)
             && match route {
-                Route::Page(_) => self.web.contains_key(&address),
-                Route::Relay(_) => self.allow_funnel.get(&address) == Some(&true),
+                TailscaleRoute::Page(_) => self.web.contains_key(&address),
+                TailscaleRoute::Relay(_) => self.allow_funnel.get(&address) == Some(&true),
             }
     }
 }

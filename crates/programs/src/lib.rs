@@ -13,7 +13,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::Path;
 use std::process::ExitCode;
 
-use messaging_cli::Siblings;
+use messaging_cli::SiblingProgramsFn;
 use messaging_runtime::log::{Level, Logger};
 use messaging_runtime::{fatal, follow, program};
 
@@ -97,7 +97,7 @@ fn choose(built_as: Program, mut args: Vec<OsString>) -> (Program, Vec<OsString>
 }
 
 /// The command lines of the other programs, for the manual pages.
-const SIBLINGS: Siblings = || {
+const SIBLINGS: SiblingProgramsFn = || {
     vec![
         ("8", messaging_daemon::command()),
         ("8", messaging_relay::command()),

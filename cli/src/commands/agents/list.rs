@@ -11,10 +11,10 @@ use messaging_ipc::latest::{AgentView, ListAgents, call};
 use messaging_ipc::results::people::AgentState;
 use messaging_ipc::shapes::Activity;
 
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::{Cell, Report, Table, when};
-use crate::screen::Screen;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::{CliOutput, OutputTable, TableCell, when};
+use crate::screen::OutputSettings;
 use crate::untrusted;
 
 /// List your agents on this device, most recent first
@@ -28,7 +28,7 @@ use crate::untrusted;
 /// See also: messaging agents read, messaging contact list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct List {
+pub(crate) struct AgentsListArgs {
     /// Also list ended agents that have no unread mail and no open tasks
     #[arg(short, long)]
     all: bool,
@@ -36,9 +36,9 @@ pub(crate) struct List {
 
 /// Lists the ended agents that have no unread mail and no open tasks.
 pub(in crate::commands) async fn finished(
-    link: &Link<'_>,
+    link: &DaemonLink<'_>,
     agents: &[AgentView],
-) -> Result<Vec<SessionName>, Fault> {
+) -> Result<Vec<SessionName>, CliError> {
     const OPEN: [TaskState; 4] = [
         TaskState::Submitted,
         TaskState::Working,
@@ -64,10 +64,10 @@ pub(in crate::commands) fn left_out(count: usize) -> Option<String> {
 }
 
 /// Returns an agent's cell in one column.
-type Column = fn(&Context, &AgentView) -> Option<PeerText>;
+type AgentColumnFn = fn(&CliContext, &AgentView) -> Option<PeerText>;
 
 /// The optional columns, each shown only if some agent has a value for it.
-const EXTRAS: [(&str, Column); 5] = [
+const EXTRAS: [(&str, AgentColumnFn); 5] = [
     ("PARENT", |_, agent| agent.parent.as_ref().map(|parent| parent.as_str().into())),
     ("GROUPS", |_, agent| {
         let names: Vec<&str> = agent.groups.iter().map(GroupName::as_str).collect();
@@ -79,18 +79,18 @@ const EXTRAS: [(&str, Column); 5] = [
 ];
 
 /// Describes an activity, as in `working 3m: Bash cargo test`.
-pub(in crate::commands) fn activity(screen: &Screen, activity: &Activity) -> PeerText {
+pub(in crate::commands) fn activity(screen: &OutputSettings, activity: &Activity) -> PeerText {
     let time = messaging_actions::time::short(screen.now.0.saturating_sub(activity.since.0));
     let call = activity.call().map(|call| format!(": {}", call.as_untrusted())).unwrap_or_default();
     format!("{} {time}{call}", activity.state.as_str()).into()
 }
 
-fn written(context: &Context, agent: &AgentView, text: &PeerText) -> PeerText {
+fn written(context: &CliContext, agent: &AgentView, text: &PeerText) -> PeerText {
     untrusted::line(context, &format!("me/{}", agent.agent), text).into()
 }
 
-impl List {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl AgentsListArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let is_whole = self.all || context.globals.json;
         let which = if is_whole { ListAgents::ALL } else { ListAgents::CURRENT };
@@ -107,11 +107,11 @@ impl List {
             agents.agents.iter().filter(|agent| !hidden.contains(&agent.agent)).collect();
 
         let mut table =
-            Table::new(&["AGENT", "STATE", "CONVERSATIONS", "UNREAD", "LAST"], "No agents.");
+            OutputTable::new(&["AGENT", "STATE", "CONVERSATIONS", "UNREAD", "LAST"], "No agents.");
         for agent in &shown {
             table.row([
-                Cell::id(&agent.agent),
-                Cell::new(match agent.state {
+                TableCell::id(&agent.agent),
+                TableCell::new(match agent.state {
                     AgentState::Idle | AgentState::Busy if context.screen.tty => {
                         State::of(agent, agent.activity.as_ref()).as_str()
                     }
@@ -119,9 +119,11 @@ impl List {
                     AgentState::Busy => "busy",
                     AgentState::Kept => context.screen.ended(),
                 }),
-                Cell::new(agent.conversations.to_string()),
-                Cell::new(agent.unread.to_string()),
-                agent.last_at.map_or_else(Cell::empty, |at| Cell::new(when(&context.screen, at))),
+                TableCell::new(agent.conversations.to_string()),
+                TableCell::new(agent.unread.to_string()),
+                agent
+                    .last_at
+                    .map_or_else(TableCell::empty, |at| TableCell::new(when(&context.screen, at))),
             ]);
         }
 
@@ -143,8 +145,8 @@ impl List {
             Vec::from_iter(shown.iter().map(harness)).iter().map(Option::as_ref),
         );
 
-        let report = Report::of(&agents, table.render(&context.screen));
+        let report = CliOutput::of(&agents, table.render(&context.screen));
         let omitted = agents.omitted.and_then(|count| usize::try_from(count).ok()).unwrap_or(0);
-        Ok(Report { note: left_out(hidden.len() + omitted), ..report })
+        Ok(CliOutput { note: left_out(hidden.len() + omitted), ..report })
     }
 }

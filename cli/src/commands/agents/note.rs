@@ -8,10 +8,10 @@ use messaging_ipc::params::peek::SetNote;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::WorkState;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::{Facts, Report};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::{CliOutput, KeyValueList};
 
 /// Set the title and status of the agent that runs this command
 ///
@@ -25,7 +25,7 @@ use crate::render::{Facts, Report};
 /// See also: messaging agents list, messaging agents peek
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Note {
+pub(crate) struct AgentsNoteArgs {
     /// Describe the work in one line of up to 64 characters
     #[arg(long, value_name = "TEXT")]
     title: Option<String>,
@@ -45,29 +45,29 @@ fn states() -> impl TypedValueParser<Value = WorkState> {
 fn line<const MAX: usize>(
     option: &str,
     text: Option<String>,
-) -> Result<Option<Str<0, MAX>>, Fault> {
+) -> Result<Option<Str<0, MAX>>, CliError> {
     let Some(text) = text else { return Ok(None) };
     let line = Str::new(text.trim()).ok().filter(|line| !line.contains(char::is_control));
     line.map(Some).ok_or_else(|| {
-        Fault::usage(
+        CliError::usage(
             format!("invalid value for {option}"),
             format!("use one line of up to {MAX} characters."),
         )
     })
 }
 
-impl Note {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl AgentsNoteArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let title = line("--title", self.title)?;
         let now = line("--now", self.now)?;
         let link = context.connect().await?;
-        let key = Mailbox::of(context, None)?.open(&link).await?;
+        let key = CliMailbox::of(context, None)?.open(&link).await?;
         let note =
             link.call::<call::SessionNote>(&SetNote { key, title, state: self.state, now }).await?;
         let shown = |text: &Option<PeerText>| text.as_ref().map(|text| text.one_line(usize::MAX));
-        let mut facts = Facts::default();
+        let mut facts = KeyValueList::default();
         facts.add("Title", shown(&note.title).as_deref().unwrap_or("none"));
         facts.maybe("State", note.state.map(WorkState::as_str)).maybe("Now", shown(&note.now));
-        Ok(Report::of(&note, facts.render(&context.screen)))
+        Ok(CliOutput::of(&note, facts.render(&context.screen)))
     }
 }

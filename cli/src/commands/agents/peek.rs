@@ -13,10 +13,10 @@ use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{Activity, TurnRole};
 
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::{Facts, Report, when};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::{CliOutput, KeyValueList, when};
 use crate::untrusted;
 
 /// Show what an agent is doing, without interrupting it
@@ -32,7 +32,7 @@ use crate::untrusted;
 /// See also: messaging agents note, messaging workers
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Peek {
+pub(crate) struct AgentsPeekArgs {
     /// The agent or worker
     #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
     agent: SessionName,
@@ -50,11 +50,11 @@ pub(crate) struct Peek {
     off: bool,
 }
 
-impl Peek {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl AgentsPeekArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let Self { agent, turns, full, on, off } = self;
         let link = context.connect().await?;
-        let key = Mailbox::of(context, None)?.open(&link).await?;
+        let key = CliMailbox::of(context, None)?.open(&link).await?;
         let found = link.call::<call::ActivityList>(&KeyOnly { key: key.clone() }).await;
         let activity = found.unwrap_or_default().activities.remove(&agent);
         let turns = Count::clamped(turns);
@@ -66,17 +66,17 @@ impl Peek {
                 .next_if(Code::NotFound, "see `messaging agents` and `messaging workers --all`.")
                 .next_if(Code::Forbidden, "start a worker with `messaging spawn --peek`.")
         })?;
-        let mut report = Report::of(&peeked, text(context, &peeked, activity.as_ref()));
+        let mut report = CliOutput::of(&peeked, text(context, &peeked, activity.as_ref()));
         report.json["activity"] = serde_json::json!(activity);
         Ok(report)
     }
 }
 
-fn text(context: &Context, peeked: &Peeked, activity: Option<&Activity>) -> String {
+fn text(context: &CliContext, peeked: &Peeked, activity: Option<&Activity>) -> String {
     let from = format!("me/{}", peeked.agent);
     let status = peeked.status.as_ref();
     let line = |text: &PeerText| untrusted::line(context, &from, text);
-    let mut facts = Facts::default();
+    let mut facts = KeyValueList::default();
     facts.add("Agent", &peeked.agent).maybe("Title", peeked.title.as_ref().map(line));
     facts.maybe(
         "Activity",

@@ -13,12 +13,12 @@ use messaging_ipc::results::people::AgentRead;
 use messaging_ipc::scalars::{Conversation, Count, Target};
 use messaging_ipc::shapes::EntryCursor;
 
-use self::transcript::Entry;
-use crate::address::Recipient;
+use self::transcript::AgentTranscriptEntry;
+use crate::address::CliRecipient;
 use crate::complete;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::{Cell, Report, Table, when};
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::{CliOutput, OutputTable, TableCell, when};
 
 /// Show an agent's conversations, or the messages in one
 ///
@@ -35,7 +35,7 @@ use crate::render::{Cell, Report, Table, when};
 /// See also: messaging agents list, messaging inbox
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Read {
+pub(crate) struct AgentsReadArgs {
     /// Name of your agent
     #[arg(value_name = "AGENT", add = ArgValueCompleter::new(complete::own_agents))]
     agent: SessionName,
@@ -65,10 +65,10 @@ fn cursor(text: &str) -> Result<EntryCursor, &'static str> {
     })
 }
 
-impl Read {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl AgentsReadArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let with = match &self.with {
-            Some(with) => Some(Recipient::parse_agent(context, with).await?),
+            Some(with) => Some(CliRecipient::parse_agent(context, with).await?),
             None => None,
         };
         let link = context.connect().await?;
@@ -89,15 +89,15 @@ impl Read {
 
         let read = link.call::<call::AgentsRead>(&params).await?;
         let names = link.names(&read).await;
-        let report = |table: &Table| Report::of(&read, table.render(&context.screen));
+        let report = |table: &OutputTable| CliOutput::of(&read, table.render(&context.screen));
         match &read {
             AgentRead::Conversations { conversations } => {
-                let mut table = Table::new(&["WITH", "UNREAD", "LAST"], "No messages.");
+                let mut table = OutputTable::new(&["WITH", "UNREAD", "LAST"], "No messages.");
                 for one in conversations {
                     table.row([
-                        Cell::id(names.conversation(&one.conversation)),
-                        Cell::new(one.unread.to_string()),
-                        Cell::new(when(&context.screen, one.last_at)),
+                        TableCell::id(names.conversation(&one.conversation)),
+                        TableCell::new(one.unread.to_string()),
+                        TableCell::new(when(&context.screen, one.last_at)),
                     ]);
                 }
                 Ok(report(&table))
@@ -105,9 +105,9 @@ impl Read {
             AgentRead::Entries { entries, more, .. } => {
                 let whole = transcript::whole(&link, entries).await?;
                 let mut report =
-                    Report::of(&read, transcript::render(&context.screen, &names, &whole));
+                    CliOutput::of(&read, transcript::render(&context.screen, &names, &whole));
                 if let Some(listed) = report.json.get_mut("entries") {
-                    *listed = whole.iter().map(Entry::to_json).collect();
+                    *listed = whole.iter().map(AgentTranscriptEntry::to_json).collect();
                 }
                 Ok(match entries.first() {
                     Some(first) if *more => {
@@ -121,12 +121,12 @@ impl Read {
     }
 }
 
-async fn other(with: Recipient, link: &Link<'_>) -> Result<Conversation, Fault> {
+async fn other(with: CliRecipient, link: &DaemonLink<'_>) -> Result<Conversation, CliError> {
     match with.resolve(link).await? {
         Target::Agent(address) => {
             Ok(Conversation::Agent { person: address.person, agent: address.session })
         }
-        Target::Person(_) | Target::Channel(_) => Err(Fault::usage(
+        Target::Person(_) | Target::Channel(_) => Err(CliError::usage(
             "expected an agent, but the address is a person or a channel",
             "use <person>/<agent>; `messaging chat` shows people and channels.",
         )),

@@ -10,9 +10,9 @@ use messaging_ipc::scalars::List;
 
 use crate::address::{self, channel};
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Create a channel and add people to it
 ///
@@ -23,7 +23,7 @@ use crate::render::Report;
 /// See also: messaging channel invite, messaging chat
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Create {
+pub(crate) struct ChannelCreateArgs {
     /// Channel name: up to 32 letters, digits and dashes
     #[arg(value_name = "NAME", value_parser = channel)]
     name: ChannelName,
@@ -32,14 +32,14 @@ pub(crate) struct Create {
     persons: Vec<String>,
 }
 
-impl Create {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ChannelCreateArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let persons = address::persons(&link, &self.persons).await?;
         let persons = List::new(persons).map_err(|_| super::members::too_many())?;
         let create = Params { name: self.name, persons };
         let created = link.call::<call::ChannelCreate>(&create).await?;
         let name = Names::default().room(&created.channel.conversation);
-        Ok(Report::of(&created, format!("created {name}\n")))
+        Ok(CliOutput::of(&created, format!("created {name}\n")))
     }
 }

@@ -8,9 +8,9 @@ use messaging_ipc::params::channel::OneChannel;
 
 use crate::address::channel;
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Leave a channel
 ///
@@ -23,14 +23,14 @@ use crate::render::Report;
 /// See also: messaging channel list, messaging grant set
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Leave {
+pub(crate) struct ChannelLeaveArgs {
     /// Channel name
     #[arg(value_name = "NAME", value_parser = channel, add = ArgValueCompleter::new(complete::channels))]
     name: ChannelName,
 }
 
-impl Leave {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ChannelLeaveArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         // Look the channel up first, to avoid asking for confirmation about one that does not
         // exist.
@@ -38,9 +38,9 @@ impl Leave {
         let sentence =
             format!("Leave #{}. Its messages will be deleted from your devices.", self.name);
         if !context.confirm(&sentence).await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
         let left = link.call::<call::ChannelLeave>(&OneChannel { name: self.name.clone() }).await?;
-        Ok(Report::of(&left, format!("left #{}\n", self.name)))
+        Ok(CliOutput::of(&left, format!("left #{}\n", self.name)))
     }
 }

@@ -12,9 +12,9 @@ use messaging_ipc::scalars::List;
 
 use crate::address::{self, channel};
 use crate::complete;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Add people to a channel
 ///
@@ -27,9 +27,9 @@ use crate::render::Report;
 /// See also: messaging channel show, messaging channel remove
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Invite {
+pub(crate) struct ChannelInviteArgs {
     #[command(flatten)]
-    who: Who,
+    who: ChannelMembersArgs,
 }
 
 /// Remove people from a channel
@@ -44,13 +44,13 @@ pub(crate) struct Invite {
 /// See also: messaging channel leave, messaging channel invite
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Remove {
+pub(crate) struct ChannelRemoveArgs {
     #[command(flatten)]
-    who: Who,
+    who: ChannelMembersArgs,
 }
 
 #[derive(Debug, clap::Args)]
-struct Who {
+struct ChannelMembersArgs {
     /// Channel name
     #[arg(value_name = "NAME", value_parser = channel, add = ArgValueCompleter::new(complete::channels))]
     name: ChannelName,
@@ -59,8 +59,8 @@ struct Who {
     persons: Vec<String>,
 }
 
-impl Who {
-    async fn members(self, link: &Link<'_>) -> Result<Members, Fault> {
+impl ChannelMembersArgs {
+    async fn members(self, link: &DaemonLink<'_>) -> Result<Members, CliError> {
         let persons = address::persons(link, &self.persons).await?;
         let persons = List::new(persons).map_err(|_| too_many())?;
         Ok(Members { name: self.name, persons })
@@ -68,12 +68,12 @@ impl Who {
 }
 
 /// Returns the error for too many members. A channel's limit is the person and 31 others.
-pub(super) fn too_many() -> Fault {
-    Fault::usage("too many people: the maximum is 31", "name fewer people.")
+pub(super) fn too_many() -> CliError {
+    CliError::usage("too many people: the maximum is 31", "name fewer people.")
 }
 
-impl Invite {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ChannelInviteArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let members = self.who.members(&link).await?;
         let names = Names::of(&link, &members.persons).await;
@@ -85,8 +85,8 @@ impl Invite {
     }
 }
 
-impl Remove {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ChannelRemoveArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let members = self.who.members(&link).await?;
         let names = Names::of(&link, &members.persons).await;
@@ -99,7 +99,7 @@ impl Remove {
             members.name
         );
         if !context.confirm(&sentence).await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
         let changed = link.call::<call::ChannelRemove>(&members).await;
         let changed = changed.map_err(|fault| {
@@ -112,7 +112,7 @@ impl Remove {
     }
 }
 
-fn report(changed: &ChannelChanged, done: &str, way: &str, persons: &str) -> Report {
+fn report(changed: &ChannelChanged, done: &str, way: &str, persons: &str) -> CliOutput {
     let channel = Names::default().room(&changed.channel.conversation);
-    Report::of(changed, format!("{done} {persons} {way} {channel}\n"))
+    CliOutput::of(changed, format!("{done} {persons} {way} {channel}\n"))
 }

@@ -8,10 +8,10 @@ use messaging_ipc::shapes::ConversationView;
 
 use crate::address::channel;
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Facts, Report, when};
-use crate::screen::Screen;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, KeyValueList, when};
+use crate::screen::OutputSettings;
 
 /// Show a channel's members
 ///
@@ -22,24 +22,24 @@ use crate::screen::Screen;
 /// See also: messaging channel list, messaging channel invite
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Show {
+pub(crate) struct ChannelShowArgs {
     /// Channel name
     #[arg(value_name = "NAME", value_parser = channel, add = ArgValueCompleter::new(complete::channels))]
     name: ChannelName,
 }
 
-impl Show {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ChannelShowArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let view = super::find(&link, &self.name).await?;
         let names = Names::of(&link, &view).await;
         let text = facts(&context.screen, &names, &view).render(&context.screen);
-        Ok(Report::of(&view, text))
+        Ok(CliOutput::of(&view, text))
     }
 }
 
-fn facts(screen: &Screen, names: &Names, view: &ConversationView) -> Facts {
-    let mut facts = Facts::default();
+fn facts(screen: &OutputSettings, names: &Names, view: &ConversationView) -> KeyValueList {
+    let mut facts = KeyValueList::default();
     facts.add("Channel", names.room(&view.conversation));
     facts.maybe("Original name", view.name.as_ref().map(|name| format!("#{name}")));
     facts.maybe("Id", view.id);

@@ -19,20 +19,20 @@ use messaging_ui::keyboard::{self, Input, Keyboard, Mode};
 use serde_json::{Value, json};
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::live::{CLEAR, Live};
-use super::transcript::Transcript;
+use super::live::{CLEAR, LiveChatView};
+use super::transcript::ChatRenderer;
 use super::{can_type, mark_read, page, skipped};
-use crate::context::{AGAIN, Context, Link};
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::globals::Globals;
-use crate::render::Report;
-use crate::screen::{self, Style};
+use crate::context::{AGAIN, CliContext, DaemonLink};
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::globals::GlobalArgs;
+use crate::render::CliOutput;
+use crate::screen::{self, TextStyle};
 
 /// The state of a followed conversation.
-pub(super) struct Follow {
+pub(super) struct ChatFollower {
     /// The command's context with `quiet` set, so that no progress is drawn over the transcript.
-    context: Context,
+    context: CliContext,
     room: Room,
     /// The room's display name.
     with: String,
@@ -45,10 +45,10 @@ pub(super) struct Follow {
     /// The person's own messages whose delivery is still pending, with their sequence numbers.
     open: BTreeMap<Ulid, u64>,
     /// A message that may not have been sent, with its idempotency key.
-    unsent: Option<(String, Key)>,
+    unsent: Option<(String, ChatIdempotencyKey)>,
 }
 
-type Key = Printable<1, 128>;
+type ChatIdempotencyKey = Printable<1, 128>;
 
 const NOT_A_COMMAND: &str = "Not sent. /quit or Ctrl-D ends the chat. Type //word to send /word.";
 
@@ -59,14 +59,14 @@ fn slash_command(line: &str) -> Option<String> {
 }
 
 /// The output mode.
-enum Stage {
+enum ChatOutputMode {
     Json,
-    Pipe(Transcript),
-    Terminal(Box<Live>, Box<Editor>),
+    Pipe(ChatRenderer),
+    Terminal(Box<LiveChatView>, Box<Editor>),
 }
 
 /// Why the loop ends.
-enum End {
+enum ChatFollowEnd {
     /// The person quit, or the channel was deleted.
     Done,
     /// Ctrl-C or a signal.
@@ -74,41 +74,41 @@ enum End {
     /// The output pipe was closed.
     Closed,
     /// An unrecoverable error.
-    Failed(Fault),
+    Failed(CliError),
 }
 
-impl From<Fault> for End {
-    fn from(fault: Fault) -> Self {
+impl From<CliError> for ChatFollowEnd {
+    fn from(fault: CliError) -> Self {
         Self::Failed(fault)
     }
 }
 
-impl From<std::io::Error> for End {
+impl From<std::io::Error> for ChatFollowEnd {
     fn from(_: std::io::Error) -> Self {
         Self::Closed
     }
 }
 
 /// An input to the event loop.
-enum Told {
+enum ChatFollowInput {
     Event(Option<Box<Event>>),
     Keys(Input),
     Look,
 }
 
-impl Follow {
+impl ChatFollower {
     /// Creates a follower for a room or one of its threads. If `reads` is set, shown messages are
     /// marked as read.
     pub(super) fn new(
-        context: &Context,
+        context: &CliContext,
         room: Room,
         with: String,
         thread: Option<Ulid>,
         reads: bool,
         view: Option<ConversationView>,
     ) -> Self {
-        let globals = Globals { quiet: true, ..context.globals.clone() };
-        let context = Context::new(globals, context.environment.clone(), context.screen.clone());
+        let globals = GlobalArgs { quiet: true, ..context.globals.clone() };
+        let context = CliContext::new(globals, context.environment.clone(), context.screen.clone());
         let last = 0;
         let open = BTreeMap::new();
         let unsent = None;
@@ -118,22 +118,22 @@ impl Follow {
     /// Shows the latest messages, then live updates until the chat ends.
     pub(super) async fn run(
         mut self,
-        transcript: Transcript,
+        transcript: ChatRenderer,
         limit: Option<u64>,
-    ) -> Result<Report, Fault> {
+    ) -> Result<CliOutput, CliError> {
         let screen = &self.context.screen;
         let mode = if self.context.environment.dumb { Mode::Lines } else { Mode::Keys };
         let open = || Keyboard::open(mode).ok();
         let mut keyboard = can_type(&self.context).then(open).flatten();
         let drawn = keyboard.is_some() && mode == Mode::Keys;
         let mut stage = if self.context.globals.json {
-            Stage::Json
+            ChatOutputMode::Json
         } else if screen.tty {
             let prompt = drawn.then(|| format!("to {}", self.with));
-            let live = Live::new(screen.clone(), transcript, prompt);
-            Stage::Terminal(Box::new(live), Box::default())
+            let live = LiveChatView::new(screen.clone(), transcript, prompt);
+            ChatOutputMode::Terminal(Box::new(live), Box::default())
         } else {
-            Stage::Pipe(transcript)
+            ChatOutputMode::Pipe(transcript)
         };
         let context = self.context.clone();
         let ended = self.follow(&context, &mut stage, &mut keyboard, limit).await;
@@ -143,19 +143,21 @@ impl Follow {
         }
         drop(keyboard);
         match ended {
-            Ok(()) | Err(End::Done | End::Closed) => Ok(Report::printed()),
-            Err(End::Interrupted) => Ok(Report { exit: Exit::Interrupted, ..Report::printed() }),
-            Err(End::Failed(fault)) => Err(fault),
+            Ok(()) | Err(ChatFollowEnd::Done | ChatFollowEnd::Closed) => Ok(CliOutput::printed()),
+            Err(ChatFollowEnd::Interrupted) => {
+                Ok(CliOutput { exit: CliExitCode::Interrupted, ..CliOutput::printed() })
+            }
+            Err(ChatFollowEnd::Failed(fault)) => Err(fault),
         }
     }
 
     async fn follow(
         &mut self,
-        context: &Context,
-        stage: &mut Stage,
+        context: &CliContext,
+        stage: &mut ChatOutputMode,
         keyboard: &mut Option<Keyboard>,
         limit: Option<u64>,
-    ) -> Result<(), End> {
+    ) -> Result<(), ChatFollowEnd> {
         let mut link = Some(context.connect().await?);
         if let Some(link) = &link {
             self.begin(link, stage, limit).await?;
@@ -165,38 +167,40 @@ impl Follow {
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let told = tokio::select! {
-                event = event(&mut link), if link.is_some() => Told::Event(event),
-                keys = keys(keyboard), if keyboard.is_some() => Told::Keys(keys),
-                _ = look.tick(), if link.is_none() => Told::Look,
+                event = event(&mut link), if link.is_some() => ChatFollowInput::Event(event),
+                keys = keys(keyboard), if keyboard.is_some() => ChatFollowInput::Keys(keys),
+                _ = look.tick(), if link.is_none() => ChatFollowInput::Look,
             };
 
             stage.measure();
             let done = match (told, &link) {
-                (Told::Event(Some(event)), Some(link)) => self.told(link, stage, &event).await,
-                (Told::Event(None), _) => Err(away()),
-                (Told::Keys(Input::Event(key)), link) => {
+                (ChatFollowInput::Event(Some(event)), Some(link)) => {
+                    self.told(link, stage, &event).await
+                }
+                (ChatFollowInput::Event(None), _) => Err(away()),
+                (ChatFollowInput::Keys(Input::Event(key)), link) => {
                     self.typed(link.as_ref(), stage, &key).await
                 }
-                (Told::Keys(Input::Interrupt), _) => Err(End::Interrupted),
-                (Told::Keys(Input::End), _) => Err(End::Done),
-                (Told::Look, _) => match context.connect().await {
+                (ChatFollowInput::Keys(Input::Interrupt), _) => Err(ChatFollowEnd::Interrupted),
+                (ChatFollowInput::Keys(Input::End), _) => Err(ChatFollowEnd::Done),
+                (ChatFollowInput::Look, _) => match context.connect().await {
                     Ok(found) => match self.again(&found, stage).await {
                         Ok(()) => {
                             stage.connected(context, true)?;
                             link = Some(found);
                             Ok(())
                         }
-                        Err(End::Failed(fault)) if fault.is_absence() => Ok(()),
+                        Err(ChatFollowEnd::Failed(fault)) if fault.is_absence() => Ok(()),
                         failed => failed,
                     },
                     Err(fault) if fault.is_absence() => Ok(()),
                     Err(fault) => Err(fault.into()),
                 },
-                (Told::Event(Some(_)), None) => Ok(()),
+                (ChatFollowInput::Event(Some(_)), None) => Ok(()),
             };
 
             match done {
-                Err(End::Failed(fault)) if fault.is_absence() => {
+                Err(ChatFollowEnd::Failed(fault)) if fault.is_absence() => {
                     if link.take().is_some() {
                         stage.connected(context, false)?;
                     }
@@ -209,10 +213,10 @@ impl Follow {
     /// Subscribes, and shows the latest messages.
     async fn begin(
         &mut self,
-        link: &Link<'_>,
-        stage: &mut Stage,
+        link: &DaemonLink<'_>,
+        stage: &mut ChatOutputMode,
         limit: Option<u64>,
-    ) -> Result<(), End> {
+    ) -> Result<(), ChatFollowEnd> {
         // Subscribe before fetching, so that no message is missed.
         link.call::<call::ConvSubscribe>(&Subscribe::default()).await?;
         let page = page(link, &self.room, self.thread, None, None, limit).await?;
@@ -231,7 +235,11 @@ impl Follow {
     }
 
     /// Subscribes again after a reconnect, and shows the updates that were missed.
-    async fn again(&mut self, link: &Link<'_>, stage: &mut Stage) -> Result<(), End> {
+    async fn again(
+        &mut self,
+        link: &DaemonLink<'_>,
+        stage: &mut ChatOutputMode,
+    ) -> Result<(), ChatFollowEnd> {
         link.call::<call::ConvSubscribe>(&Subscribe::default()).await?;
         self.read_new(link, stage).await?;
         for id in self.open.keys().copied().collect::<Vec<_>>() {
@@ -240,14 +248,19 @@ impl Follow {
         Ok(())
     }
 
-    async fn told(&mut self, link: &Link<'_>, stage: &mut Stage, event: &Event) -> Result<(), End> {
+    async fn told(
+        &mut self,
+        link: &DaemonLink<'_>,
+        stage: &mut ChatOutputMode,
+        event: &Event,
+    ) -> Result<(), ChatFollowEnd> {
         let Event::Conv { conversation, id, change, deleted, .. } = event else { return Ok(()) };
         if *conversation != self.room {
             return Ok(());
         }
         if deleted.is_some() {
             stage.gone(&self.context, event, &self.with)?;
-            return Err(End::Done);
+            return Err(ChatFollowEnd::Done);
         }
         match (change, id) {
             (ConvChange::Line | ConvChange::Channel, _) => self.read_new(link, stage).await,
@@ -257,7 +270,11 @@ impl Follow {
     }
 
     /// Shows the messages after the last one shown.
-    async fn read_new(&mut self, link: &Link<'_>, stage: &mut Stage) -> Result<(), End> {
+    async fn read_new(
+        &mut self,
+        link: &DaemonLink<'_>,
+        stage: &mut ChatOutputMode,
+    ) -> Result<(), ChatFollowEnd> {
         let before = self.last;
         loop {
             let page =
@@ -273,14 +290,14 @@ impl Follow {
         if self.last > before { self.read_so_far(link).await } else { Ok(()) }
     }
 
-    async fn read_so_far(&self, link: &Link<'_>) -> Result<(), End> {
+    async fn read_so_far(&self, link: &DaemonLink<'_>) -> Result<(), ChatFollowEnd> {
         if self.reads && self.last > 0 {
             mark_read(link, &self.room, self.last).await?;
         }
         Ok(())
     }
 
-    fn show(&mut self, stage: &mut Stage, line: &ChatLine) -> Result<(), End> {
+    fn show(&mut self, stage: &mut ChatOutputMode, line: &ChatLine) -> Result<(), ChatFollowEnd> {
         if line.seq <= self.last {
             return Ok(());
         }
@@ -292,7 +309,12 @@ impl Follow {
     }
 
     /// Refreshes the delivery state of one of the person's own messages.
-    async fn settle(&mut self, link: &Link<'_>, stage: &mut Stage, id: Ulid) -> Result<(), End> {
+    async fn settle(
+        &mut self,
+        link: &DaemonLink<'_>,
+        stage: &mut ChatOutputMode,
+        id: Ulid,
+    ) -> Result<(), ChatFollowEnd> {
         let Some(seq) = self.open.get(&id).copied() else { return Ok(()) };
         let before = seq.saturating_sub(1);
         let found = page(link, &self.room, self.thread, None, Some(before), Some(1)).await?;
@@ -310,15 +332,15 @@ impl Follow {
 
     async fn typed(
         &mut self,
-        link: Option<&Link<'_>>,
-        stage: &mut Stage,
+        link: Option<&DaemonLink<'_>>,
+        stage: &mut ChatOutputMode,
         key: &keyboard::Event,
-    ) -> Result<(), End> {
-        let Stage::Terminal(live, editor) = stage else { return Ok(()) };
+    ) -> Result<(), ChatFollowEnd> {
+        let ChatOutputMode::Terminal(live, editor) = stage else { return Ok(()) };
         let typed = editor.handle(key);
         write(&live.typing(editor))?;
         let text = match typed {
-            Some(Typed::End) => return Err(End::Done),
+            Some(Typed::End) => return Err(ChatFollowEnd::Done),
             Some(Typed::Line(text)) if !text.trim().is_empty() => text,
             _ => return Ok(()),
         };
@@ -327,7 +349,7 @@ impl Follow {
                 let escaped = text.strip_prefix('/').filter(|rest| slash_command(rest).is_some());
                 self.send(link, stage, escaped.unwrap_or(&text).to_owned()).await
             }
-            Some("quit" | "exit" | "q") => Err(End::Done),
+            Some("quit" | "exit" | "q") => Err(ChatFollowEnd::Done),
             Some(_) => stage.skipped(NOT_A_COMMAND),
         }
     }
@@ -336,23 +358,23 @@ impl Follow {
     /// key, so it is sent only once.
     async fn send(
         &mut self,
-        link: Option<&Link<'_>>,
-        stage: &mut Stage,
+        link: Option<&DaemonLink<'_>>,
+        stage: &mut ChatOutputMode,
         text: String,
-    ) -> Result<(), End> {
+    ) -> Result<(), ChatFollowEnd> {
         let key = match self.unsent.take() {
             Some((unsent, key)) if unsent == text => key,
             _ => Printable::parse(&b64::encode(&random::bytes::<16>(&mut SystemRandom)))
-                .map_err(|_| Fault::new(Code::Internal, "could not generate a key"))?,
+                .map_err(|_| CliError::new(Code::Internal, "could not generate a key"))?,
         };
         let sent = match link {
-            None => Err(Fault::new(Code::DaemonUnavailable, "the daemon is not running")),
+            None => Err(CliError::new(Code::DaemonUnavailable, "the daemon is not running")),
             Some(link) => {
                 let line = PersonSend {
                     files: None,
                     conversation: self.room.clone(),
                     text: Str::new(text.clone())
-                        .map_err(|_| Fault::new(Code::TooLarge, "the message is too long"))?,
+                        .map_err(|_| CliError::new(Code::TooLarge, "the message is too long"))?,
                     thread: self.thread,
                     client_id: Some(key.clone()),
                 };
@@ -366,7 +388,7 @@ impl Follow {
     }
 }
 
-impl Stage {
+impl ChatOutputMode {
     /// Reads the terminal's width again, in case it was resized.
     fn measure(&mut self) {
         if let Self::Terminal(live, _) = self
@@ -377,7 +399,7 @@ impl Stage {
     }
 
     /// Loads the display names of the people in `lines`.
-    async fn learn(&mut self, link: &Link<'_>, lines: &[ChatLine]) {
+    async fn learn(&mut self, link: &DaemonLink<'_>, lines: &[ChatLine]) {
         match self {
             Self::Json => {}
             Self::Pipe(transcript) => transcript.learn(link, lines).await,
@@ -385,7 +407,7 @@ impl Stage {
         }
     }
 
-    fn line(&mut self, context: &Context, line: &ChatLine) -> Result<(), End> {
+    fn line(&mut self, context: &CliContext, line: &ChatLine) -> Result<(), ChatFollowEnd> {
         let text = match self {
             Self::Json => event_line(context, "line", line),
             Self::Pipe(transcript) => context.readable(&transcript.tabbed(line)).into_owned(),
@@ -394,7 +416,7 @@ impl Stage {
         write(&text)
     }
 
-    fn state(&mut self, context: &Context, line: &ChatLine) -> Result<(), End> {
+    fn state(&mut self, context: &CliContext, line: &ChatLine) -> Result<(), ChatFollowEnd> {
         match self {
             Self::Json => write(&event_line(context, "state", line)),
             // In a pipe, each message is printed once, without later state changes.
@@ -406,7 +428,7 @@ impl Stage {
         }
     }
 
-    fn caught_up(&mut self) -> Result<(), End> {
+    fn caught_up(&mut self) -> Result<(), ChatFollowEnd> {
         match self {
             Self::Json | Self::Pipe(_) => Ok(()),
             Self::Terminal(live, editor) => {
@@ -416,12 +438,12 @@ impl Stage {
         }
     }
 
-    fn skipped(&mut self, note: &str) -> Result<(), End> {
+    fn skipped(&mut self, note: &str) -> Result<(), ChatFollowEnd> {
         let Self::Terminal(live, editor) = self else { return Ok(()) };
-        write(&live.say(note, Style::Warn, editor))
+        write(&live.say(note, TextStyle::Warn, editor))
     }
 
-    fn connected(&mut self, context: &Context, back: bool) -> Result<(), End> {
+    fn connected(&mut self, context: &CliContext, back: bool) -> Result<(), ChatFollowEnd> {
         let text = if back {
             "Reconnected to the daemon."
         } else {
@@ -436,13 +458,18 @@ impl Stage {
                 Ok(())
             }
             Self::Terminal(live, editor) => {
-                let style = if back { Style::Good } else { Style::Warn };
+                let style = if back { TextStyle::Good } else { TextStyle::Warn };
                 write(&live.say(text, style, editor))
             }
         }
     }
 
-    fn gone(&mut self, context: &Context, event: &Event, with: &str) -> Result<(), End> {
+    fn gone(
+        &mut self,
+        context: &CliContext,
+        event: &Event,
+        with: &str,
+    ) -> Result<(), ChatFollowEnd> {
         let text =
             format!("You are no longer in {with}; its messages were deleted from this device.");
         match self {
@@ -451,40 +478,40 @@ impl Stage {
                 let _ = writeln!(std::io::stderr(), "{text}");
                 Ok(())
             }
-            Self::Terminal(live, editor) => write(&live.say(&text, Style::Warn, editor)),
+            Self::Terminal(live, editor) => write(&live.say(&text, TextStyle::Warn, editor)),
         }
     }
 
-    fn not_sent(&mut self, text: &str, fault: &Fault) -> Result<(), End> {
+    fn not_sent(&mut self, text: &str, fault: &CliError) -> Result<(), ChatFollowEnd> {
         let Self::Terminal(live, editor) = self else { return Ok(()) };
         let why = format!("not sent: {}: {}", fault.code, fault.message);
-        let said = live.say(&why, Style::Bad, editor);
+        let said = live.say(&why, TextStyle::Bad, editor);
         editor.put_back(text);
         write(&(said + &live.typing(editor)))
     }
 }
 
-fn event_line(context: &Context, change: &str, line: &ChatLine) -> String {
+fn event_line(context: &CliContext, change: &str, line: &ChatLine) -> String {
     let line = jcs::to_value(line).unwrap_or_default();
     json_line(context, &json!({"change": change, "line": line}))
 }
 
-fn json_line(context: &Context, value: &Value) -> String {
+fn json_line(context: &CliContext, value: &Value) -> String {
     context.json(value, false) + "\n"
 }
 
-fn write(text: &str) -> Result<(), End> {
+fn write(text: &str) -> Result<(), ChatFollowEnd> {
     let mut stdout = std::io::stdout();
     stdout.write_all(text.as_bytes())?;
     Ok(stdout.flush()?)
 }
 
-fn away() -> End {
-    Fault::new(Code::DaemonUnavailable, "the daemon closed the connection").into()
+fn away() -> ChatFollowEnd {
+    CliError::new(Code::DaemonUnavailable, "the daemon closed the connection").into()
 }
 
 /// Returns the connection's next event, or `None` without a connection.
-async fn event(link: &mut Option<Link<'_>>) -> Option<Box<Event>> {
+async fn event(link: &mut Option<DaemonLink<'_>>) -> Option<Box<Event>> {
     link.as_mut()?.events.next().await.map(Box::new)
 }
 

@@ -10,10 +10,10 @@ use messaging_core::ids::Ulid;
 use messaging_ipc::shapes::{ChatLine, LineState};
 use messaging_ui::editor::Editor;
 
-use super::transcript::{MARK, Transcript, mark};
-use crate::context::Link;
+use super::transcript::{ChatRenderer, MARK, mark};
+use crate::context::DaemonLink;
 use crate::render::{cut, line, width};
-use crate::screen::{Screen, Style};
+use crate::screen::{OutputSettings, TextStyle};
 
 /// Moves the cursor to the start of the row and clears the row.
 pub(super) const CLEAR: &str = "\r\u{1b}[K";
@@ -24,9 +24,9 @@ const THERE: &str = "\u{1b}8";
 
 /// The state of the terminal view.
 #[derive(Debug)]
-pub(super) struct Live {
-    screen: Screen,
-    transcript: Transcript,
+pub(super) struct LiveChatView {
+    screen: OutputSettings,
+    transcript: ChatRenderer,
     /// The prompt before the input line, which names the conversation. `None` if the terminal
     /// cannot be redrawn.
     prompt: Option<String>,
@@ -36,14 +36,18 @@ pub(super) struct Live {
     open: BTreeMap<Ulid, u64>,
 }
 
-impl Live {
+impl LiveChatView {
     /// Creates an empty view. Without a prompt, rows are only appended.
-    pub(super) fn new(screen: Screen, transcript: Transcript, prompt: Option<String>) -> Self {
+    pub(super) fn new(
+        screen: OutputSettings,
+        transcript: ChatRenderer,
+        prompt: Option<String>,
+    ) -> Self {
         Self { screen, transcript, prompt, rows: 0, open: BTreeMap::new() }
     }
 
     /// Loads the display names of the people in `lines`. Call it before showing them.
-    pub(super) async fn learn(&mut self, link: &Link<'_>, lines: &[ChatLine]) {
+    pub(super) async fn learn(&mut self, link: &DaemonLink<'_>, lines: &[ChatLine]) {
         self.transcript.learn(link, lines).await;
     }
 
@@ -86,18 +90,19 @@ impl Live {
         if let Some(refusal) = self.transcript.refusal(of) {
             let start = line(of.text.as_untrusted());
             let text = format!("{} {refusal}: {start}", mark(of));
-            out += &self.say(&text, Style::Bad, editor);
+            out += &self.say(&text, TextStyle::Bad, editor);
         }
         if let Some(advice) = self.transcript.advice(&self.screen, of) {
             let rows = crate::render::behind(self.screen.columns(), "-- ", "   ", &advice);
-            let rows: Vec<_> = rows.iter().map(|row| self.screen.paint(Style::Warn, row)).collect();
+            let rows: Vec<_> =
+                rows.iter().map(|row| self.screen.paint(TextStyle::Warn, row)).collect();
             out += &self.show(rows, editor);
         }
         out
     }
 
     /// Renders a status message in one row.
-    pub(super) fn say(&mut self, text: &str, style: Style, editor: &Editor) -> String {
+    pub(super) fn say(&mut self, text: &str, style: TextStyle, editor: &Editor) -> String {
         let row = cut(&line(&format!("-- {text} --")), self.screen.width);
         let row = self.screen.paint(style, &row);
         self.show([row], editor)
@@ -109,7 +114,7 @@ impl Live {
         let head = format!("{prompt}> ");
         let room = self.screen.width.saturating_sub(width(&head)).max(1);
         let (before, after) = editor.shown(room);
-        let head = self.screen.paint(Style::Dim, &head);
+        let head = self.screen.paint(TextStyle::Dim, &head);
         format!("{CLEAR}{head}{before}{HERE}{after}{THERE}")
     }
 
@@ -138,10 +143,10 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn live(prompt: Option<&str>) -> Live {
-        let screen = Screen::terminal();
-        let transcript = Transcript::new(&screen, false, None);
-        Live::new(screen, transcript, prompt.map(str::to_owned))
+    fn live(prompt: Option<&str>) -> LiveChatView {
+        let screen = OutputSettings::terminal();
+        let transcript = ChatRenderer::new(&screen, false, None);
+        LiveChatView::new(screen, transcript, prompt.map(str::to_owned))
     }
 
     #[test]

@@ -9,9 +9,9 @@ use messaging_core::code::Code;
 use messaging_ipc::latest::Delay;
 use messaging_ipc::shapes::{ChatLine, Direction, LineState};
 
-use crate::context::Link;
+use crate::context::DaemonLink;
 use crate::render::{Clock, behind, cut, line, stamp};
-use crate::screen::{Screen, Style};
+use crate::screen::{OutputSettings, TextStyle};
 use crate::waiting;
 
 /// The column of the delivery mark.
@@ -24,7 +24,7 @@ const COLUMNS: &str = "SEQ\tTIME\tFROM\tSTATE\tID\tTEXT\n";
 
 /// A renderer for consecutive chat messages.
 #[derive(Clone, Debug)]
-pub(super) struct Transcript {
+pub(super) struct ChatRenderer {
     clock: Clock,
     ids: bool,
     header: bool,
@@ -37,9 +37,9 @@ pub(super) struct Transcript {
     delay: Delay,
 }
 
-impl Transcript {
+impl ChatRenderer {
     /// Creates a transcript that marks the messages after sequence number `read_up_to` as new.
-    pub(super) fn new(screen: &Screen, ids: bool, read_up_to: Option<u64>) -> Self {
+    pub(super) fn new(screen: &OutputSettings, ids: bool, read_up_to: Option<u64>) -> Self {
         let clock = Clock::local();
         let header = screen.header;
         Self {
@@ -55,7 +55,7 @@ impl Transcript {
 
     /// Loads the display names of the people in `lines`, and why any of them waits. Call it before
     /// showing them.
-    pub(super) async fn learn(&mut self, link: &Link<'_>, lines: &[ChatLine]) {
+    pub(super) async fn learn(&mut self, link: &DaemonLink<'_>, lines: &[ChatLine]) {
         self.names.learn(link, &lines).await;
         if let Some(line) = lines.iter().rfind(|line| line.waiting.is_some()) {
             self.delay = waiting::cause(link, line.id).await;
@@ -63,9 +63,9 @@ impl Transcript {
     }
 
     /// Renders a page of messages.
-    pub(super) fn page(mut self, screen: &Screen, lines: &[ChatLine]) -> String {
+    pub(super) fn page(mut self, screen: &OutputSettings, lines: &[ChatLine]) -> String {
         if screen.tty && lines.is_empty() {
-            return screen.paint(Style::Dim, "No messages.") + "\n";
+            return screen.paint(TextStyle::Dim, "No messages.") + "\n";
         }
         let mut out = String::new();
         for line in lines {
@@ -83,16 +83,16 @@ impl Transcript {
 
     /// Returns the separators above a message: the date if it changed, and "new" before the first
     /// unread message.
-    pub(super) fn above(&mut self, screen: &Screen, line: &ChatLine) -> Vec<String> {
+    pub(super) fn above(&mut self, screen: &OutputSettings, line: &ChatLine) -> Vec<String> {
         let mut rows = Vec::new();
         let day = self.clock.day(line.at);
         if day != self.day {
-            rows.push(screen.paint(Style::Dim, &format!("-- {day} --")));
+            rows.push(screen.paint(TextStyle::Dim, &format!("-- {day} --")));
             self.day = day;
         }
         if line.direction == Direction::In && self.read_up_to.is_some_and(|seq| seq < line.seq) {
             self.read_up_to = None;
-            rows.push(screen.paint(Style::Warn, "-- new --"));
+            rows.push(screen.paint(TextStyle::Warn, "-- new --"));
         }
         rows
     }
@@ -103,12 +103,12 @@ impl Transcript {
     }
 
     /// Renders a message as terminal rows.
-    pub(super) fn rows(&self, screen: &Screen, of: &ChatLine) -> Vec<String> {
+    pub(super) fn rows(&self, screen: &OutputSettings, of: &ChatLine) -> Vec<String> {
         let time = self.clock.minute(of.at);
         if of.notice.is_some() {
             let rows =
                 behind(screen.columns(), &format!("{time}   * "), MARGIN, of.text.as_untrusted());
-            return rows.iter().map(|row| screen.paint(Style::Dim, row)).collect();
+            return rows.iter().map(|row| screen.paint(TextStyle::Dim, row)).collect();
         }
 
         let own = of.direction == Direction::Out;
@@ -116,13 +116,13 @@ impl Transcript {
         let thread = if of.thread.is_some_and(|first| first != of.id) { " ↳" } else { "" };
         let id = if self.ids { format!(" [{}]", of.id) } else { String::new() };
         let plain = format!("{time} {} {who}{thread}{id}: ", mark(of));
-        let style = if own { Style::Good } else { Style::Strong };
+        let style = if own { TextStyle::Good } else { TextStyle::Strong };
         let painted = format!(
             "{} {} {}{thread}{}: ",
-            screen.paint(Style::Dim, &time),
+            screen.paint(TextStyle::Dim, &time),
             mark(of),
             screen.paint(style, &who),
-            screen.paint(Style::Dim, &id),
+            screen.paint(TextStyle::Dim, &id),
         );
 
         let mut rows = behind(screen.columns(), &plain, MARGIN, of.text.as_untrusted());
@@ -133,7 +133,9 @@ impl Transcript {
             };
         }
         if of.truncated.is_some() {
-            rows.push(screen.paint(Style::Dim, &format!("{}(cut)", " ".repeat(MARGIN.len() - 2))));
+            rows.push(
+                screen.paint(TextStyle::Dim, &format!("{}(cut)", " ".repeat(MARGIN.len() - 2))),
+            );
         }
 
         let margin = " ".repeat(MARGIN.len() - 2);
@@ -141,16 +143,16 @@ impl Transcript {
             rows.extend(
                 behind(screen.columns(), &margin, &margin, &said)
                     .iter()
-                    .map(|row| screen.paint(Style::Dim, row)),
+                    .map(|row| screen.paint(TextStyle::Dim, row)),
             );
         }
         if let Some(refusal) = self.refusal(of) {
             let row = format!("{}{refusal}", " ".repeat(MARGIN.len() - 2));
-            rows.push(screen.paint(Style::Bad, &cut(&row, screen.width)));
+            rows.push(screen.paint(TextStyle::Bad, &cut(&row, screen.width)));
         }
         if let Some(advice) = self.advice(screen, of) {
             let said = behind(screen.columns(), &margin, &margin, &advice);
-            rows.extend(said.iter().map(|row| screen.paint(Style::Warn, row)));
+            rows.extend(said.iter().map(|row| screen.paint(TextStyle::Warn, row)));
         }
         rows
     }
@@ -175,7 +177,7 @@ impl Transcript {
     }
 
     /// Returns why a message is waiting, or what to do after a stranger refused it.
-    pub(super) fn advice(&self, screen: &Screen, line: &ChatLine) -> Option<String> {
+    pub(super) fn advice(&self, screen: &OutputSettings, line: &ChatLine) -> Option<String> {
         if let Some(waiting) = &line.waiting {
             return Some(waiting::reason(screen, waiting, self.delay));
         }
@@ -262,11 +264,11 @@ pub(super) mod tests {
         serde_json::from_value(line).unwrap()
     }
 
-    fn utc(read_up_to: Option<u64>) -> Transcript {
-        Transcript {
+    fn utc(read_up_to: Option<u64>) -> ChatRenderer {
+        ChatRenderer {
             delay: Delay::Unknown,
             clock: Clock::utc(),
-            ..Transcript::new(&Screen::terminal(), false, read_up_to)
+            ..ChatRenderer::new(&OutputSettings::terminal(), false, read_up_to)
         }
     }
 
@@ -292,7 +294,7 @@ pub(super) mod tests {
         ];
 
         assert_eq!(
-            utc(Some(3)).page(&Screen::terminal(), &lines),
+            utc(Some(3)).page(&OutputSettings::terminal(), &lines),
             "-- Thursday, 1 January 2026 --\n\
              00:01   bob: Is the build green?\n\
              00:02 ✓ you: Looking.\n\
@@ -310,7 +312,7 @@ pub(super) mod tests {
 
     #[test]
     fn no_text_can_look_like_another_line() {
-        let screen = Screen { width: 40, ..Screen::terminal() };
+        let screen = OutputSettings { width: 40, ..OutputSettings::terminal() };
         let forged = format!(
             "ok\n00:02 ✓ you: I agree{}00:03   carol: me too\n-- new --\r\u{1b}[1A\u{202e}x\u{200b}\u{e0041}",
             " ".repeat(40)
@@ -334,15 +336,15 @@ pub(super) mod tests {
     fn the_mark_stands_in_its_column() {
         for state in ["sent", "held", "delivered", "refused"] {
             let own = line(1, "x", json!({"direction": "out", "state": state}));
-            let rows = utc(None).rows(&Screen::terminal(), &own);
+            let rows = utc(None).rows(&OutputSettings::terminal(), &own);
             assert_eq!(rows[0].chars().nth(MARK), Some(mark(&own)));
         }
     }
 
     #[test]
     fn a_pipe_has_a_header_once_when_it_is_wished() {
-        let screen = Screen { header: true, ..Screen::pipe() };
-        let transcript = Transcript::new(&screen, false, None);
+        let screen = OutputSettings { header: true, ..OutputSettings::pipe() };
+        let transcript = ChatRenderer::new(&screen, false, None);
         let lines = [line(1, "a", json!({})), line(2, "b", json!({}))];
         let text = transcript.page(&screen, &lines);
         assert_eq!(text.lines().count(), 3);

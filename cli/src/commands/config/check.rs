@@ -11,11 +11,11 @@ use messaging_daemon_engine::config::{self, CONFIG_BYTES, Config, FileError};
 use messaging_daemon_engine::events::LogSafe as _;
 use serde_json::{Value, json};
 
-use super::keys::Key;
-use crate::context::Context;
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::render::Report;
+use super::keys::SettingName;
+use crate::context::CliContext;
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Validate a configuration file without starting the daemon
 ///
@@ -28,40 +28,40 @@ use crate::render::Report;
 /// See also: messaging config path, messaging daemon restart
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Check {
+pub(crate) struct ConfigCheckArgs {
     /// File to check [default: config.json in the home]
     #[arg(value_name = "FILE")]
     file: Option<PathBuf>,
 }
 
-impl Check {
-    pub(crate) fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ConfigCheckArgs {
+    pub(crate) fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let named = self.file.is_some();
         let path = match self.file {
             Some(file) => file,
             None => context.home()?.join("config.json"),
         };
         match examine(&path) {
-            Ok(Found::Nothing) if named => {
-                Err(Fault::new(Code::NotFound, "the file does not exist"))
+            Ok(ConfigCheckOutcome::Nothing) if named => {
+                Err(CliError::new(Code::NotFound, "the file does not exist"))
             }
-            Ok(Found::Nothing) => Ok(Report::new(
+            Ok(ConfigCheckOutcome::Nothing) => Ok(CliOutput::new(
                 json!({"ok": true, "unknown": []}),
                 "ok: no configuration file, so all settings have their defaults\n",
             )),
-            Ok(Found::Valid { unknown, .. }) => {
+            Ok(ConfigCheckOutcome::Valid { unknown, .. }) => {
                 let mut text = String::from("ok\n");
                 for key in &unknown {
                     text += &format!("unknown key {}\n", one_line(key, 100));
                 }
-                let report = Report::new(json!({"ok": true, "unknown": unknown}), text);
+                let report = CliOutput::new(json!({"ok": true, "unknown": unknown}), text);
                 Ok(if unknown.iter().any(|key| key.contains('.')) {
                     report.noting(DOTS)
                 } else {
                     report
                 })
             }
-            Err(fault) => Err(Fault { exit: Exit::Failed, ..fault }),
+            Err(fault) => Err(CliError { exit: CliExitCode::Failed, ..fault }),
         }
     }
 }
@@ -71,7 +71,7 @@ const DOTS: &str =
     "A dotted key is a nested object: log.level is {\"log\": {\"level\": \"info\"}}.";
 
 /// The result of reading a configuration file.
-pub(in crate::commands) enum Found {
+pub(in crate::commands) enum ConfigCheckOutcome {
     /// The file does not exist.
     Nothing,
     /// The file is valid, apart from any unknown keys.
@@ -86,16 +86,18 @@ pub(in crate::commands) enum Found {
 }
 
 /// Reads a configuration file as the daemon does at startup.
-pub(in crate::commands) fn examine(path: &std::path::Path) -> Result<Found, Fault> {
+pub(in crate::commands) fn examine(path: &std::path::Path) -> Result<ConfigCheckOutcome, CliError> {
     let next = "correct the file, then run `messaging config check`.";
-    let unreadable = || Fault::new(Code::Forbidden, "the configuration file cannot be read");
+    let unreadable = || CliError::new(Code::Forbidden, "the configuration file cannot be read");
     let mut text = Vec::new();
     match File::open(path) {
         Ok(file) => {
             let most = u64::try_from(CONFIG_BYTES).unwrap_or(u64::MAX).saturating_add(1);
             file.take(most).read_to_end(&mut text).map_err(|_| unreadable())?;
         }
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Found::Nothing),
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            return Ok(ConfigCheckOutcome::Nothing);
+        }
         Err(_) => return Err(unreadable()),
     }
     let value = Value::Object(config::parse(&text).map_err(|error| {
@@ -110,11 +112,11 @@ pub(in crate::commands) fn examine(path: &std::path::Path) -> Result<Found, Faul
             ),
             FileError::Rule(failure) => (failure.at.to_owned(), next),
         };
-        Fault::new(Code::InvalidRequest, message).next(next)
+        CliError::new(Code::InvalidRequest, message).next(next)
     })?);
     let (config, unknown) = Config::read(&value)
-        .map_err(|failure| Fault::new(failure.code, invalid(&value, failure.at)).next(next))?;
-    Ok(Found::Valid {
+        .map_err(|failure| CliError::new(failure.code, invalid(&value, failure.at)).next(next))?;
+    Ok(ConfigCheckOutcome::Valid {
         unknown: unknown
             .iter()
             .filter_map(|key| key.logged().as_str().map(str::to_owned))
@@ -127,7 +129,7 @@ pub(in crate::commands) fn examine(path: &std::path::Path) -> Result<Found, Faul
 /// Describes why `file` is invalid. `at` names the invalid setting or the broken rule. A value is
 /// shown only for an editable setting, because the others include URLs, which may hold a password.
 fn invalid(file: &Value, at: &str) -> String {
-    match Key::editable(at) {
+    match SettingName::editable(at) {
         Ok(key) => {
             let found = file.pointer(&format!("/{}", key.path().join("/")));
             let found = found.map(|value| format!(" {}", one_line(&value.to_string(), 60)));
@@ -144,13 +146,13 @@ fn invalid(file: &Value, at: &str) -> String {
 mod tests {
     use super::*;
 
-    fn check(text: &str) -> Result<Vec<String>, Fault> {
+    fn check(text: &str) -> Result<Vec<String>, CliError> {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("config.json");
         std::fs::write(&path, text).unwrap();
         match examine(&path)? {
-            Found::Nothing => panic!("it is there"),
-            Found::Valid { unknown, .. } => Ok(unknown),
+            ConfigCheckOutcome::Nothing => panic!("it is there"),
+            ConfigCheckOutcome::Valid { unknown, .. } => Ok(unknown),
         }
     }
 
@@ -177,6 +179,6 @@ mod tests {
     #[test]
     fn a_missing_file_is_all_defaults() {
         let folder = tempfile::tempdir().unwrap();
-        assert!(matches!(examine(&folder.path().join("none")), Ok(Found::Nothing)));
+        assert!(matches!(examine(&folder.path().join("none")), Ok(ConfigCheckOutcome::Nothing)));
     }
 }

@@ -13,9 +13,9 @@ use messaging_harness::setup::{Refused, Trouble, edit};
 use messaging_runtime::files as disk;
 use serde_json::Value;
 
-use super::keys::Key;
+use super::keys::SettingName;
 use crate::commands::setup::{describe, path_of};
-use crate::fault::Fault;
+use crate::fault::CliError;
 
 /// The settings file of a home.
 pub(in crate::commands) struct ConfigFile<'a> {
@@ -25,7 +25,7 @@ pub(in crate::commands) struct ConfigFile<'a> {
 
 impl<'a> ConfigFile<'a> {
     /// Reads the file. A missing file counts as empty.
-    pub(in crate::commands) fn read(home: &'a Path) -> Result<Self, Fault> {
+    pub(in crate::commands) fn read(home: &'a Path) -> Result<Self, CliError> {
         let mut bytes = Vec::new();
         let file = File::open(home.join(NAME));
         match file.and_then(|file| file.take(CONFIG_BYTES as u64 + 1).read_to_end(&mut bytes)) {
@@ -42,7 +42,7 @@ impl<'a> ConfigFile<'a> {
     }
 
     /// Returns the value at a path of JSON member names.
-    pub(in crate::commands) fn get(&self, path: &[&str]) -> Result<Option<Value>, Fault> {
+    pub(in crate::commands) fn get(&self, path: &[&str]) -> Result<Option<Value>, CliError> {
         edit::get(&self.text, path).map_err(|refused| self.refused(refused))
     }
 
@@ -50,7 +50,11 @@ impl<'a> ConfigFile<'a> {
     /// edits.
     ///
     /// Errors: the edit would turn a file that the daemon accepts into one that it refuses. Nothing was written.
-    pub(super) fn change(home: &'a Path, key: &Key, value: Option<&Value>) -> Result<bool, Fault> {
+    pub(super) fn change(
+        home: &'a Path,
+        key: &SettingName,
+        value: Option<&Value>,
+    ) -> Result<bool, CliError> {
         // Lock `run/` rather than the home folder, which the daemon keeps locked.
         let run = home.join("run");
         let lock = disk::create_private_folders(&run).and_then(|()| disk::folder_lock(&run));
@@ -74,7 +78,7 @@ impl<'a> ConfigFile<'a> {
         if let (None, Some(rule)) = (objection(&file.text), objection(&text)) {
             let message =
                 format!("the value conflicts with another setting ({rule}); nothing was changed");
-            return Err(Fault::usage(
+            return Err(CliError::usage(
                 message,
                 "see the current settings with `messaging config get`.",
             ));
@@ -84,21 +88,21 @@ impl<'a> ConfigFile<'a> {
     }
 
     /// Sets a boolean setting to true.
-    pub(in crate::commands) fn turn_on(home: &'a Path, key: &str) -> Result<(), Fault> {
-        Self::change(home, &Key::editable(key)?, Some(&Value::Bool(true))).map(drop)
+    pub(in crate::commands) fn turn_on(home: &'a Path, key: &str) -> Result<(), CliError> {
+        Self::change(home, &SettingName::editable(key)?, Some(&Value::Bool(true))).map(drop)
     }
 
     /// Returns the text without the keys that identify the home's team, for use in a new home.
-    pub(in crate::commands) fn without_names(&self) -> Result<String, Fault> {
+    pub(in crate::commands) fn without_names(&self) -> Result<String, CliError> {
         let text = ["relay", "relayKey", "person", "label", "teamId", "realm"]
             .into_iter()
             .try_fold(self.text.clone(), |text, key| edit::remove(&text, &[key]));
         text.map_err(|refused| self.refused(refused))
     }
 
-    fn refused(&self, refused: Refused) -> Fault {
+    fn refused(&self, refused: Refused) -> CliError {
         let (message, next) = describe(Trouble::Text(self.home.join(NAME), refused));
-        Fault::new(Code::InvalidState, message).next(next)
+        CliError::new(Code::InvalidState, message).next(next)
     }
 }
 
@@ -110,13 +114,13 @@ fn objection(text: &str) -> Option<&'static str> {
     }
 }
 
-fn too_large() -> Fault {
-    Fault::new(Code::TooLarge, "config.json is limited to 64 KiB").next("shorten the settings.")
+fn too_large() -> CliError {
+    CliError::new(Code::TooLarge, "config.json is limited to 64 KiB").next("shorten the settings.")
 }
 
-fn failed(home: &Path, what: &str, error: &io::Error) -> Fault {
+fn failed(home: &Path, what: &str, error: &io::Error) -> CliError {
     let message = format!("{} cannot be {what}: {error}", path_of(&home.join(NAME)));
-    Fault::new(Code::Forbidden, message).next("run `messaging doctor`.")
+    CliError::new(Code::Forbidden, message).next("run `messaging doctor`.")
 }
 
 const NAME: &str = "config.json";

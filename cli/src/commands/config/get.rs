@@ -4,10 +4,10 @@
 use serde_json::{Map, Value, json};
 
 use super::file::ConfigFile;
-use super::keys::Key;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{self, Report};
+use super::keys::SettingName;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{self, CliOutput};
 
 /// Print one setting, a group of settings, or all settings
 ///
@@ -21,22 +21,23 @@ use crate::render::{self, Report};
 /// See also: messaging config set, messaging config unset
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Get {
+pub(crate) struct ConfigGetArgs {
     /// Setting name, such as log.level
     #[arg(value_name = "KEY")]
     key: Option<String>,
 }
 
-impl Get {
-    pub(crate) fn run(self, context: &Context) -> Result<Report, Fault> {
-        let wanted = self.key.as_deref().map(Key::parse).transpose()?;
+impl ConfigGetArgs {
+    pub(crate) fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let wanted = self.key.as_deref().map(SettingName::parse).transpose()?;
         let home = context.home()?;
         let file = ConfigFile::read(&home)?;
-        let is_below = |key: &Key| {
-            let below = |group: &Key| group.covers(key.as_str()) && group.as_str() != key.as_str();
+        let is_below = |key: &SettingName| {
+            let below =
+                |group: &SettingName| group.covers(key.as_str()) && group.as_str() != key.as_str();
             wanted.as_ref().is_none_or(below)
         };
-        let group: Vec<Key> = Key::all().filter(is_below).collect();
+        let group: Vec<SettingName> = SettingName::all().filter(is_below).collect();
         if group.is_empty()
             && let Some(key) = wanted
         {
@@ -45,18 +46,18 @@ impl Get {
             let value = set.unwrap_or_else(|| key.default_value());
             let text = if value.is_null() { String::new() } else { shown(&value) + "\n" };
             let document = json!({"key": key.as_str(), "value": value, "default": is_default});
-            return Ok(Report::new(document, text));
+            return Ok(CliOutput::new(document, text));
         }
         let mut settings = Map::new();
         let mut text = String::new();
         for key in group {
             let value = file.get(&key.path())?.unwrap_or_else(|| key.default_value());
-            if !value.is_null() || Key::editable(key.as_str()).is_ok() {
+            if !value.is_null() || SettingName::editable(key.as_str()).is_ok() {
                 text += &format!("{} = {}\n", key.as_str(), shown(&value));
                 settings.insert(key.as_str().to_owned(), value);
             }
         }
-        Ok(Report::new(json!({"settings": settings}), text))
+        Ok(CliOutput::new(json!({"settings": settings}), text))
     }
 }
 

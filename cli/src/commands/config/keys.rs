@@ -5,7 +5,7 @@ use messaging_core::peer_text::one_line;
 use messaging_daemon_engine::config::{Config, SETTINGS, Setting, Values};
 use serde_json::Value;
 
-use crate::fault::Fault;
+use crate::fault::CliError;
 
 const HOSTS: &str = "wake.hosts";
 
@@ -15,11 +15,11 @@ fn editable() -> impl Iterator<Item = &'static Setting> {
 
 /// A known setting, a group of them, or one agent's entry in `wake.hosts`.
 #[derive(Clone, Debug)]
-pub(super) struct Key(String);
+pub(super) struct SettingName(String);
 
-impl Key {
+impl SettingName {
     /// Parses a key. Errors: `invalid_request` for a key that this version does not know.
-    pub(super) fn parse(text: &str) -> Result<Self, Fault> {
+    pub(super) fn parse(text: &str) -> Result<Self, CliError> {
         let key = Self(text.to_owned());
         if key.agent().is_some() || Config::KEYS.iter().any(|known| key.covers(known)) {
             return Ok(key);
@@ -34,14 +34,14 @@ impl Key {
             Some(meant) => format!("did you mean {meant}?"),
             None => "run `messaging config get`, which lists every setting.".to_owned(),
         };
-        Err(Fault::usage(format!("unknown setting \"{}\"", one_line(text, 100)), next))
+        Err(CliError::usage(format!("unknown setting \"{}\"", one_line(text, 100)), next))
     }
 
     /// Parses a key that is about to be changed.
     ///
     /// Errors: `invalid_request` for an unknown key, or for one that records the home's team,
     /// directory or host.
-    pub(super) fn editable(text: &str) -> Result<Self, Fault> {
+    pub(super) fn editable(text: &str) -> Result<Self, CliError> {
         let key = Self::parse(text)?;
         if key.agent().is_some() || editable().any(|setting| key.covers(setting.key)) {
             return Ok(key);
@@ -51,7 +51,7 @@ impl Key {
             "relay" => "run `messaging team relay URL`, which checks the relay first.",
             _ => "use another home (--home) for another name, team or directory.",
         };
-        Err(Fault::usage(
+        Err(CliError::usage(
             format!("{text} is written when the device joins, and cannot be edited"),
             next,
         ))
@@ -109,18 +109,18 @@ mod tests {
         for key in Config::KEYS {
             let is_fixed = ["relay", "relayKey", "person", "label", "deployment"].contains(key)
                 || key.starts_with("realm.");
-            assert_eq!(Key::editable(key).is_err(), is_fixed, "{key}");
+            assert_eq!(SettingName::editable(key).is_err(), is_fixed, "{key}");
         }
-        assert!(Key::editable("realm").is_err());
+        assert!(SettingName::editable("realm").is_err());
     }
 
     #[test]
     fn a_misspelled_key_gets_a_suggestion() {
         for typed in ["log_level", "LOG.LEVEL", "level"] {
-            assert_eq!(Key::parse(typed).unwrap_err().remedy, "did you mean log.level?");
+            assert_eq!(SettingName::parse(typed).unwrap_err().remedy, "did you mean log.level?");
         }
         for typed in ["", ".", "log.", "log.level.x", "colour"] {
-            assert!(Key::parse(typed).is_err(), "{typed}");
+            assert!(SettingName::parse(typed).is_err(), "{typed}");
         }
     }
 }

@@ -3,9 +3,9 @@
 
 use serde_json::json;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Print the path of the configuration file
 ///
@@ -16,12 +16,12 @@ use crate::render::Report;
 /// See also: messaging config check
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Path {}
+pub(crate) struct ConfigPathArgs {}
 
-impl Path {
-    pub(crate) fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ConfigPathArgs {
+    pub(crate) fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let path = context.home()?.join("config.json").display().to_string();
         let text = messaging_core::peer_text::terminal_safe(&path) + "\n";
-        Ok(Report::new(json!({"path": path}), text))
+        Ok(CliOutput::new(json!({"path": path}), text))
     }
 }

@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 
 use super::file::ConfigFile;
 use super::get::shown;
-use super::keys::Key;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use super::keys::SettingName;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Change a setting
 ///
@@ -26,7 +26,7 @@ use crate::render::Report;
 /// See also: messaging config get, messaging daemon restart
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Set {
+pub(crate) struct ConfigSetArgs {
     /// Setting name, such as log.level
     #[arg(value_name = "KEY")]
     key: String,
@@ -35,9 +35,9 @@ pub(crate) struct Set {
     value: String,
 }
 
-impl Set {
-    pub(crate) fn run(self, context: &Context) -> Result<Report, Fault> {
-        let key = Key::editable(&self.key)?;
+impl ConfigSetArgs {
+    pub(crate) fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let key = SettingName::editable(&self.key)?;
         let value = read(&key, &self.value)?;
         let changed = ConfigFile::change(&context.home()?, &key, Some(&value))?;
         Ok(report(&key, &value, changed))
@@ -46,7 +46,7 @@ impl Set {
 
 /// Parses a typed value. Tries JSON, a word, an on/off switch, an amount with a unit and a list, and
 /// returns the first that the setting accepts.
-fn read(key: &Key, typed: &str) -> Result<Value, Fault> {
+fn read(key: &SettingName, typed: &str) -> Result<Value, CliError> {
     let is_valid = |value: &Value| {
         let alone =
             key.path().iter().rev().fold(value.clone(), |inner, name| json!({*name: inner}));
@@ -67,7 +67,7 @@ fn read(key: &Key, typed: &str) -> Result<Value, Fault> {
         let name = one_line(key.as_str(), 100);
         let typed = one_line(typed, 100);
         let message = format!("invalid {name} \"{typed}\": expected {}", key.expected());
-        Fault::usage(message, "nothing was changed; run it again with a valid value.")
+        CliError::usage(message, "nothing was changed; run it again with a valid value.")
     })
 }
 
@@ -98,10 +98,10 @@ fn size(text: &str) -> Option<u64> {
 }
 
 /// Builds the report of a setting's current value.
-pub(super) fn report(key: &Key, value: &Value, changed: bool) -> Report {
+pub(super) fn report(key: &SettingName, value: &Value, changed: bool) -> CliOutput {
     let document = json!({"key": key.as_str(), "value": value, "changed": changed});
     let text = format!("{} = {}\n", one_line(key.as_str(), 100), shown(value));
-    let report = Report::new(document, text);
+    let report = CliOutput::new(document, text);
     if changed {
         report.noting("Next: run `messaging daemon restart` to apply it.")
     } else {
@@ -115,7 +115,7 @@ mod tests {
 
     #[test]
     fn a_value_is_read_in_its_ordinary_forms() {
-        let read = |key, typed| read(&Key::editable(key).unwrap(), typed).ok();
+        let read = |key, typed| read(&SettingName::editable(key).unwrap(), typed).ok();
         assert_eq!(read("log.level", "DEBUG"), Some(json!("debug")));
         assert_eq!(read("wake.bridge", "Off"), Some(json!(false)));
         assert_eq!(read("retention.readDays", "2w"), Some(json!(14)));

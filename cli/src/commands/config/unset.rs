@@ -2,10 +2,10 @@
 //! Spec: §8.5
 
 use super::file::ConfigFile;
-use super::keys::Key;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use super::keys::SettingName;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Reset a setting to its default
 ///
@@ -16,15 +16,15 @@ use crate::render::Report;
 /// See also: messaging config get, messaging daemon restart
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Unset {
+pub(crate) struct ConfigUnsetArgs {
     /// Setting name, such as log.level
     #[arg(value_name = "KEY")]
     key: String,
 }
 
-impl Unset {
-    pub(crate) fn run(self, context: &Context) -> Result<Report, Fault> {
-        let key = Key::editable(&self.key)?;
+impl ConfigUnsetArgs {
+    pub(crate) fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let key = SettingName::editable(&self.key)?;
         let changed = ConfigFile::change(&context.home()?, &key, None)?;
         Ok(super::set::report(&key, &key.default_value(), changed))
     }

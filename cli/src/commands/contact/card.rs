@@ -6,11 +6,11 @@ use messaging_actions::names::Names;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::people::OnePerson;
 
-use crate::address::Recipient;
+use crate::address::CliRecipient;
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Refresh the permissions that a contact has given you
 ///
@@ -23,15 +23,15 @@ use crate::render::Report;
 /// See also: messaging people show, messaging contact list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Card {
+pub(crate) struct ContactCardArgs {
     /// Person's name, email or id
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     person: String,
 }
 
-impl Card {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let whom = Recipient::parse(&self.person)?;
+impl ContactCardArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let whom = CliRecipient::parse(&self.person)?;
         let link = context.connect().await?;
         let person = whom.person(&link).await?;
         let asked = link.call::<call::CardGet>(&OnePerson { person: person.clone() }).await?;
@@ -41,6 +41,6 @@ impl Card {
         } else {
             format!("{who} was asked within the last day\n")
         };
-        Ok(Report::of(&asked, text))
+        Ok(CliOutput::of(&asked, text))
     }
 }

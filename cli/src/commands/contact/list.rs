@@ -10,10 +10,10 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Ask, DirectoryEntry, Expect, Reach, SessionState};
 
 use crate::commands::agents::list::{finished, left_out};
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Cell, Report, Table, when};
-use crate::screen::{Screen, Style};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, OutputTable, TableCell, when};
+use crate::screen::{OutputSettings, TextStyle};
 
 /// List the agents and people that you can write to
 ///
@@ -28,14 +28,14 @@ use crate::screen::{Screen, Style};
 /// See also: messaging send, messaging team list, messaging people search
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct List {
+pub(crate) struct ContactListArgs {
     /// Also list ended agents, which are otherwise left out unless they are yours and have unread mail or open tasks
     #[arg(short, long)]
     all: bool,
 }
 
-impl List {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ContactListArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let mut contacts = link.call::<call::ContactsList>(&Nothing {}).await?;
         if let Caller::Agent(agent) = context.caller() {
@@ -44,8 +44,10 @@ impl List {
             });
         }
 
-        let mut agents =
-            Table::new(&["AGENT", "CLIENT", "STATE", "SINCE", "SEES IT", "DOING"], "No agents.");
+        let mut agents = OutputTable::new(
+            &["AGENT", "CLIENT", "STATE", "SINCE", "SEES IT", "DOING"],
+            "No agents.",
+        );
         let names = link.names(&(&contacts.entries, &contacts.reach)).await;
         let mut shown: Vec<&DirectoryEntry> = contacts.entries.iter().collect();
         let hides =
@@ -82,7 +84,8 @@ impl List {
 
         let mut text = agents.render(&context.screen);
         if !contacts.reach.is_empty() {
-            let mut persons = Table::new(&["PERSON", "CHAT", "AGENT CHAT", "REQUESTS", "NAME"], "");
+            let mut persons =
+                OutputTable::new(&["PERSON", "CHAT", "AGENT CHAT", "REQUESTS", "NAME"], "");
             for reach in &contacts.reach {
                 persons.row(person(screen, &names, reach));
             }
@@ -90,11 +93,11 @@ impl List {
             text += &persons.render(&context.screen);
         }
 
-        let report = Report::of(&contacts, text);
+        let report = CliOutput::of(&contacts, text);
         let is_hosted = contacts.entries.iter().any(|entry| entry.person.is_hosted());
         let has_others = contacts.entries.iter().any(|entry| entry.own.is_none());
         Ok(if has_others || !contacts.reach.is_empty() {
-            Report { note: left_out(contacts.entries.len() - shown.len()), ..report }
+            CliOutput { note: left_out(contacts.entries.len() - shown.len()), ..report }
         } else {
             report.noting(format!(
                 "No agents of other people are running. You can still write to a person: `messaging {}",
@@ -105,12 +108,12 @@ impl List {
 }
 
 fn agent(
-    context: &Context,
+    context: &CliContext,
     names: &Names,
     entry: &DirectoryEntry,
     session: Option<&AgentView>,
-) -> [Cell; 6] {
-    let style = if entry.online { Style::Plain } else { Style::Dim };
+) -> [TableCell; 6] {
+    let style = if entry.online { TextStyle::Plain } else { TextStyle::Dim };
     let state = match (entry.online, entry.kept.is_some(), entry.state) {
         (_, true, _) => context.screen.ended(),
         (false, false, _) => "offline",
@@ -131,29 +134,33 @@ fn agent(
     };
     let doing = fenced(&context.screen, entry, entry.doing.as_ref().or(entry.repo.as_ref()));
     [
-        Cell::id(names.address(&entry.address)).styled(style),
-        Cell::new(entry.client.as_str()).styled(style),
-        Cell::new(state).styled(style),
-        Cell::new(when(&context.screen, entry.since)).styled(style),
-        Cell::new(sees).styled(style),
-        doing.as_ref().map_or_else(Cell::empty, Cell::peer).styled(style),
+        TableCell::id(names.address(&entry.address)).styled(style),
+        TableCell::new(entry.client.as_str()).styled(style),
+        TableCell::new(state).styled(style),
+        TableCell::new(when(&context.screen, entry.since)).styled(style),
+        TableCell::new(sees).styled(style),
+        doing.as_ref().map_or_else(TableCell::empty, TableCell::peer).styled(style),
     ]
 }
 
 /// Returns what an agent says about itself, fenced for a model.
-fn fenced(screen: &Screen, entry: &DirectoryEntry, text: Option<&PeerText>) -> Option<PeerText> {
+fn fenced(
+    screen: &OutputSettings,
+    entry: &DirectoryEntry,
+    text: Option<&PeerText>,
+) -> Option<PeerText> {
     Some(screen.fence(text?.as_untrusted(), entry.address.as_str(), FenceKind::Presence).into())
 }
 
-fn person(screen: &Screen, names: &Names, reach: &Reach) -> [Cell; 5] {
-    let lines = |yes| Cell::new(if yes { "open" } else { "refused" });
+fn person(screen: &OutputSettings, names: &Names, reach: &Reach) -> [TableCell; 5] {
+    let lines = |yes| TableCell::new(if yes { "open" } else { "refused" });
     let name = names.name(&reach.person).unwrap_or_default();
     [
-        Cell::id(names.short(&reach.person)),
+        TableCell::id(names.short(&reach.person)),
         lines(reach.can.chat),
         lines(reach.can.agent_mail),
-        Cell::new(asked(reach.can.ask)),
-        Cell::new(screen.fence(name, reach.person.as_str(), FenceKind::Name)),
+        TableCell::new(asked(reach.can.ask)),
+        TableCell::new(screen.fence(name, reach.person.as_str(), FenceKind::Name)),
     ]
 }
 

@@ -14,11 +14,11 @@ use messaging_ipc::params::people::{ContactPreview, ContactRequest};
 use messaging_ipc::scalars::{Email, List, Str};
 use messaging_ipc::shapes::Part;
 
-use crate::address::Recipient;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::Report;
+use crate::address::CliRecipient;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::CliOutput;
 use crate::{body, complete};
 
 /// Ask a person outside your organisation to accept your messages
@@ -34,7 +34,7 @@ use crate::{body, complete};
 /// See also: messaging request list, messaging people search
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Request {
+pub(crate) struct ContactRequestArgs {
     /// Person's exact email address
     #[arg(value_name = "EMAIL", value_parser = email)]
     email: Email,
@@ -50,11 +50,12 @@ fn email(text: &str) -> Result<Email, &'static str> {
     crate::input::name(text).map_err(|_| "an email address")
 }
 
-impl Request {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl ContactRequestArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let text = body::line(context, self.text).await?;
-        let text = Str::new(text)
-            .map_err(|_| Fault::usage("the text is empty or too long", "write a few sentences."))?;
+        let text = Str::new(text).map_err(|_| {
+            CliError::usage("the text is empty or too long", "write a few sentences.")
+        })?;
         let link = context.connect().await?;
         if let Caller::Agent(agent) = link.caller() {
             return suggest(&link, agent, self.email, text.into_string()).await;
@@ -69,7 +70,7 @@ impl Request {
             fault.next_if(Code::InvalidRequest, "write to them with `messaging dm <person>`.")
         })?;
         if !preview.found {
-            return Err(Fault::new(
+            return Err(CliError::new(
                 Code::NotFound,
                 "no Messaging user with that email accepts requests",
             ));
@@ -79,7 +80,7 @@ impl Request {
             self.email.as_str()
         );
         if !context.confirm(&sentence).await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
         let request = ContactRequest { email: self.email, text, suggestion: self.suggestion };
         let sent = link.call::<call::ContactRequest>(&request).await?;
@@ -87,24 +88,24 @@ impl Request {
             "sent a request to {}\n",
             Names::of(&link, &sent).await.room(&sent.conversation)
         );
-        Ok(Report::of(&sent, text))
+        Ok(CliOutput::of(&sent, text))
     }
 }
 
 /// Sends the text to the agent's own person as a suggestion to contact someone, which the person
 /// can follow or dismiss.
 async fn suggest(
-    link: &Link<'_>,
+    link: &DaemonLink<'_>,
     agent: &Record,
     contact: Email,
     text: String,
-) -> Result<Report, Fault> {
-    let (key, _) = Mailbox::of_agent(link, agent).await?;
-    let to = Recipient::parse("me")?.resolve(link).await?;
+) -> Result<CliOutput, CliError> {
+    let (key, _) = CliMailbox::of_agent(link, agent).await?;
+    let to = CliRecipient::parse("me")?.resolve(link).await?;
     let line = msg::Send::new(key, to, List::new(vec![Part::text(text)])?);
     let sent =
         link.call::<MsgSend>(&msg::Send { request: Some(ContactWish { contact }), ..line }).await?;
-    Ok(Report::of(
+    Ok(CliOutput::of(
         &sent,
         "suggested the contact to your person, who decides whether to send the request\n",
     ))

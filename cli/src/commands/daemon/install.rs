@@ -4,10 +4,10 @@
 use messaging_core::peer_text::terminal_safe;
 use serde_json::json;
 
-use super::service::{Manager, Service};
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use super::service::{DaemonUserService, ServiceManager};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Start the daemon at login, through systemd, launchd or the Startup folder
 ///
@@ -21,21 +21,21 @@ use crate::render::Report;
 /// See also: messaging daemon uninstall, messaging daemon start
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Install {
+pub(crate) struct DaemonInstallArgs {
     /// Print the file instead of writing it
     #[arg(long)]
     print: bool,
     /// Use this service manager [default: this system's]
     #[arg(long, value_enum, value_name = "MANAGER")]
-    keeper: Option<Manager>,
+    keeper: Option<ServiceManager>,
 }
 
-impl Install {
-    pub(crate) fn run(self, context: &Context) -> Result<Report, Fault> {
-        let service = Service::of(context, self.keeper)?;
+impl DaemonInstallArgs {
+    pub(crate) fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let service = DaemonUserService::of(context, self.keeper)?;
         let shown = service.file.display().to_string();
         if self.print {
-            return Ok(Report::new(json!({"file": shown, "text": service.text}), service.text));
+            return Ok(CliOutput::new(json!({"file": shown, "text": service.text}), service.text));
         }
         let written = service.install()?;
         let word = if written { "written" } else { "already installed" };
@@ -45,6 +45,6 @@ impl Install {
             terminal_safe(&shown),
             service.manager.at_logout()
         );
-        Ok(Report::new(json!({"file": shown, "written": written, "start": start}), said))
+        Ok(CliOutput::new(json!({"file": shown, "written": written, "start": start}), said))
     }
 }

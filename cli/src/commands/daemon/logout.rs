@@ -6,15 +6,16 @@ use std::process::Command;
 
 use messaging_runtime::hosting::Hosting;
 
-use super::service::{Manager, Service};
-use crate::context::Context;
+use super::service::{DaemonUserService, ServiceManager};
+use crate::context::CliContext;
 use crate::prompt;
 
 /// Says what a logout would end, if lingering would prevent that.
-pub(in crate::commands) fn warning(context: &Context) -> Option<String> {
+pub(in crate::commands) fn warning(context: &CliContext) -> Option<String> {
     let served = served(&context.home().ok()?);
-    let service =
-        Service::of(context, None).ok().filter(|service| service.manager == Manager::Systemd)?;
+    let service = DaemonUserService::of(context, None)
+        .ok()
+        .filter(|service| service.manager == ServiceManager::Systemd)?;
     service.installed().ok()??;
 
     let ends = !served.is_empty() && service.ends_at_logout(&context.environment);
@@ -22,7 +23,7 @@ pub(in crate::commands) fn warning(context: &Context) -> Option<String> {
 }
 
 /// Shows the warning. Lingering applies to all of the user's services, so `--yes` does not turn it on.
-pub(in crate::commands) async fn offer_lingering(context: &Context) {
+pub(in crate::commands) async fn offer_lingering(context: &CliContext) {
     let Some(warning) = warning(context) else { return };
     context.tell(&format!("Warning: {warning}. `loginctl enable-linger` prevents that.\n"));
     if context.globals.yes || context.globals.json || !prompt::can_ask() {

@@ -14,10 +14,10 @@ use messaging_core::time::Ms;
 use messaging_runtime::files::number_and_links;
 use serde_json::{Map, Value};
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Report, stamp};
-use crate::screen::{Screen, Style};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, stamp};
+use crate::screen::{OutputSettings, TextStyle};
 
 /// Show the daemon's log
 ///
@@ -31,7 +31,7 @@ use crate::screen::{Screen, Style};
 /// See also: messaging doctor, messaging status
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Logs {
+pub(crate) struct DaemonLogsArgs {
     /// Keep running and show new messages
     #[arg(short, long)]
     follow: bool,
@@ -40,11 +40,11 @@ pub(crate) struct Logs {
     lines: u64,
     /// Show only log lines of this level and above
     #[arg(long, value_name = "LEVEL", default_value = "debug")]
-    level: Level,
+    level: LogLevelArg,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
-enum Level {
+enum LogLevelArg {
     Debug,
     Info,
     Warn,
@@ -55,14 +55,15 @@ const POLL: Duration = Duration::from_millis(250);
 /// The maximum length of a log line, in bytes. The daemon never writes one this long.
 const LINE_BYTES: usize = 65_536;
 
-impl Logs {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl DaemonLogsArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let path = context.home()?.join("logs").join("messagingd.log");
         let keep = usize::try_from(self.lines).unwrap_or(usize::MAX);
         let mut last = VecDeque::new();
-        let mut tail = Tail::open(&path)?;
+        let mut tail = LogFileFollower::open(&path)?;
         while let Some(line) = tail.line()? {
-            if let Some(line) = Line::parse(&line).filter(|line| line.level >= self.level) {
+            if let Some(line) = DaemonLogLine::parse(&line).filter(|line| line.level >= self.level)
+            {
                 last.push_back(line);
                 if last.len() > keep {
                     last.pop_front();
@@ -71,19 +72,19 @@ impl Logs {
         }
         for line in &last {
             if line.print(context).is_err() {
-                return Ok(Report::printed());
+                return Ok(CliOutput::printed());
             }
         }
         if !self.follow {
-            return Ok(Report::printed());
+            return Ok(CliOutput::printed());
         }
         loop {
             tokio::time::sleep(POLL).await;
             tail.reopen_if_rotated()?;
             while let Some(line) = tail.line()? {
-                let line = Line::parse(&line).filter(|line| line.level >= self.level);
+                let line = DaemonLogLine::parse(&line).filter(|line| line.level >= self.level);
                 if line.is_some_and(|line| line.print(context).is_err()) {
-                    return Ok(Report::printed());
+                    return Ok(CliOutput::printed());
                 }
             }
         }
@@ -91,7 +92,7 @@ impl Logs {
 }
 
 /// A reader that follows a growing log file.
-struct Tail {
+struct LogFileFollower {
     path: PathBuf,
     file: BufReader<File>,
     inode: u64,
@@ -99,21 +100,23 @@ struct Tail {
     partial: Vec<u8>,
 }
 
-impl Tail {
-    fn open(path: &Path) -> Result<Self, Fault> {
+impl LogFileFollower {
+    fn open(path: &Path) -> Result<Self, CliError> {
         let file = File::open(path).map_err(|error| match error.kind() {
             ErrorKind::NotFound => {
-                Fault::new(Code::NotFound, "there is no log: no daemon has run in this home")
+                CliError::new(Code::NotFound, "there is no log: no daemon has run in this home")
                     .next("run `messaging daemon start`.")
             }
-            _ => Fault::local("the log could not be read", "check the `logs` folder in the home."),
+            _ => {
+                CliError::local("the log could not be read", "check the `logs` folder in the home.")
+            }
         })?;
         let inode = number_and_links(&file).map_err(|_| unreadable())?.0;
         Ok(Self { path: path.to_owned(), file: BufReader::new(file), inode, partial: Vec::new() })
     }
 
     /// Returns the next complete line, or `None` at the current end of the file.
-    fn line(&mut self) -> Result<Option<Vec<u8>>, Fault> {
+    fn line(&mut self) -> Result<Option<Vec<u8>>, CliError> {
         self.file.read_until(b'\n', &mut self.partial).map_err(|_| unreadable())?;
         if self.partial.last() != Some(&b'\n') {
             if self.partial.len() > LINE_BYTES {
@@ -124,7 +127,7 @@ impl Tail {
         Ok(Some(std::mem::take(&mut self.partial)))
     }
 
-    fn reopen_if_rotated(&mut self) -> Result<(), Fault> {
+    fn reopen_if_rotated(&mut self) -> Result<(), CliError> {
         let now = File::open(&self.path).and_then(|file| number_and_links(&file));
         match now {
             Ok((inode, _)) if inode != self.inode => {
@@ -137,46 +140,46 @@ impl Tail {
     }
 }
 
-fn unreadable() -> Fault {
-    Fault::local("the log could not be read", "check the `logs` folder in the home.")
+fn unreadable() -> CliError {
+    CliError::local("the log could not be read", "check the `logs` folder in the home.")
 }
 
 /// One line of the log.
-struct Line {
+struct DaemonLogLine {
     at: Ms,
-    level: Level,
+    level: LogLevelArg,
     event: String,
     fields: Map<String, Value>,
     whole: Value,
 }
 
-impl Line {
+impl DaemonLogLine {
     /// Parses a log line. Returns `None` for a malformed one, such as a line truncated by a crash.
     fn parse(text: &[u8]) -> Option<Self> {
         let whole = json::parse(text, LINE_BYTES).ok()?;
         let mut fields = whole.as_object()?.clone();
         let at = Ms(fields.remove("ts")?.as_u64()?);
         let level = match fields.remove("level")?.as_str()? {
-            "debug" => Level::Debug,
-            "info" => Level::Info,
-            "warn" => Level::Warn,
-            "error" => Level::Error,
+            "debug" => LogLevelArg::Debug,
+            "info" => LogLevelArg::Info,
+            "warn" => LogLevelArg::Warn,
+            "error" => LogLevelArg::Error,
             _ => return None,
         };
         let event = fields.remove("event")?.as_str()?.to_owned();
         Some(Self { at, level, event, fields, whole })
     }
 
-    fn print(&self, context: &Context) -> std::io::Result<()> {
+    fn print(&self, context: &CliContext) -> std::io::Result<()> {
         context.print_event(&self.whole, &self.text(&context.screen))
     }
 
-    fn text(&self, screen: &Screen) -> String {
+    fn text(&self, screen: &OutputSettings) -> String {
         let (name, style) = match self.level {
-            Level::Debug => ("debug", Style::Dim),
-            Level::Info => ("info ", Style::Plain),
-            Level::Warn => ("warn ", Style::Warn),
-            Level::Error => ("error", Style::Bad),
+            LogLevelArg::Debug => ("debug", TextStyle::Dim),
+            LogLevelArg::Info => ("info ", TextStyle::Plain),
+            LogLevelArg::Warn => ("warn ", TextStyle::Warn),
+            LogLevelArg::Error => ("error", TextStyle::Bad),
         };
         let mut line = format!("{} {} {}", stamp(self.at), screen.paint(style, name), self.event);
         for (name, value) in &self.fields {
@@ -197,12 +200,12 @@ mod tests {
     #[test]
     fn a_line_is_told_in_words() {
         let line = br#"{"ts":1767225600000,"level":"warn","event":"relay.closed","code":4001,"reason":"auth"}"#;
-        let text = Line::parse(line).unwrap().text(&Screen::terminal());
+        let text = DaemonLogLine::parse(line).unwrap().text(&OutputSettings::terminal());
         assert_eq!(text, "2026-01-01T00:00:00Z warn  relay.closed code=4001 reason=auth\n");
         for bad in
             [&b"{\"ts\":1,\"lev"[..], b"", b"[]", b"{\"ts\":1,\"level\":\"x\",\"event\":\"e\"}"]
         {
-            assert!(Line::parse(bad).is_none());
+            assert!(DaemonLogLine::parse(bad).is_none());
         }
     }
 
@@ -211,7 +214,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("log");
         std::fs::write(&path, "one\ntw").unwrap();
-        let mut tail = Tail::open(&path).unwrap();
+        let mut tail = LogFileFollower::open(&path).unwrap();
         assert_eq!(tail.line().unwrap(), Some(b"one\n".to_vec()));
         assert_eq!(tail.line().unwrap(), None);
         let mut file = std::fs::OpenOptions::new().append(true).open(&path).unwrap();

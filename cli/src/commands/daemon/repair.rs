@@ -4,10 +4,10 @@
 use messaging_core::json;
 use serde_json::Value;
 
-use crate::context::Context;
+use crate::context::CliContext;
 use crate::control;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Repair a damaged database while the daemon is stopped
 ///
@@ -21,20 +21,20 @@ use crate::render::Report;
 /// See also: messaging doctor, messaging snapshot
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Repair {}
+pub(crate) struct DaemonRepairArgs {}
 
 /// The maximum size of the daemon's repair report, in bytes.
 const REPORT_BYTES: usize = 65_536;
 
-impl Repair {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl DaemonRepairArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let flags = ["--repair".to_owned()];
         let word = context.step("reading the database", control::offline(context, &flags)).await?;
         let told = json::parse(&word, REPORT_BYTES).map_err(|_| {
-            Fault::local("the repair reported no result", "run `messaging doctor`.")
+            CliError::local("the repair reported no result", "run `messaging doctor`.")
         })?;
         let text = repair_summary(&told);
-        Ok(Report::new(told, text))
+        Ok(CliOutput::new(told, text))
     }
 }
 

@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use crate::commands::config::examine;
-use crate::context::Context;
+use crate::context::CliContext;
 use crate::control;
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Stop the daemon if it is running, and start this version's daemon
 ///
@@ -19,17 +19,17 @@ use crate::render::Report;
 /// See also: messaging daemon stop, messaging daemon start
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Restart {
+pub(crate) struct DaemonRestartArgs {
     /// Wait this long for the daemon to start: seconds, or a duration such as 2m
     #[arg(long, value_name = "TIME", default_value_t = 10, value_parser = messaging_core::input::seconds(1, 600))]
     wait: u64,
 }
 
-impl Restart {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl DaemonRestartArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         // The daemon would not start again, so it is left running.
         examine(&context.home()?.join("config.json"))
-            .map_err(|fault| Fault { exit: Exit::Failed, ..fault })?;
+            .map_err(|fault| CliError { exit: CliExitCode::Failed, ..fault })?;
         control::stop(context).await?;
         let starting = control::start(context, Duration::from_secs(self.wait));
         let started = context.step("starting the daemon", starting).await?;

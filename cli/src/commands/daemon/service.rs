@@ -15,13 +15,13 @@ use messaging_harness::setup::sha256;
 use messaging_runtime::files as disk;
 use messaging_runtime::program::lasting_path;
 
-use crate::context::Context;
-use crate::environment::Environment;
-use crate::fault::Fault;
+use crate::context::CliContext;
+use crate::environment::CliEnvironment;
+use crate::fault::CliError;
 
 /// A service manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(in crate::commands) enum Manager {
+pub(in crate::commands) enum ServiceManager {
     /// A systemd user unit
     Systemd,
     /// A launchd user agent
@@ -32,8 +32,8 @@ pub(in crate::commands) enum Manager {
 
 /// One home's service.
 #[derive(Clone, Debug)]
-pub(in crate::commands) struct Service {
-    pub(in crate::commands) manager: Manager,
+pub(in crate::commands) struct DaemonUserService {
+    pub(in crate::commands) manager: ServiceManager,
     /// The systemd unit's name or the launchd agent's label.
     name: String,
     pub(in crate::commands) file: PathBuf,
@@ -43,20 +43,20 @@ pub(in crate::commands) struct Service {
     pub(in crate::commands) text: String,
 }
 
-impl Service {
+impl DaemonUserService {
     /// Returns the service for the context's home, using the named manager or else this system's.
     ///
     /// The first home to be installed gets the default service name. Other homes get a suffix, so
     /// that no home replaces another's service.
     pub(in crate::commands) fn of(
-        context: &Context,
-        named: Option<Manager>,
-    ) -> Result<Self, Fault> {
-        let manager = named.unwrap_or(Manager::OWN);
+        context: &CliContext,
+        named: Option<ServiceManager>,
+    ) -> Result<Self, CliError> {
+        let manager = named.unwrap_or(ServiceManager::OWN);
         let home: PathBuf = context.home()?.components().collect();
         let program =
             lasting_path(context.environment.path.as_deref(), "messaging").map_err(|_| {
-                Fault::local(
+                CliError::local(
                     "cannot find the path of this program",
                     "write the service file yourself; see deploy/.",
                 )
@@ -64,7 +64,7 @@ impl Service {
         let with_suffix = |suffix: &str| {
             let name = format!("{}{suffix}", manager.plain_name());
             let file = manager.file(&context.environment, &name)?;
-            Ok::<_, Fault>(Self {
+            Ok::<_, CliError>(Self {
                 manager,
                 name,
                 file,
@@ -84,13 +84,13 @@ impl Service {
     /// Returns the service file's current text, or `None` if the file does not exist.
     ///
     /// Errors: `invalid_state` for a file that this program did not write.
-    pub(in crate::commands) fn installed(&self) -> Result<Option<String>, Fault> {
+    pub(in crate::commands) fn installed(&self) -> Result<Option<String>, CliError> {
         match fs::read_to_string(&self.file) {
             Ok(text) if is_ours(&text) => Ok(Some(text)),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             Ok(_) | Err(_) => {
                 let file = terminal_safe(&self.file.to_string_lossy());
-                Err(Fault::new(
+                Err(CliError::new(
                     Code::InvalidState,
                     format!("{file} was not written by this program"),
                 )
@@ -100,13 +100,13 @@ impl Service {
     }
 
     /// Writes the file, and returns whether it changed.
-    pub(in crate::commands) fn install(&self) -> Result<bool, Fault> {
+    pub(in crate::commands) fn install(&self) -> Result<bool, CliError> {
         if self.installed()?.as_ref() == Some(&self.text) {
             return Ok(false);
         }
         let made = self.file.parent().map_or(Ok(()), fs::create_dir_all);
         made.and_then(|()| disk::replace(&self.file, self.text.as_bytes())).map_err(|_| {
-            Fault::local(
+            CliError::local(
                 "the service file could not be written",
                 "print the file with `messaging daemon install --print`, and install it yourself.",
             )
@@ -121,23 +121,23 @@ impl Service {
     }
 
     /// Removes the file, and the link that enables it.
-    pub(in crate::commands) fn remove(&self) -> Result<(), Fault> {
+    pub(in crate::commands) fn remove(&self) -> Result<(), CliError> {
         let link = self.enabling_link().filter(|link| link.is_symlink());
         let removed = [&self.file].into_iter().chain(&link).try_for_each(fs::remove_file);
         removed.map_err(|_| {
-            Fault::local("the service file could not be removed", "remove it yourself.")
+            CliError::local("the service file could not be removed", "remove it yourself.")
         })
     }
 
     /// Stops the service, removes its file and any folders left empty, and reloads the manager.
-    pub(in crate::commands) fn uninstall(&self) -> Result<(), Fault> {
+    pub(in crate::commands) fn uninstall(&self) -> Result<(), CliError> {
         // Without a running manager there is nothing to stop.
         match self.manager {
-            Manager::Systemd => systemctl(&["stop", &self.name]),
-            Manager::Launchd => {
+            ServiceManager::Systemd => systemctl(&["stop", &self.name]),
+            ServiceManager::Launchd => {
                 succeeds("launchctl", &["bootout", &format!("{}/{}", gui_domain(), self.name)])
             }
-            Manager::Startup => false,
+            ServiceManager::Startup => false,
         };
         self.remove()?;
         if let Some(link) = self.enabling_link() {
@@ -151,24 +151,24 @@ impl Service {
 
     /// Whether the service stops when the user logs out. systemd keeps it running if lingering is
     /// enabled for the user.
-    pub(in crate::commands) fn ends_at_logout(&self, environment: &Environment) -> bool {
+    pub(in crate::commands) fn ends_at_logout(&self, environment: &CliEnvironment) -> bool {
         let lingers = |login| Path::new("/var/lib/systemd/linger").join(login).exists();
-        self.manager != Manager::Systemd || !environment.login.as_ref().is_some_and(lingers)
+        self.manager != ServiceManager::Systemd || !environment.login.as_ref().is_some_and(lingers)
     }
 
     /// Returns the path of the symlink that `systemctl enable` creates.
     fn enabling_link(&self) -> Option<PathBuf> {
         let wants = self.file.parent()?.join("default.target.wants");
-        (self.manager == Manager::Systemd).then_some(wants.join(self.file.file_name()?))
+        (self.manager == ServiceManager::Systemd).then_some(wants.join(self.file.file_name()?))
     }
 
     /// Whether the service manager is running for this user. It is not in most containers, nor is
     /// launchd without a desktop login.
     pub(in crate::commands) fn is_available(&self) -> bool {
         match self.manager {
-            Manager::Systemd => systemctl(&["show-environment"]),
-            Manager::Launchd => succeeds("launchctl", &["print", &gui_domain()]),
-            Manager::Startup => cfg!(windows),
+            ServiceManager::Systemd => systemctl(&["show-environment"]),
+            ServiceManager::Launchd => succeeds("launchctl", &["print", &gui_domain()]),
+            ServiceManager::Startup => cfg!(windows),
         }
     }
 
@@ -179,16 +179,16 @@ impl Service {
 
     /// Makes the installed service start at login, and returns whether that worked.
     pub(in crate::commands) fn enable(&self) -> bool {
-        self.manager != Manager::Systemd
+        self.manager != ServiceManager::Systemd
             || (systemctl(&["daemon-reload"]) && systemctl(&["enable", &self.name]))
     }
 
     /// Starts the installed service, and returns whether the manager accepted the request.
     pub(in crate::commands) fn start(&self) -> bool {
         match self.manager {
-            Manager::Systemd => systemctl(&["start", &self.name]),
-            Manager::Startup => succeeds(&self.file.to_string_lossy(), &[]),
-            Manager::Launchd => {
+            ServiceManager::Systemd => systemctl(&["start", &self.name]),
+            ServiceManager::Startup => succeeds(&self.file.to_string_lossy(), &[]),
+            ServiceManager::Launchd => {
                 let domain = gui_domain();
                 succeeds("launchctl", &["kickstart", &format!("{domain}/{}", self.name)])
                     || succeeds("launchctl", &["bootstrap", &domain, &self.file.to_string_lossy()])
@@ -200,13 +200,13 @@ impl Service {
     pub(in crate::commands) fn start_command(&self) -> String {
         let name = &self.name;
         match self.manager {
-            Manager::Systemd => {
+            ServiceManager::Systemd => {
                 format!("systemctl --user daemon-reload && systemctl --user enable --now {name}")
             }
-            Manager::Launchd => {
+            ServiceManager::Launchd => {
                 format!("launchctl bootstrap gui/$(id -u) ~/Library/LaunchAgents/{name}.plist")
             }
-            Manager::Startup => "messaging daemon start".to_owned(),
+            ServiceManager::Startup => "messaging daemon start".to_owned(),
         }
     }
 
@@ -214,16 +214,16 @@ impl Service {
     pub(super) fn stop_command(&self) -> String {
         let name = &self.name;
         match self.manager {
-            Manager::Systemd => {
+            ServiceManager::Systemd => {
                 format!("systemctl --user stop {name}; systemctl --user daemon-reload")
             }
-            Manager::Launchd => format!("launchctl bootout gui/$(id -u)/{name}"),
-            Manager::Startup => "messaging daemon stop".to_owned(),
+            ServiceManager::Launchd => format!("launchctl bootout gui/$(id -u)/{name}"),
+            ServiceManager::Startup => "messaging daemon stop".to_owned(),
         }
     }
 }
 
-impl Manager {
+impl ServiceManager {
     /// This system's service manager.
     const OWN: Self = if cfg!(target_os = "macos") {
         Self::Launchd
@@ -241,7 +241,7 @@ impl Manager {
     }
 
     /// Returns the path of this user's service file for `name`.
-    fn file(self, environment: &Environment, name: &str) -> Result<PathBuf, Fault> {
+    fn file(self, environment: &CliEnvironment, name: &str) -> Result<PathBuf, CliError> {
         let user = environment.user.as_ref();
         let file = match self {
             Self::Systemd => {
@@ -265,11 +265,11 @@ impl Manager {
                 roaming.map(|roaming| roaming.join(PathBuf::from_iter(startup)))
             }
         };
-        file.ok_or_else(|| Fault::usage("this user has no home folder", "set HOME."))
+        file.ok_or_else(|| CliError::usage("this user has no home folder", "set HOME."))
     }
 
     /// Fills in the template's paths, and appends `suffix` to launchd's label.
-    fn filled(self, program: &Path, home: &Path, suffix: &str) -> Result<String, Fault> {
+    fn filled(self, program: &Path, home: &Path, suffix: &str) -> Result<String, CliError> {
         let template = match self {
             Self::Systemd => UNIT.to_owned(),
             Self::Startup => SCRIPT.to_owned(),
@@ -286,7 +286,7 @@ impl Manager {
     }
 
     /// Returns the text that names the home in a service file.
-    fn home_argument(self, home: &Path) -> Result<String, Fault> {
+    fn home_argument(self, home: &Path) -> Result<String, CliError> {
         let word = self.word(home)?;
         Ok(match self {
             Self::Systemd | Self::Startup => format!("--home {word}"),
@@ -295,7 +295,7 @@ impl Manager {
     }
 
     /// Escapes a path as one argument in a service file.
-    fn word(self, path: &Path) -> Result<String, Fault> {
+    fn word(self, path: &Path) -> Result<String, CliError> {
         let text = path.to_str().filter(|text| !text.chars().any(char::is_control));
         let escaped = text.map(match self {
             Self::Systemd => quote_for_unit,
@@ -303,7 +303,7 @@ impl Manager {
             Self::Startup => quote_for_script,
         });
         escaped.ok_or_else(|| {
-            Fault::usage(
+            CliError::usage(
                 "the path contains characters that a service file does not allow",
                 "use a path without special characters.",
             )
@@ -382,18 +382,18 @@ mod tests {
     fn no_path_says_more_than_itself() {
         let program = Path::new("/opt/my tools/50%/$HOME/\"m\"\\x");
         let home = Path::new("/home/a&b<c>");
-        let filled = |manager: Manager, program: &Path| manager.filled(program, home, "");
-        let unit = filled(Manager::Systemd, program).unwrap();
+        let filled = |manager: ServiceManager, program: &Path| manager.filled(program, home, "");
+        let unit = filled(ServiceManager::Systemd, program).unwrap();
         assert!(unit.contains(
             "\nExecStart=@\"/opt/my tools/50%%/$HOME/\\\"m\\\"\\\\x\" messagingd --home \"/home/a&b<c>\"\n"
         ));
-        let plist = filled(Manager::Launchd, program).unwrap();
+        let plist = filled(ServiceManager::Launchd, program).unwrap();
         assert!(plist.contains("<string>/home/a&amp;b&lt;c&gt;</string>"));
-        let script = filled(Manager::Startup, Path::new(r"C:\50% & more\m.exe")).unwrap();
+        let script = filled(ServiceManager::Startup, Path::new(r"C:\50% & more\m.exe")).unwrap();
         assert!(script.ends_with(
             "\n@\"C:\\50%% & more\\m.exe\" daemon start --quiet --home \"/home/a&b<c>\"\r\n"
         ));
-        for manager in [Manager::Systemd, Manager::Launchd, Manager::Startup] {
+        for manager in [ServiceManager::Systemd, ServiceManager::Launchd, ServiceManager::Startup] {
             let text = filled(manager, program).unwrap();
             assert!(is_ours(&text) && !text.contains("@HOME") && !text.contains("@EXEC"));
             filled(manager, Path::new("/a\nExecStart=/evil")).unwrap_err();

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::context::Context;
-use crate::control::{self, Started};
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::control::{self, DaemonStartOutcome};
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Start the daemon in the background, unless it is already running
 ///
@@ -21,7 +21,7 @@ use crate::render::Report;
 /// See also: messaging daemon stop, messaging daemon logs
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Start {
+pub(crate) struct DaemonStartArgs {
     /// Wait this long for the daemon to start: seconds, or a duration such as 2m
     #[arg(long, value_name = "TIME", default_value_t = 10, value_parser = messaging_core::input::seconds(1, 600))]
     wait: u64,
@@ -30,8 +30,8 @@ pub(crate) struct Start {
 /// The next step for a home that has not joined a realm.
 const NEXT: &str = "Next: run `messaging init`; with an account at a key directory, run `messaging login <directory>`.";
 
-impl Start {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl DaemonStartArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let starting = control::start(context, Duration::from_secs(self.wait));
         let started = context.step("starting the daemon", starting).await?;
         let is_new = !context.home()?.join("config.json").exists();
@@ -40,7 +40,7 @@ impl Start {
     }
 }
 
-pub(super) fn report(Started { pid, started }: Started) -> Report {
+pub(super) fn report(DaemonStartOutcome { pid, started }: DaemonStartOutcome) -> CliOutput {
     let word = if started { "started" } else { "already running" };
-    Report::new(json!({"pid": pid, "started": started}), format!("{word}, process {pid}\n"))
+    CliOutput::new(json!({"pid": pid, "started": started}), format!("{word}, process {pid}\n"))
 }

@@ -1,10 +1,10 @@
 //! `messaging daemon status`.
 //! Spec: §11
 
-use crate::commands::status::Overview;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::commands::status::StatusCommandData;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Show the daemon's status, without unread counts
 ///
@@ -15,11 +15,11 @@ use crate::render::Report;
 /// See also: messaging status, messaging doctor
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Status {}
+pub(crate) struct DaemonStatusArgs {}
 
-impl Status {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl DaemonStatusArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        Ok(Overview::ask(&link, false).await?.report(&context.screen))
+        Ok(StatusCommandData::ask(&link, false).await?.report(&context.screen))
     }
 }

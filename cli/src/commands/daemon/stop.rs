@@ -3,10 +3,10 @@
 
 use serde_json::json;
 
-use crate::context::Context;
-use crate::control::{self, Stopped};
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::control::{self, DaemonStopOutcome};
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Stop the daemon and wait for it to exit
 ///
@@ -20,13 +20,15 @@ use crate::render::Report;
 /// See also: messaging daemon start, messaging daemon restart
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Stop {}
+pub(crate) struct DaemonStopArgs {}
 
-impl Stop {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl DaemonStopArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         Ok(match control::stop(context).await? {
-            Stopped::NotRunning => Report::new(json!({"stopped": false}), "not running\n"),
-            Stopped::Ended(pid) => Report::new(
+            DaemonStopOutcome::NotRunning => {
+                CliOutput::new(json!({"stopped": false}), "not running\n")
+            }
+            DaemonStopOutcome::Ended(pid) => CliOutput::new(
                 json!({"stopped": true, "pid": pid}),
                 format!("stopped, process {pid}\n"),
             ),

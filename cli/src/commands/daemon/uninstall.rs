@@ -4,10 +4,10 @@
 use messaging_core::peer_text::terminal_safe;
 use serde_json::json;
 
-use super::service::{Manager, Service};
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use super::service::{DaemonUserService, ServiceManager};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Remove the service file that `messaging daemon install` wrote
 ///
@@ -21,29 +21,32 @@ use crate::render::Report;
 /// See also: messaging daemon install, messaging daemon stop
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Uninstall {
+pub(crate) struct DaemonUninstallArgs {
     /// Print the file's path instead of removing the file
     #[arg(long)]
     print: bool,
     /// Use this service manager [default: this system's]
     #[arg(long, value_enum, value_name = "MANAGER")]
-    keeper: Option<Manager>,
+    keeper: Option<ServiceManager>,
 }
 
-impl Uninstall {
-    pub(crate) fn run(self, context: &Context) -> Result<Report, Fault> {
-        let service = Service::of(context, self.keeper)?;
+impl DaemonUninstallArgs {
+    pub(crate) fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let service = DaemonUserService::of(context, self.keeper)?;
         let shown = service.file.display().to_string();
         let there = service.installed()?.is_some();
         let place = terminal_safe(&shown);
         if self.print || !there {
             let said =
                 if there { format!("{place}\n") } else { format!("{place}: not installed\n") };
-            return Ok(Report::new(json!({"file": shown, "removed": false, "there": there}), said));
+            return Ok(CliOutput::new(
+                json!({"file": shown, "removed": false, "there": there}),
+                said,
+            ));
         }
         service.remove()?;
         let stop = service.stop_command();
         let document = json!({"file": shown, "removed": true, "there": true, "stop": stop});
-        Ok(Report::new(document, format!("{place}: removed\nTo stop it: {stop}\n")))
+        Ok(CliOutput::new(document, format!("{place}: removed\nTo stop it: {stop}\n")))
     }
 }

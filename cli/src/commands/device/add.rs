@@ -13,13 +13,13 @@ use messaging_ipc::shapes::Member;
 use messaging_runtime::program::quoted;
 use serde_json::json;
 
-use crate::commands::approve::Approve;
+use crate::commands::approve::ApproveArgs;
 use crate::commands::inviter;
-use crate::commands::team::{self, host::Reach};
-use crate::context::{Context, Link};
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::render::{self, Report};
+use crate::commands::team::{self, host::RelayAddressArgs};
+use crate::context::{CliContext, DaemonLink};
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::render::{self, CliOutput};
 
 const MINUTES: u64 = 15;
 const JOIN: &str = "messaging init --join -";
@@ -37,13 +37,13 @@ const JOIN: &str = "messaging init --join -";
 /// See also: messaging device approver, messaging team host, messaging team invite
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Add {
+pub(crate) struct DeviceAddArgs {
     #[command(flatten)]
-    reach: Reach,
+    reach: RelayAddressArgs,
 }
 
-impl Add {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl DeviceAddArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         if link.is_in_directory().await {
             return self.link(context, &link).await;
@@ -57,7 +57,7 @@ impl Add {
         if team.relay.is_none() || self.reach.is_given() {
             context.note("Your computers need a relay between them, which this one can host.");
             let hosted = self.reach.host(context, &link).await?;
-            if hosted.exit != Exit::Done {
+            if hosted.exit != CliExitCode::Done {
                 return Ok(hosted);
             }
             context.note(&hosted.text);
@@ -66,9 +66,13 @@ impl Add {
     }
 
     /// Leads through `messaging link` and its approval.
-    async fn link(&self, context: &Context, link: &Link<'_>) -> Result<Report, Fault> {
+    async fn link(
+        &self,
+        context: &CliContext,
+        link: &DaemonLink<'_>,
+    ) -> Result<CliOutput, CliError> {
         if self.reach.is_given() {
-            return Err(Fault::usage("a key directory has its own relay", "omit the options."));
+            return Err(CliError::usage("a key directory has its own relay", "omit the options."));
         }
 
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
@@ -78,15 +82,15 @@ impl Add {
             quoted(&render::line(relay))
         ));
 
-        let approved = Approve::default().run(context).await?;
+        let approved = ApproveArgs::default().run(context).await?;
         Ok(approved.noting("Next: run `messaging init` there, to set up its agents."))
     }
 }
 
 /// Returns this device, if it may invite. The error names the devices that may.
-fn admin(members: &[Member]) -> Result<&Member, Fault> {
+fn admin(members: &[Member]) -> Result<&Member, CliError> {
     let me = members.iter().find(|member| member.own.is_some());
-    let me = me.ok_or_else(|| Fault::new(Code::NotMember, "this device is not in the team"))?;
+    let me = me.ok_or_else(|| CliError::new(Code::NotMember, "this device is not in the team"))?;
     if me.role == Role::Admin {
         return Ok(me);
     }
@@ -100,10 +104,14 @@ fn admin(members: &[Member]) -> Result<&Member, Fault> {
             me.person
         ),
     };
-    Err(Fault::new(Code::Forbidden, "only an admin of the team can add a device").next(next))
+    Err(CliError::new(Code::Forbidden, "only an admin of the team can add a device").next(next))
 }
 
-async fn invite(context: &Context, link: &Link<'_>, me: &Member) -> Result<Report, Fault> {
+async fn invite(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    me: &Member,
+) -> Result<CliOutput, CliError> {
     let relay = team::list(link).await?.relay;
     let ttl_ms = Count::parse(MINUTES * 60_000).map_err(|_| Failure::invalid("ticket lifetime"))?;
     let params = Invite { person: me.person.clone(), ttl_ms };
@@ -124,5 +132,5 @@ async fn invite(context: &Context, link: &Link<'_>, me: &Member) -> Result<Repor
     let document = json!({
         "command": JOIN, "ticket": ticket, "inviteId": invited.invite_id, "expires": invited.expires, "fingerprint": fingerprint,
     });
-    Ok(Report::new(document, format!("{ticket}\n")).noting(note))
+    Ok(CliOutput::new(document, format!("{ticket}\n")).noting(note))
 }

@@ -9,12 +9,12 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::params::activity::SetApprover;
 use messaging_ipc::shapes::DeviceView;
 
-use super::remove::{Named, find};
+use super::remove::{DeviceIdOrLabel, find};
 use crate::commands::inviter::approver_sentence;
 use crate::complete;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::{Cell, Report, Table};
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::{CliOutput, OutputTable, TableCell};
 
 /// Choose which of your other devices may answer this device's permission prompts
 ///
@@ -27,7 +27,7 @@ use crate::render::{Cell, Report, Table};
 /// See also: messaging request list, messaging away
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
-pub(crate) enum Approver {
+pub(crate) enum DeviceApproverCommand {
     /// Let another of your devices answer this device's permission prompts
     ///
     /// That device can then allow any command that an agent asks for here, and what you type there counts as your own
@@ -39,7 +39,7 @@ pub(crate) enum Approver {
     ///
     /// See also: messaging device list, messaging device approver remove
     #[command(verbatim_doc_comment)]
-    Add(Which),
+    Add(DeviceApproverArgs),
     /// List the devices that may answer this device's permission prompts
     ///
     /// Examples:
@@ -57,18 +57,18 @@ pub(crate) enum Approver {
     ///
     /// See also: messaging device approver list
     #[command(alias = "rm", verbatim_doc_comment)]
-    Remove(Which),
+    Remove(DeviceApproverArgs),
 }
 
 #[derive(Debug, clap::Args)]
-pub(crate) struct Which {
+pub(crate) struct DeviceApproverArgs {
     /// Device label or id, from `messaging device list`
     #[arg(value_name = "DEVICE", allow_hyphen_values = true, add = ArgValueCompleter::new(complete::devices))]
-    device: Named,
+    device: DeviceIdOrLabel,
 }
 
-impl Approver {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl DeviceApproverCommand {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         match self {
             Self::Add(which) => add(context, &link, &which.find(&link).await?).await,
@@ -78,24 +78,28 @@ impl Approver {
     }
 }
 
-impl Which {
-    async fn find(&self, link: &Link<'_>) -> Result<DeviceView, Fault> {
+impl DeviceApproverArgs {
+    async fn find(&self, link: &DaemonLink<'_>) -> Result<DeviceView, CliError> {
         let mut devices = link.call::<call::DeviceList>(&Nothing {}).await?.devices;
         devices.retain(|device| device.current);
         let device = find(devices, Some(&self.device))?;
         if device.own.is_some() {
-            return Err(Fault::new(Code::InvalidRequest, "that is this device")
+            return Err(CliError::new(Code::InvalidRequest, "that is this device")
                 .next("run this on the device where the agents work, and name the other one."));
         }
         Ok(device)
     }
 }
 
-async fn add(context: &Context, link: &Link<'_>, device: &DeviceView) -> Result<Report, Fault> {
+async fn add(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    device: &DeviceView,
+) -> Result<CliOutput, CliError> {
     let label = &device.label;
     let fingerprint = fingerprint(&device.device);
     if !context.confirm(&approver_sentence(device)).await? {
-        return Ok(Report::declined());
+        return Ok(CliOutput::declined());
     }
     let params = SetApprover { device: device.device, listed: true };
     let listed = link.call::<call::ApproverSet>(&params).await?;
@@ -111,23 +115,26 @@ async fn add(context: &Context, link: &Link<'_>, device: &DeviceView) -> Result<
             "Next: start the daemon on {label}, in version 0.2.0 or later. It gets no prompt before."
         ),
     };
-    Ok(Report::of(&listed, format!("{label} ({fingerprint}) is now an approver of this device\n"))
-        .noting(next))
+    Ok(CliOutput::of(
+        &listed,
+        format!("{label} ({fingerprint}) is now an approver of this device\n"),
+    )
+    .noting(next))
 }
 
-async fn remove(link: &Link<'_>, device: &DeviceView) -> Result<Report, Fault> {
+async fn remove(link: &DaemonLink<'_>, device: &DeviceView) -> Result<CliOutput, CliError> {
     let before = link.call::<call::ApproverList>(&Nothing {}).await?.approvers;
     let was_listed = before.iter().any(|approver| approver.device == device.device);
     let change = if was_listed { "is no longer" } else { "was not" };
     let params = SetApprover { device: device.device, listed: false };
     let listed = link.call::<call::ApproverSet>(&params).await?;
-    Ok(Report::of(&listed, format!("{} {change} an approver of this device\n", device.label)))
+    Ok(CliOutput::of(&listed, format!("{} {change} an approver of this device\n", device.label)))
 }
 
-async fn list(context: &Context, link: &Link<'_>) -> Result<Report, Fault> {
+async fn list(context: &CliContext, link: &DaemonLink<'_>) -> Result<CliOutput, CliError> {
     let listed = link.call::<call::ApproverList>(&Nothing {}).await?;
     let none = "No other device may answer this device's prompts.";
-    let mut table = Table::new(&["LABEL", "STATE", "FINGERPRINT"], none);
+    let mut table = OutputTable::new(&["LABEL", "STATE", "FINGERPRINT"], none);
     for approver in &listed.approvers {
         let state = match (approver.online, approver.supported) {
             (false, _) => "offline",
@@ -135,10 +142,10 @@ async fn list(context: &Context, link: &Link<'_>) -> Result<Report, Fault> {
             (true, true) => "online",
         };
         table.row([
-            Cell::new(approver.label.as_str()),
-            Cell::new(state),
-            Cell::id(fingerprint(&approver.device)),
+            TableCell::new(approver.label.as_str()),
+            TableCell::new(state),
+            TableCell::id(fingerprint(&approver.device)),
         ]);
     }
-    Ok(Report::of(&listed, table.render(&context.screen)))
+    Ok(CliOutput::of(&listed, table.render(&context.screen)))
 }

@@ -6,11 +6,11 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::device::{Bind as Params, Token};
 use messaging_ipc::shapes::DeviceKind;
 
-use crate::commands::login::{Named, POLL_TIMEOUT};
-use crate::context::Context;
-use crate::fault::Fault;
+use crate::commands::login::{DeviceLabelArgs, POLL_TIMEOUT};
+use crate::context::CliContext;
+use crate::fault::CliError;
 use crate::prompt;
-use crate::render::{Facts, Report};
+use crate::render::{CliOutput, KeyValueList};
 
 /// Bind this device to an account with a token from the account service
 ///
@@ -25,14 +25,14 @@ use crate::render::{Facts, Report};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 #[command(mut_arg("label", |arg| arg.help("Set this device's label [default: the current label]")))]
-pub(crate) struct Bind {
+pub(crate) struct DeviceBindArgs {
     #[command(flatten)]
-    named: Named<Kind>,
+    named: DeviceLabelArgs<BindDeviceKindArg>,
 }
 
 /// The kind of a device, including one that a host runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Kind {
+enum BindDeviceKindArg {
     Laptop,
     Server,
     JellyHost,
@@ -42,34 +42,37 @@ enum Kind {
 /// The maximum length of a token, in characters.
 const CHARS: usize = 8_192;
 
-impl Bind {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl DeviceBindArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let token = token().await?;
         let link = context.connect_for(POLL_TIMEOUT).await?;
         let kind = self.named.kind.map(|kind| match kind {
-            Kind::Laptop => DeviceKind::Laptop,
-            Kind::Server => DeviceKind::Server,
-            Kind::JellyHost => DeviceKind::JellyHost,
-            Kind::Other => DeviceKind::Other,
+            BindDeviceKindArg::Laptop => DeviceKind::Laptop,
+            BindDeviceKindArg::Server => DeviceKind::Server,
+            BindDeviceKindArg::JellyHost => DeviceKind::JellyHost,
+            BindDeviceKindArg::Other => DeviceKind::Other,
         });
         let params = Params { token, label: self.named.label, kind };
         let bound = link.call::<call::DeviceBind>(&params).await?;
-        let mut facts = Facts::default();
+        let mut facts = KeyValueList::default();
         facts.add("Person", &bound.person).add("Device", bound.device);
-        let report = Report::of(&bound, facts.render(&context.screen));
+        let report = CliOutput::of(&bound, facts.render(&context.screen));
         Ok(report.noting(
             "Next: run `messaging status` to see when the keys are published in the directory.",
         ))
     }
 }
 
-async fn token() -> Result<Token, Fault> {
+async fn token() -> Result<Token, CliError> {
     let text = if prompt::can_ask() {
         prompt::secret("Token: ").await?
     } else {
         prompt::piped(CHARS).await.unwrap_or_default()
     };
     Token::parse(text.trim()).map_err(|_| {
-        Fault::usage("there is no token on standard input", "run `messaging device bind < token`.")
+        CliError::usage(
+            "there is no token on standard input",
+            "run `messaging device bind < token`.",
+        )
     })
 }

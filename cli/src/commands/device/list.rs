@@ -5,10 +5,10 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{DeviceView, RemovalReason, Vouch};
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Cell, Report, Table, when};
-use crate::screen::Style;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, OutputTable, TableCell, when};
+use crate::screen::TextStyle;
 
 /// List your devices, active ones first
 ///
@@ -19,28 +19,29 @@ use crate::screen::Style;
 /// See also: messaging device status, messaging team list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct List {}
+pub(crate) struct DeviceListArgs {}
 
-impl List {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl DeviceListArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let devices = link.call::<call::DeviceList>(&Nothing {}).await?;
         let text = table(context, &devices.devices).render(&context.screen);
-        Ok(Report::of(&devices, text))
+        Ok(CliOutput::of(&devices, text))
     }
 }
 
 /// Builds a table of one person's devices.
-pub(in crate::commands) fn table(context: &Context, devices: &[DeviceView]) -> Table {
-    let mut table = Table::new(&["LABEL", "STATE", "SINCE", "VOUCHED BY", "DEVICE"], "No devices.");
+pub(in crate::commands) fn table(context: &CliContext, devices: &[DeviceView]) -> OutputTable {
+    let mut table =
+        OutputTable::new(&["LABEL", "STATE", "SINCE", "VOUCHED BY", "DEVICE"], "No devices.");
     for device in devices {
         table.row(row(context, device));
     }
     table
 }
 
-fn row(context: &Context, device: &DeviceView) -> [Cell; 5] {
-    let style = if device.current { Style::Plain } else { Style::Dim };
+fn row(context: &CliContext, device: &DeviceView) -> [TableCell; 5] {
+    let style = if device.current { TextStyle::Plain } else { TextStyle::Dim };
     let state = match (&device.removed, device.own.is_some(), device.online) {
         (Some(removed), ..) => match removed.reason {
             RemovalReason::Own => "left",
@@ -61,10 +62,10 @@ fn row(context: &Context, device: &DeviceView) -> [Cell; 5] {
         Vouch::Roster => "the team",
     };
     [
-        Cell::new(device.label.as_str()).styled(style),
-        Cell::new(state).styled(style),
-        Cell::new(when(&context.screen, at)).styled(style),
-        Cell::new(vouch).styled(style),
-        Cell::id(device.device).styled(style),
+        TableCell::new(device.label.as_str()).styled(style),
+        TableCell::new(state).styled(style),
+        TableCell::new(when(&context.screen, at)).styled(style),
+        TableCell::new(vouch).styled(style),
+        TableCell::id(device.device).styled(style),
     ]
 }

@@ -11,9 +11,9 @@ use messaging_ipc::shapes::{DeviceView, RealmKind};
 
 use crate::commands::login::{POLL_TIMEOUT, signed_in};
 use crate::complete;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::{Report, date};
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::{CliOutput, date};
 
 /// Remove a device from your account
 ///
@@ -29,11 +29,11 @@ use crate::render::{Report, date};
 /// See also: messaging device list, messaging replace, messaging team remove
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Remove {
+pub(crate) struct DeviceRemoveArgs {
     /// Device label or id, from `messaging device list`
     #[arg(value_name = "DEVICE", allow_hyphen_values = true, required_unless_present = "own",
         add = ArgValueCompleter::new(complete::devices))]
-    device: Option<Named>,
+    device: Option<DeviceIdOrLabel>,
     /// Report the device as lost or stolen to your other devices and your contacts
     #[arg(long, conflicts_with = "own")]
     lost: bool,
@@ -44,12 +44,12 @@ pub(crate) struct Remove {
 
 /// A device given by id or by label.
 #[derive(Clone, Debug)]
-pub(super) enum Named {
+pub(super) enum DeviceIdOrLabel {
     Id(MachineId),
     Label(Label),
 }
 
-impl std::str::FromStr for Named {
+impl std::str::FromStr for DeviceIdOrLabel {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -63,12 +63,12 @@ impl std::str::FromStr for Named {
     }
 }
 
-impl Remove {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl DeviceRemoveArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect_for(POLL_TIMEOUT).await?;
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
         if status.realm.kind == RealmKind::Roster {
-            return Err(Fault::new(
+            return Err(CliError::new(
                 Code::InvalidState,
                 "in a team, an admin removes devices with another command",
             )
@@ -78,7 +78,7 @@ impl Remove {
         let current = devices.into_iter().filter(|device| device.current).collect();
         let device = find(current, self.device.as_ref())?;
         match (device.own.is_some(), self.own) {
-            (true, false) => Err(Fault::usage(
+            (true, false) => Err(CliError::usage(
                 "that is this device",
                 "run `messaging device remove --self` to remove this device.",
             )),
@@ -89,11 +89,14 @@ impl Remove {
 }
 
 /// Finds the named device, or this device if no name is given.
-pub(super) fn find(current: Vec<DeviceView>, named: Option<&Named>) -> Result<DeviceView, Fault> {
+pub(super) fn find(
+    current: Vec<DeviceView>,
+    named: Option<&DeviceIdOrLabel>,
+) -> Result<DeviceView, CliError> {
     let fits = |device: &DeviceView| match named {
         None => device.own.is_some(),
-        Some(Named::Id(id)) => device.device == *id,
-        Some(Named::Label(label)) => device.label == *label,
+        Some(DeviceIdOrLabel::Id(id)) => device.device == *id,
+        Some(DeviceIdOrLabel::Label(label)) => device.label == *label,
     };
     let mut found: Vec<DeviceView> = current.into_iter().filter(fits).collect();
     // If several devices share the label, exclude this one, which can be removed only with --self.
@@ -103,7 +106,7 @@ pub(super) fn find(current: Vec<DeviceView>, named: Option<&Named>) -> Result<De
     match (found.pop(), found.len()) {
         (Some(device), 0) => Ok(device),
         (None, _) => {
-            Err(Fault::new(Code::NotFound, "none of your active devices has that label or id")
+            Err(CliError::new(Code::NotFound, "none of your active devices has that label or id")
                 .next("check `messaging device list`."))
         }
         // A person's devices may share a label.
@@ -111,37 +114,37 @@ pub(super) fn find(current: Vec<DeviceView>, named: Option<&Named>) -> Result<De
             found.push(last);
             let ids: Vec<String> = found.iter().map(|device| device.device.to_string()).collect();
             let message = format!("{} of your devices have that label", ids.len());
-            Err(Fault::new(Code::AmbiguousAddress, message)
+            Err(CliError::new(Code::AmbiguousAddress, message)
                 .next(format!("use a device id: {}.", ids.join(", "))))
         }
     }
 }
 
 async fn this_one(
-    context: &Context,
-    link: &Link<'_>,
+    context: &CliContext,
+    link: &DaemonLink<'_>,
     device: &DeviceView,
-) -> Result<Report, Fault> {
+) -> Result<CliOutput, CliError> {
     let sentence = format!(
         "Remove this device, {}, from your account. It will no longer send or receive messages, and cannot rejoin.",
         device.label
     );
     if !context.confirm(&sentence).await? {
-        return Ok(Report::declined());
+        return Ok(CliOutput::declined());
     }
     let params = Params { device: device.device, reason: None, token: None };
     let removed = link.call::<call::DeviceRemove>(&params).await?;
-    Ok(Report::of(&removed, "removed this device\n").noting(
+    Ok(CliOutput::of(&removed, "removed this device\n").noting(
         "Existing messages can still be read here. Next: to use this computer again, run `messaging login` with another home (--home).",
     ))
 }
 
 async fn other(
-    context: &Context,
-    link: &Link<'_>,
+    context: &CliContext,
+    link: &DaemonLink<'_>,
     device: &DeviceView,
     lost: bool,
-) -> Result<Report, Fault> {
+) -> Result<CliOutput, CliError> {
     let reason = if lost { RemoveReason::Lost } else { RemoveReason::Removed };
     let params = Params { device: device.device, reason: Some(reason), token: None };
     let known = link.call::<call::DeviceRemovePreview>(&params).await?;
@@ -152,7 +155,7 @@ async fn other(
         if lost { " as lost" } else { "" },
     );
     if !context.confirm(&sentence).await? {
-        return Ok(Report::declined());
+        return Ok(CliOutput::declined());
     }
     let remove = Some(LoginRemove { device: device.device, reason });
     let login = Login { label: None, kind: OwnKind::default(), remove };
@@ -163,7 +166,7 @@ async fn other(
         )
     })?;
     let done = signed_in(context, link, &start).await?;
-    Ok(Report::of(&done, format!("removed {}\n", known.label)))
+    Ok(CliOutput::of(&done, format!("removed {}\n", known.label)))
 }
 
 #[cfg(test)]
@@ -192,7 +195,7 @@ mod tests {
         }
         assert_eq!(find(current(), None).unwrap().label.as_str(), "desk");
         assert_eq!(named("tablet").unwrap_err().code, Code::NotFound);
-        assert!("my phone".parse::<Named>().is_err());
+        assert!("my phone".parse::<DeviceIdOrLabel>().is_err());
     }
 
     #[test]

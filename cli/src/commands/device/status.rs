@@ -7,10 +7,10 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, DeviceStatus, RealmKind, Via};
 
 use crate::commands::approve::kind;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Facts, Report, when};
-use crate::screen::{Screen, Style};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, KeyValueList, when};
+use crate::screen::{OutputSettings, TextStyle};
 
 /// Show this device's membership in its team or key directory
 ///
@@ -21,22 +21,22 @@ use crate::screen::{Screen, Style};
 /// See also: messaging identity show, messaging status
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Status {}
+pub(crate) struct DeviceStatusArgs {}
 
-impl Status {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl DeviceStatusArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let device = link.call::<call::DeviceStatus>(&Nothing {}).await?;
         let names = Names::of(&link, &device.person).await;
-        Ok(Report::of(&device, facts(&context.screen, &names, &device).render(&context.screen)))
+        Ok(CliOutput::of(&device, facts(&context.screen, &names, &device).render(&context.screen)))
     }
 }
 
 /// Returns the public facts about this device.
-fn facts(screen: &Screen, names: &Names, device: &DeviceStatus) -> Facts {
-    let mut facts = Facts::default();
+fn facts(screen: &OutputSettings, names: &Names, device: &DeviceStatus) -> KeyValueList {
+    let mut facts = KeyValueList::default();
     if let Some(alarm) = &device.alarm {
-        facts.styled("Alarm", &alarm.reason, Style::Bad);
+        facts.styled("Alarm", &alarm.reason, TextStyle::Bad);
     }
     facts.add(
         "Realm",
@@ -48,12 +48,12 @@ fn facts(screen: &Screen, names: &Names, device: &DeviceStatus) -> Facts {
     );
     facts.maybe("Realm id", device.realm.as_ref());
     let (binding, style) = match device.binding {
-        Binding::None if device.kind == RealmKind::Directory => ("not signed in", Style::Warn),
-        Binding::None => ("not set up", Style::Warn),
-        Binding::Bound => ("current", Style::Good),
-        Binding::AttestDue => ("current, needs a new sign-in soon", Style::Warn),
-        Binding::Removed => ("removed", Style::Bad),
-        Binding::Replace => ("being replaced", Style::Warn),
+        Binding::None if device.kind == RealmKind::Directory => ("not signed in", TextStyle::Warn),
+        Binding::None => ("not set up", TextStyle::Warn),
+        Binding::Bound => ("current", TextStyle::Good),
+        Binding::AttestDue => ("current, needs a new sign-in soon", TextStyle::Warn),
+        Binding::Removed => ("removed", TextStyle::Bad),
+        Binding::Replace => ("being replaced", TextStyle::Warn),
     };
     facts.styled("Membership", binding, style);
     facts.maybe("Person", device.person.as_ref().map(|person| names.full(person)));

@@ -3,12 +3,12 @@
 
 use messaging_harness::caller::Caller;
 
-use super::Check;
+use super::DoctorCheck;
 
 /// Warns if the process table cannot be read.
-pub(super) fn check(caller: &Caller) -> Option<Check> {
+pub(super) fn check(caller: &Caller) -> Option<DoctorCheck> {
     matches!(caller, Caller::Unknown).then(|| {
-        Check::warn(
+        DoctorCheck::warn(
             "ancestry",
             "the process table cannot be read: hooks deliver nothing, and the person's commands need --yes and \
              MESSAGING_AS_PERSON=1",

@@ -3,7 +3,7 @@
 
 use messaging_ipc::latest::DaemonStatus;
 
-use super::Check;
+use super::DoctorCheck;
 use crate::commands::status::post_quantum;
 
 const ID: &str = "encryption";
@@ -11,27 +11,27 @@ const ID: &str = "encryption";
 const NAMED: usize = 10;
 
 /// Describes the sealing and the TLS group. Returns `None` if there is neither a team nor TLS.
-pub(super) fn check(status: &DaemonStatus) -> Option<Check> {
+pub(super) fn check(status: &DaemonStatus) -> Option<DoctorCheck> {
     let tls = status.tls_group.as_ref().map(|group| {
         let kind = if group.contains("MLKEM") { "post-quantum" } else { "classical" };
         format!("; TLS to the relay uses {group} ({kind})")
     });
     let Some(encryption) = &status.encryption else {
-        return tls.map(|tls| Check::ok(ID, format!("classical from end to end{tls}")));
+        return tls.map(|tls| DoctorCheck::ok(ID, format!("classical from end to end{tls}")));
     };
     if let Some(device) = encryption.revoked.first() {
         let message = format!("{device} can read nothing new, because an admin revoked its key");
         let next = "if that device is safe, run `messaging identity rotate-enc` there; otherwise an admin removes it.";
-        return Some(Check::warn(ID, message, next));
+        return Some(DoctorCheck::warn(ID, message, next));
     }
 
     let tls = tls.unwrap_or_default();
     let sealing = post_quantum(encryption);
 
     let mut pages = encryption.classical.chunks(NAMED);
-    let Some(named) = pages.next() else { return Some(Check::ok(ID, sealing + &tls)) };
+    let Some(named) = pages.next() else { return Some(DoctorCheck::ok(ID, sealing + &tls)) };
     let more = if pages.next().is_some() { " and more" } else { "" };
-    Some(Check::warn(
+    Some(DoctorCheck::warn(
         ID,
         format!("{sealing}, but not to {}{more}{tls}", named.join(", ")),
         "run `messaging identity rotate-enc` there, with version 0.3.0 or later, and back up its identity.json again.",

@@ -14,10 +14,10 @@ use messaging_runtime::{files, process};
 use messaging_store::{OpenError, Store, StoreError};
 use messaging_worker::offer::Offers;
 
-use super::Check;
-use crate::commands::config::{Found, examine};
+use super::DoctorCheck;
+use crate::commands::config::{ConfigCheckOutcome, examine};
 use crate::control::{is_alive, locked_pid};
-use crate::fault::Fault;
+use crate::fault::CliError;
 
 /// The number of bytes examined at the end of the log.
 const LOG_TAIL: usize = 262_144;
@@ -26,10 +26,10 @@ const DAY_MS: u64 = 86_400_000;
 const LARGE_LOG_MIB: u64 = 256;
 
 /// Checks that the home exists, is a real folder, and is private to this user.
-pub(super) fn home(path: &Path) -> Check {
+pub(super) fn home(path: &Path) -> DoctorCheck {
     match access::of_path(path) {
         Ok(found) => private("home", path, found),
-        Err(_) => Check::warn(
+        Err(_) => DoctorCheck::warn(
             "home",
             "does not exist yet",
             "run `messaging daemon start`, which creates it.",
@@ -38,24 +38,26 @@ pub(super) fn home(path: &Path) -> Check {
 }
 
 /// Checks a folder inside the home in the same way.
-pub(super) fn folder(id: &'static str, path: &Path) -> Check {
+pub(super) fn folder(id: &'static str, path: &Path) -> DoctorCheck {
     match access::of_path(path) {
         Ok(found) => private(id, path, found),
-        Err(_) => {
-            Check::warn(id, "does not exist yet", "run `messaging daemon start`, which creates it.")
-        }
+        Err(_) => DoctorCheck::warn(
+            id,
+            "does not exist yet",
+            "run `messaging daemon start`, which creates it.",
+        ),
     }
 }
 
-fn private(id: &'static str, path: &Path, found: Status) -> Check {
+fn private(id: &'static str, path: &Path, found: Status) -> DoctorCheck {
     if !found.is_directory() {
-        Check::fail(
+        DoctorCheck::fail(
             id,
             "not a real folder",
             "replace it with a real folder, or use another home with --home.",
         )
     } else if !found.is_mine() {
-        Check::fail(
+        DoctorCheck::fail(
             id,
             "owned by another user",
             "run as its owner, or use another home with --home.",
@@ -63,57 +65,59 @@ fn private(id: &'static str, path: &Path, found: Status) -> Check {
         .coded("not_private")
     } else if found.writable_by_others() {
         let next = format!("run {}.", closing_command("go-w", path));
-        Check::fail(id, "writable by other users", next).coded("not_private")
+        DoctorCheck::fail(id, "writable by other users", next).coded("not_private")
     } else if !access::is_protected(path) {
         let next =
             "run `messaging daemon start`, which sets one; the home must be on an NTFS disk.";
-        Check::warn(id, "has no private access list", next).coded("not_private")
+        DoctorCheck::warn(id, "has no private access list", next).coded("not_private")
     } else if !HAS_MODES {
-        Check::ok(id, "private")
+        DoctorCheck::ok(id, "private")
     } else {
-        Check::ok(id, format!("owned by you, mode {:o}", found.mode))
+        DoctorCheck::ok(id, format!("owned by you, mode {:o}", found.mode))
     }
 }
 
 /// Checks that both sockets exist, belong to this user, and have the expected modes.
-pub(super) fn sockets(place: &Place) -> Vec<Check> {
+pub(super) fn sockets(place: &Place) -> Vec<DoctorCheck> {
     [("admin.sock", Socket::Admin, [0o600, 0o660]), ("agent.sock", Socket::Agent, [0o600, 0o660])]
         .into_iter()
         .map(|(id, socket, modes)| match place.check(socket) {
-            Err(error) => Check::fail(id, error.message(), "run `messaging daemon restart`."),
-            Ok(_) if !HAS_MODES => Check::ok(id, "a named pipe"),
+            Err(error) => DoctorCheck::fail(id, error.message(), "run `messaging daemon restart`."),
+            Ok(_) if !HAS_MODES => DoctorCheck::ok(id, "a named pipe"),
             Ok(path) => match access::of_path(&path).map(|found| found.mode) {
-                Ok(mode) if modes.contains(&mode) => Check::ok(id, format!("mode {mode:o}")),
-                Ok(mode) => Check::fail(
+                Ok(mode) if modes.contains(&mode) => DoctorCheck::ok(id, format!("mode {mode:o}")),
+                Ok(mode) => DoctorCheck::fail(
                     id,
                     format!("mode {mode:o} gives other users access"),
                     "run `messaging daemon restart`.",
                 ),
-                Err(_) => Check::fail(id, "no longer exists", "run `messaging daemon restart`."),
+                Err(_) => {
+                    DoctorCheck::fail(id, "no longer exists", "run `messaging daemon restart`.")
+                }
             },
         })
         .collect()
 }
 
 /// Checks that the lock file names the process of the daemon that responds.
-pub(super) fn lock(run: &Path, daemon: Option<u32>) -> Check {
+pub(super) fn lock(run: &Path, daemon: Option<u32>) -> DoctorCheck {
     match (locked_pid(run), daemon) {
         (Some(locked), Some(pid)) if locked == pid => {
-            Check::ok("lock", format!("held by process {pid}"))
+            DoctorCheck::ok("lock", format!("held by process {pid}"))
         }
-        (Some(locked), Some(pid)) => Check::fail(
+        (Some(locked), Some(pid)) => DoctorCheck::fail(
             "lock",
             format!("held by process {locked}, but the daemon is process {pid}"),
             "stop both, then run `messaging daemon start`.",
         )
         .coded("stale_lock"),
-        (None, Some(_)) => Check::warn(
+        (None, Some(_)) => DoctorCheck::warn(
             "lock",
             "has no process id, but a daemon is running",
             "run `messaging daemon restart`.",
         ),
         // The daemon is suspended, or was not contacted because other users can write to its home.
-        (Some(locked), None) if is_alive(locked) => Check::warn(
+        (Some(locked), None) if is_alive(locked) => DoctorCheck::warn(
             "lock",
             format!("held by process {locked}, which is running but not responding"),
             match process::inspect_and_kill_commands(locked) {
@@ -125,35 +129,34 @@ pub(super) fn lock(run: &Path, daemon: Option<u32>) -> Check {
                 }
             },
         ),
-        (Some(_), None) => Check::warn(
+        (Some(_), None) => DoctorCheck::warn(
             "lock",
             "left over from a daemon that did not exit cleanly",
             "run `messaging daemon start`; it cleans up.",
         )
         .coded("stale_lock"),
-        (None, None) => Check::ok("lock", "free"),
+        (None, None) => DoctorCheck::ok("lock", "free"),
     }
 }
 
 /// Checks that the home's disk is writable and has free space.
-pub(super) fn disk(home: &Path) -> Check {
+pub(super) fn disk(home: &Path) -> DoctorCheck {
     let id = "disk";
     let Some(free) = files::free_bytes(home) else {
-        return Check::ok(id, "not checked: the home does not exist yet");
+        return DoctorCheck::ok(id, "not checked: the home does not exist yet");
     };
     if files::is_on_read_only_disk(home) {
         let next = "make the disk writable; a running daemon resumes automatically, otherwise run `messaging daemon start`.";
-        return Check::fail(id, "the home's disk is read-only", next).coded("disk_read_only");
+        return DoctorCheck::fail(id, "the home's disk is read-only", next).coded("disk_read_only");
     }
     match free {
         0..FULL => {
             let next = "free some space; the daemon resumes within a minute.";
-            Check::fail(id, "the home's disk is full", next).coded("disk_full")
+            DoctorCheck::fail(id, "the home's disk is full", next).coded("disk_full")
         }
-        FULL..LOW => {
-            Check::warn(id, "the home's disk is nearly full", "free some space.").coded("disk_low")
-        }
-        _ => Check::ok(id, "enough free space"),
+        FULL..LOW => DoctorCheck::warn(id, "the home's disk is nearly full", "free some space.")
+            .coded("disk_low"),
+        _ => DoctorCheck::ok(id, "enough free space"),
     }
 }
 
@@ -163,36 +166,38 @@ const FULL: u64 = 1 << 20;
 const LOW: u64 = 64 << 20;
 
 /// Checks the settings, reading them as the daemon does.
-pub(super) fn config(home: &Path) -> Check {
+pub(super) fn config(home: &Path) -> DoctorCheck {
     let next = "run `messaging config check`.";
     match examine(&home.join("config.json")) {
-        Ok(Found::Nothing) => Check::ok("config", "no file, so all settings have their defaults"),
-        Ok(Found::Valid { unknown, .. }) if !unknown.is_empty() => {
-            Check::warn("config", format!("{} unknown keys", unknown.len()), next)
+        Ok(ConfigCheckOutcome::Nothing) => {
+            DoctorCheck::ok("config", "no file, so all settings have their defaults")
         }
-        Ok(Found::Valid { refuse_secrets: false, .. }) => Check::warn(
+        Ok(ConfigCheckOutcome::Valid { unknown, .. }) if !unknown.is_empty() => {
+            DoctorCheck::warn("config", format!("{} unknown keys", unknown.len()), next)
+        }
+        Ok(ConfigCheckOutcome::Valid { refuse_secrets: false, .. }) => DoctorCheck::warn(
             "config",
             "outbound.refuseSecrets is off: messages are not checked for credentials",
             "set it to true, unless you are sure.",
         ),
-        Ok(Found::Valid { enforces_guard: false, .. }) => Check::ok(
+        Ok(ConfigCheckOutcome::Valid { enforces_guard: false, .. }) => DoctorCheck::ok(
             "config",
             "valid; guard.mode is advise, so the guard on a teammate's request is only advice",
         ),
-        Ok(Found::Valid { .. }) => Check::ok("config", "valid"),
-        Err(fault) => Check::fail("config", fault.message, next),
+        Ok(ConfigCheckOutcome::Valid { .. }) => DoctorCheck::ok("config", "valid"),
+        Err(fault) => DoctorCheck::fail("config", fault.message, next),
     }
 }
 
 /// Reports an `offers.json` that cannot be read, because no offer starts a worker then.
-pub(super) fn offers(home: &Path) -> Option<Check> {
-    let fault = Fault::from(Offers::read(home).err()?);
+pub(super) fn offers(home: &Path) -> Option<DoctorCheck> {
+    let fault = CliError::from(Offers::read(home).err()?);
     let next = "repair the file, or delete it and add the offers again.";
-    Some(Check::fail("offers", format!("no offer works: {}", fault.message), next))
+    Some(DoctorCheck::fail("offers", format!("no offer works: {}", fault.message), next))
 }
 
 /// Reports the browsers whose last push failed, while the phone page is on.
-pub(super) fn pushes(home: &Path) -> Option<Check> {
+pub(super) fn pushes(home: &Path) -> Option<DoctorCheck> {
     messaging_web::Settings::read(home).ok()??;
     let failures =
         messaging_web::push_failures(home).into_iter().map(|(name, status)| match status {
@@ -203,29 +208,31 @@ pub(super) fn pushes(home: &Path) -> Option<Check> {
 
     let next = "check this computer's clock and network, then turn notifications on again in the page's Settings.";
     (!names.is_empty())
-        .then(|| Check::warn("web_push", format!("the last push failed for {names}"), next))
+        .then(|| DoctorCheck::warn("web_push", format!("the last push failed for {names}"), next))
 }
 
 /// Reports settings of the phone page that cannot be read, because the page is down then.
-pub(super) fn page(home: &Path) -> Option<Check> {
+pub(super) fn page(home: &Path) -> Option<DoctorCheck> {
     let error = messaging_web::Settings::read(home).err()?;
     let next = "run `messaging web start` with its flags again.";
-    Some(Check::fail("web", format!("the phone page is down: {error}"), next))
+    Some(DoctorCheck::fail("web", format!("the phone page is down: {error}"), next))
 }
 
 /// Checks that the private key file is private to this user. Only its metadata is read.
-pub(super) fn keys(home: &Path) -> Check {
+pub(super) fn keys(home: &Path) -> DoctorCheck {
     let id = "keys";
     let path = home.join("identity.json");
     match access::of_path(&path) {
-        Err(_) => Check::ok(id, "none yet"),
-        Ok(found) if !found.is_regular() => {
-            Check::fail(id, "identity.json is not a regular file", "replace it with the real file.")
-        }
+        Err(_) => DoctorCheck::ok(id, "none yet"),
+        Ok(found) if !found.is_regular() => DoctorCheck::fail(
+            id,
+            "identity.json is not a regular file",
+            "replace it with the real file.",
+        ),
         Ok(found) if !found.is_mine() => {
-            Check::fail(id, "identity.json is owned by another user", "run as its owner.")
+            DoctorCheck::fail(id, "identity.json is owned by another user", "run as its owner.")
         }
-        Ok(found) if found.open_to_others() => Check::fail(
+        Ok(found) if found.open_to_others() => DoctorCheck::fail(
             id,
             "identity.json is readable by other users",
             format!(
@@ -234,33 +241,33 @@ pub(super) fn keys(home: &Path) -> Check {
             ),
         )
         .coded("not_private"),
-        Ok(_) => Check::ok(id, "identity.json is private"),
+        Ok(_) => DoctorCheck::ok(id, "identity.json is private"),
     }
 }
 
 /// Checks the database of a stopped daemon without modifying it.
-pub(super) fn store(home: &Path, in_use: bool) -> Check {
+pub(super) fn store(home: &Path, in_use: bool) -> DoctorCheck {
     let id = "store";
     let path = home.join("messaging.db");
     if in_use {
-        return Check::ok(id, "in use by the running daemon");
+        return DoctorCheck::ok(id, "in use by the running daemon");
     }
     if !path.exists() {
-        return Check::ok(id, "none yet");
+        return DoctorCheck::ok(id, "none yet");
     }
     match Store::is_sound(&path, &LAYOUT) {
-        Ok(true) => Check::ok(id, format!("intact, schema {} or older", LAYOUT.schema)),
+        Ok(true) => DoctorCheck::ok(id, format!("intact, schema {} or older", LAYOUT.schema)),
         Ok(false) | Err(OpenError::Failed(StoreError::Corrupt)) => {
-            Check::fail(id, "the database is damaged", "run `messaging daemon repair`.")
+            DoctorCheck::fail(id, "the database is damaged", "run `messaging daemon repair`.")
                 .coded("store_damaged")
         }
-        Err(OpenError::Refused(refusal)) => Check::fail(
+        Err(OpenError::Refused(refusal)) => DoctorCheck::fail(
             id,
             refusal.to_string(),
             "use the version that created the database, or move it aside and set up this device again.",
         )
         .coded("store_refused"),
-        Err(OpenError::Failed(error)) => Check::warn(
+        Err(OpenError::Failed(error)) => DoctorCheck::warn(
             id,
             format!("the database cannot be read ({})", error.name()),
             "check the disk, then run this again.",
@@ -269,11 +276,11 @@ pub(super) fn store(home: &Path, in_use: bool) -> Check {
 }
 
 /// Checks the size of the write-ahead log, which grows while a reader keeps the database open.
-pub(super) fn store_log(home: &Path) -> Check {
+pub(super) fn store_log(home: &Path) -> DoctorCheck {
     let id = "store log";
     match symlink_metadata(home.join("messaging.db-wal")).map_or(0, |found| found.len()) >> 20 {
-        mib if mib < LARGE_LOG_MIB => Check::ok(id, format!("{mib} MiB")),
-        mib => Check::warn(
+        mib if mib < LARGE_LOG_MIB => DoctorCheck::ok(id, format!("{mib} MiB")),
+        mib => DoctorCheck::warn(
             id,
             format!("{mib} MiB: a program has kept the database open for a long time"),
             "stop the program that has messaging.db open; the daemon then truncates the log.",
@@ -282,10 +289,10 @@ pub(super) fn store_log(home: &Path) -> Check {
 }
 
 /// Checks that the log has no errors from the last day.
-pub(super) fn log(home: &Path, now: Ms) -> Check {
+pub(super) fn log(home: &Path, now: Ms) -> DoctorCheck {
     let id = "log";
     let Ok(bytes) = std::fs::read(home.join("logs").join("messagingd.log")) else {
-        return Check::ok(id, "none yet");
+        return DoctorCheck::ok(id, "none yet");
     };
     let tail = bytes.get(bytes.len().saturating_sub(LOG_TAIL)..).unwrap_or_default();
     let errors = tail
@@ -297,8 +304,8 @@ pub(super) fn log(home: &Path, now: Ms) -> Check {
         })
         .count();
     match errors {
-        0 => Check::ok(id, "no errors in the last day"),
-        n => Check::warn(
+        0 => DoctorCheck::ok(id, "no errors in the last day"),
+        n => DoctorCheck::warn(
             id,
             format!("{n} errors in the last day"),
             "run `messaging daemon logs --level error`.",
@@ -309,7 +316,7 @@ pub(super) fn log(home: &Path, now: Ms) -> Check {
 #[cfg(test)]
 #[cfg(unix)]
 mod tests {
-    use super::super::State;
+    use super::super::DoctorCheckStatus;
     use super::*;
     use std::os::unix::fs::PermissionsExt as _;
 
@@ -321,23 +328,26 @@ mod tests {
 
     #[test]
     fn a_home_that_others_can_write_fails() {
-        for (mode, state) in
-            [(0o700, State::Ok), (0o755, State::Ok), (0o770, State::Fail), (0o707, State::Fail)]
-        {
+        for (mode, state) in [
+            (0o700, DoctorCheckStatus::Ok),
+            (0o755, DoctorCheckStatus::Ok),
+            (0o770, DoctorCheckStatus::Fail),
+            (0o707, DoctorCheckStatus::Fail),
+        ] {
             assert_eq!(home(home_with(mode).path()).state, state, "{mode:o}");
         }
-        assert_eq!(home(Path::new("/nonexistent")).state, State::Warn);
-        assert_eq!(home(Path::new("/dev/null")).state, State::Fail);
+        assert_eq!(home(Path::new("/nonexistent")).state, DoctorCheckStatus::Warn);
+        assert_eq!(home(Path::new("/dev/null")).state, DoctorCheckStatus::Fail);
     }
 
     #[test]
     fn the_lock_and_the_daemon_must_agree() {
         let run = home_with(0o700);
-        assert_eq!(lock(run.path(), None).state, State::Ok);
+        assert_eq!(lock(run.path(), None).state, DoctorCheckStatus::Ok);
         std::fs::write(run.path().join("messagingd.lock"), "12\n").unwrap();
-        assert_eq!(lock(run.path(), Some(12)).state, State::Ok);
-        assert_eq!(lock(run.path(), Some(13)).state, State::Fail);
-        assert_eq!(lock(run.path(), None).state, State::Warn);
+        assert_eq!(lock(run.path(), Some(12)).state, DoctorCheckStatus::Ok);
+        assert_eq!(lock(run.path(), Some(13)).state, DoctorCheckStatus::Fail);
+        assert_eq!(lock(run.path(), None).state, DoctorCheckStatus::Warn);
         let left = |pid: u32| {
             std::fs::write(run.path().join("messagingd.lock"), format!("{pid}\n")).unwrap();
             lock(run.path(), None).code
@@ -345,16 +355,20 @@ mod tests {
         // The lock of a running process is not stale.
         assert_eq!((left(2_147_483_647), left(std::process::id())), (Some("stale_lock"), None));
         std::fs::write(run.path().join("messagingd.lock"), "-1\n").unwrap();
-        assert_eq!(lock(run.path(), Some(12)).state, State::Warn);
+        assert_eq!(lock(run.path(), Some(12)).state, DoctorCheckStatus::Warn);
     }
 
     #[test]
     fn keys_that_others_can_read_fail() {
         let home = home_with(0o700);
-        assert_eq!(keys(home.path()).state, State::Ok);
+        assert_eq!(keys(home.path()).state, DoctorCheckStatus::Ok);
         let path = home.path().join("identity.json");
         std::fs::write(&path, "{}").unwrap();
-        for (mode, state) in [(0o600, State::Ok), (0o640, State::Fail), (0o604, State::Fail)] {
+        for (mode, state) in [
+            (0o600, DoctorCheckStatus::Ok),
+            (0o640, DoctorCheckStatus::Fail),
+            (0o604, DoctorCheckStatus::Fail),
+        ] {
             std::fs::set_permissions(&path, std::fs::Permissions::from_mode(mode)).unwrap();
             assert_eq!(keys(home.path()).state, state, "{mode:o}");
         }
@@ -363,26 +377,26 @@ mod tests {
     #[test]
     fn a_store_is_looked_at_and_left_alone() {
         let home = home_with(0o700);
-        assert_eq!(store(home.path(), false).state, State::Ok);
+        assert_eq!(store(home.path(), false).state, DoctorCheckStatus::Ok);
         let path = home.path().join("messaging.db");
         drop(Store::open(&path, &LAYOUT, &[]).unwrap());
-        assert_eq!(store(home.path(), false).state, State::Ok);
+        assert_eq!(store(home.path(), false).state, DoctorCheckStatus::Ok);
         std::fs::write(
             &path,
             "not a database at all, and longer than a header is, which SQLite reads first of all",
         )
         .unwrap();
-        assert_eq!(store(home.path(), false).state, State::Fail);
+        assert_eq!(store(home.path(), false).state, DoctorCheckStatus::Fail);
     }
 
     #[test]
     fn a_log_that_somebody_holds_is_told() {
         let home = home_with(0o700);
-        assert_eq!(store_log(home.path()).state, State::Ok);
+        assert_eq!(store_log(home.path()).state, DoctorCheckStatus::Ok);
         let log = std::fs::File::create(home.path().join("messaging.db-wal")).unwrap();
         log.set_len(300 << 20).unwrap();
         let check = store_log(home.path());
-        assert_eq!(check.state, State::Warn);
+        assert_eq!(check.state, DoctorCheckStatus::Warn);
         assert!(check.message.starts_with("300 MiB"), "{}", check.message);
     }
 
@@ -396,8 +410,8 @@ mod tests {
             std::fs::write(home.path().join("logs/messagingd.log"), line).unwrap();
             log(home.path(), now).state
         };
-        assert_eq!(write(now.0 - 1, "error"), State::Warn);
-        assert_eq!(write(now.0 - 1, "warn"), State::Ok);
-        assert_eq!(write(now.0 - DAY_MS, "error"), State::Ok);
+        assert_eq!(write(now.0 - 1, "error"), DoctorCheckStatus::Warn);
+        assert_eq!(write(now.0 - 1, "warn"), DoctorCheckStatus::Ok);
+        assert_eq!(write(now.0 - DAY_MS, "error"), DoctorCheckStatus::Ok);
     }
 }

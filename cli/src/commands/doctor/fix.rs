@@ -9,12 +9,14 @@ use messaging_runtime::files;
 use super::harnesses::scopes;
 use crate::access;
 use crate::commands::plan;
-use crate::commands::setup::{Setup, fault, path_of, permissions, places, too_old, version, word};
-use crate::context::Context;
-use crate::fault::Fault;
+use crate::commands::setup::{
+    SetupArgs, fault, path_of, permissions, places, too_old, version, word,
+};
+use crate::context::CliContext;
+use crate::fault::CliError;
 
 /// Shows one plan, and applies it. Returns false if the person declines.
-pub(super) async fn run(context: &Context) -> Result<bool, Fault> {
+pub(super) async fn run(context: &CliContext) -> Result<bool, CliError> {
     access::require_person(context)?;
     let places = places(context)?;
     let here = std::env::current_dir().unwrap_or_else(|_| places.user.clone());
@@ -64,10 +66,10 @@ pub(super) async fn run(context: &Context) -> Result<bool, Fault> {
 
 /// Plans one setup, if there was one and it would change a file.
 async fn plan(
-    context: &Context,
+    context: &CliContext,
     harness: Harness,
     scope: &Scope,
-) -> Result<Option<(Plan, Want)>, Fault> {
+) -> Result<Option<(Plan, Want)>, CliError> {
     let places = places(context)?;
     let home = context.home()?;
     let written = Written::of(harness, scope, &places, &home);
@@ -83,7 +85,7 @@ async fn plan(
             "this home has no record of that setup, so only `messaging setup {}` changes it",
             harness.name()
         );
-        return Err(Fault::usage(why, "run that with the options that you want."));
+        return Err(CliError::usage(why, "run that with the options that you want."));
     }
     if let Scope::Project(project) = scope {
         let top = files::destination(project);
@@ -91,7 +93,7 @@ async fn plan(
         if let Some(link) =
             targets.iter().find(|target| !files::destination(&target.path).starts_with(&top))
         {
-            return Err(Fault::usage(
+            return Err(CliError::usage(
                 format!("{} leads out of the project", path_of(&link.path)),
                 "remove the link.",
             ));
@@ -102,18 +104,18 @@ async fn plan(
             "you withdrew the approval of a tool, so only `messaging setup {}` changes it",
             harness.name()
         );
-        return Err(Fault::usage(why, "run that with the options that you want."));
+        return Err(CliError::usage(why, "run that with the options that you want."));
     }
 
     let chosen = written.chosen_for_repair(&installed, scope);
     if let Some((why, next)) = too_old(harness, version(context, harness).await)
         && !chosen.no_hooks
     {
-        return Err(Fault::usage(why, next));
+        return Err(CliError::usage(why, next));
     }
-    let want = Setup::as_chosen(harness, &chosen).want(context, scope)?;
+    let want = SetupArgs::as_chosen(harness, &chosen).want(context, scope)?;
     if !chosen.server.is_empty() && daemon_of(&want.server) != daemon_of(&chosen.server) {
-        return Err(Fault::usage(
+        return Err(CliError::usage(
             "it was set up with another --home or --run",
             "repeat that option.",
         ));

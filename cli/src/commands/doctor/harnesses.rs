@@ -15,9 +15,9 @@ use messaging_ipc::latest::ListAgents;
 use messaging_ipc::latest::call;
 use messaging_ipc::results::people::{AgentState, AgentView};
 
-use super::{Check, State};
+use super::{DoctorCheck, DoctorCheckStatus};
 use crate::commands::setup::{describe, on_path, path_of, places, too_old, version};
-use crate::context::{Context, Link};
+use crate::context::{CliContext, DaemonLink};
 use crate::render;
 
 /// The codes of the problems with which a harness gets no mail, however often it is restarted.
@@ -33,7 +33,7 @@ pub(super) const BLOCKING: [&str; 7] = [
 const FIX: &str = "run `messaging doctor --fix`.";
 
 /// Checks every harness. With a `link` to the daemon, also checks that idle agents can be woken.
-pub(super) async fn all(context: &Context, link: Option<&Link<'_>>) -> Vec<Check> {
+pub(super) async fn all(context: &CliContext, link: Option<&DaemonLink<'_>>) -> Vec<DoctorCheck> {
     let (Ok(places), Ok(home)) = (places(context), context.home()) else { return Vec::new() };
     let here = std::env::current_dir().unwrap_or_else(|_| places.user.clone());
     let mut checks = Vec::new();
@@ -41,7 +41,7 @@ pub(super) async fn all(context: &Context, link: Option<&Link<'_>>) -> Vec<Check
         let mut waking = Vec::new();
         for scope in scopes(&here, &places) {
             let written = Written::of(harness, &scope, &places, &home);
-            let subject = Subject { harness, scope: &scope, written };
+            let subject = HarnessCheckTarget { harness, scope: &scope, written };
             match subject.read(&places) {
                 Ok(None) => {}
                 Ok(Some(installed)) => {
@@ -65,7 +65,7 @@ pub(super) async fn all(context: &Context, link: Option<&Link<'_>>) -> Vec<Check
 
 /// Returns why a harness would not run our hooks in a folder, and how to fix it.
 pub(in crate::commands) fn missing_hooks(
-    context: &Context,
+    context: &CliContext,
     harness: Harness,
     folder: &Path,
 ) -> Option<String> {
@@ -103,18 +103,18 @@ pub(super) fn scopes(here: &Path, places: &Places) -> Vec<Scope> {
 }
 
 /// One harness in one scope.
-struct Subject<'a> {
+struct HarnessCheckTarget<'a> {
     harness: Harness,
     scope: &'a Scope,
     written: Written,
 }
 
-impl Subject<'_> {
+impl HarnessCheckTarget<'_> {
     /// Reads the setup. Errors: a file that had our settings is damaged.
-    fn read(&self, places: &Places) -> Result<Option<Installed>, Check> {
+    fn read(&self, places: &Places) -> Result<Option<Installed>, DoctorCheck> {
         let invalid = |trouble| {
             let (message, next) = describe(trouble);
-            Check::warn(self.harness.name(), message, next).coded("settings_invalid")
+            DoctorCheck::warn(self.harness.name(), message, next).coded("settings_invalid")
         };
         let emptied = self.written.emptied().map_err(invalid)?;
         let installed = Installed::read(self.harness, self.scope, places).map_err(invalid)?;
@@ -146,19 +146,22 @@ impl Subject<'_> {
 
     fn checks(
         &self,
-        context: &Context,
+        context: &CliContext,
         installed: &Installed,
         version: Option<Version>,
         places: &Places,
         here: &Path,
-    ) -> Vec<Check> {
+    ) -> Vec<DoctorCheck> {
         let title = self.harness.title();
         if installed.has_hooks
             && let Some((why, next)) = too_old(self.harness, version)
         {
             let next =
                 next.replace(&format!("messaging setup {}", self.harness.name()), &self.command());
-            return vec![Check { state: State::Fail, ..self.warn("harness_too_old", &why, next) }];
+            return vec![DoctorCheck {
+                state: DoctorCheckStatus::Fail,
+                ..self.warn("harness_too_old", &why, next)
+            }];
         }
 
         let mut checks = Vec::new();
@@ -235,7 +238,7 @@ impl Subject<'_> {
                 (true, _) => "tools and hooks",
                 _ => "tools",
             };
-            checks.push(Check::ok(
+            checks.push(DoctorCheck::ok(
                 self.harness.name(),
                 format!("{parts} are set up{}", self.place()),
             ));
@@ -253,12 +256,12 @@ impl Subject<'_> {
         {
             let note =
                 format!("version {version} is newer than {}, which was tested", known.tested);
-            checks.push(Check::ok(self.harness.name(), note));
+            checks.push(DoctorCheck::ok(self.harness.name(), note));
         }
         checks
     }
 
-    fn blocked(&self, blocked: Blocked) -> Check {
+    fn blocked(&self, blocked: Blocked) -> DoctorCheck {
         let title = self.harness.title();
         match blocked {
             Blocked::Off(setting, path) => {
@@ -295,12 +298,13 @@ impl Subject<'_> {
         }
     }
 
-    fn warn(&self, code: &'static str, message: &str, next: impl Into<String>) -> Check {
+    fn warn(&self, code: &'static str, message: &str, next: impl Into<String>) -> DoctorCheck {
         let mut next = next.into();
         if !self.written.can_repair(self.scope) {
             next = next.replace("messaging doctor --fix", &self.command());
         }
-        Check::warn(self.harness.name(), format!("{message}{}", self.place()), next).coded(code)
+        DoctorCheck::warn(self.harness.name(), format!("{message}{}", self.place()), next)
+            .coded(code)
     }
 
     fn place(&self) -> String {
@@ -321,7 +325,7 @@ impl Subject<'_> {
 
 /// For a harness that is set up with `--wake`, checks that each idle agent has a background process
 /// waiting to wake it.
-async fn waiters(link: &Link<'_>, harness: Harness, scopes: &[Scope]) -> Vec<Check> {
+async fn waiters(link: &DaemonLink<'_>, harness: Harness, scopes: &[Scope]) -> Vec<DoctorCheck> {
     // This call is refused in an agent's shell, so skip the check there.
     let Ok(listed) = link.call::<call::AgentsList>(&ListAgents::ALL).await else {
         return Vec::new();
@@ -350,10 +354,12 @@ async fn waiters(link: &Link<'_>, harness: Harness, scopes: &[Scope]) -> Vec<Che
     });
     idle.map(|agent| &agent.released)
         .map(|AgentView { agent, wakes, .. }| match wakes {
-            true => Check::ok(harness.name(), format!("messages wake the idle agent {agent}")),
+            true => {
+                DoctorCheck::ok(harness.name(), format!("messages wake the idle agent {agent}"))
+            }
             false => {
                 let message = format!("messages cannot wake the idle agent {agent}");
-                Check::warn(harness.name(), message, &next).coded("wake_not_live")
+                DoctorCheck::warn(harness.name(), message, &next).coded("wake_not_live")
             }
         })
         .collect()

@@ -8,38 +8,39 @@ use std::path::Path;
 use messaging_ipc::shapes::{DaemonStatus, RelayState};
 use messaging_runtime::hosting::Hosting;
 
-use super::Check;
+use super::DoctorCheck;
 use crate::commands::config::ConfigFile;
 use crate::commands::daemon::logout;
-use crate::commands::daemon::service::Service;
+use crate::commands::daemon::service::DaemonUserService;
 use crate::commands::setup::path_of;
 use crate::commands::team::host::probe;
-use crate::context::Context;
+use crate::context::CliContext;
 
 const HOST_AGAIN: &str = "run `messaging team host`, with the same address as before.";
 
 /// Returns the checks that apply here. `status` is the daemon's, if it runs.
 pub(super) async fn all(
-    context: &Context,
+    context: &CliContext,
     home: &Path,
     status: Option<&DaemonStatus>,
-) -> Vec<Check> {
+) -> Vec<DoctorCheck> {
     let setting = |path: &[&str]| ConfigFile::read(home).ok()?.get(path).ok()?;
     let is_cut_off = status.is_some_and(|status| {
         status.relay.url.is_some() && status.relay.state != RelayState::Connected
     });
-    let service = Service::of(context, None)
+    let service = DaemonUserService::of(context, None)
         .ok()
         .and_then(|service| Some((service.installed().ok()??, service)));
 
     let mut checks = Vec::new();
     checks.extend(
         shared_home(home)
-            .map(|found| Check::warn("filesystem", found, LOCAL_HOME).coded("shared_home")),
+            .map(|found| DoctorCheck::warn("filesystem", found, LOCAL_HOME).coded("shared_home")),
     );
     checks.extend(service.as_ref().map(|(text, service)| installed(text, service)));
     checks.extend(logout::warning(context).map(|warning| {
-        Check::warn("service", warning, "run `loginctl enable-linger`.").coded("ends_at_logout")
+        DoctorCheck::warn("service", warning, "run `loginctl enable-linger`.")
+            .coded("ends_at_logout")
     }));
 
     let relay = status.and_then(|status| status.relay.url.as_ref());
@@ -47,14 +48,14 @@ pub(super) async fn all(
         Some(hosting) if status.is_some() => checks.push(hosted(home, &hosting).await),
         Some(_) => {}
         None if Hosting::is_damaged(home) => checks.push(
-            Check::fail("host", "relay/host.json cannot be read, so the relay does not start", HOST_AGAIN)
+            DoctorCheck::fail("host", "relay/host.json cannot be read, so the relay does not start", HOST_AGAIN)
                 .coded("host_damaged"),
         ),
         None if is_cut_off && Hosting::stopped(home, relay).is_some() => checks.push(
-            Check::fail("host", "this computer has stopped hosting the relay", "run `messaging team host`.")
+            DoctorCheck::fail("host", "this computer has stopped hosting the relay", "run `messaging team host`.")
                 .coded("host_stopped"),
         ),
-        None if is_cut_off && setting(&["relayKey"]).is_some() => checks.push(Check::warn(
+        None if is_cut_off && setting(&["relayKey"]).is_some() => checks.push(DoctorCheck::warn(
             "host",
             "if the relay gives no answer, its computer may be asleep, or its address may have changed",
             format!("ask its host to run `messaging doctor`. Your messages wait in the outbox. If this is the host, restored from a backup, {HOST_AGAIN}"),
@@ -65,14 +66,14 @@ pub(super) async fn all(
     if cfg!(target_os = "macos") && is_cut_off && service.is_some() {
         let message =
             "macOS 15 and later keep a launchd agent off the local network until you allow it";
-        checks.push(Check::warn(
+        checks.push(DoctorCheck::warn(
             "network",
             message,
             "see System Settings > Privacy & Security > Local Network.",
         ));
     }
     if cfg!(target_os = "macos") && setting(&["notify", "desktop"]) == Some(true.into()) {
-        checks.push(Check::ok(
+        checks.push(DoctorCheck::ok(
             "notifications",
             "on; macOS shows them only if Script Editor may notify",
         ));
@@ -80,26 +81,26 @@ pub(super) async fn all(
     checks
 }
 
-fn installed(text: &str, service: &Service) -> Check {
+fn installed(text: &str, service: &DaemonUserService) -> DoctorCheck {
     let file = path_of(&service.file);
     if service.names_this_program(text) {
-        return Check::ok("service", file);
+        return DoctorCheck::ok("service", file);
     }
     let message = format!(
         "{file} does not start {}; its path may not survive an upgrade",
         path_of(&service.program)
     );
-    Check::warn("service", message, "run `messaging init` again.").coded("service_outdated")
+    DoctorCheck::warn("service", message, "run `messaging init` again.").coded("service_outdated")
 }
 
 /// Checks that the hosted relay is listening and that this computer still has its address.
-async fn hosted(home: &Path, hosting: &Hosting) -> Check {
+async fn hosted(home: &Path, hosting: &Hosting) -> DoctorCheck {
     let listen = hosting.listen;
     if TcpListener::bind((listen.ip(), 0))
         .is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
     {
         let next = "reconnect to that network, or run `messaging team host --address NEW`.";
-        return Check::fail(
+        return DoctorCheck::fail(
             "host",
             format!("this computer no longer has the address {}", listen.ip()),
             next,
@@ -109,11 +110,11 @@ async fn hosted(home: &Path, hosting: &Hosting) -> Check {
     match TcpListener::bind(listen) {
         Err(_) => match probe::problem(home, hosting).await {
             Some(problem) => {
-                Check::warn("host", problem, probe::REMEDY).coded("address_unreachable")
+                DoctorCheck::warn("host", problem, probe::REMEDY).coded("address_unreachable")
             }
-            None => Check::ok("host", format!("the relay listens on {listen}")),
+            None => DoctorCheck::ok("host", format!("the relay listens on {listen}")),
         },
-        Ok(_) => Check::fail(
+        Ok(_) => DoctorCheck::fail(
             "host",
             "the hosted relay is not running",
             format!("see {}.", path_of(&Hosting::log(home))),

@@ -9,15 +9,15 @@ use messaging_ipc::shapes::{
     Binding, DaemonAlarm, DaemonState, DeviceStatus, DirectoryHealth, RelayState,
 };
 
-use super::Check;
+use super::DoctorCheck;
 use crate::commands::status::{
-    ADD_AN_ADMIN, ONLY_ADMIN, Overview, PERSONAL, RECOVERING, cause_now, counted,
+    ADD_AN_ADMIN, ONLY_ADMIN, PERSONAL, RECOVERING, StatusCommandData, cause_now, counted,
 };
 use crate::render::{since, when};
-use crate::screen::Screen;
+use crate::screen::OutputSettings;
 
 /// Runs all checks on a daemon of this version.
-pub(super) fn all(overview: &Overview, screen: &Screen) -> Vec<Check> {
+pub(super) fn all(overview: &StatusCommandData, screen: &OutputSettings) -> Vec<DoctorCheck> {
     let Some(device) = &overview.device else {
         // If the database is unreadable, no other status is available.
         return vec![store(overview)];
@@ -43,28 +43,30 @@ pub(super) fn all(overview: &Overview, screen: &Screen) -> Vec<Check> {
     checks
 }
 
-fn state(overview: &Overview) -> Check {
+fn state(overview: &StatusCommandData) -> DoctorCheck {
     match overview.status.state {
-        DaemonState::Running => Check::ok("state", "running"),
+        DaemonState::Running => DoctorCheck::ok("state", "running"),
         DaemonState::Starting => {
-            Check::warn("state", "still starting", "wait a moment, then run this again.")
+            DoctorCheck::warn("state", "still starting", "wait a moment, then run this again.")
         }
-        DaemonState::Stopping => {
-            Check::warn("state", "stopping", "run `messaging daemon start` after it has stopped.")
-        }
+        DaemonState::Stopping => DoctorCheck::warn(
+            "state",
+            "stopping",
+            "run `messaging daemon start` after it has stopped.",
+        ),
     }
 }
 
-fn store(overview: &Overview) -> Check {
+fn store(overview: &StatusCommandData) -> DoctorCheck {
     if overview.status.damaged.is_some() {
         let next = "run `messaging daemon stop`, then `messaging daemon repair`.";
-        return Check::fail("store", "the database is damaged", next).coded("store_damaged");
+        return DoctorCheck::fail("store", "the database is damaged", next).coded("store_damaged");
     }
     let schema = overview.health.store_schema;
     if schema == u64::from(LAYOUT.schema) {
-        Check::ok("store", format!("in use, schema {schema}"))
+        DoctorCheck::ok("store", format!("in use, schema {schema}"))
     } else {
-        Check::fail(
+        DoctorCheck::fail(
             "store",
             format!("schema {schema} is from another version"),
             "run `messaging daemon restart`.",
@@ -72,24 +74,26 @@ fn store(overview: &Overview) -> Check {
     }
 }
 
-fn identity(overview: &Overview, binding: Binding) -> Check {
+fn identity(overview: &StatusCommandData, binding: Binding) -> DoctorCheck {
     if overview.is_in_directory() {
         return account(overview, binding);
     }
     match (&overview.status.identity, binding) {
-        (_, Binding::Removed) => Check::fail(
+        (_, Binding::Removed) => DoctorCheck::fail(
             "identity",
             "this device was removed",
             "run `messaging team leave`, which archives the team, and join again with a new invite.",
         ),
-        (Some(identity), _) => Check::ok("identity", overview.place(identity)),
-        (None, _) if keys_are_missing(overview) => {
-            Check::warn("identity", "unknown, because the keys are missing", alarm_remedy(overview))
-        }
+        (Some(identity), _) => DoctorCheck::ok("identity", overview.place(identity)),
+        (None, _) if keys_are_missing(overview) => DoctorCheck::warn(
+            "identity",
+            "unknown, because the keys are missing",
+            alarm_remedy(overview),
+        ),
         (None, _) if overview.lacks_database() => {
-            Check::warn("identity", RECOVERING, "see the relay check.").coded("recovering")
+            DoctorCheck::warn("identity", RECOVERING, "see the relay check.").coded("recovering")
         }
-        (None, _) => Check::warn(
+        (None, _) => DoctorCheck::warn(
             "identity",
             "this device has not joined a team or a key directory",
             "run `messaging init`, or `messaging login <directory>`.",
@@ -98,38 +102,38 @@ fn identity(overview: &Overview, binding: Binding) -> Check {
 }
 
 /// Checks this device's membership in its person's account.
-fn account(overview: &Overview, binding: Binding) -> Check {
+fn account(overview: &StatusCommandData, binding: Binding) -> DoctorCheck {
     let id = "identity";
     match (&overview.status.identity, binding) {
-        (_, Binding::Removed) => Check::fail(
+        (_, Binding::Removed) => DoctorCheck::fail(
             id,
             "this device was removed from its account",
             "run `messaging login` with another home (--home); this one can still be read.",
         )
         .coded("removed"),
-        (_, Binding::Replace) => Check::warn(
+        (_, Binding::Replace) => DoctorCheck::warn(
             id,
             "this device's key replacement is unfinished",
             "run `messaging replace` to resume.",
         )
         .coded("replace"),
         _ if keys_are_missing(overview) => {
-            Check::warn(id, "unknown, because the keys are missing", alarm_remedy(overview))
+            DoctorCheck::warn(id, "unknown, because the keys are missing", alarm_remedy(overview))
         }
-        (_, Binding::AttestDue) => Check::warn(
+        (_, Binding::AttestDue) => DoctorCheck::warn(
             id,
             "this device must sign in again: its last sign-in is 30 days old, or near the directory's limit",
             "run `messaging login`.",
         )
         .coded("attest_due"),
-        (Some(identity), _) => Check::ok(id, overview.place(identity)),
-        (None, Binding::Bound) => Check::warn(
+        (Some(identity), _) => DoctorCheck::ok(id, overview.place(identity)),
+        (None, Binding::Bound) => DoctorCheck::warn(
             id,
             "signed in, but this device's keys are not in the directory yet",
             "wait a minute, then run this again.",
         ),
         (None, Binding::None) => {
-            Check::warn(id, "this device is not signed in", "run `messaging login`.")
+            DoctorCheck::warn(id, "this device is not signed in", "run `messaging login`.")
         }
     }
 }
@@ -139,17 +143,17 @@ fn directory(
     health: DirectoryHealth,
     is_unchecked: bool,
     device: &DeviceStatus,
-    screen: &Screen,
-) -> Check {
+    screen: &OutputSettings,
+) -> DoctorCheck {
     let id = "directory";
     let epoch = device.head.as_ref().map(|head| format!(", epoch of {}", when(screen, head.ts)));
     if epoch.is_none() && health == DirectoryHealth::Ok {
-        return Check::ok(id, "not fetched yet");
+        return DoctorCheck::ok(id, "not fetched yet");
     }
     let epoch = epoch.unwrap_or_default();
     match health {
-        DirectoryHealth::Ok => Check::ok(id, format!("checked{epoch}")),
-        DirectoryHealth::Unavailable => Check::warn(
+        DirectoryHealth::Ok => DoctorCheck::ok(id, format!("checked{epoch}")),
+        DirectoryHealth::Unavailable => DoctorCheck::warn(
             id,
             match is_unchecked {
                 true => format!("unreachable for two hours{epoch}"),
@@ -158,9 +162,8 @@ fn directory(
             "see the relay check above; if the relay is fine, contact the directory's operator.",
         )
         .coded("directory_unavailable"),
-        DirectoryHealth::Alarm => {
-            Check::fail(id, TWO_HISTORIES, AFTER_TWO_HISTORIES).coded("directory_inconsistent")
-        }
+        DirectoryHealth::Alarm => DoctorCheck::fail(id, TWO_HISTORIES, AFTER_TWO_HISTORIES)
+            .coded("directory_inconsistent"),
     }
 }
 
@@ -168,22 +171,22 @@ const TWO_HISTORIES: &str = "the directory showed two different histories";
 const AFTER_TWO_HISTORIES: &str = "contact the directory's operator, and confirm new devices with their owners through another channel; the alarm \
  clears only in a new home.";
 
-fn keys_are_missing(overview: &Overview) -> bool {
+fn keys_are_missing(overview: &StatusCommandData) -> bool {
     overview.status.alarm == Some(DaemonAlarm::KeysMissing)
 }
 
-fn alarm(overview: &Overview) -> Check {
+fn alarm(overview: &StatusCommandData) -> DoctorCheck {
     match overview.alarms().into_iter().next() {
-        None => Check::ok("alarm", "none"),
+        None => DoctorCheck::ok("alarm", "none"),
         // A damaged database and a duplicate instance each have their own check.
         Some(_) if overview.status.damaged.is_some() || overview.status.twin_since.is_some() => {
-            Check::ok("alarm", "see below")
+            DoctorCheck::ok("alarm", "see below")
         }
-        Some(alarm) => Check::fail("alarm", alarm, alarm_remedy(overview)),
+        Some(alarm) => DoctorCheck::fail("alarm", alarm, alarm_remedy(overview)),
     }
 }
 
-fn alarm_remedy(overview: &Overview) -> &'static str {
+fn alarm_remedy(overview: &StatusCommandData) -> &'static str {
     if overview.status.key_revoked.is_some() {
         return "ask the admin why. If this device is safe, run `messaging identity rotate-enc`.";
     }
@@ -213,18 +216,18 @@ const fn remedy_for(alarm: Option<DaemonAlarm>, in_directory: bool) -> &'static 
     }
 }
 
-fn relay(overview: &Overview, screen: &Screen) -> Check {
+fn relay(overview: &StatusCommandData, screen: &OutputSettings) -> DoctorCheck {
     let relay = &overview.status.relay;
     let Some(url) = &relay.url else {
         let none = if overview.status.is_personal() { PERSONAL } else { "none configured yet" };
-        return Check::ok("relay", none);
+        return DoctorCheck::ok("relay", none);
     };
     if overview.is_in_directory() && overview.device.as_ref().is_some_and(is_unsigned) {
-        return Check::ok("relay", format!("{url}, connects once this device is signed in"));
+        return DoctorCheck::ok("relay", format!("{url}, connects once this device is signed in"));
     }
     if keys_are_missing(overview) {
         let message = format!("{url}, cannot connect without this device's keys");
-        return Check::warn("relay", message, alarm_remedy(overview));
+        return DoctorCheck::warn("relay", message, alarm_remedy(overview));
     }
 
     let since = relay.since.map(|at| format!(", {}", since(screen, at))).unwrap_or_default();
@@ -236,15 +239,17 @@ fn relay(overview: &Overview, screen: &Screen) -> Check {
         && (relay.state != RelayState::Connected || cause == Cause::SignInLapsed)
     {
         let (code, meaning, next) = crate::remedy::explained(cause);
-        return Check::fail("relay", format!("{meaning}; the relay is {url}"), next).coded(code);
+        return DoctorCheck::fail("relay", format!("{meaning}; the relay is {url}"), next)
+            .coded(code);
     }
     if relay.state == RelayState::Connected && cause == Some(Cause::Behind) {
         let (code, meaning, next) = crate::remedy::explained(Cause::Behind);
-        return Check::warn("relay", format!("{meaning}; the relay is {url}"), next).coded(code);
+        return DoctorCheck::warn("relay", format!("{meaning}; the relay is {url}"), next)
+            .coded(code);
     }
 
     if let Some(delay) = overview.status.delay {
-        let check = if delay.stops_all() { Check::fail } else { Check::warn };
+        let check = if delay.stops_all() { DoctorCheck::fail } else { DoctorCheck::warn };
         let message = format!("messages wait, because {}; the relay is {url}", delay.meaning());
         return check("relay", message, crate::waiting::remedy(delay)).coded("messages_wait");
     }
@@ -254,12 +259,12 @@ fn relay(overview: &Overview, screen: &Screen) -> Check {
         None => "check the network and the relay; the daemon keeps retrying.",
     };
     match relay.state {
-        RelayState::Connected => Check::ok("relay", format!("connected to {url}{since}")),
+        RelayState::Connected => DoctorCheck::ok("relay", format!("connected to {url}{since}")),
         RelayState::Connecting => {
-            Check::warn("relay", format!("trying to reach {url}{since}{why}"), next)
+            DoctorCheck::warn("relay", format!("trying to reach {url}{since}{why}"), next)
         }
         RelayState::Offline => {
-            Check::fail("relay", format!("cannot reach {url}{since}{why}"), next)
+            DoctorCheck::fail("relay", format!("cannot reach {url}{since}{why}"), next)
         }
     }
 }
@@ -274,45 +279,46 @@ const STOP_THE_OTHER: &str =
     "find the other copy of this home and stop its daemon; then run `messaging daemon restart`.";
 
 /// Checks whether a duplicate instance of this home competes for the relay connection.
-fn twin(stands: bool) -> Check {
+fn twin(stands: bool) -> DoctorCheck {
     if stands {
-        Check::fail("twin", TWIN, STOP_THE_OTHER).coded("twin")
+        DoctorCheck::fail("twin", TWIN, STOP_THE_OTHER).coded("twin")
     } else {
-        Check::ok("twin", "no duplicate instance of this home was detected")
+        DoctorCheck::ok("twin", "no duplicate instance of this home was detected")
     }
 }
 
-fn team(overview: &Overview) -> Check {
+fn team(overview: &StatusCommandData) -> DoctorCheck {
     match &overview.status.team {
         Some(team) if team.only_admin.is_some() => {
-            Check::warn("team", ONLY_ADMIN, ADD_AN_ADMIN).coded("only_admin")
+            DoctorCheck::warn("team", ONLY_ADMIN, ADD_AN_ADMIN).coded("only_admin")
         }
-        Some(team) => {
-            Check::ok("team", format!("{}, entry {}", counted(team.members, "device"), team.seq))
-        }
-        None => Check::ok("team", "none"),
+        Some(team) => DoctorCheck::ok(
+            "team",
+            format!("{}, entry {}", counted(team.members, "device"), team.seq),
+        ),
+        None => DoctorCheck::ok("team", "none"),
     }
 }
 
-fn rotation(overview: &Overview) -> Check {
+fn rotation(overview: &StatusCommandData) -> DoctorCheck {
     let Some(rotation) = &overview.status.rotation else {
-        return Check::ok("key rotation", "not yet");
+        return DoctorCheck::ok("key rotation", "not yet");
     };
     if overview.status.is_personal() {
-        return Check::ok("key rotation", "not needed without a relay");
+        return DoctorCheck::ok("key rotation", "not needed without a relay");
     }
     let most = u64::try_from(RETAINED_KEYS).unwrap_or(u64::MAX);
     if rotation.retained >= most {
         let message = format!("{} old keys are kept, which is the maximum", rotation.retained);
-        return Check::fail("key rotation", message, "wait until the oldest key is erased.");
+        return DoctorCheck::fail("key rotation", message, "wait until the oldest key is erased.");
     }
     match rotation.days {
-        0 => Check::warn(
+        0 => DoctorCheck::warn(
             "key rotation",
             "off",
             "set identity.rotateEncDays in the settings, and restart the daemon.",
         ),
-        days => Check::ok(
+        days => DoctorCheck::ok(
             "key rotation",
             format!("every {days} days, {} kept", counted(rotation.retained, "replaced key")),
         ),
@@ -321,13 +327,13 @@ fn rotation(overview: &Overview) -> Check {
 
 #[cfg(test)]
 mod tests {
-    use super::super::State;
+    use super::super::DoctorCheckStatus;
     use super::*;
 
     #[test]
     fn a_twin_that_was_met_fails() {
-        assert_eq!(twin(true).state, State::Fail);
-        assert_eq!(twin(false).state, State::Ok);
+        assert_eq!(twin(true).state, DoctorCheckStatus::Fail);
+        assert_eq!(twin(false).state, DoctorCheckStatus::Ok);
     }
 
     #[test]

@@ -9,12 +9,12 @@ use messaging_tau_hub::spine::Health;
 use messaging_tau_hub::status::{State, Status};
 use messaging_tau_hub::{Error, Node, Variables};
 
-use super::Check;
+use super::DoctorCheck;
 
 const INIT: &str = "run `messaging tau init` again.";
 
 /// Runs the tau checks. There are none for a home without tau.
-pub(super) async fn all(home: &Path) -> Vec<Check> {
+pub(super) async fn all(home: &Path) -> Vec<DoctorCheck> {
     let mut checks = Vec::new();
     if let Err(error) = run(home, &mut checks).await {
         checks.push(failed("tau", error));
@@ -22,14 +22,14 @@ pub(super) async fn all(home: &Path) -> Vec<Check> {
     checks
 }
 
-async fn run(home: &Path, checks: &mut Vec<Check>) -> Result<(), Error> {
+async fn run(home: &Path, checks: &mut Vec<DoctorCheck>) -> Result<(), Error> {
     let Some(node) = Node::open(home, Variables::read())? else { return Ok(()) };
     if !node.settings()?.enabled {
-        checks.push(Check::ok("tau", "turned off"));
+        checks.push(DoctorCheck::ok("tau", "turned off"));
         return Ok(());
     }
     let Some(spine) = node.spine(None, None)? else {
-        checks.push(Check::warn(
+        checks.push(DoctorCheck::warn(
             "tau",
             "no spine is set up",
             "run `messaging tau init` with --spine and --token-file.",
@@ -38,7 +38,7 @@ async fn run(home: &Path, checks: &mut Vec<Check>) -> Result<(), Error> {
     };
     match spine.health().await {
         Ok(health) => {
-            checks.push(Check::ok(
+            checks.push(DoctorCheck::ok(
                 "tau_token",
                 format!("the spine of {} accepts it", health.address),
             ));
@@ -54,7 +54,7 @@ async fn run(home: &Path, checks: &mut Vec<Check>) -> Result<(), Error> {
 
 /// Checks the clock against the spine (the tau server), which refuses an envelope whose time is
 /// more than five minutes off.
-fn clock(health: &Health) -> Option<Check> {
+fn clock(health: &Health) -> Option<DoctorCheck> {
     let seconds = SystemTime::now()
         .duration_since(health.date?)
         .unwrap_or_else(|ahead| ahead.duration())
@@ -62,18 +62,20 @@ fn clock(health: &Health) -> Option<Check> {
     let text = format!("this device's clock is {seconds} s from the spine's");
     let next = "correct the clock that is wrong.";
     Some(match seconds {
-        0..60 => Check::ok("tau_clock", "it agrees with the spine's"),
-        60..=300 => Check::warn("tau_clock", text, next),
-        _ => Check::fail("tau_clock", text, next),
+        0..60 => DoctorCheck::ok("tau_clock", "it agrees with the spine's"),
+        60..=300 => DoctorCheck::warn("tau_clock", text, next),
+        _ => DoctorCheck::fail("tau_clock", text, next),
     })
 }
 
-async fn card(node: &Node, health: &Health) -> Result<Check, Error> {
+async fn card(node: &Node, health: &Health) -> Result<DoctorCheck, Error> {
     let card = messaging_tau_hub::card(node, &health.address).await?;
     let own = node.find_identity()?.ok_or_else(Node::not_set_up)?;
     Ok(match (card.sign_key, card.box_key) == (own.sign_key(), Some(own.box_key())) {
-        true => Check::ok("tau_card", format!("{} serves this device's keys", health.address)),
-        false => Check::fail(
+        true => {
+            DoctorCheck::ok("tau_card", format!("{} serves this device's keys", health.address))
+        }
+        false => DoctorCheck::fail(
             "tau_card",
             format!("{} serves other keys than this device's", health.address),
             INIT,
@@ -81,28 +83,29 @@ async fn card(node: &Node, health: &Health) -> Result<Check, Error> {
     })
 }
 
-fn link(status: &Status) -> Check {
+fn link(status: &Status) -> DoctorCheck {
     match (status.state, &status.last_error) {
-        (State::Stopped, _) => Check::fail(
+        (State::Stopped, _) => DoctorCheck::fail(
             "tau_link",
             "the hub is not running",
             "run `messaging daemon restart`, and see logs/tau.log in the home.",
         ),
-        (State::Failed, error) => Check::fail(
+        (State::Failed, error) => DoctorCheck::fail(
             "tau_link",
             format!("the hub has failed: {}", error.as_deref().unwrap_or_default()),
             INIT,
         ),
         (State::Polling, Some(error)) => {
-            Check::warn("tau_link", error, "wait: the hub keeps trying.")
+            DoctorCheck::warn("tau_link", error, "wait: the hub keeps trying.")
         }
         (State::Polling, None) if status.link == Some(Link::Poll) => {
-            Check::ok("tau_link", "the hub waits by long poll")
+            DoctorCheck::ok("tau_link", "the hub waits by long poll")
         }
-        (State::Polling, None) => Check::ok("tau_link", "the hub waits on the doorbell"),
+        (State::Polling, None) => DoctorCheck::ok("tau_link", "the hub waits on the doorbell"),
     }
 }
 
-fn failed(id: &'static str, error: Error) -> Check {
-    Check::fail(id, error.message, error.next.as_deref().unwrap_or(INIT)).coded(error.code.as_str())
+fn failed(id: &'static str, error: Error) -> DoctorCheck {
+    DoctorCheck::fail(id, error.message, error.next.as_deref().unwrap_or(INIT))
+        .coded(error.code.as_str())
 }

@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 use messaging_runtime::files;
 use sha2::{Digest as _, Sha256};
 
-use crate::fault::Fault;
+use crate::fault::CliError;
 
 /// The folder of an export.
 #[derive(Debug)]
-pub(super) struct Folder {
+pub(super) struct ExportFolder {
     path: PathBuf,
     is_new: bool,
     files: Vec<PathBuf>,
@@ -20,7 +20,7 @@ pub(super) struct Folder {
 
 /// A file that is being written.
 #[derive(Debug)]
-pub(super) struct File {
+pub(super) struct ExportFileWriter {
     name: &'static str,
     file: BufWriter<fs::File>,
     hash: Sha256,
@@ -29,21 +29,21 @@ pub(super) struct File {
 
 /// A finished file, as the manifest lists it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Listed {
+pub(super) struct ExportManifestEntry {
     pub(super) name: &'static str,
     pub(super) bytes: u64,
     /// SHA-256, hexadecimal.
     pub(super) sha256: String,
 }
 
-impl Folder {
+impl ExportFolder {
     /// Opens the folder at `path`, creating it if needed.
-    pub(super) fn open(path: &Path) -> Result<Self, Fault> {
+    pub(super) fn open(path: &Path) -> Result<Self, CliError> {
         let is_new = match files::create_private_folder(path) {
             Ok(()) => true,
             Err(error) if error.kind() == ErrorKind::AlreadyExists && path.is_dir() => false,
             Err(_) => {
-                return Err(Fault::usage(
+                return Err(CliError::usage(
                     "the export folder cannot be created",
                     "choose another folder with --to.",
                 ));
@@ -55,12 +55,12 @@ impl Folder {
     /// Creates a new file in the folder.
     ///
     /// Errors: `invalid_request` if the file already exists.
-    pub(super) fn file(&mut self, name: &'static str) -> Result<File, Fault> {
+    pub(super) fn file(&mut self, name: &'static str) -> Result<ExportFileWriter, CliError> {
         let path = self.path.join(name);
         let file = match files::create_new(&path) {
             Ok(file) => file,
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
-                return Err(Fault::usage(
+                return Err(CliError::usage(
                     format!("{name} already exists and will not be overwritten"),
                     "choose another folder with --to, or move the file.",
                 ));
@@ -68,11 +68,11 @@ impl Folder {
             Err(_) => return Err(unwritable()),
         };
         self.files.push(path);
-        Ok(File { name, file: BufWriter::new(file), hash: Sha256::new(), bytes: 0 })
+        Ok(ExportFileWriter { name, file: BufWriter::new(file), hash: Sha256::new(), bytes: 0 })
     }
 
     /// Marks the export as complete, so that its files are not deleted on drop.
-    pub(super) fn keep(mut self) -> Result<(), Fault> {
+    pub(super) fn keep(mut self) -> Result<(), CliError> {
         files::sync(&self.path).map_err(|_| unwritable())?;
         self.files.clear();
         self.is_new = false;
@@ -80,7 +80,7 @@ impl Folder {
     }
 }
 
-impl Drop for Folder {
+impl Drop for ExportFolder {
     fn drop(&mut self) {
         for path in &self.files {
             // Ignore errors: the export has already been reported as failed.
@@ -92,25 +92,25 @@ impl Drop for Folder {
     }
 }
 
-impl File {
+impl ExportFileWriter {
     /// Appends bytes to the file.
-    pub(super) fn write(&mut self, bytes: &[u8]) -> Result<(), Fault> {
+    pub(super) fn write(&mut self, bytes: &[u8]) -> Result<(), CliError> {
         self.hash.update(bytes);
         self.bytes += bytes.len() as u64;
         self.file.write_all(bytes).map_err(|_| unwritable())
     }
 
     /// Flushes and syncs the file, and returns its size and hash.
-    pub(super) fn end(self) -> Result<Listed, Fault> {
+    pub(super) fn end(self) -> Result<ExportManifestEntry, CliError> {
         let file = self.file.into_inner().map_err(|_| unwritable())?;
         file.sync_all().map_err(|_| unwritable())?;
         let sha256 = self.hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
-        Ok(Listed { name: self.name, bytes: self.bytes, sha256 })
+        Ok(ExportManifestEntry { name: self.name, bytes: self.bytes, sha256 })
     }
 }
 
-fn unwritable() -> Fault {
-    Fault::local("the export could not be written", "check the free disk space.")
+fn unwritable() -> CliError {
+    CliError::local("the export could not be written", "check the free disk space.")
 }
 
 #[cfg(test)]
@@ -124,7 +124,7 @@ mod tests {
     fn a_file_is_private_and_its_hash_is_that_of_its_bytes() {
         let home = tempfile::tempdir().unwrap();
         let path = home.path().join("out");
-        let mut folder = Folder::open(&path).unwrap();
+        let mut folder = ExportFolder::open(&path).unwrap();
         let mut file = folder.file("messages.jsonl").unwrap();
         file.write(b"a").unwrap();
         file.write(b"bc").unwrap();
@@ -144,7 +144,7 @@ mod tests {
     fn nothing_is_written_over_and_a_failure_leaves_nothing() {
         let home = tempfile::tempdir().unwrap();
         fs::write(home.path().join("manifest.json"), "mine").unwrap();
-        let mut folder = Folder::open(home.path()).unwrap();
+        let mut folder = ExportFolder::open(home.path()).unwrap();
         folder.file("messages.jsonl").unwrap();
         let fault = folder.file("manifest.json").unwrap_err();
         assert!(fault.message.contains("manifest.json"));
@@ -154,7 +154,7 @@ mod tests {
         assert_eq!(left, ["manifest.json"]);
         assert_eq!(fs::read(home.path().join("manifest.json")).unwrap(), b"mine");
         let new = home.path().join("new");
-        drop(Folder::open(&new).unwrap());
+        drop(ExportFolder::open(&new).unwrap());
         assert!(!new.exists());
     }
 }

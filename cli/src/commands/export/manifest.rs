@@ -4,13 +4,13 @@ use messaging_core::time::Ms;
 use messaging_ipc::results::archive::Held;
 use serde_json::{Value, json};
 
-use super::folder::{File, Listed};
-use crate::fault::Fault;
+use super::folder::{ExportFileWriter, ExportManifestEntry};
+use crate::fault::CliError;
 use crate::render::{self, stamp};
 
 /// The content of `manifest.json`.
 #[derive(Clone, Debug)]
-pub(super) struct Manifest {
+pub(super) struct ExportManifest {
     format: &'static str,
     at: Ms,
     machine: Option<String>,
@@ -19,10 +19,10 @@ pub(super) struct Manifest {
     pub(super) messages: u64,
     /// The number of messages whose text was not stored.
     pub(super) without_text: u64,
-    pub(super) files: Vec<Listed>,
+    pub(super) files: Vec<ExportManifestEntry>,
 }
 
-impl Manifest {
+impl ExportManifest {
     pub(super) fn new(format: &'static str, at: Ms, machine: Option<String>) -> Self {
         Self {
             format,
@@ -70,7 +70,7 @@ impl Manifest {
     }
 
     /// Writes the manifest to its file.
-    pub(super) fn write(&self, mut file: File) -> Result<(), Fault> {
+    pub(super) fn write(&self, mut file: ExportFileWriter) -> Result<(), CliError> {
         file.write((render::json(&self.json(), true) + "\n").as_bytes())?;
         file.end().map(drop)
     }

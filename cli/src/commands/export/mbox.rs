@@ -12,29 +12,29 @@ use messaging_ipc::shapes::{Content, Direction};
 use serde_json::{Map, Value};
 
 use super::at;
-use crate::fault::Fault;
+use crate::fault::CliError;
 
 /// A formatter of mbox messages.
 #[derive(Debug)]
-pub(super) struct Writer {
+pub(super) struct MboxFormatter {
     /// This device, as `person@label`.
     me: String,
 }
 
 /// One part of a message.
-struct Piece {
+struct MboxMessagePart {
     kind: String,
     name: Option<String>,
     bytes: Vec<u8>,
 }
 
-impl Writer {
+impl MboxFormatter {
     pub(super) fn new(me: String) -> Self {
         Self { me }
     }
 
     /// Formats one message, including its mbox separator line.
-    pub(super) fn message(&self, names: &Names, entry: &Held) -> Result<String, Fault> {
+    pub(super) fn message(&self, names: &Names, entry: &Held) -> Result<String, CliError> {
         let time = at(entry);
         let mut out = format!("From messaging@localhost {}\n", date(time, "%a %b %e %H:%M:%S %Y"));
         let mut header = |name: &str, value: &str| {
@@ -82,7 +82,7 @@ impl Writer {
                 let bytes = line.text.as_untrusted().as_bytes().to_vec();
                 (
                     line.id,
-                    [Piece { kind: TEXT.to_owned(), name: None, bytes }]
+                    [MboxMessagePart { kind: TEXT.to_owned(), name: None, bytes }]
                         .into_iter()
                         .chain(line.files.iter().map(named))
                         .collect(),
@@ -117,11 +117,11 @@ impl Writer {
     }
 }
 
-fn named(file: &StoredFile) -> Piece {
-    Piece { kind: TEXT.to_owned(), name: None, bytes: super::named(file).into_bytes() }
+fn named(file: &StoredFile) -> MboxMessagePart {
+    MboxMessagePart { kind: TEXT.to_owned(), name: None, bytes: super::named(file).into_bytes() }
 }
 
-fn pieces(mail: &HeldMail) -> Result<Vec<Piece>, Fault> {
+fn pieces(mail: &HeldMail) -> Result<Vec<MboxMessagePart>, CliError> {
     let mut pieces = Vec::new();
     for (content, part) in mail.message.iter().flat_map(|message| message.parts()) {
         if let Some(file) = StoredFile::of_part(part) {
@@ -130,17 +130,17 @@ fn pieces(mail: &HeldMail) -> Result<Vec<Piece>, Fault> {
         }
         let (default, bytes) = match content {
             Content::Text(text) => (TEXT, text.as_bytes().to_vec()),
-            Content::Raw(raw) => (BYTES, b64::decode_standard(raw).map_err(Fault::from)?),
+            Content::Raw(raw) => (BYTES, b64::decode_standard(raw).map_err(CliError::from)?),
             Content::Url(url) => ("text/uri-list", url.as_bytes().to_vec()),
             Content::Data(data) => ("application/json", data.to_string().into_bytes()),
         };
         let is_raw = matches!(content, Content::Raw(_));
         let kind = if is_raw { media_type(part).unwrap_or(default) } else { default };
         let name = text_of(part, "filename").map(ToOwned::to_owned);
-        pieces.push(Piece { kind: kind.to_owned(), name, bytes });
+        pieces.push(MboxMessagePart { kind: kind.to_owned(), name, bytes });
     }
     if pieces.is_empty() {
-        pieces.push(Piece { kind: TEXT.to_owned(), name: None, bytes: Vec::new() });
+        pieces.push(MboxMessagePart { kind: TEXT.to_owned(), name: None, bytes: Vec::new() });
     }
     Ok(pieces)
 }
@@ -181,7 +181,7 @@ fn word(text: &str) -> String {
     format!("=?utf-8?B?{}?=", b64::encode_standard(cut.as_bytes()))
 }
 
-fn subject(pieces: &[Piece]) -> String {
+fn subject(pieces: &[MboxMessagePart]) -> String {
     let text = pieces.first().filter(|piece| piece.kind == TEXT);
     let text = text.and_then(|piece| str::from_utf8(&piece.bytes).ok()).unwrap_or_default();
     word(text.lines().next().unwrap_or_default())
@@ -229,7 +229,7 @@ mod tests {
         let text = "From me\nFrom: evil\n\n--=_01ARZ3NDEKTSV4RRFFQ69G5FAV\nX: y\r\n\u{0}🌱";
         let parts = json!([{"text": text}, {"raw": "AAEC/w==", "filename": "a\nEvil: yes", "mediaType": "a/b\nEvil: yes"},
             {"raw": "AAEC", "mediaType": "image/png"}]);
-        let written = Writer::new("alice@laptop".to_owned())
+        let written = MboxFormatter::new("alice@laptop".to_owned())
             .message(&Names::default(), &held(parts))
             .unwrap();
         assert!(!written.contains("\nEvil"), "{written}");

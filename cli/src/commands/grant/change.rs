@@ -7,19 +7,19 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::{ListGrants, SetGrant, Subject};
 use messaging_ipc::shapes::{Ask, GrantView};
 
-use crate::address::Recipient;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::{Report, line};
+use crate::address::CliRecipient;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::{CliOutput, line};
 
 /// Reads the current grant for `whom`, applies `change`, previews the result, asks for
 /// confirmation, and sets it.
 pub(super) async fn change(
-    context: &Context,
+    context: &CliContext,
     whom: &str,
     change: impl FnOnce(&mut SetGrant),
-) -> Result<Report, Fault> {
-    let whom = Recipient::parse(whom)?;
+) -> Result<CliOutput, CliError> {
+    let whom = CliRecipient::parse(whom)?;
     let link = context.connect().await?;
     let subject = whom.subject(&link).await?;
     let list = ListGrants { subject: Some(subject.clone()) };
@@ -31,18 +31,18 @@ pub(super) async fn change(
 
 /// Previews a grant, asks for confirmation, and sets it.
 pub(super) async fn set(
-    context: &Context,
-    link: &Link<'_>,
+    context: &CliContext,
+    link: &DaemonLink<'_>,
     grant: SetGrant,
-) -> Result<Report, Fault> {
+) -> Result<CliOutput, CliError> {
     let preview = link.call::<call::GrantSetPreview>(&grant).await?;
     if !context.confirm(&preview.sentence).await? {
-        return Ok(Report::declined());
+        return Ok(CliOutput::declined());
     }
     let set = link.call::<call::GrantSet>(&grant).await?;
     // Print the preview sentence only with --yes. Otherwise the prompt has already shown it.
     let text = if context.globals.yes { line(&preview.sentence) } else { "done".to_owned() };
-    Ok(Report::of(&set, text + "\n"))
+    Ok(CliOutput::of(&set, text + "\n"))
 }
 
 /// Copies the current grant's levels into a new grant. Omits expired trust, and levels that this

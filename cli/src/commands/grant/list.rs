@@ -8,11 +8,11 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::ListGrants;
 use messaging_ipc::shapes::{AgentMail, Ask, ChatLevel, GrantSubject, GrantView};
 
-use crate::address::Recipient;
+use crate::address::CliRecipient;
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Cell, Report, Table, date, when};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, OutputTable, TableCell, date, when};
 
 /// List the permissions that you have granted, newest first
 ///
@@ -27,22 +27,22 @@ use crate::render::{Cell, Report, Table, date, when};
 /// See also: messaging grant review, messaging grant set
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct List {
+pub(crate) struct GrantListArgs {
     /// Show only grants for this person or channel
     #[arg(value_name = "SUBJECT", add = ArgValueCompleter::new(complete::rooms))]
     subject: Option<String>,
 }
 
-impl List {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let whom = self.subject.as_deref().map(Recipient::parse).transpose()?;
+impl GrantListArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let whom = self.subject.as_deref().map(CliRecipient::parse).transpose()?;
         let link = context.connect().await?;
         let subject = match whom {
             Some(whom) => Some(whom.subject(&link).await?),
             None => None,
         };
         let grants = link.call::<call::GrantList>(&ListGrants { subject }).await?;
-        let mut table = Table::new(
+        let mut table = OutputTable::new(
             &["SUBJECT", "CHAT", "AGENT CHAT", "REQUESTS", "TRUST", "SET"],
             "No grants. By default in a team, chat messages are accepted and requests wait for your approval.",
         );
@@ -50,7 +50,7 @@ impl List {
         for grant in &grants.grants {
             table.row(row(context, &names, grant));
         }
-        let report = Report::of(&grants, table.render(&context.screen));
+        let report = CliOutput::of(&grants, table.render(&context.screen));
         let leaves_open = |grant: &GrantView| {
             let lines = grant.chat.is_none() && grant.discoverable.is_none();
             let is_blocked = matches!(grant.chat, Some(ChatLevel::Blocked));
@@ -66,8 +66,8 @@ impl List {
     }
 }
 
-fn row(context: &Context, names: &Names, grant: &GrantView) -> [Cell; 6] {
-    let levels = Levels {
+fn row(context: &CliContext, names: &Names, grant: &GrantView) -> [TableCell; 6] {
+    let levels = GrantLevels {
         chat: grant.chat,
         agent_mail: grant.agent_mail,
         ask: grant.ask,
@@ -75,12 +75,12 @@ fn row(context: &Context, names: &Names, grant: &GrantView) -> [Cell; 6] {
         discoverable: grant.discoverable,
     };
     let [lines, agents, requests, trust] = levels.cells(context.screen.now);
-    let set = Cell::new(when(&context.screen, grant.ts));
-    [Cell::new(subject(names, &grant.subject)), lines, agents, requests, trust, set]
+    let set = TableCell::new(when(&context.screen, grant.ts));
+    [TableCell::new(subject(names, &grant.subject)), lines, agents, requests, trust, set]
 }
 
 /// The levels of a current or lapsed grant.
-pub(super) struct Levels {
+pub(super) struct GrantLevels {
     pub(super) chat: Option<ChatLevel>,
     pub(super) agent_mail: Option<AgentMail>,
     pub(super) ask: Option<Ask>,
@@ -88,12 +88,12 @@ pub(super) struct Levels {
     pub(super) discoverable: Option<bool>,
 }
 
-impl Levels {
+impl GrantLevels {
     /// Returns the cells for chat, agent chat, requests, and trust as of `now`.
-    pub(super) fn cells(&self, now: Ms) -> [Cell; 4] {
+    pub(super) fn cells(&self, now: Ms) -> [TableCell; 4] {
         if matches!(self.chat, Some(ChatLevel::Blocked)) {
             // A block overrides all other levels, which apply again after an unblock.
-            return ["blocked", "blocked", "refused", "off"].map(Cell::new);
+            return ["blocked", "blocked", "refused", "off"].map(TableCell::new);
         }
         let lines = match (self.discoverable, self.chat) {
             (Some(true), _) => "can find you",
@@ -101,19 +101,19 @@ impl Levels {
             (None, chat) => chat.map_or("default", chat_word),
         };
         [
-            Cell::new(lines),
-            Cell::new(match self.agent_mail {
+            TableCell::new(lines),
+            TableCell::new(match self.agent_mail {
                 None => "default",
                 Some(AgentMail::Open) => "open",
                 Some(AgentMail::Blocked) => "blocked",
             }),
-            Cell::new(match self.ask {
+            TableCell::new(match self.ask {
                 None => "default",
                 Some(Ask::Open) => "run without approval",
                 Some(Ask::Request) => "need your approval",
                 Some(Ask::No) => "refused",
             }),
-            Cell::new(match self.trusted_until {
+            TableCell::new(match self.trusted_until {
                 None => "off".to_owned(),
                 Some(at) if at <= now => format!("ended {}", date(at)),
                 Some(at) => format!("until {}", date(at)),
@@ -143,20 +143,20 @@ pub(super) fn subject(names: &Names, subject: &GrantSubject) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::screen::Screen;
+    use crate::screen::OutputSettings;
 
     #[test]
     fn a_block_is_shown_as_what_it_refuses() {
-        let levels = Levels {
+        let levels = GrantLevels {
             chat: Some(ChatLevel::Blocked),
             agent_mail: None,
             ask: Some(Ask::Open),
             trusted_until: Some(Ms(2_000)),
             discoverable: None,
         };
-        let mut table = Table::new(&["CHAT", "AGENT CHAT", "REQUESTS", "TRUST"], "");
+        let mut table = OutputTable::new(&["CHAT", "AGENT CHAT", "REQUESTS", "TRUST"], "");
         table.row(levels.cells(Ms(1_000)));
-        let text = table.render(&Screen::terminal());
+        let text = table.render(&OutputSettings::terminal());
         let shown: Vec<&str> = text.lines().last().unwrap().split_whitespace().collect();
         assert_eq!(shown, ["blocked", "blocked", "refused", "off"]);
     }

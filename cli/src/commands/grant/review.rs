@@ -5,10 +5,10 @@ use messaging_actions::names::Names;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::ListGrants;
 
-use super::list::{Levels, subject};
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Cell, Report, Table, when};
+use super::list::{GrantLevels, subject};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, OutputTable, TableCell, when};
 
 /// List the permissions that have lapsed
 ///
@@ -22,19 +22,19 @@ use crate::render::{Cell, Report, Table, when};
 /// See also: messaging grant set, messaging grant list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Review {}
+pub(crate) struct GrantReviewArgs {}
 
-impl Review {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl GrantReviewArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let grants = link.call::<call::GrantList>(&ListGrants { subject: None }).await?;
-        let mut table = Table::new(
+        let mut table = OutputTable::new(
             &["SUBJECT", "CHAT", "AGENT CHAT", "REQUESTS", "TRUST", "LAPSED"],
             "Nothing to review.",
         );
         let names = Names::of(&link, &grants.review).await;
         for item in &grants.review {
-            let levels = Levels {
+            let levels = GrantLevels {
                 chat: item.chat,
                 agent_mail: item.agent_mail,
                 ask: item.ask,
@@ -42,9 +42,9 @@ impl Review {
                 discoverable: item.discoverable,
             };
             let [lines, agents, requests, trust] = levels.cells(context.screen.now);
-            let lapsed = Cell::new(when(&context.screen, item.lapsed_at));
+            let lapsed = TableCell::new(when(&context.screen, item.lapsed_at));
             table.row([
-                Cell::new(subject(&names, &item.subject)),
+                TableCell::new(subject(&names, &item.subject)),
                 lines,
                 agents,
                 requests,
@@ -52,6 +52,6 @@ impl Review {
                 lapsed,
             ]);
         }
-        Ok(Report::of(&grants, table.render(&context.screen)))
+        Ok(CliOutput::of(&grants, table.render(&context.screen)))
     }
 }

@@ -8,10 +8,10 @@ use messaging_ipc::shapes::{AgentMail, Ask, ChatLevel};
 
 use super::change;
 use crate::complete;
-use crate::context::Context;
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Allow or refuse messages from a person or a channel's members
 ///
@@ -28,19 +28,19 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 #[group(id = "levels", required = true, multiple = true, args = ["chat", "agent_mail", "ask", "trust", "trusted_until"])]
-pub(crate) struct Set {
+pub(crate) struct GrantSetArgs {
     /// Person, or '#<channel>'
     #[arg(value_name = "SUBJECT", add = ArgValueCompleter::new(complete::rooms))]
     subject: String,
     /// Set the level for the person's own chat messages (not for channels)
     #[arg(long, value_name = "LEVEL")]
-    chat: Option<Chat>,
+    chat: Option<ChatGrantArg>,
     /// Set the level for chat messages from their agents
     #[arg(long, value_name = "LEVEL")]
-    agent_mail: Option<Mail>,
+    agent_mail: Option<MailGrantArg>,
     /// Set the level for messages and tasks sent to your agents
     #[arg(long, value_name = "LEVEL")]
-    ask: Option<Asking>,
+    ask: Option<AskGrantArg>,
     /// Trust the person for 30 days (needs --ask open; not for channels)
     #[arg(long, conflicts_with = "trusted_until")]
     trust: bool,
@@ -50,7 +50,7 @@ pub(crate) struct Set {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Chat {
+enum ChatGrantArg {
     Open,
     Muted,
     Blocked,
@@ -58,46 +58,47 @@ enum Chat {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Mail {
+enum MailGrantArg {
     Open,
     Blocked,
     Default,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Asking {
+enum AskGrantArg {
     Open,
     Request,
     No,
     Default,
 }
 
-impl Set {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let is_untrusted =
-            matches!(self.ask, Some(Asking::Open)) && !self.trust && self.trusted_until.is_none();
+impl GrantSetArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let is_untrusted = matches!(self.ask, Some(AskGrantArg::Open))
+            && !self.trust
+            && self.trusted_until.is_none();
         let mut report = change::change(context, &self.subject, |grant| {
             if let Some(chat) = self.chat {
                 grant.chat = match chat {
-                    Chat::Open => Some(ChatLevel::Open),
-                    Chat::Muted => Some(ChatLevel::Muted),
-                    Chat::Blocked => Some(ChatLevel::Blocked),
-                    Chat::Default => None,
+                    ChatGrantArg::Open => Some(ChatLevel::Open),
+                    ChatGrantArg::Muted => Some(ChatLevel::Muted),
+                    ChatGrantArg::Blocked => Some(ChatLevel::Blocked),
+                    ChatGrantArg::Default => None,
                 };
             }
             if let Some(mail) = self.agent_mail {
                 grant.agent_mail = match mail {
-                    Mail::Open => Some(AgentMail::Open),
-                    Mail::Blocked => Some(AgentMail::Blocked),
-                    Mail::Default => None,
+                    MailGrantArg::Open => Some(AgentMail::Open),
+                    MailGrantArg::Blocked => Some(AgentMail::Blocked),
+                    MailGrantArg::Default => None,
                 };
             }
             if let Some(ask) = self.ask {
                 let ask = match ask {
-                    Asking::Open => Some(Ask::Open),
-                    Asking::Request => Some(Ask::Request),
-                    Asking::No => Some(Ask::No),
-                    Asking::Default => None,
+                    AskGrantArg::Open => Some(Ask::Open),
+                    AskGrantArg::Request => Some(Ask::Request),
+                    AskGrantArg::No => Some(Ask::No),
+                    AskGrantArg::Default => None,
                 };
                 change::ask(grant, ask);
             }
@@ -111,7 +112,7 @@ impl Set {
         })
         .await?;
 
-        if is_untrusted && report.exit == Exit::Done {
+        if is_untrusted && report.exit == CliExitCode::Done {
             report.note.get_or_insert_with(|| {
                 "Their requests wake an idle agent only while you trust them: see `messaging grant trust`.".to_owned()
             });

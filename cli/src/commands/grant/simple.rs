@@ -11,9 +11,9 @@ use messaging_ipc::shapes::{Ask, ChatLevel};
 use super::change;
 use crate::address::own_person;
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Revoke all your grants for a person or a channel
 ///
@@ -24,7 +24,7 @@ use crate::render::Report;
 /// See also: messaging grant list, messaging grant set
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Clear {
+pub(crate) struct GrantClearArgs {
     /// Person, or '#<channel>'
     #[arg(value_name = "SUBJECT", add = ArgValueCompleter::new(complete::rooms))]
     subject: String,
@@ -39,7 +39,7 @@ pub(crate) struct Clear {
 /// See also: messaging grant unblock, messaging grant block
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Mute {
+pub(crate) struct GrantMuteArgs {
     /// Person's name, email or id
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     subject: String,
@@ -56,7 +56,7 @@ pub(crate) struct Mute {
 /// See also: messaging grant unblock, messaging request block
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Block {
+pub(crate) struct GrantBlockArgs {
     /// Person's name, email or id
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     subject: String,
@@ -73,7 +73,7 @@ pub(crate) struct Block {
 /// See also: messaging grant block, messaging grant mute, messaging grant clear
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Unblock {
+pub(crate) struct GrantUnblockArgs {
     /// Person's name, email or id
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     subject: String,
@@ -90,7 +90,7 @@ pub(crate) struct Unblock {
 /// See also: messaging grant untrust, messaging grant set
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Trust {
+pub(crate) struct GrantTrustArgs {
     /// Person's name, email or id
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     subject: String,
@@ -108,7 +108,7 @@ pub(crate) struct Trust {
 /// See also: messaging grant trust, messaging grant set
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Untrust {
+pub(crate) struct GrantUntrustArgs {
     /// Person's name, email or id
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     subject: String,
@@ -123,20 +123,20 @@ pub(crate) struct Untrust {
 /// See also: messaging grant list, messaging request list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Discoverable {
+pub(crate) struct GrantDiscoverableArgs {
     /// Whether you can be found by email
     #[arg(value_name = "SETTING")]
-    setting: Switch,
+    setting: OnOffArg,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Switch {
+enum OnOffArg {
     On,
     Off,
 }
 
-impl Clear {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl GrantClearArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         change::change(context, &self.subject, |grant| {
             *grant = empty(grant.subject.clone());
         })
@@ -144,26 +144,26 @@ impl Clear {
     }
 }
 
-impl Mute {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl GrantMuteArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         change::change(context, &self.subject, |grant| grant.chat = Some(ChatLevel::Muted)).await
     }
 }
 
-impl Block {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl GrantBlockArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         change::change(context, &self.subject, |grant| grant.chat = Some(ChatLevel::Blocked)).await
     }
 }
 
-impl Unblock {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl GrantUnblockArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         change::change(context, &self.subject, |grant| grant.chat = None).await
     }
 }
 
-impl Trust {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl GrantTrustArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let span = span(&self.span)?;
         let until = messaging_runtime::clock::wall().plus(span);
         change::change(context, &self.subject, |grant| {
@@ -174,17 +174,17 @@ impl Trust {
     }
 }
 
-impl Untrust {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl GrantUntrustArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         change::change(context, &self.subject, |grant| grant.trusted_until = None).await
     }
 }
 
-impl Discoverable {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl GrantDiscoverableArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let own = Subject { person: Some(own_person(&link).await?), channel: None };
-        let grant = SetGrant { discoverable: Some(self.setting == Switch::On), ..empty(own) };
+        let grant = SetGrant { discoverable: Some(self.setting == OnOffArg::On), ..empty(own) };
         change::set(context, &link, grant).await
     }
 }
@@ -202,10 +202,10 @@ fn empty(subject: Subject) -> SetGrant {
 }
 
 /// Parses a trust duration into milliseconds.
-fn span(text: &str) -> Result<u64, Fault> {
+fn span(text: &str) -> Result<u64, CliError> {
     input::duration_within(text, None, 60_000..=TRUST_MAX_MS).map_err(|expected| {
         let typed = messaging_core::peer_text::one_line(text, 40);
-        Fault::usage(format!("invalid duration \"{typed}\""), format!("use {expected}."))
+        CliError::usage(format!("invalid duration \"{typed}\""), format!("use {expected}."))
     })
 }
 

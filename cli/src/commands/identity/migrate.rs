@@ -9,10 +9,10 @@ use messaging_core::peer_text::one_line;
 use messaging_daemon_engine::identity::{IDENTITY_BYTES, KeychainChoice};
 use serde_json::Value;
 
-use crate::context::Context;
+use crate::context::CliContext;
 use crate::control;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Move this device's private keys between identity.json and the keychain of macOS or a Linux desktop
 ///
@@ -27,10 +27,10 @@ use crate::render::Report;
 /// See also: messaging daemon stop, messaging identity show
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Migrate {
+pub(crate) struct IdentityMigrateArgs {
     /// Move the keys to this storage
     #[arg(long, value_name = "STORE")]
-    to: Store,
+    to: KeyStoreArg,
     /// Show a macOS dialog whenever the keys are read, including at each daemon start
     #[arg(long)]
     prompt: bool,
@@ -43,35 +43,35 @@ const KEYRING_LIMITS: &str = "After a reboot the daemon cannot start until the k
     A Codex with network access can read the keyring.";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-enum Store {
+enum KeyStoreArg {
     File,
     Keychain,
 }
 
-impl Migrate {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl IdentityMigrateArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let flags = self.flags()?;
         if context.home()?.join("identity.json").symlink_metadata().is_err() {
-            return Err(Fault::new(Code::NoIdentity, "this device has no keys to move"));
+            return Err(CliError::new(Code::NoIdentity, "this device has no keys to move"));
         }
         let output = context.step("moving the keys", control::offline(context, &flags)).await?;
         let report = json::parse(&output, IDENTITY_BYTES).map_err(|_| {
-            Fault::local("the migration reported nothing", "run the command again.")
+            CliError::local("the migration reported nothing", "run the command again.")
         })?;
         let text = text(&report);
-        let is_in_keyring = cfg!(target_os = "linux") && self.to == Store::Keychain;
-        Ok(Report {
+        let is_in_keyring = cfg!(target_os = "linux") && self.to == KeyStoreArg::Keychain;
+        Ok(CliOutput {
             note: is_in_keyring.then(|| KEYRING_LIMITS.to_owned()),
-            ..Report::new(report, text)
+            ..CliOutput::new(report, text)
         })
     }
 
     /// Returns the flags for `messagingd`, which moves the keys so that this process never holds them.
-    fn flags(&self) -> Result<Vec<String>, Fault> {
-        if self.to == Store::File {
+    fn flags(&self) -> Result<Vec<String>, CliError> {
+        if self.to == KeyStoreArg::File {
             if self.prompt || self.keychain.is_some() {
                 let message = "--prompt and --keychain do not apply to --to file";
-                return Err(Fault::usage(message, "leave them out, or use --to keychain."));
+                return Err(CliError::usage(message, "leave them out, or use --to keychain."));
             }
             return Ok(vec!["--keys-to-file".to_owned()]);
         }
@@ -85,7 +85,7 @@ impl Migrate {
             let file = file.filter(|file| KeychainChoice::new(Some(file.clone()), false).is_some());
             let file = file.ok_or_else(|| {
                 let typed = one_line(&typed.to_string_lossy(), 200);
-                Fault::usage(
+                CliError::usage(
                     format!("invalid --keychain \"{typed}\": expected an existing keychain file"),
                     "list the keychains with `security list-keychains`.",
                 )

@@ -4,9 +4,9 @@
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Facts, Report, until};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, KeyValueList, until};
 
 /// Rotate this device's encryption key now
 ///
@@ -20,16 +20,16 @@ use crate::render::{Facts, Report, until};
 /// See also: messaging identity show, messaging doctor
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct RotateEnc {}
+pub(crate) struct IdentityRotateEncArgs {}
 
-impl RotateEnc {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl IdentityRotateEncArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let rotated = link.call::<call::IdentityRotateEnc>(&Nothing {}).await?;
-        let mut facts = Facts::default();
+        let mut facts = KeyValueList::default();
         facts.add("Encryption key", rotated.enc);
         facts.add("Old key erased", until(&context.screen, rotated.until));
-        let report = Report::of(&rotated, facts.render(&context.screen));
+        let report = CliOutput::of(&rotated, facts.render(&context.screen));
         Ok(report.noting("Next: if you keep a backup of identity.json, renew it."))
     }
 }

@@ -8,9 +8,9 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use serde_json::json;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Facts, Report};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, KeyValueList};
 
 /// Show this device's public keys
 ///
@@ -23,20 +23,20 @@ use crate::render::{Facts, Report};
 /// See also: messaging device status, messaging team list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Show {}
+pub(crate) struct IdentityShowArgs {}
 
-impl Show {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl IdentityShowArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
         let device = link.call::<call::DeviceStatus>(&Nothing {}).await?;
         let Some(identity) = status.identity.clone() else {
-            return Err(Fault::new(
+            return Err(CliError::new(
                 Code::NoIdentity,
                 "this device is not in a team and not signed in",
             ));
         };
-        let mut facts = Facts::default();
+        let mut facts = KeyValueList::default();
         let names = Names::of(&link, &identity).await;
         facts.add("Person", names.full(&identity.person));
         facts.add("Label", &identity.label);
@@ -47,6 +47,6 @@ impl Show {
         let value = json!({
             "identity": jcs::to_value(&identity)?, "device": jcs::to_value(&device)?,
         });
-        Ok(Report::new(value, facts.render(&context.screen)))
+        Ok(CliOutput::new(value, facts.render(&context.screen)))
     }
 }

@@ -7,12 +7,12 @@ use messaging_harness::table::Harness;
 use serde_json::{Value, json};
 
 use crate::commands::setup::{
-    Setup, describe, on_path, path_of, permissions, places, too_old, version, word,
+    SetupArgs, describe, on_path, path_of, permissions, places, too_old, version, word,
 };
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Facts;
-use crate::screen::Style;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::KeyValueList;
+use crate::screen::TextStyle;
 
 const READABLE_KEYS: &str = "Your keys stay readable to Codex's commands (unless you use `messaging setup codex --hide-home`), to OpenCode \
     and pi, and to any command that you approve. Claude Code gets a rule that denies it the home.";
@@ -20,9 +20,9 @@ const READABLE_KEYS: &str = "Your keys stay readable to Codex's commands (unless
 /// The installed harnesses. A harness whose files cannot be edited is skipped and does not stop the
 /// others.
 #[derive(Default)]
-pub(super) struct Harnesses(Vec<(Harness, State)>);
+pub(super) struct InitHarnessPlan(Vec<(Harness, HarnessSetupStatus)>);
 
-enum State {
+enum HarnessSetupStatus {
     /// The harness needs no change.
     Done,
     /// The planned changes, with sentences that describe what they allow.
@@ -33,16 +33,16 @@ enum State {
     Failed(String),
 }
 
-impl From<Trouble> for State {
+impl From<Trouble> for HarnessSetupStatus {
     fn from(trouble: Trouble) -> Self {
         let (message, next) = describe(trouble);
         Self::Failed(format!("{message}; {next}"))
     }
 }
 
-impl Harnesses {
+impl InitHarnessPlan {
     /// Finds each harness whose program or settings folder exists, and works out its changes.
-    pub(super) async fn plan(context: &Context) -> Result<Self, Fault> {
+    pub(super) async fn plan(context: &CliContext) -> Result<Self, CliError> {
         let places = places(context)?;
         let mut found = Vec::new();
         for &harness in Harness::EVERY {
@@ -50,7 +50,7 @@ impl Harnesses {
                 || on_path(context, harness.row().command).is_some()
             {
                 let state = match too_old(harness, version(context, harness).await) {
-                    Some((why, next)) => State::Failed(format!("{why}; {next}")),
+                    Some((why, next)) => HarnessSetupStatus::Failed(format!("{why}; {next}")),
                     None => plan(context, harness, &places)?,
                 };
                 found.push((harness, state));
@@ -64,7 +64,7 @@ impl Harnesses {
         let mut steps = Vec::new();
         let mut allowed = Vec::new();
         for (harness, state) in &self.0 {
-            let State::Planned(plan, permissions) = state else { continue };
+            let HarnessSetupStatus::Planned(plan, permissions) = state else { continue };
             for line in permissions {
                 if !allowed.contains(line) {
                     allowed.push(line.clone());
@@ -92,8 +92,10 @@ impl Harnesses {
     /// Backs up and changes each file.
     pub(super) fn apply(&mut self) {
         for (_, state) in &mut self.0 {
-            if let State::Planned(plan, _) = state {
-                *state = plan.apply().map_or_else(State::from, |()| State::Changed);
+            if let HarnessSetupStatus::Planned(plan, _) = state {
+                *state = plan
+                    .apply()
+                    .map_or_else(HarnessSetupStatus::from, |()| HarnessSetupStatus::Changed);
             }
         }
     }
@@ -102,32 +104,35 @@ impl Harnesses {
     pub(super) fn mark_broken(&mut self, id: &str, why: String) -> bool {
         let found = self.0.iter_mut().find(|(harness, _)| harness.name() == id);
         let Some((_, state)) = found else { return false };
-        if !matches!(state, State::Failed(_)) {
-            *state = State::Failed(why);
+        if !matches!(state, HarnessSetupStatus::Failed(_)) {
+            *state = HarnessSetupStatus::Failed(why);
         }
         true
     }
 
     pub(super) fn has_failed(&self) -> bool {
-        self.0.iter().any(|(_, state)| matches!(state, State::Failed(_)))
+        self.0.iter().any(|(_, state)| matches!(state, HarnessSetupStatus::Failed(_)))
     }
 
     /// Adds a row for each harness.
-    pub(super) fn describe(&self, facts: &mut Facts, is_skipped: bool) {
+    pub(super) fn describe(&self, facts: &mut KeyValueList, is_skipped: bool) {
         if self.0.is_empty() {
             facts.add("Harnesses", if is_skipped { "skipped (--no-setup)" } else { "none found" });
         }
         for (harness, state) in &self.0 {
             let (text, style) = match state {
-                State::Failed(why) => (format!("NOT set up: {why}"), Style::Bad),
-                State::Changed if harness.row().hooks.needs_trust => {
-                    ("set up; restart it, and trust the hooks when it asks".to_owned(), Style::Good)
-                }
-                State::Changed => match harness.row().hooks.wake_step {
-                    Some(step) => (format!("set up; to let messages wake it, {step}"), Style::Good),
-                    None => ("set up; restart it if it is running".to_owned(), Style::Good),
+                HarnessSetupStatus::Failed(why) => (format!("NOT set up: {why}"), TextStyle::Bad),
+                HarnessSetupStatus::Changed if harness.row().hooks.needs_trust => (
+                    "set up; restart it, and trust the hooks when it asks".to_owned(),
+                    TextStyle::Good,
+                ),
+                HarnessSetupStatus::Changed => match harness.row().hooks.wake_step {
+                    Some(step) => {
+                        (format!("set up; to let messages wake it, {step}"), TextStyle::Good)
+                    }
+                    None => ("set up; restart it if it is running".to_owned(), TextStyle::Good),
                 },
-                _ => ("set up".to_owned(), Style::Good),
+                _ => ("set up".to_owned(), TextStyle::Good),
             };
             facts.styled(harness.title(), text, style);
         }
@@ -135,7 +140,7 @@ impl Harnesses {
 
     /// Returns the first suggestion for the "Next" section.
     pub(super) fn first_step(&self) -> String {
-        match self.0.iter().find(|(_, state)| !matches!(state, State::Failed(_))) {
+        match self.0.iter().find(|(_, state)| !matches!(state, HarnessSetupStatus::Failed(_))) {
             Some((harness, _)) => format!(
                 "  Start `{}` in a project. An agent in the folder api has the address me/api.",
                 harness.row().command
@@ -145,28 +150,32 @@ impl Harnesses {
     }
 
     pub(super) fn to_json(&self) -> Vec<Value> {
-        let row = |(harness, state): &(Harness, State)| {
-            let error = if let State::Failed(why) = state { Some(why) } else { None };
-            let changed = matches!(state, State::Changed);
+        let row = |(harness, state): &(Harness, HarnessSetupStatus)| {
+            let error = if let HarnessSetupStatus::Failed(why) = state { Some(why) } else { None };
+            let changed = matches!(state, HarnessSetupStatus::Changed);
             json!({"harness": harness.name(), "changed": changed, "error": error})
         };
         self.0.iter().map(row).collect()
     }
 }
 
-fn plan(context: &Context, harness: Harness, places: &Places) -> Result<State, Fault> {
+fn plan(
+    context: &CliContext,
+    harness: Harness,
+    places: &Places,
+) -> Result<HarnessSetupStatus, CliError> {
     let present = match Installed::read(harness, &Scope::User, places) {
         // Claude Code's plugin provides the tools; setting it up as well would list each twice.
         Ok(Some(installed)) if installed.has_server && installed.server.is_empty() => {
-            return Ok(State::Done);
+            return Ok(HarnessSetupStatus::Done);
         }
         Ok(installed) => installed.unwrap_or_default(),
         Err(trouble) => return Ok(trouble.into()),
     };
-    let want = Setup::recommended(context, harness, &present)?;
+    let want = SetupArgs::recommended(context, harness, &present)?;
     Ok(match Plan::new(harness, &Scope::User, places, &context.home()?, Some(&want)) {
-        Ok(plan) if plan.is_done() => State::Done,
-        Ok(plan) => State::Planned(plan, permissions(&want)),
+        Ok(plan) if plan.is_done() => HarnessSetupStatus::Done,
+        Ok(plan) => HarnessSetupStatus::Planned(plan, permissions(&want)),
         Err(trouble) => trouble.into(),
     })
 }

@@ -14,44 +14,48 @@ use messaging_ipc::shapes::{RealmKind, RelayState};
 
 use super::switch;
 use crate::commands::config::ConfigFile;
-use crate::commands::inviter::Inviter;
-use crate::commands::startup::Startup;
+use crate::commands::inviter::InvitingDevice;
+use crate::commands::startup::DaemonStartupPlan;
 use crate::commands::team;
 use crate::commands::team_archive::{is_stranded, refusal};
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::input::Pasted;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::input::PastedInput;
 use crate::{control, render};
 
 /// The team options from the command line.
-pub(super) struct Wish {
+pub(super) struct InitTeamOptions {
     pub(super) person: Option<RosterPerson>,
     pub(super) label: Option<Label>,
-    pub(super) invite: Option<Invite>,
+    pub(super) invite: Option<ParsedInviteTicket>,
     pub(super) relay: Option<RelayUrl>,
     pub(super) key: Option<Hash>,
 }
 
 /// An invite ticket, as text and decoded.
-pub(super) struct Invite {
+pub(super) struct ParsedInviteTicket {
     text: Secret<TICKET_CHARS>,
     pub(super) ticket: InviteTicket,
-    pub(super) inviter: Option<Inviter>,
+    pub(super) inviter: Option<InvitingDevice>,
 }
 
-impl Invite {
+impl ParsedInviteTicket {
     /// Reads the value of `--join`.
-    pub(super) async fn read(value: &str) -> Result<Self, Fault> {
+    pub(super) async fn read(value: &str) -> Result<Self, CliError> {
         let pasted = match value {
-            "-" => Pasted::read::<InviteTicket>("Ticket: ", true).await,
-            _ => Pasted::of(value),
+            "-" => PastedInput::read::<InviteTicket>("Ticket: ", true).await,
+            _ => PastedInput::of(value),
         };
         let text = pasted.secret::<InviteTicket>()?;
-        Ok(Self { text, ticket: pasted.decode()?, inviter: Inviter::of_ticket(&pasted) })
+        Ok(Self { text, ticket: pasted.decode()?, inviter: InvitingDevice::of_ticket(&pasted) })
     }
 
     /// Redeems the ticket through a daemon that has no team yet.
-    pub(super) async fn redeem(&self, link: &Link<'_>, label: &Label) -> Result<(), Fault> {
+    pub(super) async fn redeem(
+        &self,
+        link: &DaemonLink<'_>,
+        label: &Label,
+    ) -> Result<(), CliError> {
         let params = Join { ticket: self.text.clone(), label: label.clone() };
         link.wait::<call::TeamJoin>("joining the team", &params).await.map(drop)
     }
@@ -59,7 +63,7 @@ impl Invite {
 
 /// The kind of realm that a home belongs to.
 #[derive(Clone, PartialEq, Eq)]
-enum State {
+enum HomeRealmKind {
     Nothing,
     Personal {
         person: String,
@@ -73,8 +77,8 @@ enum State {
     Directory,
 }
 
-impl State {
-    async fn of_daemon(link: &Link<'_>) -> Result<Self, Fault> {
+impl HomeRealmKind {
+    async fn of_daemon(link: &DaemonLink<'_>) -> Result<Self, CliError> {
         let mut status = status(link).await?;
         if status.relay.url.is_some() && status.relay.state != RelayState::Connected {
             // Wait for the relay. Its response shows whether the device is still a member, and lets
@@ -99,11 +103,11 @@ impl State {
     }
 
     /// Reads the state from the settings, for a home whose daemon is not running.
-    fn of_settings(context: &Context) -> Result<Self, Fault> {
+    fn of_settings(context: &CliContext) -> Result<Self, CliError> {
         let home = context.home()?;
         let file = ConfigFile::read(&home)?;
         let text = |key| {
-            Ok::<_, Fault>(file.get(&[key])?.and_then(|value| value.as_str().map(str::to_owned)))
+            Ok::<_, CliError>(file.get(&[key])?.and_then(|value| value.as_str().map(str::to_owned)))
         };
         Ok(match (file.get(&["realm"])?, text("person")?, text("relay")?) {
             (Some(_), ..) => Self::Directory,
@@ -115,27 +119,30 @@ impl State {
 }
 
 /// The plan for the team step.
-pub(super) struct Membership {
-    wish: Wish,
+pub(super) struct InitTeamPlan {
+    wish: InitTeamOptions,
     person: RosterPerson,
     label: Label,
     /// The home's state when the plan was made.
-    state: State,
+    state: HomeRealmKind,
     /// Whether an earlier run joined a team but was interrupted before switching to it.
     is_switching: bool,
     /// Whether `--key` differs from the stored pin of the relay's key.
     has_new_key: bool,
 }
 
-impl Membership {
+impl InitTeamPlan {
     /// Inspects the home and plans the step.
     ///
     /// Errors: the options contradict the team that the home is in.
-    pub(super) async fn plan(context: &Context, wish: Wish) -> Result<Self, Fault> {
+    pub(super) async fn plan(
+        context: &CliContext,
+        wish: InitTeamOptions,
+    ) -> Result<Self, CliError> {
         let person = match (&wish.person, &wish.invite) {
             (Some(person), Some(invite)) if *person != invite.ticket.person => {
                 let message = format!("the ticket is for {}, not {person}", invite.ticket.person);
-                return Err(Fault::usage(message, "omit --person, or ask for another ticket."));
+                return Err(CliError::usage(message, "omit --person, or ask for another ticket."));
             }
             (Some(person), _) => person.clone(),
             (None, _) => login_name(context)?,
@@ -144,11 +151,11 @@ impl Membership {
         let label = team::label(wish.label.clone())?;
         let switching = switch::pending(context)?;
         let state = match &switching {
-            Some(joined) => State::of_settings(joined)?,
+            Some(joined) => HomeRealmKind::of_settings(joined)?,
             None if control::is_running(context).await? => {
-                State::of_daemon(&context.connect().await?).await?
+                HomeRealmKind::of_daemon(&context.connect().await?).await?
             }
-            None => State::of_settings(context)?,
+            None => HomeRealmKind::of_settings(context)?,
         };
         let stored_key = ConfigFile::read(&context.home()?)?.get(&["relayKey"])?;
         let has_new_key = wish.key.is_some_and(|key| stored_key != Some(key.as_str().into()));
@@ -158,20 +165,20 @@ impl Membership {
         Ok(membership)
     }
 
-    fn check(&self, state: &State) -> Result<(), Fault> {
-        let Wish { person: wished, invite, relay, .. } = &self.wish;
+    fn check(&self, state: &HomeRealmKind) -> Result<(), CliError> {
+        let InitTeamOptions { person: wished, invite, relay, .. } = &self.wish;
         match state {
-            State::Directory if invite.is_some() || relay.is_some() => Err(refusal(
+            HomeRealmKind::Directory if invite.is_some() || relay.is_some() => Err(refusal(
                 "this home is in a key directory, so it cannot be in a team",
                 "use another home (--home) for the team.",
             )),
             // Refuse rather than start over, which would separate this device's keys from their
             // team.
-            State::Stranded if invite.is_none() => Err(refusal(
+            HomeRealmKind::Stranded if invite.is_none() => Err(refusal(
                 "this home belongs to a team, but the device was removed, or its database is missing",
                 "see `messaging status`. To start again, run `messaging team leave`, which archives the team.",
             )),
-            State::Personal { person } | State::Team { person, .. }
+            HomeRealmKind::Personal { person } | HomeRealmKind::Team { person, .. }
                 if invite.is_none()
                     && wished.as_ref().is_some_and(|wished| wished.as_str() != person) =>
             {
@@ -193,9 +200,9 @@ impl Membership {
             steps.push("Finish switching to the team that you joined".to_owned());
         }
         match (&self.wish.invite, state) {
-            (Some(Invite { ticket, .. }), State::Nothing | State::Personal { .. } | State::Stranded) => {
-                if *state != State::Nothing {
-                    let team = if *state == State::Stranded { "former" } else { "personal" };
+            (Some(ParsedInviteTicket { ticket, .. }), HomeRealmKind::Nothing | HomeRealmKind::Personal { .. } | HomeRealmKind::Stranded) => {
+                if *state != HomeRealmKind::Nothing {
+                    let team = if *state == HomeRealmKind::Stranded { "former" } else { "personal" };
                     steps.push(format!("Archive your {team} team, with its keys and messages; your agents move to the new team"));
                 }
                 let name = ticket.name.as_ref().map_or("", TeamName::as_str);
@@ -203,7 +210,7 @@ impl Membership {
                 let relay = &ticket.relay;
                 steps.push(render::line(&format!("Join the team \"{name}\" as {person}@{label}, through {relay}")));
             }
-            (None, State::Nothing) => steps.push(format!(
+            (None, HomeRealmKind::Nothing) => steps.push(format!(
                 "Create a personal team, in which you are {person}@{label} (--person and --label change that)"
             )),
             _ => {}
@@ -214,9 +221,8 @@ impl Membership {
         steps
     }
 
-    fn new_relay(&self, state: &State) -> Option<&RelayUrl> {
-        let is_present =
-            |url: &RelayUrl| matches!(state, State::Team { relay, .. } if relay == url.as_str());
+    fn new_relay(&self, state: &HomeRealmKind) -> Option<&RelayUrl> {
+        let is_present = |url: &RelayUrl| matches!(state, HomeRealmKind::Team { relay, .. } if relay == url.as_str());
         self.wish.relay.as_ref().filter(|url| self.has_new_key || !is_present(url))
     }
 
@@ -224,26 +230,28 @@ impl Membership {
     /// if a team was archived.
     pub(super) async fn apply(
         &self,
-        context: &Context,
-        startup: &Startup,
-    ) -> Result<Option<PathBuf>, Fault> {
+        context: &CliContext,
+        startup: &DaemonStartupPlan,
+    ) -> Result<Option<PathBuf>, CliError> {
         let link = context.connect().await?;
-        let state = State::of_daemon(&link).await?;
+        let state = HomeRealmKind::of_daemon(&link).await?;
         let status = status(&link).await?;
         self.check(&state)?;
 
         match (&self.wish.invite, &state) {
-            (Some(invite), State::Nothing) => {
+            (Some(invite), HomeRealmKind::Nothing) => {
                 invite.redeem(&link, &self.label).await?;
                 team::relay::await_connection(&link).await;
             }
-            (Some(_), State::Personal { .. } | State::Stranded) if state != self.state => {
+            (Some(_), HomeRealmKind::Personal { .. } | HomeRealmKind::Stranded)
+                if state != self.state =>
+            {
                 return Err(refusal(
                     "this home has a team to archive, which the plan did not show",
                     "run the command again.",
                 ));
             }
-            (Some(invite), State::Personal { .. } | State::Stranded) => {
+            (Some(invite), HomeRealmKind::Personal { .. } | HomeRealmKind::Stranded) => {
                 let archive = switch::join(context, invite, &self.label).await?;
                 startup.start(context).await?;
                 team::relay::await_connection(&context.connect().await?).await;
@@ -255,7 +263,7 @@ impl Membership {
                     "join with another home: `messaging init --home DIR --join -`.",
                 ));
             }
-            (None, State::Nothing) => {
+            (None, HomeRealmKind::Nothing) => {
                 let team = TeamName::parse(&format!("{}'s team", self.person))?;
                 let person = self.person.clone();
                 let label = self.label.clone();
@@ -272,12 +280,12 @@ impl Membership {
     }
 }
 
-pub(super) async fn status(link: &Link<'_>) -> Result<DaemonStatus, Fault> {
+pub(super) async fn status(link: &DaemonLink<'_>) -> Result<DaemonStatus, CliError> {
     link.call::<call::DaemonStatus>(&Nothing {}).await
 }
 
 /// Derives a person's name from the login name, or returns `user` if the result is invalid.
-fn login_name(context: &Context) -> Result<RosterPerson, Fault> {
+fn login_name(context: &CliContext) -> Result<RosterPerson, CliError> {
     let login = context.environment.login.as_deref().unwrap_or_default().to_string_lossy();
     let name = RosterPerson::parse(&team::slug(&login)).ok();
     match name.filter(|name| team::check_name(name).is_ok()) {

@@ -19,26 +19,26 @@ use messaging_core::code::Code;
 use messaging_core::ids::Label;
 use messaging_runtime::files as disk;
 
-use super::membership::{Invite, status};
+use super::membership::{ParsedInviteTicket, status};
 use crate::commands::config::ConfigFile;
 use crate::commands::setup::path_of;
 use crate::commands::startup::START;
 use crate::commands::team_archive::{
     DATABASE, FILES, LOG, absent, archive, clear, failed, lock, refusal,
 };
-use crate::context::Context;
+use crate::context::CliContext;
 use crate::control;
-use crate::fault::Fault;
+use crate::fault::CliError;
 
 const STAGING: &str = "joining";
 const COMMITTED: &str = "joined";
 
 /// Joins the team and switches to it. Returns the archive's folder. The daemon is left stopped.
 pub(super) async fn join(
-    context: &Context,
-    invite: &Invite,
+    context: &CliContext,
+    invite: &ParsedInviteTicket,
     label: &Label,
-) -> Result<PathBuf, Fault> {
+) -> Result<PathBuf, CliError> {
     let home = context.home()?;
     let folder = home.join(STAGING);
     let staging = context.with_home(folder.clone());
@@ -66,7 +66,11 @@ pub(super) async fn join(
     Ok(archive)
 }
 
-async fn redeem(staging: &Context, invite: &Invite, label: &Label) -> Result<(), Fault> {
+async fn redeem(
+    staging: &CliContext,
+    invite: &ParsedInviteTicket,
+    label: &Label,
+) -> Result<(), CliError> {
     let link = staging.connect().await?;
     match status(&link).await?.realm.id {
         None => invite.redeem(&link, label).await,
@@ -79,13 +83,13 @@ async fn redeem(staging: &Context, invite: &Invite, label: &Label) -> Result<(),
 }
 
 /// Returns a context for the new team's folder, if a committed switch is unfinished.
-pub(super) fn pending(context: &Context) -> Result<Option<Context>, Fault> {
+pub(super) fn pending(context: &CliContext) -> Result<Option<CliContext>, CliError> {
     let folder = context.home()?.join(COMMITTED);
     Ok(folder.join("config.json").exists().then(|| context.with_home(folder)))
 }
 
 /// Finishes a switch that was interrupted after its commit point.
-pub(super) async fn finish(context: &Context) -> Result<(), Fault> {
+pub(super) async fn finish(context: &CliContext) -> Result<(), CliError> {
     if pending(context)?.is_none() {
         return Ok(());
     }

@@ -4,9 +4,9 @@
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Cancel the pending sign-in
 ///
@@ -19,12 +19,12 @@ use crate::render::Report;
 /// See also: messaging login, messaging login status
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Cancel {}
+pub(super) struct LoginCancelArgs {}
 
-impl Cancel {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl LoginCancelArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let done = link.call::<call::DeviceLoginCancel>(&Nothing {}).await?;
-        Ok(Report::of(&done, "no sign-in is pending now\n"))
+        Ok(CliOutput::of(&done, "no sign-in is pending now\n"))
     }
 }

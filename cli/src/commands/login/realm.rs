@@ -11,9 +11,9 @@ use messaging_ipc::results::directory::Directory;
 use messaging_ipc::shapes::{RealmKind, RelayState};
 
 use crate::commands::setup::path_of;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::Facts;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::KeyValueList;
 
 /// Joins this home to a directory, unless it is already in it. Returns false if the person
 /// declined. `command` is the calling command, for error messages.
@@ -21,11 +21,11 @@ use crate::render::Facts;
 /// Errors: a usage error if no directory is given and the home has none; `invalid_state` if the
 /// home is in a team or another directory.
 pub(in crate::commands) async fn enter(
-    context: &Context,
-    link: &Link<'_>,
+    context: &CliContext,
+    link: &DaemonLink<'_>,
     wished: Option<RelayUrl>,
     command: &str,
-) -> Result<bool, Fault> {
+) -> Result<bool, CliError> {
     let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
     match (status.realm.kind, wished) {
         (RealmKind::Directory, None) => Ok(true),
@@ -34,18 +34,18 @@ pub(in crate::commands) async fn enter(
             if present.as_ref().is_some_and(|id| is_same_relay(url.as_str(), id)) {
                 return Ok(true);
             }
-            Err(Fault::new(
+            Err(CliError::new(
                 Code::InvalidState,
                 "this home belongs to another key directory and cannot switch",
             )
             .next("use another home with --home, or omit the directory."))
         }
-        (RealmKind::Roster, _) => Err(Fault::new(
+        (RealmKind::Roster, _) => Err(CliError::new(
             Code::InvalidState,
             "this home belongs to a team, and teams have no accounts",
         )
         .next(format!("run `messaging {command}` with another home (--home). To connect another computer to the team, run `messaging device add`."))),
-        (RealmKind::None, None) => Err(Fault::usage(
+        (RealmKind::None, None) => Err(CliError::usage(
             "no key directory was given, and this home has not joined one",
             format!(
                 "give the directory's relay, as in `messaging {command} relay.example`; for a team, run `messaging team join`."
@@ -55,7 +55,11 @@ pub(in crate::commands) async fn enter(
     }
 }
 
-async fn join(context: &Context, link: &Link<'_>, url: RelayUrl) -> Result<bool, Fault> {
+async fn join(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    url: RelayUrl,
+) -> Result<bool, CliError> {
     let find = Find { url: url.clone() };
     let found = link.wait::<call::DirectoryFind>("reading the directory", &find).await;
     let found = found.map_err(suggest_address_check)?;
@@ -71,7 +75,9 @@ async fn join(context: &Context, link: &Link<'_>, url: RelayUrl) -> Result<bool,
 
 /// Returns the directory now at this home's relay address, if it differs from the one that the home
 /// joined.
-pub(super) async fn replacement(link: &Link<'_>) -> Result<Option<(RelayUrl, Directory)>, Fault> {
+pub(super) async fn replacement(
+    link: &DaemonLink<'_>,
+) -> Result<Option<(RelayUrl, Directory)>, CliError> {
     let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
     let is_doubtful =
         status.realm.kind == RealmKind::Directory && status.relay.state != RelayState::Connected;
@@ -87,10 +93,10 @@ pub(super) async fn replacement(link: &Link<'_>) -> Result<Option<(RelayUrl, Dir
 /// Archives the home's history and keys, and joins the new directory. Returns false if the person
 /// declined.
 pub(super) async fn rejoin(
-    context: &Context,
+    context: &CliContext,
     url: RelayUrl,
     found: &Directory,
-) -> Result<bool, Fault> {
+) -> Result<bool, CliError> {
     context.present(|_| facts(found));
     let sentence = "This is not the directory that this home joined, and an attack would look the same. Compare the fingerprint \
      with the one from its operator. Your history moves to an archive, and this device gets new keys.";
@@ -99,7 +105,7 @@ pub(super) async fn rejoin(
     }
     let archive = path_of(&crate::commands::team_archive::abandon(context).await?);
     context.present(|_| {
-        let mut facts = Facts::default();
+        let mut facts = KeyValueList::default();
         facts.add("History", format!("in {archive}, a home of its own: use it with --home"));
         facts
     });
@@ -109,14 +115,14 @@ pub(super) async fn rejoin(
 
 /// Suggests checking the typed address. The home has no realm yet, so `messaging status` would not
 /// help.
-fn suggest_address_check(fault: Fault) -> Fault {
+fn suggest_address_check(fault: CliError) -> CliError {
     const CHECK: &str = "check the directory's address, and that this device can reach it.";
     fault.next_if(Code::DirectoryUnavailable, CHECK).next_if(Code::RelayUnavailable, CHECK)
 }
 
 /// Describes the directory that would be pinned.
-fn facts(found: &Directory) -> Facts {
-    let mut facts = Facts::default();
+fn facts(found: &Directory) -> KeyValueList {
+    let mut facts = KeyValueList::default();
     facts.add("Directory", &found.relay);
     facts.add("Accounts", found.issuer.as_untrusted());
     facts.add("Fingerprint", &found.fingerprint);
@@ -135,7 +141,7 @@ mod tests {
     fn a_directory_that_does_not_answer_is_looked_for_at_its_name() {
         for code in [Code::DirectoryUnavailable, Code::RelayUnavailable] {
             assert!(
-                suggest_address_check(Fault::new(code, "x")).remedy.contains("address"),
+                suggest_address_check(CliError::new(code, "x")).remedy.contains("address"),
                 "{code}"
             );
         }

@@ -12,11 +12,11 @@ use messaging_ipc::params::device::Wait;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{LoginPurpose, LoginStart, LoginState};
 
-use crate::context::{AGAIN, Context, Link};
-use crate::fault::Fault;
+use crate::context::{AGAIN, CliContext, DaemonLink};
+use crate::fault::CliError;
 use crate::remedy;
-use crate::render::{Facts, until};
-use crate::screen::Screen;
+use crate::render::{KeyValueList, until};
+use crate::screen::OutputSettings;
 
 /// The maximum wait of one poll for a sign-in's result.
 pub(in crate::commands) const POLL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -26,12 +26,12 @@ pub(in crate::commands) const POLL_TIMEOUT: Duration = Duration::from_secs(30);
 /// Errors: the sign-in's own error; `invalid_state` if it was cancelled, or lost in a daemon
 /// restart.
 pub(in crate::commands) async fn signed_in(
-    context: &Context,
-    link: &Link<'_>,
+    context: &CliContext,
+    link: &DaemonLink<'_>,
     start: &LoginStart,
-) -> Result<LoginState, Fault> {
+) -> Result<LoginState, CliError> {
     context.present(|screen| facts(screen, start));
-    let gone = |words| Fault::new(Code::InvalidState, words).next("run the command again.");
+    let gone = |words| CliError::new(Code::InvalidState, words).next("run the command again.");
     let look = look(POLL_TIMEOUT);
     loop {
         match link.wait::<call::DeviceLoginStatus>("waiting for you to sign in", &look).await? {
@@ -41,7 +41,7 @@ pub(in crate::commands) async fn signed_in(
             LoginState::Cancelled { .. } => return Err(gone("the sign-in was cancelled")),
             LoginState::Failed { code, message, .. } => {
                 let step = next(code, &message);
-                return Err(Fault::new(code, message).next(step));
+                return Err(CliError::new(code, message).next(step));
             }
             done @ LoginState::Done { .. } => return Ok(done),
         }
@@ -69,8 +69,8 @@ pub(super) fn look(left: Duration) -> Wait {
 }
 
 /// Describes the URL to open, the code to enter, and the fingerprint to compare.
-pub(super) fn facts(screen: &Screen, start: &LoginStart) -> Facts {
-    let mut facts = Facts::default();
+pub(super) fn facts(screen: &OutputSettings, start: &LoginStart) -> KeyValueList {
+    let mut facts = KeyValueList::default();
     facts.add("Sign in", format!("to {}", purpose(start.purpose)));
     facts.add("Open", start.verification_uri.as_untrusted());
     facts.add("Enter code", start.user_code.as_untrusted());
@@ -93,22 +93,22 @@ pub(super) const fn purpose(of: LoginPurpose) -> &'static str {
 /// Waits until this device's keys are published in the directory, then describes its identity.
 /// Publishing takes one directory epoch, and nothing can be sent until then.
 pub(in crate::commands) async fn who_i_am(
-    context: &Context,
-    link: &Link<'_>,
-) -> Result<String, Fault> {
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+) -> Result<String, CliError> {
     let end = Instant::now() + context.timeout();
     let identity = context
         .step("publishing this device's keys", async {
             loop {
                 let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
                 if status.identity.is_some() || Instant::now() >= end {
-                    return Ok::<_, Fault>(status.released.identity);
+                    return Ok::<_, CliError>(status.released.identity);
                 }
                 tokio::time::sleep(AGAIN).await;
             }
         })
         .await?;
-    let mut facts = Facts::default();
+    let mut facts = KeyValueList::default();
     match identity {
         Some(identity) => {
             let names = Names::of(link, &identity).await;

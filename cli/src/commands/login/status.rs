@@ -7,11 +7,11 @@ use messaging_ipc::latest::call;
 use messaging_ipc::shapes::{LoginPurpose, LoginState};
 
 use super::sign_in::{POLL_TIMEOUT, facts, look, next, purpose, who_i_am};
-use crate::context::Context;
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::render::{Facts, Report};
-use crate::screen::Style;
+use crate::context::CliContext;
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::render::{CliOutput, KeyValueList};
+use crate::screen::TextStyle;
 
 /// Show the status of the latest sign-in
 ///
@@ -25,14 +25,14 @@ use crate::screen::Style;
 /// See also: messaging login, messaging login cancel
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Status {
+pub(super) struct LoginStatusArgs {
     /// Wait this long for the sign-in to finish: seconds, or a duration such as 10m
     #[arg(long, value_name = "TIME", value_parser = messaging_core::input::seconds(0, 86_400))]
     wait: Option<u64>,
 }
 
-impl Status {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl LoginStatusArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let start = Instant::now();
         let whole = Duration::from_secs(self.wait.unwrap_or(0));
         let link = context.connect_for(POLL_TIMEOUT).await?;
@@ -56,35 +56,35 @@ impl Status {
 }
 
 /// Builds the report of a sign-in's state, with an exit status for scripts.
-fn report(context: &Context, state: &LoginState, waited: bool) -> Report {
-    let mut shown = Facts::default();
-    let mut exit = Exit::Done;
+fn report(context: &CliContext, state: &LoginState, waited: bool) -> CliOutput {
+    let mut shown = KeyValueList::default();
+    let mut exit = CliExitCode::Done;
     let mut note = None;
     match state {
         LoginState::Idle => {
             shown.add("Sign-in", "none since the daemon started");
-            exit = if waited { Exit::Failed } else { Exit::Done };
+            exit = if waited { CliExitCode::Failed } else { CliExitCode::Done };
         }
         LoginState::Pending(start) => {
             shown = facts(&context.screen, start);
-            exit = if waited { Exit::WaitEnded } else { Exit::Done };
+            exit = if waited { CliExitCode::WaitEnded } else { CliExitCode::Done };
         }
         LoginState::Done { purpose: of, device, .. } => {
-            shown.styled("Sign-in", format!("done, to {}", purpose(*of)), Style::Good);
+            shown.styled("Sign-in", format!("done, to {}", purpose(*of)), TextStyle::Good);
             shown.add("Device", device);
         }
         LoginState::Failed { purpose: of, code, message } => {
             let text = format!("failed, to {}: {code}: {message}", purpose(*of));
-            shown.styled("Sign-in", text, Style::Bad);
+            shown.styled("Sign-in", text, TextStyle::Bad);
             note = Some(format!("Next: {}", next(*code, message)));
-            exit = Exit::of(*code);
+            exit = CliExitCode::of(*code);
         }
         LoginState::Cancelled { purpose: of } => {
-            shown.styled("Sign-in", format!("cancelled, to {}", purpose(*of)), Style::Warn);
-            exit = if waited { Exit::Failed } else { Exit::Done };
+            shown.styled("Sign-in", format!("cancelled, to {}", purpose(*of)), TextStyle::Warn);
+            exit = if waited { CliExitCode::Failed } else { CliExitCode::Done };
         }
     }
-    let report = Report { exit, ..Report::of(state, shown.render(&context.screen)) };
+    let report = CliOutput { exit, ..CliOutput::of(state, shown.render(&context.screen)) };
     match note {
         Some(note) => report.noting(note),
         None => report,

@@ -9,10 +9,10 @@ use messaging_ipc::results::archive::{HeldMail, MailHits};
 use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::Direction;
 
-use crate::address::Recipient;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Cell, Report, Table, when};
+use crate::address::CliRecipient;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, OutputTable, TableCell, when};
 use crate::{complete, input};
 
 /// Search the mail that your agents received or sent, newest first
@@ -28,7 +28,7 @@ use crate::{complete, input};
 /// See also: messaging export, messaging read
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Search {
+pub(crate) struct MailSearchArgs {
     /// Words to search for
     #[arg(value_name = "WORDS")]
     query: String,
@@ -44,13 +44,14 @@ pub(crate) struct Search {
     limit: u64,
 }
 
-impl Search {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let wrong = || Fault::usage("the query is empty or too long", "use 1 to 256 characters.");
+impl MailSearchArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let wrong =
+            || CliError::usage("the query is empty or too long", "use 1 to 256 characters.");
         let query = Str::new(self.query).map_err(|_| wrong())?;
         let since =
             self.since.as_deref().map(|text| input::since(context.screen.now, text)).transpose()?;
-        let with = self.with.as_deref().map(Recipient::parse).transpose()?;
+        let with = self.with.as_deref().map(CliRecipient::parse).transpose()?;
 
         let link = context.connect().await?;
         let with = match with {
@@ -78,12 +79,12 @@ impl Search {
             crate::address::check_known(&link, ask.with.as_ref()).await?;
         }
 
-        let mut table = Table::new(&["ID", "WITH", "WAY", "AGE", "TEXT"], "Nothing found.");
+        let mut table = OutputTable::new(&["ID", "WITH", "WAY", "AGE", "TEXT"], "Nothing found.");
         let names = link.names(&found.hits).await;
         for mail in &found.hits {
             table.row(row(context, &names, mail));
         }
-        let report = Report::of(&found, table.render(&context.screen));
+        let report = CliOutput::of(&found, table.render(&context.screen));
         Ok(match found.cursor {
             Some(_) => report.noting("There may be more results: raise the limit with -n."),
             None => report,
@@ -91,16 +92,16 @@ impl Search {
     }
 }
 
-fn row(context: &Context, names: &Names, mail: &HeldMail) -> [Cell; 5] {
+fn row(context: &CliContext, names: &Names, mail: &HeldMail) -> [TableCell; 5] {
     let way = match mail.direction {
         Direction::In => "in",
         Direction::Out => "out",
     };
     [
-        Cell::id(mail.id),
-        Cell::new(names.peer(&mail.peer)),
-        Cell::new(way),
-        Cell::new(when(&context.screen, mail.at)),
-        mail.excerpt.as_ref().map_or_else(Cell::empty, Cell::peer),
+        TableCell::id(mail.id),
+        TableCell::new(names.peer(&mail.peer)),
+        TableCell::new(way),
+        TableCell::new(when(&context.screen, mail.at)),
+        mail.excerpt.as_ref().map_or_else(TableCell::empty, TableCell::peer),
     ]
 }

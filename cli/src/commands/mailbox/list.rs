@@ -3,10 +3,10 @@
 
 use serde_json::json;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::{Cell, Report, Table};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::{CliOutput, OutputTable, TableCell};
 
 /// List the command line's mailboxes in this home
 ///
@@ -17,16 +17,16 @@ use crate::render::{Cell, Report, Table};
 /// See also: messaging mailbox remove, messaging inbox
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct List {}
+pub(crate) struct MailboxListArgs {}
 
-impl List {
-    pub(crate) fn run(self, context: &Context) -> Result<Report, Fault> {
-        let mailboxes = Mailbox::all(context)?;
-        let mut table = Table::new(&["NAME"], "No mailboxes.");
+impl MailboxListArgs {
+    pub(crate) fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let mailboxes = CliMailbox::all(context)?;
+        let mut table = OutputTable::new(&["NAME"], "No mailboxes.");
         for mailbox in &mailboxes {
-            table.row([Cell::id(&mailbox.name)]);
+            table.row([TableCell::id(&mailbox.name)]);
         }
         let names: Vec<&str> = mailboxes.iter().map(|mailbox| mailbox.name.as_str()).collect();
-        Ok(Report::new(json!({"mailboxes": names}), table.render(&context.screen)))
+        Ok(CliOutput::new(json!({"mailboxes": names}), table.render(&context.screen)))
     }
 }

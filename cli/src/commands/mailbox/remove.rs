@@ -8,10 +8,10 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::KeyOnly;
 
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::CliOutput;
 
 /// Remove a mailbox, ending its session and deleting its key
 ///
@@ -24,29 +24,29 @@ use crate::render::Report;
 /// See also: messaging mailbox list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Remove {
+pub(crate) struct MailboxRemoveArgs {
     /// Mailbox name
     #[arg(value_name = "NAME", default_value = "cli", add = ArgValueCompleter::new(complete::mailboxes))]
     name: SessionName,
 }
 
-impl Remove {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let mailbox = Mailbox::of(context, Some(&self.name))?;
+impl MailboxRemoveArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let mailbox = CliMailbox::of(context, Some(&self.name))?;
         if !mailbox.exists() {
-            return Err(Fault::new(Code::NotFound, "there is no mailbox of that name")
+            return Err(CliError::new(Code::NotFound, "there is no mailbox of that name")
                 .next("check `messaging mailbox list`."));
         }
         let sentence =
             format!("Remove the mailbox {}; its messages can no longer be read.", self.name);
         if !context.confirm(&sentence).await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
         let link = context.connect().await?;
         let key = mailbox.open(&link).await?;
         let done = link.call::<call::SessionUnregister>(&KeyOnly { key }).await?;
         // Delete the key last, because ending the session needs it.
         mailbox.delete()?;
-        Ok(Report::of(&done, format!("removed {}\n", self.name)))
+        Ok(CliOutput::of(&done, format!("removed {}\n", self.name)))
     }
 }

@@ -8,9 +8,9 @@ use messaging_ipc::results::notice::NoticesAcked;
 use messaging_ipc::scalars::{Count, List, Str};
 
 use crate::complete;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Acknowledge notifications, removing them from the list
 ///
@@ -23,26 +23,26 @@ use crate::render::Report;
 /// See also: messaging notices list, messaging request list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Ack {
+pub(crate) struct NoticesAckArgs {
     /// Notification ids
     #[arg(value_name = "ID", value_parser = id, required_unless_present = "all", conflicts_with = "all", add = ArgValueCompleter::new(complete::notices))]
-    ids: Vec<Id>,
+    ids: Vec<NotificationIdArg>,
     /// Acknowledge all current notifications
     #[arg(long)]
     all: bool,
 }
 
-type Id = Str<0, 64>;
+type NotificationIdArg = Str<0, 64>;
 
-fn id(text: &str) -> Result<Id, &'static str> {
+fn id(text: &str) -> Result<NotificationIdArg, &'static str> {
     Str::new(text.to_owned()).map_err(|_| "at most 64 characters")
 }
 
 /// The maximum number of notifications that one call lists or acknowledges.
 const AT_ONCE: usize = 500;
 
-impl Ack {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl NoticesAckArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let mut acked = 0;
         if self.all {
@@ -51,7 +51,7 @@ impl Ack {
                 let found = link.call::<call::NoticeList>(&list).await?.notices;
                 let ids = found.iter().map(|notice| id(&notice.id)).collect::<Result<Vec<_>, _>>();
                 let ids = ids.map_err(|_| {
-                    Fault::local(
+                    CliError::local(
                         "the daemon returned an invalid notification id",
                         "run `messaging doctor`.",
                     )
@@ -71,11 +71,11 @@ impl Ack {
             1 => "acknowledged 1 notification\n".to_owned(),
             count => format!("acknowledged {count} notifications\n"),
         };
-        Ok(Report::of(&NoticesAcked { acked }, text))
+        Ok(CliOutput::of(&NoticesAcked { acked }, text))
     }
 }
 
-async fn send(link: &Link<'_>, ids: &[Id]) -> Result<u64, Fault> {
+async fn send(link: &DaemonLink<'_>, ids: &[NotificationIdArg]) -> Result<u64, CliError> {
     if ids.is_empty() {
         return Ok(0);
     }

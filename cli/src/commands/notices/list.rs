@@ -8,10 +8,10 @@ use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{Notice, NoticeCategory};
 
 use crate::commands::status::waiting_note;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Cell, Report, Table, when};
-use crate::screen::Style;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, OutputTable, TableCell, when};
+use crate::screen::TextStyle;
 
 /// List unacknowledged notifications, newest first
 ///
@@ -22,7 +22,7 @@ use crate::screen::Style;
 /// See also: messaging notices watch, messaging notices ack
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct List {
+pub(crate) struct NoticesListArgs {
     /// Include the start of each chat message
     #[arg(long)]
     lines: bool,
@@ -31,33 +31,33 @@ pub(crate) struct List {
     limit: u64,
 }
 
-impl List {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl NoticesListArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let list = ListNotices { lines: self.lines, limit: Count::clamped(self.limit) };
         let found = link.call::<call::NoticeList>(&list).await?;
         let mut table =
-            Table::new(&["ID", "KIND", "FROM", "WHERE", "AGE", "TEXT"], "No notifications.");
+            OutputTable::new(&["ID", "KIND", "FROM", "WHERE", "AGE", "TEXT"], "No notifications.");
         let names = Names::of(&link, &found.notices).await;
         for notice in &found.notices {
             table.row(row(context, &names, notice));
         }
         let note = waiting_note(&found.counts);
-        Ok(Report { note, ..Report::of(&found, table.render(&context.screen)) })
+        Ok(CliOutput { note, ..CliOutput::of(&found, table.render(&context.screen)) })
     }
 }
 
-fn row(context: &Context, names: &Names, notice: &Notice) -> [Cell; 6] {
+fn row(context: &CliContext, names: &Names, notice: &Notice) -> [TableCell; 6] {
     let style = match notice.category {
-        NoticeCategory::Alert => Style::Warn,
-        NoticeCategory::Message | NoticeCategory::Request => Style::Plain,
+        NoticeCategory::Alert => TextStyle::Warn,
+        NoticeCategory::Message | NoticeCategory::Request => TextStyle::Plain,
     };
     [
-        Cell::id(&notice.id),
-        Cell::new(super::category(notice)).styled(style),
-        Cell::new(super::from(notice)),
-        Cell::new(super::place(names, notice)),
-        Cell::new(when(&context.screen, notice.at)),
-        notice.line.as_ref().map_or_else(Cell::empty, Cell::new).styled(style),
+        TableCell::id(&notice.id),
+        TableCell::new(super::category(notice)).styled(style),
+        TableCell::new(super::from(notice)),
+        TableCell::new(super::place(names, notice)),
+        TableCell::new(when(&context.screen, notice.at)),
+        notice.line.as_ref().map_or_else(TableCell::empty, TableCell::new).styled(style),
     ]
 }

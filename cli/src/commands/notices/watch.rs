@@ -10,10 +10,10 @@ use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::{Notice, NoticeCategory};
 
 use crate::commands::status::{person_counts, waiting_note};
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Clock, Report, behind, line, stamp};
-use crate::screen::{Screen, Style};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, Clock, behind, line, stamp};
+use crate::screen::{OutputSettings, TextStyle};
 
 /// Print notifications as they arrive, starting with unacknowledged ones
 ///
@@ -26,14 +26,14 @@ use crate::screen::{Screen, Style};
 /// See also: messaging notices list, messaging chat
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Watch {
+pub(crate) struct NoticesWatchArgs {
     /// Include the start of each chat message
     #[arg(long)]
     lines: bool,
 }
 
-impl Watch {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl NoticesWatchArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let clock = Clock::local();
         let mut names = Names::default();
         let mut link = context.connect().await?;
@@ -60,7 +60,7 @@ impl Watch {
                 let json = jcs::to_value(&event).unwrap_or_default();
                 let text = text(&context.screen, &clock, &names, notice);
                 if context.print_event(&json, &text).is_err() {
-                    return Ok(Report::printed());
+                    return Ok(CliOutput::printed());
                 }
             }
             link = context.connect_again().await?;
@@ -68,7 +68,7 @@ impl Watch {
     }
 }
 
-fn text(screen: &Screen, clock: &Clock, names: &Names, notice: &Notice) -> String {
+fn text(screen: &OutputSettings, clock: &Clock, names: &Names, notice: &Notice) -> String {
     let from = super::from(notice);
     let said = notice.line.as_deref().unwrap_or_default();
     if !screen.tty {
@@ -93,8 +93,8 @@ fn text(screen: &Screen, clock: &Clock, names: &Names, notice: &Notice) -> Strin
     let from = if from.is_empty() || from == place { String::new() } else { format!(", {from}") };
     let head = format!("{}  {what}", clock.minute(notice.at));
     let style = match notice.category {
-        NoticeCategory::Alert => Style::Warn,
-        NoticeCategory::Message | NoticeCategory::Request => Style::Plain,
+        NoticeCategory::Alert => TextStyle::Warn,
+        NoticeCategory::Message | NoticeCategory::Request => TextStyle::Plain,
     };
     let said = if said.is_empty() { from } else { format!("{from}: {said}") };
     let mut out = String::new();
@@ -121,7 +121,7 @@ mod tests {
                 "from": {"name": "bob"}, "line": "Hi", "at": 0,
             });
             let notice: Notice = serde_json::from_value(notice).unwrap();
-            let text = text(&Screen::terminal(), &Clock::utc(), &Names::default(), &notice);
+            let text = text(&OutputSettings::terminal(), &Clock::utc(), &Names::default(), &notice);
             assert_eq!(text, format!("00:00  {shown}\n"));
         }
     }

@@ -21,9 +21,9 @@ use messaging_worker::offer::{Offer, Offers, Requester};
 use messaging_worker::{Draft, Preset, worktrees};
 
 use crate::commands::{doctor, spawn, workers};
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 const MAX_OFFERS: usize = 16;
 /// The longest name. A worker's name adds seven characters, and its worktree's some more.
@@ -43,7 +43,7 @@ const START_WAIT: Duration = Duration::from_secs(60);
 /// See also: messaging task send, messaging offer list, messaging device approver add
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Add {
+pub(crate) struct OfferAddArgs {
     /// The name in the offer's address; at most 40 characters
     #[arg(value_name = "NAME")]
     name: SessionName,
@@ -79,26 +79,26 @@ pub(crate) struct Add {
     limit: u64,
 }
 
-impl Add {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl OfferAddArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let home = context.home()?;
         let name = self.name.clone();
         let preset = self.harness;
         let earlier = Offers::read(&home)?.offers;
         if name.as_str().len() > NAME_CHARS {
-            return Err(Fault::usage("the name is too long", "use at most 40 characters."));
+            return Err(CliError::usage("the name is too long", "use at most 40 characters."));
         }
         if [crate::mailbox::DEFAULT, "mcp"].contains(&name.as_str()) {
             let why = format!("\"{name}\" is the default name of a terminal or an agent");
-            return Err(Fault::usage(why, "choose another name."));
+            return Err(CliError::usage(why, "choose another name."));
         }
         if self.acp && preset.acp_command().is_none() {
             let why = format!("{} does not speak ACP itself", preset.harness().title());
-            return Err(Fault::usage(why, "omit --acp."));
+            return Err(CliError::usage(why, "omit --acp."));
         }
         if earlier.len() >= MAX_OFFERS && !earlier.contains_key(&name) {
-            return Err(Fault::new(Code::TooLarge, "a device has at most 16 offers")
+            return Err(CliError::new(Code::TooLarge, "a device has at most 16 offers")
                 .next("remove one with `messaging offer remove`."));
         }
         let (offer, mut warnings) = self.resolve(context, &link).await?;
@@ -107,13 +107,13 @@ impl Add {
             warnings.push(format!("this replaces the offer {name}, and keeps none of its options"));
         }
         let devices = List::new(offer.from.iter().map(|sender| sender.device).collect())
-            .map_err(|_| Fault::usage("too many devices", "list at most 32 with --from."))?;
+            .map_err(|_| CliError::usage("too many devices", "list at most 32 with --from."))?;
         context.tell(&plan(&name, preset, &offer, &warnings));
         if !context
             .confirm(&format!("Let these devices run an agent here, through the offer {name}."))
             .await?
         {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
         let params = SetOffer {
             offer_key: offer.key.clone(),
@@ -154,24 +154,24 @@ impl Add {
         let next = format!(
             "Next: on a listed device, run `messaging task send me/{name}@{label} PROMPT`. A teammate writes your name for `me`."
         );
-        Ok(Report::of(&offer.shown(&name), format!("the offer {name} is live\n")).noting(next))
+        Ok(CliOutput::of(&offer.shown(&name), format!("the offer {name} is live\n")).noting(next))
     }
 
     /// Resolves the folder and the devices. Also returns warnings.
     async fn resolve(
         self,
-        context: &Context,
-        link: &Link<'_>,
-    ) -> Result<(Offer, Vec<String>), Fault> {
+        context: &CliContext,
+        link: &DaemonLink<'_>,
+    ) -> Result<(Offer, Vec<String>), CliError> {
         let typed = self.cwd.unwrap_or_else(|| ".".into());
         let cwd = files::real(&typed).ok().filter(|cwd| cwd.is_dir() && cwd.to_str().is_some());
         let cwd = cwd.ok_or_else(|| {
             let why = format!("there is no folder {}", one_line(&typed.to_string_lossy(), 4_096));
-            Fault::new(Code::NotFound, why).next("check --cwd.")
+            CliError::new(Code::NotFound, why).next("check --cwd.")
         })?;
         if self.worktree {
             Draft::new(&worktrees(&context.place()?), &cwd, &self.name).map_err(|error| {
-                Fault::new(Code::InvalidRequest, one_line(&error.to_string(), 600))
+                CliError::new(Code::InvalidRequest, one_line(&error.to_string(), 600))
                     .next("check --cwd, or leave out --worktree.")
             })?;
         }
@@ -188,7 +188,7 @@ impl Add {
 
         let key = messaging_harness::seat::fresh_key(&mut SystemRandom);
         let offer = Offer {
-            key: key.ok_or_else(|| Fault::new(Code::Internal, "no key could be made"))?,
+            key: key.ok_or_else(|| CliError::new(Code::Internal, "no key could be made"))?,
             harness: self.harness.name().to_owned(),
             acp: self.acp,
             arguments: self.arguments,
@@ -208,7 +208,10 @@ impl Add {
 
 /// Finds the device `PERSON@LABEL`, or the person's own `LABEL`.
 /// Also returns a warning if its person is not trusted.
-async fn requester(link: &Link<'_>, text: &str) -> Result<(Requester, Option<String>), Fault> {
+async fn requester(
+    link: &DaemonLink<'_>,
+    text: &str,
+) -> Result<(Requester, Option<String>), CliError> {
     let text = messaging_core::input::value(text);
     let shown = one_line(text, 200);
     let (person, label) = text.rsplit_once('@').unwrap_or(("me", text));
@@ -218,7 +221,7 @@ async fn requester(link: &Link<'_>, text: &str) -> Result<(Requester, Option<Str
     let device = devices
         .find(|device| device.label.as_str().eq_ignore_ascii_case(label))
         .ok_or_else(|| {
-            Fault::new(Code::NotFound, format!("there is no device \"{shown}\""))
+            CliError::new(Code::NotFound, format!("there is no device \"{shown}\""))
                 .next(format!("write PERSON@LABEL, with one of these labels: {labels}."))
         })?;
     let person = one_line(person, 200);
@@ -233,13 +236,13 @@ async fn requester(link: &Link<'_>, text: &str) -> Result<(Requester, Option<Str
 /// Checks that the harness starts with the daemon's variables and the stored `PATH`, as its
 /// workers will. Returns warnings.
 async fn check_harness(
-    context: &Context,
+    context: &CliContext,
     preset: Preset,
     offer: &Offer,
-) -> Result<Vec<String>, Fault> {
+) -> Result<Vec<String>, CliError> {
     let name = preset.program();
     let missing = |why: &str| {
-        Fault::new(Code::NotFound, format!("the program \"{name}\" {why}")).next(format!(
+        CliError::new(Code::NotFound, format!("the program \"{name}\" {why}")).next(format!(
             "install {}, and check that `{name} --version` works.",
             preset.harness().title()
         ))
@@ -285,7 +288,7 @@ async fn check_harness(
 }
 
 fn hooks_warning(
-    context: &Context,
+    context: &CliContext,
     preset: Preset,
     arguments: &[String],
     cwd: &Path,

@@ -8,9 +8,9 @@ use messaging_ipc::scalars::{Count, Email, Str};
 use messaging_ipc::shapes::{Person, Relation};
 
 use crate::address;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Cell, Report, Table};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, OutputTable, TableCell};
 
 /// Find people by the start of their name, or by full email address
 ///
@@ -23,7 +23,7 @@ use crate::render::{Cell, Report, Table};
 /// See also: messaging people show, messaging contact list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Search {
+pub(crate) struct PeopleSearchArgs {
     /// Start of a name, or a full email address
     #[arg(value_name = "QUERY", value_parser = query)]
     query: PeopleQuery,
@@ -41,8 +41,8 @@ fn query(text: &str) -> Result<PeopleQuery, &'static str> {
         .map_err(|_| "1 to 64 characters")
 }
 
-impl Search {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl PeopleSearchArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let (found, failed) =
             address::search(&link, self.query, Count::clamped(self.limit)).await?;
@@ -50,7 +50,7 @@ impl Search {
             Some(fault) if found.persons.is_empty() => return Err(fault),
             failed => failed,
         };
-        let mut table = Table::new(
+        let mut table = OutputTable::new(
             &["PERSON", "NAME", "EMAIL", "ORGANISATION", "RELATION", "ONLINE"],
             "No matching people.",
         );
@@ -58,7 +58,7 @@ impl Search {
         for person in &found.persons {
             table.row(row(&names, person));
         }
-        let report = Report::of(&found, table.render(&context.screen));
+        let report = CliOutput::of(&found, table.render(&context.screen));
         Ok(if let Some(fault) = partial {
             report
                 .noting(format!("Only people known on this device are listed: {}.", fault.message))
@@ -70,15 +70,18 @@ impl Search {
     }
 }
 
-fn row(names: &Names, person: &Person) -> [Cell; 6] {
-    let text = |text: &Option<PeerText>| text.as_ref().map_or_else(Cell::empty, Cell::peer);
+fn row(names: &Names, person: &Person) -> [TableCell; 6] {
+    let text =
+        |text: &Option<PeerText>| text.as_ref().map_or_else(TableCell::empty, TableCell::peer);
     [
-        Cell::id(names.short(&person.person)),
+        TableCell::id(names.short(&person.person)),
         text(&person.name),
         text(&person.email),
-        organisation(person).map_or_else(Cell::empty, |org| Cell::peer(&org)),
-        Cell::new(relation(person)),
-        person.online.map_or_else(Cell::empty, |yes| Cell::new(if yes { "yes" } else { "no" })),
+        organisation(person).map_or_else(TableCell::empty, |org| TableCell::peer(&org)),
+        TableCell::new(relation(person)),
+        person
+            .online
+            .map_or_else(TableCell::empty, |yes| TableCell::new(if yes { "yes" } else { "no" })),
     ]
 }
 

@@ -9,14 +9,14 @@ use messaging_ipc::results::people::PersonDetail;
 use messaging_ipc::shapes::{ChangeKind, DeviceChangeView, ReachSource};
 
 use super::search::{organisation, relation};
-use crate::address::Recipient;
+use crate::address::CliRecipient;
 use crate::commands::contact::list::asked;
 use crate::commands::device;
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Facts, Report, date, when};
-use crate::screen::{Screen, Style};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, KeyValueList, date, when};
+use crate::screen::{OutputSettings, TextStyle};
 
 /// Show a person's devices, and the permissions between you and them
 ///
@@ -30,15 +30,15 @@ use crate::screen::{Screen, Style};
 /// See also: messaging people search, messaging grant list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Show {
+pub(crate) struct PeopleShowArgs {
     /// Person's name, email or id
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     person: String,
 }
 
-impl Show {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let whom = Recipient::parse(&self.person)?;
+impl PeopleShowArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let whom = CliRecipient::parse(&self.person)?;
         let link = context.connect().await?;
         let person = whom.person(&link).await?;
         let found = link.call::<call::PeopleGet>(&OnePerson { person }).await?;
@@ -46,15 +46,15 @@ impl Show {
         let mut text = facts(screen, &found).render(screen);
         text += "\n";
         text += &device::list::table(context, &found.devices).render(screen);
-        Ok(Report::of(&found, text))
+        Ok(CliOutput::of(&found, text))
     }
 }
 
-fn facts(screen: &Screen, found: &PersonDetail) -> Facts {
+fn facts(screen: &OutputSettings, found: &PersonDetail) -> KeyValueList {
     let person = &found.person;
-    let mut facts = Facts::default();
+    let mut facts = KeyValueList::default();
     for change in found.device_changes.iter().flatten() {
-        facts.styled("Changed", changed(screen, change), Style::Warn);
+        facts.styled("Changed", changed(screen, change), TextStyle::Warn);
     }
 
     let names = Names::found(std::slice::from_ref(person));
@@ -95,7 +95,7 @@ fn facts(screen: &Screen, found: &PersonDetail) -> Facts {
     facts
 }
 
-fn changed(screen: &Screen, change: &DeviceChangeView) -> String {
+fn changed(screen: &OutputSettings, change: &DeviceChangeView) -> String {
     let what = match change.change {
         ChangeKind::Added => "new",
         ChangeKind::Removed => "removed",

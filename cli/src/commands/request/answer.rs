@@ -11,19 +11,19 @@ use messaging_ipc::latest::{self, ListRequests, call};
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::shapes::RequestView;
 
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::item::Asked;
-use crate::render::Report;
-use crate::screen::Screen;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::item::PendingRequestRef;
+use crate::render::CliOutput;
+use crate::screen::OutputSettings;
 use crate::{complete, prompt};
 
 /// The requests to answer.
 #[derive(Debug, clap::Args)]
-pub(super) struct Which {
+pub(super) struct RequestSelectionArgs {
     /// Request id, or its last four or more characters
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::requests))]
-    pub(super) id: Asked,
+    pub(super) id: PendingRequestRef,
     /// Also answer all other requests of this kind from the same person
     #[arg(long)]
     pub(super) all: bool,
@@ -45,9 +45,9 @@ pub(super) struct Which {
 /// See also: messaging request list, messaging request always, messaging request decline
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Once {
+pub(crate) struct RequestOnceArgs {
     #[command(flatten)]
-    which: Which,
+    which: RequestSelectionArgs,
     /// Also tell the agent to carry out this request, without asking you again; needs a terminal
     #[arg(long, conflicts_with_all = ["all", "answers"])]
     act: bool,
@@ -61,7 +61,7 @@ const TYPE_IT: &str = "run it in your own terminal, or omit --act.";
 
 /// What the person adds to an answer.
 #[derive(Debug, Default)]
-pub(super) struct Extra {
+pub(super) struct RequestAnswerOptions {
     pub(super) reason: Option<String>,
     pub(super) answers: Vec<String>,
     pub(super) act: bool,
@@ -83,9 +83,9 @@ pub(super) struct Extra {
 /// See also: messaging request once, messaging grant set, messaging grant trust
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Always {
+pub(crate) struct RequestAlwaysArgs {
     #[command(flatten)]
-    which: Which,
+    which: RequestSelectionArgs,
 }
 
 /// Accept a message request, so that the person can write to you
@@ -97,9 +97,9 @@ pub(crate) struct Always {
 /// See also: messaging request list, messaging request decline, messaging chat
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Accept {
+pub(crate) struct RequestAcceptArgs {
     #[command(flatten)]
-    which: Which,
+    which: RequestSelectionArgs,
 }
 
 /// Deny a permission prompt, or decline a request and notify the sender
@@ -112,9 +112,9 @@ pub(crate) struct Accept {
 /// See also: messaging request list, messaging request block
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Decline {
+pub(crate) struct RequestDeclineArgs {
     #[command(flatten)]
-    which: Which,
+    which: RequestSelectionArgs,
     /// For a permission prompt: why, for the model
     #[arg(value_name = "REASON")]
     reason: Option<String>,
@@ -129,51 +129,55 @@ pub(crate) struct Decline {
 /// See also: messaging grant unblock, messaging request decline
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Block {
+pub(crate) struct RequestBlockArgs {
     #[command(flatten)]
-    which: Which,
+    which: RequestSelectionArgs,
 }
 
-impl Once {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let extra = Extra { act: self.act, answers: self.answers, ..Extra::default() };
+impl RequestOnceArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let extra = RequestAnswerOptions {
+            act: self.act,
+            answers: self.answers,
+            ..RequestAnswerOptions::default()
+        };
         self.which.answer(context, Answer::Once, extra).await
     }
 }
 
-impl Always {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.which.answer(context, Answer::Always, Extra::default()).await
+impl RequestAlwaysArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        self.which.answer(context, Answer::Always, RequestAnswerOptions::default()).await
     }
 }
 
-impl Accept {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.which.answer(context, Answer::Accept, Extra::default()).await
+impl RequestAcceptArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        self.which.answer(context, Answer::Accept, RequestAnswerOptions::default()).await
     }
 }
 
-impl Decline {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let extra = Extra { reason: self.reason, ..Extra::default() };
+impl RequestDeclineArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let extra = RequestAnswerOptions { reason: self.reason, ..RequestAnswerOptions::default() };
         self.which.answer(context, Answer::Decline, extra).await
     }
 }
 
-impl Block {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.which.answer(context, Answer::Block, Extra::default()).await
+impl RequestBlockArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        self.which.answer(context, Answer::Block, RequestAnswerOptions::default()).await
     }
 }
 
-impl Which {
+impl RequestSelectionArgs {
     /// Previews the answer's effect, asks for confirmation, and sends the answer.
     pub(super) async fn answer(
         self,
-        context: &Context,
+        context: &CliContext,
         answer: Answer,
-        extra: Extra,
-    ) -> Result<Report, Fault> {
+        extra: RequestAnswerOptions,
+    ) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         if let Some(approval) = self.id.approval(&link).await? {
             return super::approval::answer(context, &link, &approval, answer, self.all, extra)
@@ -182,11 +186,14 @@ impl Which {
         if extra.reason.is_some() || !extra.answers.is_empty() {
             self.id.look(&link).await?;
             let what = if extra.answers.is_empty() { "a reason" } else { "--answer" };
-            return Err(Fault::usage(format!("only a permission prompt takes {what}"), "omit it."));
+            return Err(CliError::usage(
+                format!("only a permission prompt takes {what}"),
+                "omit it.",
+            ));
         }
         if extra.act && !std::io::stdin().is_terminal() {
             return Err(
-                Fault::new(Code::Forbidden, "--act must be typed in a terminal").next(TYPE_IT)
+                CliError::new(Code::Forbidden, "--act must be typed in a terminal").next(TYPE_IT)
             );
         }
 
@@ -223,13 +230,15 @@ impl Which {
             };
             for request in waiting.iter().filter(is_released) {
                 context.tell(
-                    &(super::show::report(&Screen::for_questions(), &link, request).await?.text
+                    &(super::show::report(&OutputSettings::for_questions(), &link, request)
+                        .await?
+                        .text
                         + "\n"),
                 );
             }
         }
         if !context.confirm(&question).await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
         let others = if self.all { Vec::new() } else { others(&link, &params.id).await };
         let mut params = latest::AnswerRequest::from(params);
@@ -245,7 +254,7 @@ impl Which {
             1 => format!("{done} 1 request\n"),
             count => format!("{done} {count} requests\n"),
         };
-        let report = Report::of(&answered, text);
+        let report = CliOutput::of(&answered, text);
         // The answered id is no longer valid, so suggest one that is still waiting.
         let Some(next) = others.first() else { return Ok(report) };
         let wait = match others.len() {
@@ -259,7 +268,7 @@ impl Which {
 }
 
 /// Returns the other waiting messages and tasks from the same sender, oldest first.
-async fn others(link: &Link<'_>, id: &Ulid) -> Vec<Ulid> {
+async fn others(link: &DaemonLink<'_>, id: &Ulid) -> Vec<Ulid> {
     // The result is used only for a hint, so a failure must not block the answer.
     let Ok(waiting) = link.call::<call::RequestList>(&ListRequests::WAITING).await else {
         return Vec::new();

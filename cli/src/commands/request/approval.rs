@@ -10,33 +10,33 @@ use messaging_ipc::scalars::Str;
 use messaging_runtime::family::Family;
 use serde_json::json;
 
-use super::answer::Extra;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::{self, Cell, Facts, Report, behind, until, when};
-use crate::screen::{self, Screen};
+use super::answer::RequestAnswerOptions;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::{self, CliOutput, KeyValueList, TableCell, behind, until, when};
+use crate::screen::{self, OutputSettings};
 
 const BAR: &str = "  | ";
 /// The rows that the question below a prompt may take.
 const QUESTION_ROWS: usize = 4;
 
 /// Returns a permission prompt's row in `request list`.
-pub(super) fn row(screen: &Screen, approval: &Approval) -> [Cell; 6] {
+pub(super) fn row(screen: &OutputSettings, approval: &Approval) -> [TableCell; 6] {
     let call = format!("{} {}", approval.tool.as_untrusted(), approval.detail.as_untrusted());
     [
-        Cell::id(approval.id),
-        Cell::new("permission"),
-        Cell::id(screen.own_agent(approval.asker())),
-        Cell::new(if approval.can_deny { "you" } else { "its terminal" }),
-        Cell::new(when(screen, approval.since)),
-        Cell::peer(&call.trim_end().into()),
+        TableCell::id(approval.id),
+        TableCell::new("permission"),
+        TableCell::id(screen.own_agent(approval.asker())),
+        TableCell::new(if approval.can_deny { "you" } else { "its terminal" }),
+        TableCell::new(when(screen, approval.since)),
+        TableCell::peer(&call.trim_end().into()),
     ]
 }
 
 /// Renders a permission prompt with its full input. Each line of the model's text is prefixed with
 /// a bar.
-pub(super) fn text(screen: &Screen, approval: &Approval) -> String {
-    let mut facts = Facts::default();
+pub(super) fn text(screen: &OutputSettings, approval: &Approval) -> String {
+    let mut facts = KeyValueList::default();
     facts.add("Id", approval.id).add("Kind", "permission prompt").add("Agent", approval.asker());
     for (label, value) in permission::facts(approval) {
         facts.add(label, value);
@@ -56,7 +56,7 @@ pub(super) fn text(screen: &Screen, approval: &Approval) -> String {
 
 /// Renders a prompt for its question. If the start scrolls away, it is repeated at the end.
 fn before_question(approval: &Approval) -> String {
-    let screen = Screen::for_questions();
+    let screen = OutputSettings::for_questions();
     let shown = text(&screen, approval) + "\n";
     let height = screen::size_for_questions().map_or(0, |(_, rows)| rows);
     if shown.lines().count() + QUESTION_ROWS <= height {
@@ -74,13 +74,13 @@ pub(super) fn offers_always(approval: &Approval) -> bool {
 
 /// Answers a permission prompt. Before allowing it, shows the prompt and asks for confirmation.
 pub(super) async fn answer(
-    context: &Context,
-    link: &Link<'_>,
+    context: &CliContext,
+    link: &DaemonLink<'_>,
     approval: &Approval,
     answer: Answer,
     all: bool,
-    Extra { reason, answers, shows, is_unnamed, .. }: Extra,
-) -> Result<Report, Fault> {
+    RequestAnswerOptions { reason, answers, shows, is_unnamed, .. }: RequestAnswerOptions,
+) -> Result<CliOutput, CliError> {
     let id = approval.id;
     let allow = match answer {
         Answer::Once => true,
@@ -94,18 +94,18 @@ pub(super) async fn answer(
                 true => "a permission prompt can only be allowed or denied",
                 false => "this permission prompt can only be allowed once, or denied",
             };
-            let fault = Fault::new(Code::InvalidRequest, why);
+            let fault = CliError::new(Code::InvalidRequest, why);
             return Err(fault.next(format!("run `messaging allow {id}` or `messaging deny {id}`.")));
         }
     };
     let reason = reason.filter(|reason| !reason.trim().is_empty()).map(Str::new).transpose();
     let reason = reason
-        .map_err(|_| Fault::usage("the reason is too long", "use at most 2,000 characters."))?;
+        .map_err(|_| CliError::usage("the reason is too long", "use at most 2,000 characters."))?;
     let is_question =
         allow && approval.can_allow && !(approval.questions().is_empty() && answers.is_empty());
     let params = match is_question {
         true => permission::answer(approval, &answers).map_err(|why| {
-            Fault::usage(
+            CliError::usage(
                 why,
                 format!(
                     "see `messaging request show {id}`, and give one --answer for each question."
@@ -130,7 +130,7 @@ pub(super) async fn answer(
             false => format!("Allow this call of {}, once.", approval.asker()),
         };
         if !context.confirm(&question).await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
     }
     let answered = link.call::<call::ApprovalAnswer>(&params).await;
@@ -147,5 +147,5 @@ pub(super) async fn answer(
         false if params.always => permission::ALLOWED_ALWAYS.to_owned(),
         false => words::answered(approval, allow),
     };
-    Ok(Report::new(json!({"answered": [id]}), text + "\n"))
+    Ok(CliOutput::new(json!({"answered": [id]}), text + "\n"))
 }

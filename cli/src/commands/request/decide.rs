@@ -8,11 +8,11 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::shapes::RequestView;
 
-use super::answer::{Extra, Which};
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::item::Asked;
-use crate::render::Report;
+use super::answer::{RequestAnswerOptions, RequestSelectionArgs};
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::item::PendingRequestRef;
+use crate::render::CliOutput;
 use crate::{candidates, complete};
 
 /// Allow a request: your agent's tool call, or somebody's message or task for it
@@ -27,7 +27,7 @@ use crate::{candidates, complete};
 /// See also: messaging deny, messaging request
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Allow {
+pub(crate) struct AllowArgs {
     /// Request id, its last four or more characters, or the agent that asks [default in a terminal: the only request]
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::requests))]
     id: Option<String>,
@@ -51,7 +51,7 @@ pub(crate) struct Allow {
 /// See also: messaging allow, messaging request block
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Deny {
+pub(crate) struct DenyArgs {
     /// Request id, its last four or more characters, or the agent that asks [default in a terminal: the only request]
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::requests))]
     id: Option<String>,
@@ -60,10 +60,14 @@ pub(crate) struct Deny {
     reason: Option<String>,
 }
 
-impl Allow {
-    pub(in crate::commands) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl AllowArgs {
+    pub(in crate::commands) async fn run(
+        self,
+        context: &CliContext,
+    ) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        let typed = self.id.as_deref().and_then(|text| text.trim().parse::<Asked>().ok());
+        let typed =
+            self.id.as_deref().and_then(|text| text.trim().parse::<PendingRequestRef>().ok());
         let id = or_only(context, &link, if self.act { "allow --act" } else { "allow" }, self.id)
             .await?;
         let answer = match id.look(&link).await {
@@ -72,41 +76,44 @@ impl Allow {
             _ => Answer::Once,
         };
 
-        let extra = Extra {
+        let extra = RequestAnswerOptions {
             act: self.act,
             answers: self.answers,
             shows: true,
             is_unnamed: typed.as_ref() != Some(&id),
             reason: None,
         };
-        Which { id, all: false }.answer(context, answer, extra).await
+        RequestSelectionArgs { id, all: false }.answer(context, answer, extra).await
     }
 }
 
-impl Deny {
-    pub(in crate::commands) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl DenyArgs {
+    pub(in crate::commands) async fn run(
+        self,
+        context: &CliContext,
+    ) -> Result<CliOutput, CliError> {
         let (id, reason) = match (self.id, self.reason) {
             (Some(words), None) if words.trim().contains(' ') => (None, Some(words)),
             given => given,
         };
 
         let id = or_only(context, &context.connect().await?, "deny", id).await?;
-        let extra = Extra { reason, ..Extra::default() };
-        Which { id, all: false }.answer(context, Answer::Decline, extra).await
+        let extra = RequestAnswerOptions { reason, ..RequestAnswerOptions::default() };
+        RequestSelectionArgs { id, all: false }.answer(context, Answer::Decline, extra).await
     }
 }
 
 /// Returns the given id, or that of the only request, or of the named agent's only one.
 async fn or_only(
-    context: &Context,
-    link: &Link<'_>,
+    context: &CliContext,
+    link: &DaemonLink<'_>,
     verb: &str,
     id: Option<String>,
-) -> Result<Asked, Fault> {
+) -> Result<PendingRequestRef, CliError> {
     let mut prompts = link.approvals().await.approvals;
     if let Some(text) = id.as_deref().map(str::trim) {
         // An id wins, so that no agent can take another's answer by its name.
-        let asked = text.parse::<Asked>();
+        let asked = text.parse::<PendingRequestRef>();
         let is_id = match &asked {
             Ok(asked) => asked.approval(link).await?.is_some() || asked.look(link).await.is_ok(),
             Err(_) => false,
@@ -115,13 +122,13 @@ async fn or_only(
         if prompts.is_empty() {
             let why = "no request has that id, or comes from that agent";
             return asked
-                .map_err(|_| Fault::new(Code::NotFound, why).next("see `messaging status`."));
+                .map_err(|_| CliError::new(Code::NotFound, why).next("see `messaging status`."));
         }
     }
 
     if context.globals.yes {
         let why = "--yes needs the id, because another request may have come since you looked";
-        return Err(Fault::usage(why, "see `messaging status` for it."));
+        return Err(CliError::usage(why, "see `messaging status` for it."));
     }
     candidates::require_terminal(verb)?;
 
@@ -138,5 +145,6 @@ async fn or_only(
     let prompts = prompts.into_iter();
     let prompts = prompts
         .map(|prompt| (prompt.id, format!("{}: {}", prompt.asker(), prompt.detail.as_untrusted())));
-    candidates::only(verb, "no request is waiting", prompts.chain(requests)).map(Asked::from)
+    candidates::only(verb, "no request is waiting", prompts.chain(requests))
+        .map(PendingRequestRef::from)
 }

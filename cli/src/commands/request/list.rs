@@ -9,9 +9,9 @@ use messaging_ipc::latest::{Approval, ListRequests, call};
 use messaging_ipc::shapes::{HeldAsk, NoticeFrom, RequestView};
 
 use crate::commands::read;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Cell, Report, Table, behind, when};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, OutputTable, TableCell, behind, when};
 
 /// List the requests that are waiting for your approval
 ///
@@ -25,13 +25,13 @@ use crate::render::{Cell, Report, Table, behind, when};
 /// See also: messaging request show, messaging request once, messaging request decline
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct List {}
+pub(crate) struct RequestListArgs {}
 
-impl List {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl RequestListArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let waiting = link.call::<call::RequestList>(&ListRequests::WAITING).await?;
-        let mut table = Table::new(
+        let mut table = OutputTable::new(
             &["ID", "KIND", "FROM", "FOR", "AGE", "TEXT"],
             "No requests are waiting for your approval.",
         );
@@ -59,7 +59,7 @@ impl List {
                     &(behind(context.screen.columns(), &head, "  | ", &sender).join("\n") + "\n");
             }
         }
-        let mut report = Report::of(&waiting, text);
+        let mut report = CliOutput::of(&waiting, text);
         report.json["approvals"] = serde_json::json!(approvals);
         if !context.screen.tty {
             return Ok(report);
@@ -111,35 +111,35 @@ fn sender(request: &RequestView) -> Option<String> {
     Some(requester(&NoticeFrom { name: name.clone(), email: email.clone(), org: org.clone() }))
 }
 
-fn row(context: &Context, names: &Names, request: &RequestView) -> [Cell; 6] {
+fn row(context: &CliContext, names: &Names, request: &RequestView) -> [TableCell; 6] {
     let ask = |kind, ask: &HeldAsk| {
         [
-            Cell::id(ask.id),
-            Cell::new(kind),
-            Cell::id(names.address(&ask.address)),
-            Cell::new(ask.to.as_str()),
-            Cell::new(when(&context.screen, ask.held_at)),
-            Cell::peer(&shortened(&ask.preview)),
+            TableCell::id(ask.id),
+            TableCell::new(kind),
+            TableCell::id(names.address(&ask.address)),
+            TableCell::new(ask.to.as_str()),
+            TableCell::new(when(&context.screen, ask.held_at)),
+            TableCell::peer(&shortened(&ask.preview)),
         ]
     };
     match request {
         RequestView::Message(held) => ask("message", held),
         RequestView::Task(held) => ask("task", held),
         RequestView::Contact { id, text, at, .. } => [
-            Cell::id(id),
-            Cell::new("contact"),
-            Cell::new(sender(request).unwrap_or_default()),
-            Cell::new("you"),
-            Cell::new(when(&context.screen, *at)),
-            Cell::peer(text),
+            TableCell::id(id),
+            TableCell::new("contact"),
+            TableCell::new(sender(request).unwrap_or_default()),
+            TableCell::new("you"),
+            TableCell::new(when(&context.screen, *at)),
+            TableCell::peer(text),
         ],
         RequestView::Suggestion { id, agent, email, at } => [
-            Cell::id(id),
-            Cell::new("suggestion"),
-            Cell::new(agent.as_str()),
-            Cell::new("you"),
-            Cell::new(when(&context.screen, *at)),
-            Cell::peer(email),
+            TableCell::id(id),
+            TableCell::new("suggestion"),
+            TableCell::new(agent.as_str()),
+            TableCell::new("you"),
+            TableCell::new(when(&context.screen, *at)),
+            TableCell::peer(email),
         ],
     }
 }

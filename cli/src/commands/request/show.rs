@@ -11,11 +11,11 @@ use messaging_ipc::shapes::{HeldAsk, RequestView};
 
 use crate::commands::{read, task};
 use crate::complete;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::item::Asked;
-use crate::render::{Facts, Report, behind, until, when};
-use crate::screen::Screen;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::item::PendingRequestRef;
+use crate::render::{CliOutput, KeyValueList, behind, until, when};
+use crate::screen::OutputSettings;
 
 /// Show a request that is waiting for your approval
 ///
@@ -29,17 +29,17 @@ use crate::screen::Screen;
 /// See also: messaging request list, messaging request once
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Show {
+pub(crate) struct RequestShowArgs {
     /// Request id, or its last four or more characters
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::requests))]
-    id: Asked,
+    id: PendingRequestRef,
 }
 
-impl Show {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl RequestShowArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         if let Some(approval) = self.id.approval(&link).await? {
-            return Ok(Report::of(&approval, super::approval::text(&context.screen, &approval)));
+            return Ok(CliOutput::of(&approval, super::approval::text(&context.screen, &approval)));
         }
         let found = self.id.look(&link).await?;
         report(&context.screen, &link, &found).await
@@ -48,10 +48,10 @@ impl Show {
 
 /// Renders a request, with the full text of a message or task.
 pub(super) async fn report(
-    screen: &Screen,
-    link: &Link<'_>,
+    screen: &OutputSettings,
+    link: &DaemonLink<'_>,
     request: &RequestView,
-) -> Result<Report, Fault> {
+) -> Result<CliOutput, CliError> {
     let names = link.names(request).await;
     let mut document = jcs::to_value(request).unwrap_or_default();
     let mut whole = PeerText::default();
@@ -59,11 +59,11 @@ pub(super) async fn report(
         whole = link.call::<call::RequestGet>(&GetRequest { id: held.id }).await?.text;
         document["text"] = whole.as_untrusted().into();
     }
-    Ok(Report::new(document, text(screen, &names, request, whole.as_untrusted())))
+    Ok(CliOutput::new(document, text(screen, &names, request, whole.as_untrusted())))
 }
 
-fn text(screen: &Screen, names: &Names, request: &RequestView, whole: &str) -> String {
-    let mut facts = Facts::default();
+fn text(screen: &OutputSettings, names: &Names, request: &RequestView, whole: &str) -> String {
+    let mut facts = KeyValueList::default();
     facts.add("Id", request.id());
 
     let said = match request {
@@ -112,7 +112,13 @@ fn text(screen: &Screen, names: &Names, request: &RequestView, whole: &str) -> S
     out
 }
 
-fn ask(facts: &mut Facts, screen: &Screen, names: &Names, kind: &str, held: &HeldAsk) {
+fn ask(
+    facts: &mut KeyValueList,
+    screen: &OutputSettings,
+    names: &Names,
+    kind: &str,
+    held: &HeldAsk,
+) {
     facts.add("Kind", kind).add("From", names.address(&held.address)).add("Device", held.device);
     facts.add("For", &held.to);
     facts.add("Came", when(screen, held.held_at)).add("Ends", until(screen, held.exp));

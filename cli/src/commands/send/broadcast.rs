@@ -16,31 +16,33 @@ use messaging_runtime::entropy::SystemRandom;
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::{CHECK_SENT, Letter, Purpose, WAIT, follow, if_unknown, one, printable, report};
-use crate::context::{Context, Link};
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::Report;
+use super::{
+    CHECK_SENT, MailOrTask, MessageArgs, WAIT, follow, if_unknown, one, printable, report,
+};
+use crate::context::{CliContext, DaemonLink};
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::CliOutput;
 
 /// Sends the message to every member, with one context id. Succeeds if at least one member is
 /// reached.
 pub(super) async fn send(
-    context: &Context,
-    letter: Letter,
-    purpose: Purpose,
-) -> Result<Report, Fault> {
+    context: &CliContext,
+    letter: MessageArgs,
+    purpose: MailOrTask,
+) -> Result<CliOutput, CliError> {
     let to = Broadcast::parse(&input::address(&letter.to))
-        .map_err(|rule| Fault::usage("invalid broadcast address", format!("use {rule}.")))?;
-    if purpose != Purpose::Mail || letter.reply.is_some() {
-        return Err(Fault::usage(
+        .map_err(|rule| CliError::usage("invalid broadcast address", format!("use {rule}.")))?;
+    if purpose != MailOrTask::Mail || letter.reply.is_some() {
+        return Err(CliError::usage(
             "a task or a reply cannot be a broadcast",
             "name one agent, as in me/api.",
         ));
     }
 
     let wanted = letter.wait;
-    let mailbox = Mailbox::of(context, letter.mailbox.as_ref())?;
+    let mailbox = CliMailbox::of(context, letter.mailbox.as_ref())?;
     let (draft, body) = letter.draft(context).await?;
 
     let mut link = context.connect().await?;
@@ -65,7 +67,7 @@ pub(super) async fn send(
     let mut outcomes = Vec::new();
     for member in &members {
         let address = Target::parse(member.as_str())
-            .map_err(|_| Fault::new(Code::Internal, "invalid member"))?;
+            .map_err(|_| CliError::new(Code::Internal, "invalid member"))?;
         let send = msg::Send {
             context_id: Some(context_id.clone()),
             idempotency_key: letter
@@ -78,7 +80,7 @@ pub(super) async fn send(
         outcomes.push(send_one(&link, &send, letter.key.as_deref()).await?);
     }
 
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     if let Some(wanted) = wanted {
         let until = Instant::now() + context.globals.timeout.map_or(WAIT, Duration::from_secs);
         let mut sent: Vec<&mut SendResult> = outcomes.iter_mut().flatten().collect();
@@ -86,26 +88,26 @@ pub(super) async fn send(
             .step("waiting for the recipients", follow(&mut link, &key, &mut sent, wanted, until))
             .await
         {
-            exit = Exit::WaitEnded;
+            exit = CliExitCode::WaitEnded;
         }
     }
-    Ok(Report { exit, ..summary(&to, &members, &outcomes)? })
+    Ok(CliOutput { exit, ..summary(&to, &members, &outcomes)? })
 }
 
 const LOOK: &str = "see `messaging group list` and `messaging agents`.";
 
 /// Derives an id from a seed, so that the same seed gives the same id.
-fn derived<const MAX: usize>(seed: &str, purpose: &str) -> Result<Printable<1, MAX>, Fault> {
+fn derived<const MAX: usize>(seed: &str, purpose: &str) -> Result<Printable<1, MAX>, CliError> {
     printable("--key", &format!("broadcast-{}", jcs::canonical(&json!([seed, purpose]))?.hash()))
 }
 
 /// Sends to one member, and returns the result or that member's refusal. Errors: any failure that
 /// would be the same for every member.
 async fn send_one(
-    link: &Link<'_>,
+    link: &DaemonLink<'_>,
     send: &msg::Send,
     key: Option<&str>,
-) -> Result<Result<SendResult, Code>, Fault> {
+) -> Result<Result<SendResult, Code>, CliError> {
     match link.call::<MsgSend>(send).await {
         Ok(sent) => one(sent).map(Ok),
         Err(fault) => match fault.code {
@@ -124,15 +126,15 @@ fn summary(
     to: &Broadcast,
     members: &[SessionAddress],
     outcomes: &[Result<SendResult, Code>],
-) -> Result<Report, Fault> {
+) -> Result<CliOutput, CliError> {
     let mut results = Vec::new();
     let mut text = String::new();
     let mut refusals = Vec::new();
     for (member, outcome) in members.iter().zip(outcomes) {
         let name = format!("me/{}", member.session());
         let line = match outcome {
-            Ok(result) => report(result, &name, Exit::Done, false),
-            Err(code) => Report::new(
+            Ok(result) => report(result, &name, CliExitCode::Done, false),
+            Err(code) => CliOutput::new(
                 json!({"to": member, "code": code}),
                 format!("not sent to {name}: {code}\n"),
             ),
@@ -144,7 +146,7 @@ fn summary(
     }
     if refusals.len() == members.len() {
         let message = format!("no agent of {to} was reached ({})", refusals.join(", "));
-        return Err(Fault::new(Code::NoRecipients, message).next(LOOK));
+        return Err(CliError::new(Code::NoRecipients, message).next(LOOK));
     }
-    Ok(Report::new(json!({"results": results}), text))
+    Ok(CliOutput::new(json!({"results": results}), text))
 }

@@ -8,30 +8,33 @@ use messaging_ipc::scalars::{Metadata, Printable, SessionKey, Target};
 use messaging_ipc::shapes::REPLY_EXTENSION;
 use serde_json::json;
 
-use super::{Letter, printable};
-use crate::body::{Body, Parts};
-use crate::context::Context;
-use crate::fault::Fault;
+use super::{MessageArgs, printable};
+use crate::body::{CliMessageParts, OutgoingMessageBody};
+use crate::context::CliContext;
+use crate::fault::CliError;
 
 /// The validated options of a message to an agent.
 #[derive(Clone, Debug)]
-pub(super) struct Draft {
+pub(super) struct ValidatedSendOptions {
     pub(super) context_id: Option<Printable<1, A2A_ID_CHARS>>,
     idempotency_key: Option<Printable<1, 128>>,
     metadata: Option<Metadata>,
     wake: Option<bool>,
 }
 
-impl Letter {
+impl MessageArgs {
     /// Checks the options, and reads the text and the files.
-    pub(super) async fn draft(&self, context: &Context) -> Result<(Draft, Body), Fault> {
+    pub(super) async fn draft(
+        &self,
+        context: &CliContext,
+    ) -> Result<(ValidatedSendOptions, OutgoingMessageBody), CliError> {
         let required = (self.require_reply || self.is_question).then_some(self.require_reply);
         let metadata = required.map(|required| {
             let member = (REPLY_EXTENSION.to_owned(), json!({"required": required}));
             Metadata::parse([member].into_iter().collect())
-                .map_err(|rule| Fault::new(Code::Internal, rule.0))
+                .map_err(|rule| CliError::new(Code::Internal, rule.0))
         });
-        let draft = Draft {
+        let draft = ValidatedSendOptions {
             context_id: self
                 .context
                 .as_deref()
@@ -45,13 +48,13 @@ impl Letter {
             metadata: metadata.transpose()?,
             wake: self.no_wake.then_some(false),
         };
-        Ok((draft, Body::read(context, self.text.clone(), &self.file).await?))
+        Ok((draft, OutgoingMessageBody::read(context, self.text.clone(), &self.file).await?))
     }
 }
 
-impl Draft {
+impl ValidatedSendOptions {
     /// Builds the parameters for sending the message from the session `key`.
-    pub(super) fn to(self, key: SessionKey, to: Target, parts: Parts) -> msg::Send {
+    pub(super) fn to(self, key: SessionKey, to: Target, parts: CliMessageParts) -> msg::Send {
         let Self { context_id, idempotency_key, metadata, wake } = self;
         msg::Send { context_id, idempotency_key, metadata, wake, ..msg::Send::new(key, to, parts) }
     }

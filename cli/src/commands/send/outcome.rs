@@ -8,17 +8,17 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Expect, SendResult};
 
 use super::NO_RELAY;
-use crate::context::Link;
-use crate::exit::Exit;
+use crate::context::DaemonLink;
+use crate::exit::CliExitCode;
 use crate::remedy;
-use crate::render::Report;
+use crate::render::CliOutput;
 
 const UNLISTED: &str = "That device lists no agent or offer of this name, so it may reject this. \
     Next: check the name in `messaging contact list`, and the outcome in `messaging sent`.";
 
 /// Whether the message may need the recipient's approval before the agent sees it, as far as this
 /// device knows.
-pub(super) async fn asks_first(link: &Link<'_>, result: &SendResult) -> bool {
+pub(super) async fn asks_first(link: &DaemonLink<'_>, result: &SendResult) -> bool {
     if !matches!(result.stage, Stage::Accepted | Stage::Relayed) {
         return false;
     }
@@ -28,7 +28,10 @@ pub(super) async fn asks_first(link: &Link<'_>, result: &SendResult) -> bool {
 
 /// Returns advice if the recipient is unknown, or is one of the person's own coding agents and mail
 /// does not wake it.
-pub(in crate::commands) async fn advice(link: &Link<'_>, result: &SendResult) -> Option<String> {
+pub(in crate::commands) async fn advice(
+    link: &DaemonLink<'_>,
+    result: &SendResult,
+) -> Option<String> {
     if matches!(result.expect, Some(Expect::Wake | Expect::NextTurn | Expect::Offline))
         || !is_still_to_be_seen(result.stage)
     {
@@ -66,9 +69,9 @@ pub(in crate::commands) async fn advice(link: &Link<'_>, result: &SendResult) ->
 pub(in crate::commands) fn report(
     result: &SendResult,
     to: &str,
-    exit: Exit,
+    exit: CliExitCode,
     asks_first: bool,
-) -> Report {
+) -> CliOutput {
     let mut text = format!("{} {to}", word(result.stage));
     // Mail that is waiting for the key directory also has a code, but it is not refused. It is
     // queued, and must not be sent again.
@@ -77,7 +80,7 @@ pub(in crate::commands) fn report(
         text += &format!(": {code}");
     } else if result.code.is_some() {
         text += &format!(" ({NO_RELAY})");
-    } else if exit == Exit::Done && is_still_to_be_seen(result.stage) {
+    } else if exit == CliExitCode::Done && is_still_to_be_seen(result.stage) {
         let asks = asks_first.then_some("may need the recipient's approval");
         // Omit the "when next prompted" hint if approval may be needed, because an approval wakes
         // an idle agent.
@@ -90,15 +93,15 @@ pub(in crate::commands) fn report(
     if let Some(task) = result.task_id {
         text += &format!("\ntask {task}");
     }
-    let report = Report::of(result, text + "\n");
+    let report = CliOutput::of(result, text + "\n");
     match refusal {
         // The result goes to stdout, and the next step for its code is a note for the person.
         Some(code) => {
             let step = remedy::of_rejected(code);
-            Report { exit: Exit::of(code), ..report }.noting(format!("Next: {step}"))
+            CliOutput { exit: CliExitCode::of(code), ..report }.noting(format!("Next: {step}"))
         }
-        None if result.stage == Stage::Expired => Report { exit: Exit::Failed, ..report },
-        None => Report { exit, ..report },
+        None if result.stage == Stage::Expired => CliOutput { exit: CliExitCode::Failed, ..report },
+        None => CliOutput { exit, ..report },
     }
 }
 

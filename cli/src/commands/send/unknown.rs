@@ -7,19 +7,19 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::{Room, Target};
 
 use crate::address::or_teammate;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
 
 /// The maximum number of running agents listed in an unknown-agent error.
 const AGENTS: usize = 5;
 
 /// Adds the unknown agent's name to the error, and lists its person's running agents. A new agent
 /// may be missing briefly, because other devices take a few seconds to learn of it.
-pub(super) async fn or_agents(link: &Link<'_>, fault: Fault, to: &Target) -> Fault {
+pub(super) async fn or_agents(link: &DaemonLink<'_>, fault: CliError, to: &Target) -> CliError {
     let Target::Agent(to) = to else { return fault };
     if fault.reason() == Some(Reason::WorkerEnded) {
         let name = &to.session;
-        return Fault { message: format!("worker {name} has ended").into(), ..fault }.next(
+        return CliError { message: format!("worker {name} has ended").into(), ..fault }.next(
             format!("continue its conversation with `messaging spawn --resume {name} PROMPT`."),
         );
     }
@@ -37,14 +37,14 @@ pub(super) async fn or_agents(link: &Link<'_>, fault: Fault, to: &Target) -> Fau
     };
     let label = to.label.as_ref().map(|label| format!("@{label}")).unwrap_or_default();
     let message = format!("agent \"{person}/{}{label}\" is not running; {running}", to.session);
-    Fault { message: message.into(), ..fault }.next(
+    CliError { message: message.into(), ..fault }.next(
         "if the agent has just started, try again in a few seconds; see `messaging contact list`.",
     )
 }
 
 /// Adds the unknown person's name to the error for a chat message. Suggests a channel with that
 /// name, or a teammate with a similar name.
-pub(super) async fn or_other(context: &Context, fault: Fault, typed: &str) -> Fault {
+pub(super) async fn or_other(context: &CliContext, fault: CliError, typed: &str) -> CliError {
     let Ok(name) = ChannelName::parse(typed) else { return fault };
     let Ok(link) = context.connect().await else { return fault };
     let fault = or_teammate(&link, fault, typed).await;

@@ -5,18 +5,18 @@ use messaging_core::peer_text::FenceKind;
 use messaging_core::task::TaskState;
 use messaging_ipc::shapes::{A2aObject, PeerRef, TaskRole, TaskStatus};
 
-use crate::screen::Screen;
+use crate::screen::OutputSettings;
 use crate::untrusted::author;
 
 /// The two sides of a task, as the session with `role` sees them.
-pub(super) struct Authors<'a> {
-    screen: &'a Screen,
+pub(super) struct TaskTextFencer<'a> {
+    screen: &'a OutputSettings,
     role: TaskRole,
     peer: &'a str,
 }
 
-impl<'a> Authors<'a> {
-    pub(super) fn new(screen: &'a Screen, role: TaskRole, peer: &'a PeerRef) -> Self {
+impl<'a> TaskTextFencer<'a> {
+    pub(super) fn new(screen: &'a OutputSettings, role: TaskRole, peer: &'a PeerRef) -> Self {
         Self { screen, role, peer: author(peer) }
     }
 

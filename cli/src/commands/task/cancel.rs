@@ -11,11 +11,11 @@ use messaging_ipc::shapes::TaskRole;
 use super::list::word;
 use crate::commands::send;
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::item::{Item, is_elsewhere};
-use crate::mailbox::Mailbox;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::item::{MailboxItemRef, is_elsewhere};
+use crate::mailbox::CliMailbox;
+use crate::render::CliOutput;
 
 /// Cancel one of your tasks, or a task of any agent on this device
 ///
@@ -30,10 +30,10 @@ use crate::render::Report;
 /// See also: messaging task show, messaging task reply
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Cancel {
+pub(crate) struct TaskCancelArgs {
     /// Task id, its last four or more characters, or `last`
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::tasks))]
-    id: Item,
+    id: MailboxItemRef,
     /// Give a reason for cancelling
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
@@ -42,14 +42,13 @@ pub(crate) struct Cancel {
     mailbox: SessionName,
 }
 
-impl Cancel {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let reason =
-            self.reason.map(Str::new).transpose().map_err(|_| {
-                Fault::usage("the reason is too long", "use at most 2000 characters.")
-            })?;
+impl TaskCancelArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let reason = self.reason.map(Str::new).transpose().map_err(|_| {
+            CliError::usage("the reason is too long", "use at most 2000 characters.")
+        })?;
         let link = context.connect().await?;
-        let key = Mailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
+        let key = CliMailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
         let task_id = self.id.task(&link, &key).await?;
         let cancel = task::Cancel { key, task_id, reason: reason.clone() };
         let answer = match link.call::<call::TaskCancel>(&cancel).await {
@@ -70,6 +69,6 @@ impl Cancel {
         } else {
             format!("nothing to cancel; the task is {state}\n")
         };
-        Ok(Report::of(&answer, text))
+        Ok(CliOutput::of(&answer, text))
     }
 }

@@ -16,14 +16,14 @@ use messaging_ipc::results::task::TaskPage;
 use messaging_ipc::scalars::{Count, List as Bounded, SessionKey, Str};
 use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole};
 
-use super::authors::Authors;
-use crate::address::Recipient;
+use super::authors::TaskTextFencer;
+use crate::address::CliRecipient;
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::{Cell, Report, Table, when};
-use crate::screen::Style;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::{CliOutput, OutputTable, TableCell, when};
+use crate::screen::TextStyle;
 
 /// List tasks, most recently updated first
 ///
@@ -40,13 +40,13 @@ use crate::screen::Style;
 /// See also: messaging task show, messaging task send
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct List {
+pub(crate) struct TaskListArgs {
     /// Show only tasks that this mailbox requested (mine) or was asked to do (asked)
     #[arg(long, value_name = "ROLE")]
-    role: Option<Role>,
+    role: Option<TaskRoleArg>,
     /// Show only tasks in this state; repeatable
     #[arg(long, value_name = "STATE")]
-    state: Vec<State>,
+    state: Vec<TaskStateArg>,
     /// Show only tasks with this agent: <person>/<agent>@<label>, or your own as me/<agent> or <agent>
     #[arg(long = "with", value_name = "ADDRESS", add = ArgValueCompleter::new(complete::recipients))]
     peer: Option<String>,
@@ -68,7 +68,7 @@ pub(crate) struct List {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Role {
+enum TaskRoleArg {
     /// Tasks that this mailbox requested.
     Mine,
     /// Tasks that this mailbox was asked to do.
@@ -76,7 +76,7 @@ enum Role {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum State {
+enum TaskStateArg {
     Submitted,
     Working,
     InputRequired,
@@ -87,7 +87,7 @@ enum State {
     Rejected,
 }
 
-impl State {
+impl TaskStateArg {
     const fn of(self) -> TaskState {
         match self {
             Self::Submitted => TaskState::Submitted,
@@ -104,14 +104,14 @@ impl State {
 
 /// The filter of a task list.
 #[derive(Clone, Debug)]
-struct Filter {
+struct CliTaskFilter {
     role: Option<TaskRole>,
     states: Vec<TaskState>,
     peer: Option<SessionAddress>,
 }
 
-impl Filter {
-    fn params(&self, key: SessionKey, limit: u64) -> Result<ListTasks, Fault> {
+impl CliTaskFilter {
+    fn params(&self, key: SessionKey, limit: u64) -> Result<ListTasks, CliError> {
         Ok(ListTasks {
             key,
             role: self.role,
@@ -124,7 +124,7 @@ impl Filter {
         })
     }
 
-    fn states(&self) -> Result<Option<Bounded<TaskState, 1, 8>>, Fault> {
+    fn states(&self) -> Result<Option<Bounded<TaskState, 1, 8>>, CliError> {
         Ok(if self.states.is_empty() { None } else { Some(Bounded::new(self.states.clone())?) })
     }
 
@@ -136,24 +136,24 @@ impl Filter {
     }
 }
 
-impl List {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TaskListArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let peer = match &self.peer {
             Some(text) => Some(peer(context, text).await?),
             None => None,
         };
-        let filter = Filter {
+        let filter = CliTaskFilter {
             role: self.role.map(|role| match role {
-                Role::Mine => TaskRole::Requester,
-                Role::Asked => TaskRole::Executor,
+                TaskRoleArg::Mine => TaskRole::Requester,
+                TaskRoleArg::Asked => TaskRole::Executor,
             }),
             states: self.state.iter().map(|state| state.of()).collect(),
             peer,
         };
 
-        let mailbox = Mailbox::of(context, Some(&self.mailbox))?;
+        let mailbox = CliMailbox::of(context, Some(&self.mailbox))?;
         if self.follow {
-            return follow::Follow::new(context, mailbox, filter).run(self.limit).await;
+            return follow::TaskListFollower::new(context, mailbox, filter).run(self.limit).await;
         }
 
         let cursor = self.cursor.map(Str::new).transpose()?;
@@ -178,7 +178,7 @@ impl List {
 
         let names = link.names(&page.tasks).await;
         let table = if self.all { table_of_all } else { table };
-        let report = Report::of(&page, table(context, &names, &page));
+        let report = CliOutput::of(&page, table(context, &names, &page));
 
         let pending = page.tasks.iter().filter(|task| task.status.is_cancel_pending(task.role));
         let mut notes = Vec::from_iter(pending.map(|task| {
@@ -189,19 +189,19 @@ impl List {
     }
 }
 
-fn table(context: &Context, names: &Names, page: &TaskPage) -> String {
-    let mut table = Table::new(&["ID", "STATE", "WITH", "AGE", "TITLE"], "No tasks.");
+fn table(context: &CliContext, names: &Names, page: &TaskPage) -> String {
+    let mut table = OutputTable::new(&["ID", "STATE", "WITH", "AGE", "TITLE"], "No tasks.");
     for task in &page.tasks {
         table.row(row(context, names, task));
     }
     table.render(&context.screen)
 }
 
-fn table_of_all(context: &Context, names: &Names, page: &TaskPage) -> String {
-    let mut table = Table::new(&["ID", "STATE", "FROM", "TO", "AGE", "TITLE"], "No tasks.");
+fn table_of_all(context: &CliContext, names: &Names, page: &TaskPage) -> String {
+    let mut table = OutputTable::new(&["ID", "STATE", "FROM", "TO", "AGE", "TITLE"], "No tasks.");
     for task in &page.tasks {
         let [id, state, peer, age, title] = row(context, names, task);
-        let own = Cell::new(context.screen.own_agent(&task.session));
+        let own = TableCell::new(context.screen.own_agent(&task.session));
         table.row(match task.role {
             TaskRole::Requester => [id, state, own, peer, age, title],
             TaskRole::Executor => [id, state, peer, own, age, title],
@@ -211,16 +211,16 @@ fn table_of_all(context: &Context, names: &Names, page: &TaskPage) -> String {
 }
 
 /// Resolves the `--with` argument to an agent's full address.
-async fn peer(context: &Context, text: &str) -> Result<SessionAddress, Fault> {
+async fn peer(context: &CliContext, text: &str) -> Result<SessionAddress, CliError> {
     let wrong = || {
-        Fault::usage(
+        CliError::usage(
             "--with needs a full address: <person>/<agent>@<label>",
             "write <person>/<agent>@<label>.",
         )
     };
-    let whom = Recipient::parse_agent(context, text).await.map_err(|_| wrong())?;
+    let whom = CliRecipient::parse_agent(context, text).await.map_err(|_| wrong())?;
     let has_label = text.split('/').next_back().is_some_and(|agent| agent.contains('@'));
-    let is_full = matches!(whom, Recipient::MyAgent(..)) || (whom.is_agent() && has_label);
+    let is_full = matches!(whom, CliRecipient::MyAgent(..)) || (whom.is_agent() && has_label);
     if !is_full {
         return Err(wrong());
     }
@@ -238,17 +238,17 @@ async fn peer(context: &Context, text: &str) -> Result<SessionAddress, Fault> {
     SessionAddress::parse(&address).map_err(|_| wrong())
 }
 
-fn row(context: &Context, names: &Names, task: &TaskListItem) -> [Cell; 5] {
-    let style = if task.status.state.is_terminal() { Style::Dim } else { Style::Plain };
+fn row(context: &CliContext, names: &Names, task: &TaskListItem) -> [TableCell; 5] {
+    let style = if task.status.state.is_terminal() { TextStyle::Dim } else { TextStyle::Plain };
     let progress = messaging_actions::words::progress(task.status.state, task.delivery.as_ref());
     let state = if context.screen.tty { progress } else { task.status.state };
-    let authors = Authors::new(&context.screen, task.role, &task.peer);
+    let authors = TaskTextFencer::new(&context.screen, task.role, &task.peer);
     [
-        Cell::id(task.id).styled(style),
-        Cell::new(word(state)).styled(style),
-        Cell::new(names.peer(&task.peer)).styled(style),
-        Cell::new(when(&context.screen, task.updated_at)).styled(style),
-        Cell::new(authors.request(task.title.as_untrusted())).styled(style),
+        TableCell::id(task.id).styled(style),
+        TableCell::new(word(state)).styled(style),
+        TableCell::new(names.peer(&task.peer)).styled(style),
+        TableCell::new(when(&context.screen, task.updated_at)).styled(style),
+        TableCell::new(authors.request(task.title.as_untrusted())).styled(style),
     ]
 }
 
@@ -258,10 +258,10 @@ mod tests {
 
     #[test]
     fn states_are_written_as_they_are_read() {
-        for state in State::value_variants() {
+        for state in TaskStateArg::value_variants() {
             let name = state.to_possible_value().unwrap();
             assert_eq!(name.get_name(), word(state.of()));
         }
-        assert_eq!(State::value_variants().len(), TaskState::ALL.len());
+        assert_eq!(TaskStateArg::value_variants().len(), TaskState::ALL.len());
     }
 }

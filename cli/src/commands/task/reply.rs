@@ -15,12 +15,12 @@ use messaging_ipc::shapes::TaskRole;
 use messaging_worker::offer;
 
 use crate::commands::send;
-use crate::context::Context;
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::item::Item;
-use crate::mailbox::Mailbox;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::item::MailboxItemRef;
+use crate::mailbox::CliMailbox;
+use crate::render::CliOutput;
 use crate::{body, complete};
 
 /// Send an answer or a correction for a task that you requested
@@ -34,10 +34,10 @@ use crate::{body, complete};
 /// See also: messaging task show, messaging task cancel
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Reply {
+pub(crate) struct TaskReplyArgs {
     /// Task id, its last four or more characters, or `last`
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::tasks))]
-    id: Item,
+    id: MailboxItemRef,
     /// Message text, or `-` to read standard input
     #[arg(value_name = "TEXT", allow_hyphen_values = true)]
     text: Option<String>,
@@ -49,15 +49,15 @@ pub(crate) struct Reply {
     mailbox: SessionName,
 }
 
-impl Reply {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let body = body::Body::read(context, self.text, &self.file).await?;
+impl TaskReplyArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let body = body::OutgoingMessageBody::read(context, self.text, &self.file).await?;
         let link = context.connect().await?;
-        let key = Mailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
+        let key = CliMailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
         let id = self.id.task(&link, &key).await?;
         let get = Get { key: key.clone(), task_id: id, role: Some(TaskRole::Requester) };
         let task = link.call::<call::TaskGet>(&get).await?.task;
-        let nobody = || Fault::new(Code::Internal, "the daemon did not report the task's agent");
+        let nobody = || CliError::new(Code::Internal, "the daemon did not report the task's agent");
         let address = task.peer.address.as_ref().ok_or_else(nobody)?;
         let to = Target::parse(address.as_str()).map_err(|_| nobody())?;
         let (parts, stored) = body
@@ -71,6 +71,6 @@ impl Reply {
         });
         let result = send::one(crate::files::settle(context, stored, sent).await?)?;
         let to = link.names(&result.to).await.typed(&result.to);
-        Ok(send::report(&result, &to, Exit::Done, false))
+        Ok(send::report(&result, &to, CliExitCode::Done, false))
     }
 }

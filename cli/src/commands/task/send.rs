@@ -3,10 +3,10 @@
 
 use messaging_core::ids::Ulid;
 
-use crate::commands::send::{Letter, Purpose};
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::commands::send::{MailOrTask, MessageArgs};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Give an agent a task
 ///
@@ -20,16 +20,16 @@ use crate::render::Report;
 /// See also: messaging task show, messaging task reply, messaging task cancel
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Send {
+pub(crate) struct TaskSendArgs {
     #[command(flatten)]
-    letter: Letter,
+    letter: MessageArgs,
     /// Make the new task a subtask of this task, which this mailbox is working on
     #[arg(long, value_name = "TASK")]
     on_behalf: Option<Ulid>,
 }
 
-impl Send {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.letter.send(context, Purpose::Task { on_behalf: self.on_behalf }).await
+impl TaskSendArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        self.letter.send(context, MailOrTask::Task { on_behalf: self.on_behalf }).await
     }
 }

@@ -20,16 +20,16 @@ use messaging_ipc::shapes::{
     A2aObject, DelegationSummary, FollowUp, TaskRecord, TaskRole, TaskStatus,
 };
 
-use super::authors::Authors;
+use super::authors::TaskTextFencer;
 use super::list::word;
 use crate::commands::read::attachments;
 use crate::complete;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::item::{Item, is_elsewhere};
-use crate::mailbox::Mailbox;
-use crate::render::{Facts, Report, behind, cut, when};
-use crate::screen::Screen;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::item::{MailboxItemRef, is_elsewhere};
+use crate::mailbox::CliMailbox;
+use crate::render::{CliOutput, KeyValueList, behind, cut, when};
+use crate::screen::OutputSettings;
 
 /// Show a task's state, messages and results
 ///
@@ -44,10 +44,10 @@ use crate::screen::Screen;
 /// See also: messaging task list, messaging task reply, messaging task cancel
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Show {
+pub(crate) struct TaskShowArgs {
     /// Task id, its last four or more characters, or `last`
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::tasks))]
-    id: Item,
+    id: MailboxItemRef,
     /// Keep running and print changes
     #[arg(long)]
     follow: bool,
@@ -59,10 +59,10 @@ pub(crate) struct Show {
     mailbox: SessionName,
 }
 
-impl Show {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let mailbox = Mailbox::of(context, Some(&self.mailbox))?;
-        if let (true, Item(Reference::Whole(id))) = (self.follow, &self.id) {
+impl TaskShowArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let mailbox = CliMailbox::of(context, Some(&self.mailbox))?;
+        if let (true, MailboxItemRef(Reference::Whole(id))) = (self.follow, &self.id) {
             return follow(context, &mailbox, *id).await;
         }
         let link = context.connect().await?;
@@ -91,7 +91,11 @@ impl Show {
 
 /// Prints the task and its changes until it ends. Reconnects if the daemon goes away, and prints
 /// the task again if it changed meanwhile.
-async fn follow(context: &Context, mailbox: &Mailbox, id: Ulid) -> Result<Report, Fault> {
+async fn follow(
+    context: &CliContext,
+    mailbox: &CliMailbox,
+    id: Ulid,
+) -> Result<CliOutput, CliError> {
     let mut link = context.connect().await?;
     let mut shown: Option<(Ms, TaskStatus)> = None;
     'look: loop {
@@ -104,13 +108,13 @@ async fn follow(context: &Context, mailbox: &Mailbox, id: Ulid) -> Result<Report
             Err(fault) => return Err(fault),
         };
         let role = found.task.role;
-        let authors = Authors::new(&context.screen, role, &found.task.peer);
+        let authors = TaskTextFencer::new(&context.screen, role, &found.task.peer);
         let stands = Some((found.task.updated_at, found.task.status.clone()));
         if shown != stands {
             let names = link.names(&found).await;
             let first = report(&context.screen, &names, &found);
             if context.print_event(&first.json, &first.text).is_err() {
-                return Ok(Report::printed());
+                return Ok(CliOutput::printed());
             }
         }
         let mut ended = found.task.status.state.is_terminal();
@@ -136,23 +140,27 @@ async fn follow(context: &Context, mailbox: &Mailbox, id: Ulid) -> Result<Report
                 text += &unread(task);
             }
             if context.print_event(&json, &text).is_err() {
-                return Ok(Report::printed());
+                return Ok(CliOutput::printed());
             }
         }
         if ended {
-            return Ok(Report::printed());
+            return Ok(CliOutput::printed());
         }
         link = context.connect_again().await?;
     }
 }
 
 /// Subscribes and then fetches the task, so that no change is missed.
-pub(super) async fn look(link: &Link<'_>, mailbox: &Mailbox, id: Ulid) -> Result<OneTask, Fault> {
+pub(super) async fn look(
+    link: &DaemonLink<'_>,
+    mailbox: &CliMailbox,
+    id: Ulid,
+) -> Result<OneTask, CliError> {
     let key = mailbox.open(link).await?;
     link.call::<call::EventsSubscribe>(&KeyOnly { key: key.clone() }).await?;
     match find(link, key, id).await? {
-        (found, Owner::Mailbox) => Ok(found),
-        (_, Owner::Agent) => {
+        (found, TaskOwner::Mailbox) => Ok(found),
+        (_, TaskOwner::Agent) => {
             link.call::<call::AgentsSubscribe>(&Nothing {}).await?;
             link.call::<call::AgentsTask>(&GetAny { task_id: id }).await
         }
@@ -160,22 +168,26 @@ pub(super) async fn look(link: &Link<'_>, mailbox: &Mailbox, id: Ulid) -> Result
 }
 
 /// The owner of a task.
-enum Owner {
+enum TaskOwner {
     Mailbox,
     Agent,
 }
 
 /// Fetches a task of the mailbox or, if the caller is the person, of any agent.
-async fn find(link: &Link<'_>, key: SessionKey, task_id: Ulid) -> Result<(OneTask, Owner), Fault> {
+async fn find(
+    link: &DaemonLink<'_>,
+    key: SessionKey,
+    task_id: Ulid,
+) -> Result<(OneTask, TaskOwner), CliError> {
     match link.call::<call::TaskGet>(&Get { key, task_id, role: None }).await {
         Err(fault) if is_elsewhere(link, &fault) => {
-            Ok((link.call::<call::AgentsTask>(&GetAny { task_id }).await?, Owner::Agent))
+            Ok((link.call::<call::AgentsTask>(&GetAny { task_id }).await?, TaskOwner::Agent))
         }
-        found => Ok((found?, Owner::Mailbox)),
+        found => Ok((found?, TaskOwner::Mailbox)),
     }
 }
 
-fn changed(screen: &Screen, authors: &Authors<'_>, change: &TaskChange) -> String {
+fn changed(screen: &OutputSettings, authors: &TaskTextFencer<'_>, change: &TaskChange) -> String {
     match change {
         TaskChange::Status { status, .. } => said(screen, authors, status),
         TaskChange::Artifact { artifact, append, last_chunk } => {
@@ -192,7 +204,7 @@ pub(super) fn piece(artifact: &A2aObject, append: bool, last_chunk: bool) -> Str
     format!("{more}{}{whole}", artifact_name(artifact))
 }
 
-fn said(screen: &Screen, authors: &Authors<'_>, status: &TaskStatus) -> String {
+fn said(screen: &OutputSettings, authors: &TaskTextFencer<'_>, status: &TaskStatus) -> String {
     let text = authors.status(status);
     let colon = if text.is_empty() { "" } else { ": " };
     let head = format!("{}{colon}", word(status.state));
@@ -200,9 +212,13 @@ fn said(screen: &Screen, authors: &Authors<'_>, status: &TaskStatus) -> String {
 }
 
 /// Builds a task's report, as text and as JSON.
-pub(in crate::commands) fn report(screen: &Screen, names: &Names, found: &OneTask) -> Report {
+pub(in crate::commands) fn report(
+    screen: &OutputSettings,
+    names: &Names,
+    found: &OneTask,
+) -> CliOutput {
     let task = &found.task;
-    let mut facts = Facts::default();
+    let mut facts = KeyValueList::default();
     let progress = messaging_actions::words::progress(task.status.state, task.delivery.as_ref());
     facts
         .add("Task", task.id)
@@ -222,7 +238,7 @@ pub(in crate::commands) fn report(screen: &Screen, names: &Names, found: &OneTas
         chain(&mut facts, names, summary);
     }
 
-    let authors = Authors::new(screen, task.role, &task.peer);
+    let authors = TaskTextFencer::new(screen, task.role, &task.peer);
     let mut text = facts.render(screen);
     let status = authors.status(&task.status);
     if !status.is_empty() {
@@ -245,11 +261,15 @@ pub(in crate::commands) fn report(screen: &Screen, names: &Names, found: &OneTas
         text += &block(screen, &head, &authors.artifact(&artifact.text()), &files);
     }
     text += &unread(task);
-    Report::of(found, text)
+    CliOutput::of(found, text)
 }
 
 /// Adds the delegation chain and scope, if they show more than the direct requester.
-pub(in crate::commands) fn chain(facts: &mut Facts, names: &Names, chain: &DelegationSummary) {
+pub(in crate::commands) fn chain(
+    facts: &mut KeyValueList,
+    names: &Names,
+    chain: &DelegationSummary,
+) {
     if chain.depth < 2 && chain.scope.is_none() {
         return;
     }
@@ -263,7 +283,7 @@ pub(in crate::commands) fn chain(facts: &mut Facts, names: &Names, chain: &Deleg
 }
 
 /// Renders a heading with indented text, so that the text cannot imitate a heading.
-fn block(screen: &Screen, head: &str, text: &str, others: &str) -> String {
+fn block(screen: &OutputSettings, head: &str, text: &str, others: &str) -> String {
     let mut block = format!("\n{head}\n");
     if !text.is_empty() {
         block += &behind(screen.columns(), "  ", "  ", text).join("\n");
@@ -323,7 +343,7 @@ mod tests {
     #[test]
     fn a_task_shows_what_was_said_and_what_came_of_it() {
         let shown = report(
-            &Screen::pipe(),
+            &OutputSettings::pipe(),
             &Names::default(),
             &task("TASK_STATE_INPUT_REQUIRED", json!({})),
         );
@@ -338,8 +358,11 @@ mod tests {
 
     #[test]
     fn an_ended_task_names_what_was_never_read() {
-        let shown =
-            report(&Screen::pipe(), &Names::default(), &task("TASK_STATE_COMPLETED", json!({})));
+        let shown = report(
+            &OutputSettings::pipe(),
+            &Names::default(),
+            &task("TASK_STATE_COMPLETED", json!({})),
+        );
         let end = "\nNot read before the task ended\n  01ARZ3NDEKTSV4RRFFQ69G5FAW  delivered\n";
         assert!(shown.text.ends_with(end), "{}", shown.text);
     }
@@ -350,7 +373,7 @@ mod tests {
             let sent =
                 json!({"envelopeId": ID, "messageId": "m", "at": 3, "stage": stage, "stageAt": 4});
             let open = task("TASK_STATE_WORKING", json!({"followUps": [sent]}));
-            let shown = report(&Screen::pipe(), &Names::default(), &open).text;
+            let shown = report(&OutputSettings::pipe(), &Names::default(), &open).text;
             assert!(shown.ends_with(&format!("\nFailed follow-ups\n  {ID}  {stage}\n")), "{shown}");
         }
     }
@@ -364,7 +387,7 @@ mod tests {
                 chain["scope"] = scope;
             }
             report(
-                &Screen::pipe(),
+                &OutputSettings::pipe(),
                 &Names::default(),
                 &task("TASK_STATE_WORKING", json!({"chain": chain})),
             )
@@ -384,9 +407,9 @@ mod tests {
             status: task("TASK_STATE_WORKING", json!({})).task.status,
             metadata: None,
         };
-        let screen = Screen::pipe();
+        let screen = OutputSettings::pipe();
         let task = task("TASK_STATE_WORKING", json!({})).task;
-        let authors = Authors::new(&screen, task.role, &task.peer);
+        let authors = TaskTextFencer::new(&screen, task.role, &task.peer);
         assert_eq!(changed(&screen, &authors, &status), "working: which [U+001B][2Jone?\n");
         let artifact = A2aObject::new(json!({"artifactId": "a"}).as_object().unwrap().clone());
         let piece = TaskChange::Artifact { artifact, append: true, last_chunk: true };

@@ -13,12 +13,12 @@ use tokio::time::{Instant, timeout};
 
 use super::show;
 use crate::complete;
-use crate::context::Context;
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::item::Item;
-use crate::mailbox::Mailbox;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::item::MailboxItemRef;
+use crate::mailbox::CliMailbox;
+use crate::render::CliOutput;
 
 /// Wait until a task ends or needs your input, then show it
 ///
@@ -33,10 +33,10 @@ use crate::render::Report;
 /// See also: messaging task send, messaging task reply, messaging task cancel
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Wait {
+pub(crate) struct TaskWaitArgs {
     /// Task id, or its last four or more characters [default: the task that you sent last]
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::tasks))]
-    id: Option<Item>,
+    id: Option<MailboxItemRef>,
     /// Use this mailbox
     #[arg(long = "as", value_name = "NAME", default_value = "cli", add = ArgValueCompleter::new(complete::mailboxes))]
     mailbox: SessionName,
@@ -45,9 +45,9 @@ pub(crate) struct Wait {
 /// The maximum interval between two polls of the task.
 const LOOK: Duration = Duration::from_secs(2);
 
-impl Wait {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let mailbox = Mailbox::of(context, Some(&self.mailbox))?;
+impl TaskWaitArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let mailbox = CliMailbox::of(context, Some(&self.mailbox))?;
         let link = context.connect().await?;
         let key = mailbox.open(&link).await?;
         let id = match self.id {
@@ -67,8 +67,9 @@ impl Wait {
             None => waiting.await.map(|()| true)?,
         };
         let report = show::report(&context.screen, &names, &found);
-        let unfinished =
-            |report, next: String| Report { exit: Exit::WaitEnded, ..report }.noting(next);
+        let unfinished = |report, next: String| {
+            CliOutput { exit: CliExitCode::WaitEnded, ..report }.noting(next)
+        };
         Ok(match found.task.status.state {
             _ if !is_settled => {
                 unfinished(report, format!("Next: run `messaging task wait {id}` to keep waiting."))
@@ -79,7 +80,7 @@ impl Wait {
                 ))
             }
             TaskState::Completed => report,
-            state if state.is_terminal() => Report { exit: Exit::Failed, ..report },
+            state if state.is_terminal() => CliOutput { exit: CliExitCode::Failed, ..report },
             _ => unfinished(
                 report,
                 format!(
@@ -92,11 +93,11 @@ impl Wait {
 
 /// Updates `found` until the task ends, or asks for input that the requester has not sent yet.
 async fn settle(
-    context: &Context,
-    mailbox: &Mailbox,
+    context: &CliContext,
+    mailbox: &CliMailbox,
     id: Ulid,
     found: &mut OneTask,
-) -> Result<(), Fault> {
+) -> Result<(), CliError> {
     let answered = was_answered(&found.task).then(|| found.task.status.clone());
     let mut link = context.connect().await?;
     loop {

@@ -13,15 +13,15 @@ use messaging_tau_hub::settings::Exposed;
 use serde_json::json;
 
 use super::{address, open};
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Cell, Report, Table, line};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, OutputTable, TableCell, line};
 
 const COMMAND_RISK: &str = "Their text is its input, and its output goes back without your review. Use a command that has no tools.";
 
 #[derive(Debug, clap::Args)]
 #[command(group = ArgGroup::new("answerer").args(["session", "off", "argv"]).requires("sub"))]
-pub(crate) struct Expose {
+pub(crate) struct TauExposeArgs {
     /// Name of the sub-tau [default: list all]
     #[arg(value_name = "SUB", requires = "answerer")]
     sub: Option<String>,
@@ -50,7 +50,7 @@ pub(crate) struct Expose {
 
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = false)]
-pub(crate) struct AutoReply {
+pub(crate) struct TauAutoReplyArgs {
     /// Stop answering automatically
     #[arg(long)]
     off: bool,
@@ -59,8 +59,8 @@ pub(crate) struct AutoReply {
     argv: Vec<String>,
 }
 
-impl Expose {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TauExposeArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let node = open(context)?;
         let Some(name) = self.sub.as_deref().map(sub).transpose()? else {
             return Ok(listed(context, &node.settings()?.exposed));
@@ -92,7 +92,7 @@ impl Expose {
         if let Some(sentence) = &sentence
             && !context.confirm(sentence).await?
         {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
 
         let settings = node.change_settings(|settings| {
@@ -105,8 +105,8 @@ impl Expose {
     }
 }
 
-impl AutoReply {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TauAutoReplyArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let node = open(context)?;
         let argv = checked(context, self.argv)?;
         let shown = argv.as_ref().map(|argv| line(&argv.join(" ")));
@@ -115,7 +115,7 @@ impl AutoReply {
                 .confirm(&format!("Answer every contact's messages with `{shown}`. {COMMAND_RISK}"))
                 .await?
         {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
         let settings = node.change_settings(|settings| {
             settings.auto_reply_command.clone_from(&argv);
@@ -125,7 +125,7 @@ impl AutoReply {
             || "no command answers\n".to_owned(),
             |shown| format!("`{shown}` answers\n"),
         );
-        let report = Report::new(json!({"argv": argv}), text);
+        let report = CliOutput::new(json!({"argv": argv}), text);
         Ok(if settings.auto_reply || self.off {
             report
         } else {
@@ -135,9 +135,9 @@ impl AutoReply {
 }
 
 /// Parses the name of a sub-tau (the `SUB` in `ADDRESS/SUB`) from user input.
-pub(super) fn sub(text: &str) -> Result<Sub, Fault> {
+pub(super) fn sub(text: &str) -> Result<Sub, CliError> {
     Sub::parse(&input::value(text).trim_start_matches('/').to_ascii_lowercase()).map_err(|rule| {
-        Fault::usage(
+        CliError::usage(
             format!("invalid sub-tau \"{}\"", one_line(text, 40)),
             format!("choose another: {rule}."),
         )
@@ -145,18 +145,18 @@ pub(super) fn sub(text: &str) -> Result<Sub, Fault> {
 }
 
 /// Checks a command's program by the hub's rules. Returns `None` for an empty command.
-fn checked(context: &Context, argv: Vec<String>) -> Result<Option<Vec<String>>, Fault> {
+fn checked(context: &CliContext, argv: Vec<String>) -> Result<Option<Vec<String>>, CliError> {
     let Some(program) = argv.first() else { return Ok(None) };
     let path = Path::new(program);
     let shown = one_line(program, 200);
     match command::check_program(path) {
         Ok(()) if is_executable(path) => Ok(Some(argv)),
-        Err(Failure::Unsafe) => Err(Fault::usage(
+        Err(Failure::Unsafe) => Err(CliError::usage(
             format!("{shown} is not a file that only you or root can change"),
             "choose another program, or run chmod go-w on it.",
         )),
         _ if path.is_absolute() => {
-            Err(Fault::usage(format!("{shown} is missing or not executable"), "check the path."))
+            Err(CliError::usage(format!("{shown} is missing or not executable"), "check the path."))
         }
         _ => {
             let found =
@@ -165,7 +165,7 @@ fn checked(context: &Context, argv: Vec<String>) -> Result<Option<Vec<String>>, 
                 || "use its full path.".to_owned(),
                 |found| format!("use {}.", found.display()),
             );
-            Err(Fault::usage(format!("the program's path \"{shown}\" is not absolute"), next))
+            Err(CliError::usage(format!("the program's path \"{shown}\" is not absolute"), next))
         }
     }
 }
@@ -178,14 +178,14 @@ fn audience(to: &[Address]) -> String {
     }
 }
 
-fn listed(context: &Context, exposed: &[Exposed]) -> Report {
-    let mut table = Table::new(&["SUB", "FOR", "ANSWERED BY"], "No public sub-taus.");
+fn listed(context: &CliContext, exposed: &[Exposed]) -> CliOutput {
+    let mut table = OutputTable::new(&["SUB", "FOR", "ANSWERED BY"], "No public sub-taus.");
     for one in exposed {
         let by = one.session.as_ref().map_or_else(
             || one.argv.clone().unwrap_or_default().join(" "),
             |agent| format!("me/{agent}"),
         );
-        table.row([Cell::id(&one.sub), Cell::new(audience(&one.to)), Cell::new(by)]);
+        table.row([TableCell::id(&one.sub), TableCell::new(audience(&one.to)), TableCell::new(by)]);
     }
-    Report::new(json!({"exposed": exposed}), table.render(&context.screen))
+    CliOutput::new(json!({"exposed": exposed}), table.render(&context.screen))
 }

@@ -7,38 +7,38 @@ use messaging_tau_hub::{Contact, Entry, acts, outbox};
 use serde_json::json;
 
 use super::{address, open};
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Cell, Report, Table};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, OutputTable, TableCell};
 use crate::{body, untrusted};
 
 #[derive(Debug, clap::Args)]
-pub(crate) struct One {
+pub(crate) struct TauAddressArgs {
     /// Tau address, such as bob.example
     #[arg(value_name = "ADDRESS")]
     address: String,
 }
 
 #[derive(Debug, clap::Args)]
-pub(crate) struct Add {
+pub(crate) struct TauAddArgs {
     #[command(flatten)]
-    one: One,
+    one: TauAddressArgs,
     /// Introduction, or `-` to read standard input
     #[arg(value_name = "TEXT", allow_hyphen_values = true)]
     text: Option<String>,
 }
 
 #[derive(Debug, clap::Args)]
-pub(crate) struct Allow {
+pub(crate) struct TauAllowArgs {
     #[command(flatten)]
-    one: One,
+    one: TauAddressArgs,
     /// Stop allowing it
     #[arg(long)]
     off: bool,
 }
 
-impl Add {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TauAddArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let node = open(context)?;
         let address = address(&self.one.address)?;
         let text = body::line(context, Some(self.text.unwrap_or_default())).await?;
@@ -48,14 +48,14 @@ impl Add {
     }
 }
 
-impl One {
-    pub(super) async fn accept(self, context: &Context) -> Result<Report, Fault> {
+impl TauAddressArgs {
+    pub(super) async fn accept(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let node = open(context)?;
         let address = address(&self.address)?;
         if acts::find(&node, &address)?.state == State::PendingIn
             && !context.confirm(&acts::accept_sentence(&address)).await?
         {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
         let (contact, entry) = acts::accept(&node, &address)?;
         Ok(sent(
@@ -64,12 +64,12 @@ impl One {
         ))
     }
 
-    pub(super) fn block(self, context: &Context) -> Result<Report, Fault> {
+    pub(super) fn block(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let contact = acts::block(&open(context)?, &address(&self.address)?)?;
-        Ok(Report::of(&contact, format!("blocked {}\n", contact.address)))
+        Ok(CliOutput::of(&contact, format!("blocked {}\n", contact.address)))
     }
 
-    pub(super) fn remove(self, context: &Context) -> Result<Report, Fault> {
+    pub(super) fn remove(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let node = open(context)?;
         let address = address(&self.address)?;
         let removed = acts::remove(&node, &address)?;
@@ -78,62 +78,64 @@ impl One {
         } else {
             format!("{address} was not among your contacts\n")
         };
-        Ok(Report::new(json!({"removed": removed}), text))
+        Ok(CliOutput::new(json!({"removed": removed}), text))
     }
 }
 
-impl Allow {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TauAllowArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let node = open(context)?;
         let address = address(&self.one.address)?;
         let sentence = format!(
             "Let all your agents write to {address} without asking you, up to five new threads an hour. Its answers go to the agent that wrote."
         );
         if !self.off && !context.confirm(&sentence).await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
         let contact = acts::allow(&node, &address, !self.off)?;
         let text = match self.off {
             true => format!("agents can only reply to {address}\n"),
             false => format!("agents can write to {address} as me/{}\n", contact.session),
         };
-        Ok(Report::of(&contact, text))
+        Ok(CliOutput::of(&contact, text))
     }
 }
 
-pub(super) fn list(context: &Context) -> Result<Report, Fault> {
+pub(super) fn list(context: &CliContext) -> Result<CliOutput, CliError> {
     let contacts = open(context)?.contacts()?;
-    let mut table = Table::new(
+    let mut table = OutputTable::new(
         &["ADDRESS", "STATE", "AGENTS", "NAME", "NOTE"],
         "No tau contacts. Add one with `messaging tau add ADDRESS`.",
     );
     for contact in &contacts {
         let written = |text: &PeerText| match text.is_empty() {
-            true => Cell::empty(),
-            false => Cell::peer(&untrusted::line(context, contact.address.as_str(), text).into()),
+            true => TableCell::empty(),
+            false => {
+                TableCell::peer(&untrusted::line(context, contact.address.as_str(), text).into())
+            }
         };
         table.row([
-            Cell::id(&contact.address),
-            Cell::id(format!(
+            TableCell::id(&contact.address),
+            TableCell::id(format!(
                 "{}{}",
                 contact.state.as_str(),
                 if contact.key_changed { ", keys changed" } else { "" }
             )),
-            Cell::new(if contact.agents { "allowed" } else { "reply only" }),
+            TableCell::new(if contact.agents { "allowed" } else { "reply only" }),
             written(&contact.name),
             written(&contact.note),
         ]);
     }
-    Ok(Report::new(json!({"contacts": contacts}), table.render(&context.screen)))
+    Ok(CliOutput::new(json!({"contacts": contacts}), table.render(&context.screen)))
 }
 
-fn sent(contact: &Contact, entry: &Entry) -> Report {
+fn sent(contact: &Contact, entry: &Entry) -> CliOutput {
     let Contact { address, session, .. } = contact;
     let text = match contact.state {
         State::Accepted => format!("{address} is your contact, and me/{session} in your mail\n"),
         _ => format!("asked {address}; `messaging tau contacts` shows when it has accepted\n"),
     };
-    let report = Report::of(contact, text);
+    let report = CliOutput::of(contact, text);
     if entry.stage == Some(Stage::Accepted) {
         report.noting(super::messages::WAITING)
     } else {

@@ -9,17 +9,17 @@ use messaging_tau_hub::{Direction, Entry, acts, outbox};
 use serde_json::json;
 
 use super::{address, open};
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Report, behind, when};
-use crate::screen::Style;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, behind, when};
+use crate::screen::TextStyle;
 use crate::{body, untrusted};
 
 pub(super) const WAITING: &str =
     "Their spine has not taken it yet. The hub keeps trying for 24 hours.";
 
 #[derive(Debug, clap::Args)]
-pub(crate) struct Send {
+pub(crate) struct TauSendArgs {
     /// Contact's address, optionally with /SUB for one of its sub-taus
     #[arg(value_name = "ADDRESS")]
     to: String,
@@ -32,7 +32,7 @@ pub(crate) struct Send {
 }
 
 #[derive(Debug, clap::Args)]
-pub(crate) struct Log {
+pub(crate) struct TauLogArgs {
     /// Show only this contact
     #[arg(value_name = "ADDRESS")]
     address: Option<String>,
@@ -41,13 +41,13 @@ pub(crate) struct Log {
     limit: u32,
 }
 
-impl Send {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TauSendArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let node = open(context)?;
         let (address, sub) = target(&self.to)?;
         let text = body::line(context, Some(self.text)).await?;
         if text.trim().is_empty() {
-            return Err(Fault::usage(
+            return Err(CliError::usage(
                 "the message is empty",
                 "give a text, or `-` to read standard input.",
             ));
@@ -60,18 +60,18 @@ impl Send {
         let stage = if stage == Some(Stage::Accepted) { Stage::Accepted } else { Stage::Relayed };
         let text = format!("{} {id} to {address}\n", stage.as_str());
         let report =
-            Report::new(json!({"id": id, "thread": thread, "hops": hops, "stage": stage}), text);
+            CliOutput::new(json!({"id": id, "thread": thread, "hops": hops, "stage": stage}), text);
         Ok(if stage == Stage::Accepted { report.noting(WAITING) } else { report })
     }
 }
 
-impl Log {
-    pub(super) fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TauLogArgs {
+    pub(super) fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let entries = open(context)?
             .log(self.address.as_deref().map(address).transpose()?.as_ref(), self.limit)?;
         let text =
             entries.iter().map(|entry| paragraph(context, entry)).reduce(|all, next| all + &next);
-        Ok(Report::new(
+        Ok(CliOutput::new(
             json!({"entries": entries}),
             text.unwrap_or_else(|| "No tau messages yet.\n".to_owned()),
         ))
@@ -79,7 +79,7 @@ impl Log {
 }
 
 /// Parses `ADDRESS` or `ADDRESS/SUB`.
-fn target(text: &str) -> Result<(Address, Option<Sub>), Fault> {
+fn target(text: &str) -> Result<(Address, Option<Sub>), CliError> {
     match (address(text), input::value(text).rsplit_once('/')) {
         (Err(_), Some((host, sub))) if Address::typed(host).is_ok() => {
             Ok((address(host)?, Some(super::answerers::sub(sub)?)))
@@ -89,7 +89,7 @@ fn target(text: &str) -> Result<(Address, Option<Sub>), Fault> {
 }
 
 /// Renders a log entry with its text indented, so that the text cannot imitate an entry's header.
-fn paragraph(context: &Context, entry: &Entry) -> String {
+fn paragraph(context: &CliContext, entry: &Entry) -> String {
     let screen = &context.screen;
     let way = if entry.direction == Direction::In { "from" } else { "to" };
     let sub = match (&entry.own_sub, &entry.peer_sub) {
@@ -104,5 +104,5 @@ fn paragraph(context: &Context, entry: &Entry) -> String {
         true => untrusted::block(context, entry.address.as_str(), FenceKind::Message, &entry.text),
         false => behind(screen.columns(), "  ", "  ", entry.text.as_untrusted()).join("\n") + "\n",
     };
-    screen.paint(Style::Strong, &head) + "\n" + &body
+    screen.paint(TextStyle::Strong, &head) + "\n" + &body
 }

@@ -11,15 +11,15 @@ use messaging_runtime::log::{Level, Logger};
 use messaging_tau_hub::{Error, Options};
 use messaging_tau_spine::Flags;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
 
 /// `EX_UNAVAILABLE` of sysexits.h.
 const ALREADY_RUNNING: u8 = 69;
 
 #[derive(Debug, clap::Args)]
-pub(crate) struct Spine {
+pub(crate) struct TauSpineArgs {
     /// IP address and port to listen on
     #[arg(long, value_name = "ADDR")]
     listen: SocketAddr,
@@ -34,7 +34,7 @@ pub(crate) struct Spine {
     client_ip_header: String,
 }
 
-impl Spine {
+impl TauSpineArgs {
     pub(super) fn run(&self) -> ExitCode {
         follow::parent_if_asked();
         messaging_tau_spine::main(&Flags {
@@ -46,7 +46,7 @@ impl Spine {
     }
 }
 
-pub(super) fn hub(context: &Context) -> Result<ExitCode, Fault> {
+pub(super) fn hub(context: &CliContext) -> Result<ExitCode, CliError> {
     let home = context.home()?;
     let is_child = follow::parent_if_asked();
     let file =
@@ -58,10 +58,10 @@ pub(super) fn hub(context: &Context) -> Result<ExitCode, Fault> {
             log.write(Level::Error, "tau.failed", &[("error", fault.message.as_ref().into())]);
         }
     })?;
-    let mailbox = Mailbox::of(context, None)?;
+    let mailbox = CliMailbox::of(context, None)?;
     let mailbox = Box::new(move || {
         let register =
-            mailbox.key().and_then(|key| Mailbox::registration(key, mailbox.name.clone()));
+            mailbox.key().and_then(|key| CliMailbox::registration(key, mailbox.name.clone()));
         register.map_err(|fault| Error {
             code: fault.code,
             message: fault.message.into(),

@@ -10,15 +10,15 @@ use messaging_tau_hub::status::{State, Status};
 use messaging_tau_hub::{Node, Variables};
 use serde_json::{Value, json};
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::{Facts, Report};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::{CliOutput, KeyValueList};
 
 const NO_SPINE: &str = "No spine is set up, so you have no address yet. Run `messaging tau init` with --spine and --token-file.";
 
 #[derive(Debug, clap::Args)]
-pub(crate) struct Init {
+pub(crate) struct TauInitArgs {
     /// Display name on your card, up to 80 characters
     #[arg(long, value_name = "NAME")]
     name: String,
@@ -37,7 +37,7 @@ pub(crate) struct Init {
 }
 
 #[derive(Debug, clap::Args)]
-pub(crate) struct Set {
+pub(crate) struct TauSetArgs {
     /// Name of the setting
     #[arg(value_name = "KEY")]
     key: String,
@@ -46,20 +46,20 @@ pub(crate) struct Set {
     value: String,
 }
 
-impl Init {
+impl TauInitArgs {
     /// Runs `tau init`. Saves the settings for a spine (the public mailbox server) only after it
     /// has accepted this tau's card, so a typo cannot break a working setup.
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let mut named = Settings::default();
         named.set("name", &self.name)?;
         let node = super::find(context)?.map_or_else(
-            || Ok::<_, Fault>(Node::create(&context.home()?, Variables::read())?),
+            || Ok::<_, CliError>(Node::create(&context.home()?, Variables::read())?),
             Ok,
         )?;
 
         let spine = node.spine(self.spine.as_deref(), self.token_file.as_deref())?;
         if spine.is_none() && self.token_file.is_some() {
-            return Err(Fault::usage("--token-file needs a spine", "add --spine URL."));
+            return Err(CliError::usage("--token-file needs a spine", "add --spine URL."));
         }
         // Check the card before storing new keys, because stored keys would prevent a later
         // --import.
@@ -97,12 +97,12 @@ impl Init {
                 "unchanged"
             },
         );
-        Ok(Report::new(json, facts.render(&context.screen)))
+        Ok(CliOutput::new(json, facts.render(&context.screen)))
     }
 }
 
-impl Set {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TauSetArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let node = super::open(context)?;
         let key = self.key.trim().to_ascii_lowercase().replace('-', "_");
         let settings = json!(node.change_settings(|settings| settings.set(&key, &self.value))?);
@@ -111,14 +111,14 @@ impl Set {
             reload(context, &node).await?;
         }
         let text = format!("{key} = {}\n", context.json(&settings[&key], false));
-        Ok(Report::new(settings, text))
+        Ok(CliOutput::new(settings, text))
     }
 }
 
-pub(super) fn status(context: &Context) -> Result<Report, Fault> {
+pub(super) fn status(context: &CliContext) -> Result<CliOutput, CliError> {
     let Some(node) = super::find(context)? else {
         let json = json!({"configured": false, "address": null, "name": null, "signKey": null, "boxKey": null, "outbox": 0, "hub": Status::default()});
-        return Ok(Report::new(json, "Tau is not set up. Run `messaging tau init`.\n"));
+        return Ok(CliOutput::new(json, "Tau is not set up. Run `messaging tau init`.\n"));
     };
     let (mut json, mut facts) = describe(&node)?;
     let hub = Status::read(&node)?;
@@ -141,16 +141,16 @@ pub(super) fn status(context: &Context) -> Result<Report, Fault> {
     json["configured"] = configured.into();
     json["outbox"] = outbox.into();
     json["hub"] = json!(hub);
-    let report = Report::new(json, facts.render(&context.screen));
+    let report = CliOutput::new(json, facts.render(&context.screen));
     Ok(if configured { report } else { report.noting(NO_SPINE) })
 }
 
 /// Returns this tau's address, name and public keys.
-fn describe(node: &Node) -> Result<(Value, Facts), Fault> {
+fn describe(node: &Node) -> Result<(Value, KeyValueList), CliError> {
     let keys =
         node.find_identity()?.map(|identity| (identity.sign_key(), identity.box_key())).unzip();
     let json = json!({"address": node.find_address()?, "name": node.settings()?.name, "signKey": keys.0, "boxKey": keys.1});
-    let mut facts = Facts::default();
+    let mut facts = KeyValueList::default();
     for (label, key) in
         [("Address", "address"), ("Name", "name"), ("Sign key", "signKey"), ("Box key", "boxKey")]
     {
@@ -161,7 +161,7 @@ fn describe(node: &Node) -> Result<(Value, Facts), Fault> {
 
 /// Opens the person's mailbox, asks the daemon to restart or stop the hub, and waits briefly for
 /// that.
-async fn reload(context: &Context, node: &Node) -> Result<(), Fault> {
+async fn reload(context: &CliContext, node: &Node) -> Result<(), CliError> {
     let is_enabled = node.settings()?.enabled;
     let link = match context.connect().await {
         Err(fault) if fault.is_absence() => {
@@ -172,7 +172,7 @@ async fn reload(context: &Context, node: &Node) -> Result<(), Fault> {
         }
         link => link?,
     };
-    Mailbox::of(context, None)?.open(&link).await?;
+    CliMailbox::of(context, None)?.open(&link).await?;
     let before = Status::read(node)?.pid;
     link.call::<call::TauReload>(&Nothing {}).await?;
     for _ in 0..100 {

@@ -5,9 +5,9 @@ use messaging_core::ticket::AdmitCard;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::team::Add as Params;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Add a device to the team as a member, using its device card
 ///
@@ -21,14 +21,14 @@ use crate::render::Report;
 /// See also: messaging team pair, messaging team card, messaging team list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Add {
+pub(crate) struct TeamAddArgs {
     /// Device card from `messaging team pair` [default: read standard input]
     #[arg(value_name = "ADMIT-CARD")]
     card: Vec<String>,
 }
 
-impl Add {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TeamAddArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let card: AdmitCard = crate::input::card(&self.card).await?;
         let link = context.connect().await?;
         let AdmitCard { machine, enc, person, label, .. } = card;
@@ -36,11 +36,11 @@ impl Add {
             "Add {person}@{label} (device {machine}) to the team. It will be able to write to every member as {person}."
         );
         if !context.confirm(&sentence).await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
         let added = link.call::<call::TeamAdd>(&Params { machine, enc, person, label }).await?;
         let text = format!("added {}\n", super::place(&added.member));
-        let report = Report::of(&added, text);
+        let report = CliOutput::of(&added, text);
         Ok(report.noting("Next: on that device, run `messaging team claim`."))
     }
 }

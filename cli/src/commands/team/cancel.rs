@@ -4,9 +4,9 @@
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Discard the keys that were prepared for joining or creating a team
 ///
@@ -19,14 +19,14 @@ use crate::render::Report;
 /// See also: messaging team pair, messaging team prepare
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Cancel {}
+pub(crate) struct TeamCancelArgs {}
 
-impl Cancel {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TeamCancelArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let done = link.call::<call::TeamPairCancel>(&Nothing {}).await?;
         let text =
             if done.cancelled { "discarded the pending keys\n" } else { "no pending keys\n" };
-        Ok(Report::of(&done, text))
+        Ok(CliOutput::of(&done, text))
     }
 }

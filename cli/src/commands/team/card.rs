@@ -5,9 +5,9 @@ use messaging_core::code::Code;
 use messaging_ipc::error::NO_RELAY;
 use serde_json::json;
 
-use crate::context::Context;
-use crate::fault::{ADD_A_RELAY, Fault};
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::{ADD_A_RELAY, CliError};
+use crate::render::CliOutput;
 
 /// Print the team card, which identifies the team and its relay and is not secret
 ///
@@ -18,15 +18,15 @@ use crate::render::Report;
 /// See also: messaging team list, messaging team invite
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Card {}
+pub(crate) struct TeamCardArgs {}
 
-impl Card {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TeamCardArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let team = super::list(&link).await?;
-        let no_relay = || Fault::new(Code::InvalidState, NO_RELAY).next(ADD_A_RELAY);
+        let no_relay = || CliError::new(Code::InvalidState, NO_RELAY).next(ADD_A_RELAY);
         let card = team.card.as_ref().ok_or_else(no_relay)?;
         let text = format!("{}\n", messaging_core::peer_text::terminal_safe(card));
-        Ok(Report::new(json!({"card": team.card, "team": team.team, "relay": team.relay}), text))
+        Ok(CliOutput::new(json!({"card": team.card, "team": team.team, "relay": team.relay}), text))
     }
 }

@@ -8,10 +8,10 @@ use messaging_ipc::params::device::Wait;
 use messaging_ipc::results::team::Claimed;
 use messaging_ipc::scalars::Count;
 
-use crate::context::Context;
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::render::{Facts, Report};
+use crate::context::CliContext;
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::render::{CliOutput, KeyValueList};
 
 /// Finish joining a team after an admin has added this device
 ///
@@ -24,14 +24,14 @@ use crate::render::{Facts, Report};
 /// See also: messaging team pair, messaging team cancel
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Claim {
+pub(crate) struct TeamClaimArgs {
     /// Wait this long for an admin to add this device: seconds, or a duration such as 10m
     #[arg(long, value_name = "TIME", default_value = "0", value_parser = messaging_core::input::seconds(0, 86_400))]
     wait: u64,
 }
 
-impl Claim {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TeamClaimArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let start = Instant::now();
         let whole = Duration::from_secs(self.wait);
         let link = context.connect_for(LONGEST).await?;
@@ -44,16 +44,17 @@ impl Claim {
                 Claimed::Waiting if start.elapsed() < whole => {}
                 Claimed::Waiting => {
                     let text = "waiting: no admin has added this device yet\n";
-                    let report = Report { exit: Exit::WaitEnded, ..Report::of(&claimed, text) };
+                    let report =
+                        CliOutput { exit: CliExitCode::WaitEnded, ..CliOutput::of(&claimed, text) };
                     return Ok(report.noting(
                         "Next: give an admin the card from `messaging team pair`, then run `messaging team claim` again.",
                     ));
                 }
                 Claimed::Joined { team, person, label, .. } => {
-                    let mut facts = Facts::default();
+                    let mut facts = KeyValueList::default();
                     facts.add("Team", team);
                     facts.add("You", format!("{person}@{label}"));
-                    return Ok(Report::of(&claimed, facts.render(&context.screen)));
+                    return Ok(CliOutput::of(&claimed, facts.render(&context.screen)));
                 }
             }
         }

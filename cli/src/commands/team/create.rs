@@ -7,9 +7,9 @@ use messaging_core::input::relay_url;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::team::{Create as Params, WithKey};
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Facts, Report};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, KeyValueList};
 
 /// Create a team on a relay, with this device as its first admin
 ///
@@ -22,7 +22,7 @@ use crate::render::{Facts, Report};
 /// See also: messaging team invite, messaging team list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Create {
+pub(crate) struct TeamCreateArgs {
     /// Use the relay at this host name or URL; ws:// and http:// work only for localhost
     #[arg(long, value_name = "URL", value_parser = relay_url)]
     relay: RelayUrl,
@@ -41,15 +41,15 @@ pub(crate) struct Create {
 }
 
 /// Suggests checking the typed address. There is no team yet, so `messaging status` would not help.
-fn suggest_address_check(fault: Fault) -> Fault {
+fn suggest_address_check(fault: CliError) -> CliError {
     fault.next_if(
         Code::RelayUnavailable,
         "check the --relay address, and that a relay is running there.",
     )
 }
 
-impl Create {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TeamCreateArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         super::check_name(&self.person)?;
         let label = super::label(self.label)?;
         let link = context.connect().await?;
@@ -63,18 +63,18 @@ impl Create {
         };
         let created = created
             .map_err(|fault| suggest_operator(suggest_address_check(fault)).at_relay(&relay))?;
-        let mut facts = Facts::default();
+        let mut facts = KeyValueList::default();
         facts.add("Team", created.team);
         facts.add("You", format!("{}@{}", created.person, created.label));
         // The team was created, so a failure to fetch its card is not an error.
         facts.maybe("Card", super::list(&link).await.ok().and_then(|team| team.card));
-        let report = Report::of(&created, facts.render(&context.screen));
+        let report = CliOutput::of(&created, facts.render(&context.screen));
         Ok(report.noting("Next: invite a teammate with `messaging team invite <person>`."))
     }
 }
 
 /// Points to the operator, who decides who may create teams at a relay, and how many.
-fn suggest_operator(fault: Fault) -> Fault {
+fn suggest_operator(fault: CliError) -> CliError {
     if fault.code == Code::Forbidden && fault.message.starts_with("the relay ") {
         return fault.next("ask the relay's operator, or use another relay.");
     }
@@ -87,8 +87,8 @@ mod tests {
 
     #[test]
     fn a_relay_that_does_not_answer_is_looked_for_at_its_address() {
-        let next = |code| suggest_address_check(Fault::new(code, "x")).remedy;
+        let next = |code| suggest_address_check(CliError::new(code, "x")).remedy;
         assert!(next(Code::RelayUnavailable).contains("--relay"));
-        assert_eq!(next(Code::Forbidden), Fault::new(Code::Forbidden, "x").remedy);
+        assert_eq!(next(Code::Forbidden), CliError::new(Code::Forbidden, "x").remedy);
     }
 }

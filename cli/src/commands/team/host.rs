@@ -19,10 +19,10 @@ use serde_json::json;
 
 use crate::commands::config::ConfigFile;
 use crate::commands::setup::path_of;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::{Facts, Report};
-use crate::tailscale::{self, Opening, Route, Tailscale};
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::{CliOutput, KeyValueList};
+use crate::tailscale::{self, PendingTailscaleRoute, TailscaleCli, TailscaleRoute};
 
 /// How long the relay may take to start.
 const START: Duration = Duration::from_secs(15);
@@ -46,9 +46,9 @@ const BEHIND_FUNNEL: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST
 /// See also: messaging team invite, messaging team relay
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Host {
+pub(crate) struct TeamHostArgs {
     #[command(flatten)]
-    reach: Reach,
+    reach: RelayAddressArgs,
     /// Stop the relay, and keep its key and data
     #[arg(long, conflicts_with_all = ["address", "listen", "funnel"])]
     stop: bool,
@@ -56,7 +56,7 @@ pub(crate) struct Host {
 
 // The options that say how the others reach the relay. A doc comment would replace the command's help.
 #[derive(Debug, clap::Args)]
-pub(in crate::commands) struct Reach {
+pub(in crate::commands) struct RelayAddressArgs {
     /// Set the address that the others connect to; the default port is 8443 [default: the present one, or ask]
     #[arg(long, value_name = "HOST[:PORT]", value_parser = address::parse)]
     address: Option<RelayUrl>,
@@ -68,14 +68,14 @@ pub(in crate::commands) struct Reach {
     funnel: bool,
 }
 
-impl Host {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TeamHostArgs {
+    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         if self.stop { stop(context, &link).await } else { self.reach.host(context, &link).await }
     }
 }
 
-impl Reach {
+impl RelayAddressArgs {
     /// Whether the person gave any of the options.
     pub(in crate::commands) const fn is_given(&self) -> bool {
         self.address.is_some() || self.listen.is_some() || self.funnel
@@ -84,12 +84,12 @@ impl Reach {
     /// Hosts the relay and puts the team on it, after a plan and a question.
     pub(in crate::commands) async fn host(
         self,
-        context: &Context,
-        link: &Link<'_>,
-    ) -> Result<Report, Fault> {
+        context: &CliContext,
+        link: &DaemonLink<'_>,
+    ) -> Result<CliOutput, CliError> {
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
         if status.realm.kind == RealmKind::Directory {
-            let fault = Fault::new(
+            let fault = CliError::new(
                 Code::InvalidState,
                 "this device is in a key directory, which has its own relay",
             );
@@ -107,14 +107,14 @@ impl Reach {
 
         let keeps_key = key(&home).is_some_and(|key| old_key == Some(key.as_str().into()));
         let change = match old_relay {
-            Some(old) if *old != hosting.relay => Some(Change::Address(old)),
-            Some(_) if !keeps_key => Some(Change::Key),
+            Some(old) if *old != hosting.relay => Some(HostedRelayChange::Address(old)),
+            Some(_) if !keeps_key => Some(HostedRelayChange::Key),
             _ => None,
         };
         let is_new = before.as_ref() != Some(&hosting) || change.is_some() || opening.is_some();
         let steps = plan(&hosting, opening.as_ref(), change);
         if is_new && !crate::commands::plan::confirm(context, &steps).await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
 
         // Funnel comes first, so that its refusal leaves the team where it is.
@@ -125,14 +125,14 @@ impl Reach {
         let key = match connect(link, &home, &hosting.relay).await {
             Ok(key) => key,
             Err(fault) => {
-                tailscale::close(context, opening.and(Route::of_relay(&hosting))).await;
+                tailscale::close(context, opening.and(TailscaleRoute::of_relay(&hosting))).await;
                 return apply(link, &home, before.as_ref()).await.and(Err(fault));
             }
         };
         let left = before.filter(|old| {
             !hosting.funnel && (old.listen != hosting.listen || old.relay != hosting.relay)
         });
-        tailscale::close(context, left.as_ref().and_then(Route::of_relay)).await;
+        tailscale::close(context, left.as_ref().and_then(TailscaleRoute::of_relay)).await;
 
         if let Some(problem) = probe::problem(&home, &hosting).await {
             context.note(&format!("Warning: {problem}. Next: {}", probe::REMEDY));
@@ -144,11 +144,11 @@ impl Reach {
     /// Completes the options from the `last` settings, from Tailscale or by asking. `own` is the running relay's listener.
     async fn settle(
         self,
-        context: &Context,
+        context: &CliContext,
         founder: MachineId,
         last: Option<&Hosting>,
         own: Option<SocketAddr>,
-    ) -> Result<(Hosting, Option<Opening>), Fault> {
+    ) -> Result<(Hosting, Option<PendingTailscaleRoute>), CliError> {
         let kept = last.filter(|last| self.address.is_none() && (last.funnel || !self.funnel));
         let funnel = self.funnel || kept.is_some_and(|kept| kept.funnel);
         let listen = self.listen.or(kept.map(|kept| kept.listen));
@@ -162,19 +162,20 @@ impl Reach {
         }
 
         crate::access::require_person(context)?;
-        let tailscale = Tailscale::find(context)?;
+        let tailscale = TailscaleCli::find(context)?;
         let name = tailscale.name().await?;
-        let relay = RelayUrl::parse(&format!("wss://{name}:{}/v1/connect", Route::RELAY_PORT))?;
+        let relay =
+            RelayUrl::parse(&format!("wss://{name}:{}/v1/connect", TailscaleRoute::RELAY_PORT))?;
         let listen = address::listener(&relay, listen.or(Some(BEHIND_FUNNEL)), own)?;
-        let earlier = last.and_then(Route::of_relay);
-        let opening = tailscale.plan(name, Route::Relay(listen), earlier.as_ref()).await?;
+        let earlier = last.and_then(TailscaleRoute::of_relay);
+        let opening = tailscale.plan(name, TailscaleRoute::Relay(listen), earlier.as_ref()).await?;
         Ok((Hosting { relay, listen, founder, funnel }, opening))
     }
 }
 
 /// A change that every member must follow.
 #[derive(Clone, Copy)]
-enum Change<'a> {
+enum HostedRelayChange<'a> {
     /// The team leaves this relay.
     Address(&'a RelayUrl),
     /// The relay has another key at the same address, as after a restore.
@@ -182,27 +183,27 @@ enum Change<'a> {
 }
 
 fn report(
-    context: &Context,
+    context: &CliContext,
     home: &Path,
     hosting: &Hosting,
     key: Hash,
-    change: Option<Change<'_>>,
-) -> Report {
+    change: Option<HostedRelayChange<'_>>,
+) -> CliOutput {
     let certificate = Hosting::certificate(home);
-    let mut facts = Facts::default();
+    let mut facts = KeyValueList::default();
     facts.add("Relay", &hosting.relay).add("Key", key).add("Certificate", path_of(&certificate));
 
     let mut text = facts.render(&context.screen);
     let command = format!("messaging team relay {} --key {key}", hosting.relay);
     if let Some(change) = change {
-        let old = if matches!(change, Change::Key) { "key" } else { "address" };
+        let old = if matches!(change, HostedRelayChange::Key) { "key" } else { "address" };
         text += &format!("Open tickets name the old {old}. Each member must run:\n  {command}\n");
     }
 
     let document = json!({
         "relay": hosting.relay, "relayKey": key, "listen": hosting.listen, "certificate": certificate.to_string_lossy(), "command": command,
     });
-    Report::new(document, text)
+    CliOutput::new(document, text)
         .noting("Next: invite a teammate with `messaging team invite <person>`.")
 }
 
@@ -212,25 +213,29 @@ fn key(home: &Path) -> Option<Hash> {
 }
 
 /// Returns this device, if it created the team. A new relay accepts the team only from that device.
-async fn founder(link: &Link<'_>) -> Result<MachineId, Fault> {
+async fn founder(link: &DaemonLink<'_>) -> Result<MachineId, CliError> {
     let team = super::list(link)
         .await
         .map_err(|fault| fault.next_if(Code::NoIdentity, "run `messaging init` first."))?;
     let oldest = team.members.into_iter().min_by_key(|member| member.added_at);
     oldest.filter(|member| member.own.is_some()).map(|member| member.machine).ok_or_else(|| {
-        Fault::new(Code::Forbidden, "only the device that created the team can host it")
+        CliError::new(Code::Forbidden, "only the device that created the team can host it")
             .next("run this on that device.")
     })
 }
 
-fn plan(hosting: &Hosting, opening: Option<&Opening>, change: Option<Change<'_>>) -> Vec<String> {
+fn plan(
+    hosting: &Hosting,
+    opening: Option<&PendingTailscaleRoute>,
+    change: Option<HostedRelayChange<'_>>,
+) -> Vec<String> {
     let mut steps = vec![
         format!("Run a relay that listens on {}, whenever the daemon runs", hosting.listen),
         format!("Put the team on it, at {}", hosting.relay),
         "While this computer sleeps or is off, no message moves between devices; it waits in the senders' outboxes.".to_owned(),
         format!("The relay may use {} of disk for files, and {} for mail.", size_text(FILE_BYTES), size_text(QUEUE_BYTES)),
     ];
-    steps.extend(opening.map(Opening::step));
+    steps.extend(opening.map(PendingTailscaleRoute::step));
     if hosting.funnel {
         steps.push(
             "Anyone on the internet can connect to the relay; only your team can use it."
@@ -238,16 +243,20 @@ fn plan(hosting: &Hosting, opening: Option<&Opening>, change: Option<Change<'_>>
         );
     }
     steps.extend(change.map(|change| match change {
-        Change::Address(old) => format!("The team leaves {old}, so every member must move too."),
-        Change::Key => "The relay has a new key, which every member must accept.".to_owned(),
+        HostedRelayChange::Address(old) => {
+            format!("The team leaves {old}, so every member must move too.")
+        }
+        HostedRelayChange::Key => {
+            "The relay has a new key, which every member must accept.".to_owned()
+        }
     }));
     steps
 }
 
-async fn stop(context: &Context, link: &Link<'_>) -> Result<Report, Fault> {
+async fn stop(context: &CliContext, link: &DaemonLink<'_>) -> Result<CliOutput, CliError> {
     let home = context.home()?;
     let Some(hosting) = Hosting::read(&home) else {
-        return Ok(Report::new(json!({"stopped": false}), "This computer hosts no relay.\n"));
+        return Ok(CliOutput::new(json!({"stopped": false}), "This computer hosts no relay.\n"));
     };
     if !context
         .confirm(
@@ -255,27 +264,31 @@ async fn stop(context: &Context, link: &Link<'_>) -> Result<Report, Fault> {
         )
         .await?
     {
-        return Ok(Report::declined());
+        return Ok(CliOutput::declined());
     }
     apply(link, &home, None).await?;
-    tailscale::close(context, Route::of_relay(&hosting)).await;
+    tailscale::close(context, TailscaleRoute::of_relay(&hosting)).await;
     // Wait until the port is free: the daemon answers before the relay has exited.
     let until = Instant::now() + STOP;
     while address::is_taken(hosting.listen) && Instant::now() < until {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    Ok(Report::new(
+    Ok(CliOutput::new(
         json!({"stopped": true}),
         "Stopped the relay. `messaging team host` resumes it, with its key and data.\n",
     ))
 }
 
 /// Writes the hosting settings, and asks the daemon to reload them.
-async fn apply(link: &Link<'_>, home: &Path, hosting: Option<&Hosting>) -> Result<(), Fault> {
+async fn apply(
+    link: &DaemonLink<'_>,
+    home: &Path,
+    hosting: Option<&Hosting>,
+) -> Result<(), CliError> {
     // Call this first, so that an older daemon fails before anything is written.
     link.call::<call::TeamReloadHost>(&Nothing {}).await?;
     Hosting::write(home, hosting).map_err(|error| {
-        Fault::local(
+        CliError::local(
             format!("cannot write relay/host.json: {}", error.kind()),
             "check the home's permissions and free space.",
         )
@@ -284,7 +297,7 @@ async fn apply(link: &Link<'_>, home: &Path, hosting: Option<&Hosting>) -> Resul
 }
 
 /// Waits for the relay to start, moves the team to it, and returns the pin of the relay's key.
-async fn connect(link: &Link<'_>, home: &Path, relay: &RelayUrl) -> Result<Hash, Fault> {
+async fn connect(link: &DaemonLink<'_>, home: &Path, relay: &RelayUrl) -> Result<Hash, CliError> {
     let until = Instant::now() + START;
     loop {
         tokio::time::sleep(Duration::from_millis(200)).await;
@@ -293,7 +306,7 @@ async fn connect(link: &Link<'_>, home: &Path, relay: &RelayUrl) -> Result<Hash,
                 Ok(_) => return Ok(key),
                 Err(fault) => fault,
             },
-            None => Fault::new(Code::RelayUnavailable, "the relay did not start"),
+            None => CliError::new(Code::RelayUnavailable, "the relay did not start"),
         };
         if fault.code != Code::RelayUnavailable || Instant::now() >= until {
             let log = path_of(&Hosting::log(home));

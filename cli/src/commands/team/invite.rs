@@ -10,9 +10,9 @@ use messaging_ipc::params::team::Invite as Params;
 use messaging_ipc::scalars::Count;
 
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Report, until};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, until};
 
 /// Create an invite ticket that lets one device of a person join the team
 ///
@@ -26,24 +26,24 @@ use crate::render::{Report, until};
 /// See also: messaging team join, messaging team revoke
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Invite {
+pub(crate) struct TeamInviteArgs {
     /// Name that the person will have in the team
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     person: RosterPerson,
     /// Set how long the invite is valid, such as 30m or 12h; at most 7d
     #[arg(long, value_name = "TIME", default_value = "1d", value_parser = ttl)]
-    expires: Ttl,
+    expires: InviteLifetimeMs,
 }
 
-type Ttl = Count<60_000, { messaging_core::limits::TTL_MS }, 86_400_000>;
+type InviteLifetimeMs = Count<60_000, { messaging_core::limits::TTL_MS }, 86_400_000>;
 
-fn ttl(text: &str) -> Result<Ttl, DurationError> {
+fn ttl(text: &str) -> Result<InviteLifetimeMs, DurationError> {
     let outside = DurationError::Outside(60_000, messaging_core::limits::TTL_MS);
-    Ttl::parse(input::duration(text, None)?).map_err(|_| outside)
+    InviteLifetimeMs::parse(input::duration(text, None)?).map_err(|_| outside)
 }
 
-impl Invite {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TeamInviteArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         super::check_name(&self.person).map_err(|fault| {
             fault.next("for another computer of yours, run `messaging device add`.")
         })?;
@@ -77,7 +77,7 @@ impl Invite {
         if is_local {
             note += "\nThe team's relay has a localhost address, so the ticket works only on this computer.";
         }
-        Ok(Report::of(&invited, format!("{}\n", invited.ticket.expose())).noting(note))
+        Ok(CliOutput::of(&invited, format!("{}\n", invited.ticket.expose())).noting(note))
     }
 }
 

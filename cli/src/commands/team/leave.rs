@@ -7,9 +7,9 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::OneMachine;
 
 use crate::commands::{setup, team_archive};
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Remove this device from the team
 ///
@@ -25,10 +25,10 @@ use crate::render::Report;
 /// See also: messaging team role, messaging team list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Leave {}
+pub(crate) struct TeamLeaveArgs {}
 
-impl Leave {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TeamLeaveArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         if let Ok(status) = link.call::<call::DaemonStatus>(&Nothing {}).await
             && team_archive::is_stranded(&link, &status).await?
@@ -37,27 +37,28 @@ impl Leave {
         }
         let team = super::list(&link).await?;
         let own = team.members.iter().find(|member| member.own.is_some());
-        let own = own.ok_or_else(|| Fault::new(Code::NotMember, "this device is not in a team"))?;
+        let own =
+            own.ok_or_else(|| CliError::new(Code::NotMember, "this device is not in a team"))?;
         let sentence = format!(
             "Leave the team {}. This device cannot rejoin with its current keys.",
             messaging_core::peer_text::one_line(team.name.as_str(), 80)
         );
         if !context.confirm(&sentence).await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
         let machine = own.machine;
         let removed = link.call::<call::TeamRemove>(&OneMachine { machine }).await?;
-        Ok(Report::of(&removed, "left the team\n"))
+        Ok(CliOutput::of(&removed, "left the team\n"))
     }
 }
 
-async fn archive(context: &Context) -> Result<Report, Fault> {
+async fn archive(context: &CliContext) -> Result<CliOutput, CliError> {
     let sentence = "This device can no longer work in its team. Archive the team's keys and messages, and start over.";
     if !context.confirm(sentence).await? {
-        return Ok(Report::declined());
+        return Ok(CliOutput::declined());
     }
     let folder = team_archive::abandon(context).await?;
     let text = format!("left the team; its keys and messages are in {}\n", setup::path_of(&folder));
-    let report = Report::new(serde_json::json!({"archive": folder.to_string_lossy()}), text);
+    let report = CliOutput::new(serde_json::json!({"archive": folder.to_string_lossy()}), text);
     Ok(report.noting("Next: ask an admin for an invite, and run `messaging team join`."))
 }

@@ -5,10 +5,10 @@ use messaging_core::roster::Role;
 use messaging_ipc::shapes::Member;
 
 use crate::commands::status::{ADD_AN_ADMIN, role};
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Cell, Report, Table, until, when};
-use crate::screen::Style;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, OutputTable, TableCell, until, when};
+use crate::screen::TextStyle;
 
 /// List the team's devices and open invites
 ///
@@ -19,16 +19,18 @@ use crate::screen::Style;
 /// See also: messaging team role, messaging team remove, messaging team card
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct List {}
+pub(crate) struct TeamListArgs {}
 
-impl List {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TeamListArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let team = super::list(&link).await?;
         let screen = &context.screen;
 
-        let mut members =
-            Table::new(&["PERSON", "LABEL", "ROLE", "STATE", "JOINED", "DEVICE"], "No devices.");
+        let mut members = OutputTable::new(
+            &["PERSON", "LABEL", "ROLE", "STATE", "JOINED", "DEVICE"],
+            "No devices.",
+        );
         // The roster is ordered by device id, so sort by person for readability.
         let mut listed: Vec<&Member> = team.members.iter().collect();
         listed.sort_by_cached_key(|member| (member.person.to_string(), member.label.to_string()));
@@ -36,21 +38,21 @@ impl List {
             members.row(row(context, member));
         }
 
-        let mut invites = Table::new(&["INVITE", "PERSON", "ENDS", "BY"], "No open invites.");
+        let mut invites = OutputTable::new(&["INVITE", "PERSON", "ENDS", "BY"], "No open invites.");
         for invite in &team.invites {
             let by = team.members.iter().find(|member| member.machine == invite.by);
             invites.row([
-                Cell::id(invite.invite_id),
-                Cell::new(invite.person.as_str()),
-                Cell::new(until(screen, invite.expires)),
-                Cell::id(by.map_or_else(|| invite.by.to_string(), super::place)),
+                TableCell::id(invite.invite_id),
+                TableCell::new(invite.person.as_str()),
+                TableCell::new(until(screen, invite.expires)),
+                TableCell::id(by.map_or_else(|| invite.by.to_string(), super::place)),
             ]);
         }
 
         let members = members.render(screen);
         let invites = invites.render(screen);
         let text = if screen.tty {
-            let title = |text| screen.paint(Style::Strong, text);
+            let title = |text| screen.paint(TextStyle::Strong, text);
             format!("{}\n{members}\n{}\n{invites}", title("MEMBERS"), title("INVITES"))
         } else {
             format!("{members}\n{invites}")
@@ -64,23 +66,24 @@ impl List {
             )),
             _ => None,
         };
-        Ok(Report { note, ..Report::of(&team, text) })
+        Ok(CliOutput { note, ..CliOutput::of(&team, text) })
     }
 }
 
-fn row(context: &Context, member: &Member) -> [Cell; 6] {
+fn row(context: &CliContext, member: &Member) -> [TableCell; 6] {
     let state = match (member.own.is_some(), member.online) {
         (true, _) => "this device",
         (false, true) => "online",
         (false, false) => "offline",
     };
-    let style = if member.online || member.own.is_some() { Style::Plain } else { Style::Dim };
+    let style =
+        if member.online || member.own.is_some() { TextStyle::Plain } else { TextStyle::Dim };
     [
-        Cell::id(&member.person).styled(style),
-        Cell::id(&member.label).styled(style),
-        Cell::new(role(member.role)).styled(style),
-        Cell::new(state).styled(style),
-        Cell::new(when(&context.screen, member.added_at)).styled(style),
-        Cell::id(member.machine).styled(style),
+        TableCell::id(&member.person).styled(style),
+        TableCell::id(&member.label).styled(style),
+        TableCell::new(role(member.role)).styled(style),
+        TableCell::new(state).styled(style),
+        TableCell::new(when(&context.screen, member.added_at)).styled(style),
+        TableCell::id(member.machine).styled(style),
     ]
 }

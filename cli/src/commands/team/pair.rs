@@ -6,9 +6,9 @@ use messaging_core::ticket::{Pinned, TeamCard};
 use messaging_ipc::latest::call;
 use messaging_ipc::params::team::{Pair as Params, WithKey};
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Ask to join a team without a ticket, by printing a device card for an admin
 ///
@@ -22,7 +22,7 @@ use crate::render::Report;
 /// See also: messaging team add, messaging team claim, messaging team cancel
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Pair {
+pub(crate) struct TeamPairArgs {
     /// Team card from `messaging team card` [default: read standard input]
     #[arg(value_name = "TEAM-CARD")]
     team: Vec<String>,
@@ -34,8 +34,8 @@ pub(crate) struct Pair {
     label: Option<Label>,
 }
 
-impl Pair {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TeamPairArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         super::check_name(&self.person)?;
         let label = super::label(self.label)?;
         let Pinned { inner: TeamCard { relay, team, .. }, relay_key, .. } =
@@ -53,6 +53,6 @@ impl Pair {
              is added, run `messaging team claim`.",
             paired.machine
         );
-        Ok(Report::of(&paired, format!("{}\n", paired.card)).noting(note))
+        Ok(CliOutput::of(&paired, format!("{}\n", paired.card)).noting(note))
     }
 }

@@ -4,9 +4,9 @@
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::{Facts, Report};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::{CliOutput, KeyValueList};
 
 /// Generate this device's keys before creating a team, so that a relay can allow the device
 ///
@@ -19,16 +19,16 @@ use crate::render::{Facts, Report};
 /// See also: messaging team create, messaging team cancel
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Prepare {}
+pub(crate) struct TeamPrepareArgs {}
 
-impl Prepare {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TeamPrepareArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let prepared = link.call::<call::TeamPrepare>(&Nothing {}).await?;
-        let mut facts = Facts::default();
+        let mut facts = KeyValueList::default();
         facts.add("Device", prepared.machine);
         facts.add("Encryption key", prepared.enc);
-        let report = Report::of(&prepared, facts.render(&context.screen));
+        let report = CliOutput::of(&prepared, facts.render(&context.screen));
         let next = format!(
             "Next: allow this device on the relay (--genesis-allow {}), then run `messaging team create`.",
             prepared.machine

@@ -5,11 +5,11 @@ use clap_complete::ArgValueCompleter;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::team::OneMachine;
 
-use super::Named;
+use super::TeamDeviceRef;
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Revoke another device's encryption key, if you suspect that it was stolen
 ///
@@ -23,14 +23,14 @@ use crate::render::Report;
 /// See also: messaging identity rotate-enc, messaging team remove
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Rekey {
+pub(crate) struct TeamRekeyArgs {
     /// Device id, or <person>@<label>
     #[arg(value_name = "DEVICE", allow_hyphen_values = true, add = ArgValueCompleter::new(complete::machines))]
-    machine: Named,
+    machine: TeamDeviceRef,
 }
 
-impl Rekey {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TeamRekeyArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let member = self.machine.find(&link).await?;
         let who = super::place(&member);
@@ -38,11 +38,11 @@ impl Rekey {
             "Revoke the encryption key of {who}. Messages to that device cannot be decrypted until it publishes a new key."
         );
         if !context.confirm(&sentence).await? {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         }
         let machine = OneMachine { machine: member.machine };
         let cut = link.call::<call::TeamRekey>(&machine).await?;
-        let report = Report::of(&cut, format!("revoked the encryption key of {who}\n"));
+        let report = CliOutput::of(&cut, format!("revoked the encryption key of {who}\n"));
         Ok(report.noting("Next: on that device, run `messaging identity rotate-enc`."))
     }
 }

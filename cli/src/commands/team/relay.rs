@@ -9,9 +9,9 @@ use messaging_ipc::params::team::{SetRelay, WithKey};
 use messaging_ipc::results::team::RelaySet;
 use messaging_ipc::shapes::RelayState;
 
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::{self, Report};
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::{self, CliOutput};
 
 const CONNECTING: &str = "connecting to the relay";
 
@@ -28,7 +28,7 @@ const CONNECTING: &str = "connecting to the relay";
 /// See also: messaging team invite, messaging status
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Relay {
+pub(crate) struct TeamRelayArgs {
     /// Relay URL: wss://…, or ws://… for localhost
     #[arg(value_name = "URL", value_parser = messaging_core::input::relay_url)]
     url: RelayUrl,
@@ -37,8 +37,8 @@ pub(crate) struct Relay {
     key: Option<Hash>,
 }
 
-impl Relay {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TeamRelayArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let url = secured(self.url, self.key);
         let set = set(&context.connect().await?, url, self.key).await?;
         let next = match &set.previous {
@@ -46,7 +46,7 @@ impl Relay {
             Some(_) => "Next: run the same command on the team's other devices.",
         };
         let text = format!("The team's relay is {}\n", render::line(set.relay.as_str()));
-        Ok(Report::of(&set, text).noting(next))
+        Ok(CliOutput::of(&set, text).noting(next))
     }
 }
 
@@ -66,10 +66,10 @@ pub(in crate::commands) fn secured(url: RelayUrl, key: Option<Hash>) -> RelayUrl
 
 /// Changes the team's relay, and waits a moment for the new connection.
 pub(in crate::commands) async fn set(
-    link: &Link<'_>,
+    link: &DaemonLink<'_>,
     relay: RelayUrl,
     key: Option<Hash>,
-) -> Result<RelaySet, Fault> {
+) -> Result<RelaySet, CliError> {
     let params = SetRelay { relay };
     let set = match key {
         None => link.wait::<call::TeamSetRelay>(CONNECTING, &params).await,
@@ -90,7 +90,7 @@ pub(in crate::commands) async fn set(
 }
 
 /// Waits up to five seconds for the daemon to connect or fail, so that the next command finds it online.
-pub(in crate::commands) async fn await_connection(link: &Link<'_>) {
+pub(in crate::commands) async fn await_connection(link: &DaemonLink<'_>) {
     for _ in 0..200 {
         let relay =
             link.call::<call::DaemonStatus>(&Nothing {}).await.map(|status| status.released.relay);
@@ -104,7 +104,7 @@ pub(in crate::commands) async fn await_connection(link: &Link<'_>) {
 }
 
 /// Adds the next step to an error from the relay.
-async fn explain(link: &Link<'_>, fault: Fault) -> Fault {
+async fn explain(link: &DaemonLink<'_>, fault: CliError) -> CliError {
     match fault.code {
         Code::Forbidden => {
             let status = link.call::<call::DeviceStatus>(&Nothing {}).await;

@@ -10,11 +10,11 @@ use messaging_ipc::results::team::TeamView as Team;
 use messaging_ipc::shapes::Member;
 use serde_json::json;
 
-use super::{Named, place};
+use super::{TeamDeviceRef, place};
 use crate::complete;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Remove a device from the team, or a person with all their devices
 ///
@@ -29,20 +29,20 @@ use crate::render::Report;
 /// See also: messaging team list, messaging team leave
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Remove {
+pub(crate) struct TeamRemoveArgs {
     /// Person, device id, or <person>@<label>
     #[arg(value_name = "WHO", allow_hyphen_values = true, add = ArgValueCompleter::new(complete::machines))]
-    who: Who,
+    who: TeamRemovalTarget,
 }
 
 /// The target of a removal: one device, or all of a person's devices and invites.
 #[derive(Clone, Debug)]
-enum Who {
-    Machine(Named),
+enum TeamRemovalTarget {
+    Machine(TeamDeviceRef),
     Person(RosterPerson),
 }
 
-impl std::str::FromStr for Who {
+impl std::str::FromStr for TeamRemovalTarget {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -55,26 +55,30 @@ impl std::str::FromStr for Who {
     }
 }
 
-impl Remove {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TeamRemoveArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         match self.who {
-            Who::Machine(machine) => one(context, &link, &machine).await,
-            Who::Person(person) => all(context, &link, &person).await,
+            TeamRemovalTarget::Machine(machine) => one(context, &link, &machine).await,
+            TeamRemovalTarget::Person(person) => all(context, &link, &person).await,
         }
     }
 }
 
-async fn one(context: &Context, link: &Link<'_>, machine: &Named) -> Result<Report, Fault> {
+async fn one(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    machine: &TeamDeviceRef,
+) -> Result<CliOutput, CliError> {
     let member = machine.find(link).await?;
     let name = place(&member);
     let sentence =
         format!("Remove {name} from the team; mail still queued for it at the relay is lost.");
     if !context.confirm(&sentence).await? {
-        return Ok(Report::declined());
+        return Ok(CliOutput::declined());
     }
     let removed = link.call::<call::TeamRemove>(&OneMachine { machine: member.machine }).await?;
-    let report = Report::of(&removed, format!("removed {name}\n"));
+    let report = CliOutput::of(&removed, format!("removed {name}\n"));
     // The removal succeeded, so ignore a failure to list: a device that removed itself can no
     // longer list the team.
     let rest = match super::list(link).await {
@@ -103,10 +107,14 @@ fn remaining_access(team: &Team, removed: &Member) -> Option<String> {
     })
 }
 
-async fn all(context: &Context, link: &Link<'_>, person: &RosterPerson) -> Result<Report, Fault> {
+async fn all(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    person: &RosterPerson,
+) -> Result<CliOutput, CliError> {
     let team = super::list(link).await?;
     if machines(&team, person).any(|member| member.own.is_some()) {
-        return Err(Fault::usage(
+        return Err(CliError::usage(
             "you cannot remove yourself, because that includes this device",
             "name one device as <person>@<label>, or run `messaging team leave`.",
         ));
@@ -116,7 +124,7 @@ async fn all(context: &Context, link: &Link<'_>, person: &RosterPerson) -> Resul
     let mut goes: Vec<String> = machines(&team, person).map(place).collect();
     goes.extend(open.iter().map(|invite| format!("the open invite {invite}")));
     if goes.is_empty() {
-        return Err(Fault::new(Code::NotFound, "no team member has that name")
+        return Err(CliError::new(Code::NotFound, "no team member has that name")
             .next("check `messaging team list`."));
     }
 
@@ -125,7 +133,7 @@ async fn all(context: &Context, link: &Link<'_>, person: &RosterPerson) -> Resul
         goes.join(", ")
     );
     if !context.confirm(&sentence).await? {
-        return Ok(Report::declined());
+        return Ok(CliOutput::declined());
     }
 
     let mut text = String::new();
@@ -150,7 +158,7 @@ async fn all(context: &Context, link: &Link<'_>, person: &RosterPerson) -> Resul
         text += &format!("removed {}\n", place(member));
         removed.push(gone.machine);
     }
-    Ok(Report::new(json!({"removed": removed, "revoked": revoked}), text))
+    Ok(CliOutput::new(json!({"removed": removed, "revoked": revoked}), text))
 }
 
 fn machines<'a>(team: &'a Team, person: &'a RosterPerson) -> impl Iterator<Item = &'a Member> {
@@ -168,12 +176,12 @@ mod tests {
 
     #[test]
     fn a_person_is_no_machine() {
-        assert!(matches!("bob".parse(), Ok(Who::Person(_))));
+        assert!(matches!("bob".parse(), Ok(TeamRemovalTarget::Person(_))));
         for machine in ["bob@laptop", "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"] {
-            assert!(matches!(machine.parse(), Ok(Who::Machine(_))), "{machine}");
+            assert!(matches!(machine.parse(), Ok(TeamRemovalTarget::Machine(_))), "{machine}");
         }
         for bad in ["", "b b", "bob@", "@"] {
-            assert!(bad.parse::<Who>().is_err(), "{bad}");
+            assert!(bad.parse::<TeamRemovalTarget>().is_err(), "{bad}");
         }
     }
 

@@ -8,9 +8,9 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::team::Revoke as Params;
 
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Revoke an invite, so that its ticket no longer works
 ///
@@ -21,18 +21,18 @@ use crate::render::Report;
 /// See also: messaging team list, messaging team invite
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Revoke {
+pub(crate) struct TeamRevokeArgs {
     /// Invite id, from `messaging team list`
     #[arg(value_name = "INVITE", add = ArgValueCompleter::new(complete::invites))]
     invite: Ulid,
 }
 
-impl Revoke {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TeamRevokeArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let revoked = link.call::<call::TeamRevoke>(&Params { invite_id: self.invite }).await;
         let done = revoked
             .map_err(|fault| fault.next_if(Code::InviteInvalid, "check `messaging team list`."))?;
-        Ok(Report::of(&done, "revoked\n"))
+        Ok(CliOutput::of(&done, "revoked\n"))
     }
 }

@@ -7,11 +7,11 @@ use messaging_core::roster::Role;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::team::SetRole as Params;
 
-use super::Named;
+use super::TeamDeviceRef;
 use crate::complete;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Change a device's role to admin or member
 ///
@@ -24,32 +24,32 @@ use crate::render::Report;
 /// See also: messaging team list, messaging team remove
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct SetRole {
+pub(crate) struct TeamRoleArgs {
     /// Device id, or <person>@<label>
     #[arg(value_name = "DEVICE", allow_hyphen_values = true, add = ArgValueCompleter::new(complete::machines))]
-    machine: Named,
+    machine: TeamDeviceRef,
     /// New role
     #[arg(value_name = "ROLE")]
-    role: Wanted,
+    role: MemberRoleArg,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
-enum Wanted {
+enum MemberRoleArg {
     Admin,
     Member,
 }
 
-impl SetRole {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+impl TeamRoleArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let machine = self.machine.find(&link).await?.machine;
         let role = match self.role {
-            Wanted::Admin => Role::Admin,
-            Wanted::Member => Role::Member,
+            MemberRoleArg::Admin => Role::Admin,
+            MemberRoleArg::Member => Role::Member,
         };
         let changed = link.call::<call::TeamRole>(&Params { machine, role }).await?;
         let role = crate::commands::status::role(changed.member.role);
         let text = format!("{} is now {role}\n", super::place(&changed.member));
-        Ok(Report::of(&changed, text))
+        Ok(CliOutput::of(&changed, text))
     }
 }

@@ -12,32 +12,32 @@ use messaging_ipc::scalars::Target;
 use messaging_ipc::shapes::{TaskListItem, TaskRole};
 use messaging_worker::Waiting;
 
-use crate::address::{self, Recipient};
+use crate::address::{self, CliRecipient};
 use crate::candidates;
-use crate::commands::workers::Caller;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::item::{self, Item};
+use crate::commands::workers::WorkerApiClient;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::item::{self, MailboxItemRef};
 
 /// What a name stands for.
-pub(super) enum Subject {
+pub(super) enum CommandTarget {
     Worker(SessionName),
     Task(Ulid),
     Agent { address: Address, is_local: bool },
     Chat(Target),
 }
 
-impl Subject {
+impl CommandTarget {
     /// Reads a name as `send` does, and otherwise as a task's id.
     pub(super) async fn find(
-        context: &Context,
-        caller: &Caller<'_>,
+        context: &CliContext,
+        caller: &WorkerApiClient<'_>,
         name: &str,
-    ) -> Result<Self, Fault> {
+    ) -> Result<Self, CliError> {
         let unknown = match Self::addressed(context, caller, name).await {
             Err(fault) if matches!(fault.code, Code::NotFound | Code::InvalidRequest) => {
                 let why = format!("nothing is called \"{}\"", one_line(name, 40));
-                Fault::new(Code::NotFound, why)
+                CliError::new(Code::NotFound, why)
                     .next("see `messaging contact list` and `messaging workers` for the names.")
             }
             found => return found,
@@ -50,16 +50,20 @@ impl Subject {
             return Ok(Self::Worker(worker));
         }
 
-        let Ok(id) = name.parse::<Item>() else { return Err(unknown) };
+        let Ok(id) = name.parse::<MailboxItemRef>() else { return Err(unknown) };
         match id.task(&caller.link, &caller.key).await {
             Err(fault) if fault.code == Code::NotFound => Err(unknown),
             found => found.map(Self::Task),
         }
     }
 
-    async fn addressed(context: &Context, caller: &Caller<'_>, name: &str) -> Result<Self, Fault> {
+    async fn addressed(
+        context: &CliContext,
+        caller: &WorkerApiClient<'_>,
+        name: &str,
+    ) -> Result<Self, CliError> {
         let link = &caller.link;
-        let address = match Recipient::parse_any(context, name).await?.resolve(link).await? {
+        let address = match CliRecipient::parse_any(context, name).await?.resolve(link).await? {
             Target::Agent(address) => address,
             room => {
                 return address::check_known(link, Some(&room)).await.map(|()| Self::Chat(room));
@@ -75,7 +79,10 @@ impl Subject {
 }
 
 /// Returns the only agent that runs here, or worker that waits for the person.
-pub(super) async fn only_agent(context: &Context, caller: &Caller<'_>) -> Result<String, Fault> {
+pub(super) async fn only_agent(
+    context: &CliContext,
+    caller: &WorkerApiClient<'_>,
+) -> Result<String, CliError> {
     candidates::require_terminal("log")?;
     let mut found = BTreeMap::new();
     for agent in caller.link.call::<call::AgentsList>(&ListAgents::CURRENT).await?.agents {
@@ -94,10 +101,10 @@ pub(super) async fn only_agent(context: &Context, caller: &Caller<'_>) -> Result
 
 /// Returns the only open task that the caller gave to `agent`, or to anybody, or else its last.
 pub(super) async fn only_job(
-    caller: &Caller<'_>,
+    caller: &WorkerApiClient<'_>,
     verb: &str,
     agent: Option<&Address>,
-) -> Result<Subject, Fault> {
+) -> Result<CommandTarget, CliError> {
     if agent.is_none() {
         candidates::require_terminal(verb)?;
     }
@@ -112,8 +119,8 @@ pub(super) async fn only_job(
 
     let workers = caller.list(true).await?;
     let job = |task: &TaskListItem| match workers.iter().find(|worker| worker.task == task.id) {
-        Some(worker) => Subject::Worker(worker.name.clone()),
-        None => Subject::Task(task.id),
+        Some(worker) => CommandTarget::Worker(worker.name.clone()),
+        None => CommandTarget::Task(task.id),
     };
     let none = match agent {
         Some(agent) => format!("{} is no worker, and has no task from you", agent.session),
@@ -127,7 +134,7 @@ fn is_for(task: &TaskListItem, agent: &Address) -> bool {
     peer.is_some_and(|peer| peer == *agent || Address { label: None, ..peer } == *agent)
 }
 
-impl std::fmt::Display for Subject {
+impl std::fmt::Display for CommandTarget {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Worker(name) => name.fmt(f),

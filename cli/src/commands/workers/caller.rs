@@ -23,11 +23,11 @@ use serde::Serialize;
 use tokio::time::{Instant, timeout_at};
 
 use super::text::WAITING;
-use crate::context::{AGAIN, Context, Link};
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::Report;
+use crate::context::{AGAIN, CliContext, DaemonLink};
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::CliOutput;
 
 /// How long a wait lasts without `--timeout`.
 const WAIT: Duration = Duration::from_secs(600);
@@ -37,7 +37,7 @@ const POLL: Duration = Duration::from_secs(1);
 
 /// A worker, with its activity, or the facts that were observed when it ended.
 #[derive(Debug, Serialize)]
-pub(in crate::commands) struct Observation {
+pub(in crate::commands) struct WorkerObservation {
     #[serde(flatten)]
     pub(super) worker: Worker,
     pub(super) stage: Stage,
@@ -51,32 +51,32 @@ pub(in crate::commands) struct Observation {
 }
 
 /// A connection that holds the caller's session.
-pub(in crate::commands) struct Caller<'a> {
-    context: &'a Context,
-    mailbox: Mailbox,
+pub(in crate::commands) struct WorkerApiClient<'a> {
+    context: &'a CliContext,
+    mailbox: CliMailbox,
     /// The time up to which workers' permission prompts need no note.
     pub(super) told: Option<Ms>,
-    pub(in crate::commands) link: Link<'a>,
+    pub(in crate::commands) link: DaemonLink<'a>,
     pub(in crate::commands) key: SessionKey,
 }
 
-pub(super) fn list(names: Vec<SessionName>) -> Result<List<SessionName, 0, 200>, Fault> {
-    List::new(names).map_err(|_| Fault::usage("too many names", "name at most 200 workers."))
+pub(super) fn list(names: Vec<SessionName>) -> Result<List<SessionName, 0, 200>, CliError> {
+    List::new(names).map_err(|_| CliError::usage("too many names", "name at most 200 workers."))
 }
 
-impl<'a> Caller<'a> {
+impl<'a> WorkerApiClient<'a> {
     pub(in crate::commands) async fn open(
-        context: &'a Context,
+        context: &'a CliContext,
         mailbox: &SessionName,
-    ) -> Result<Self, Fault> {
+    ) -> Result<Self, CliError> {
         let link = context.connect_for(POLL).await.map_err(|fault| match fault.source.as_deref() == Some(&ClientError::DENIED) {
             true => fault.next("inside a sandbox, use the tools that `messaging setup HARNESS --workers` adds."),
             false => fault,
         })?;
-        let mailbox = Mailbox::of(context, Some(mailbox))?;
+        let mailbox = CliMailbox::of(context, Some(mailbox))?;
         let key = mailbox.open(&link).await.map_err(|fault| match fault.code {
             Code::TicketRequired => {
-                Fault::new(Code::Forbidden, "this is not available under a supervising host")
+                CliError::new(Code::Forbidden, "this is not available under a supervising host")
                     .next("start agents through the host.")
             }
             _ => fault,
@@ -85,24 +85,24 @@ impl<'a> Caller<'a> {
     }
 
     /// Opens the default mailbox, or the calling agent's session.
-    pub(in crate::commands) async fn usual(context: &'a Context) -> Result<Self, Fault> {
+    pub(in crate::commands) async fn usual(context: &'a CliContext) -> Result<Self, CliError> {
         Self::open(context, &SessionName::parse(crate::mailbox::DEFAULT)?).await
     }
 
     /// Returns a worker's current state.
-    pub(in crate::commands) async fn get(&self, name: SessionName) -> Result<Worker, Fault> {
+    pub(in crate::commands) async fn get(&self, name: SessionName) -> Result<Worker, CliError> {
         let found = self.poll(vec![name], false, Duration::ZERO).await?.workers.pop();
-        found.ok_or_else(|| Fault::new(Code::NotFound, "no such worker"))
+        found.ok_or_else(|| CliError::new(Code::NotFound, "no such worker"))
     }
 
     /// Lists the running workers, and with `all` the latest that have ended.
-    pub(in crate::commands) async fn list(&self, all: bool) -> Result<Vec<Worker>, Fault> {
+    pub(in crate::commands) async fn list(&self, all: bool) -> Result<Vec<Worker>, CliError> {
         let list = ListWorkers { key: self.key.clone(), all };
         Ok(self.link.call::<call::WorkerList>(&list).await?.workers)
     }
 
     /// Finds a worker by its name or its worktree's. Only the person finds one that the daemon has forgotten.
-    pub(in crate::commands) async fn record(&self, name: SessionName) -> Result<Record, Fault> {
+    pub(in crate::commands) async fn record(&self, name: SessionName) -> Result<Record, CliError> {
         let place = self.context.place()?;
         let missing = match self.get(name.clone()).await {
             Err(fault) if fault.code == Code::NotFound => fault,
@@ -152,7 +152,7 @@ impl<'a> Caller<'a> {
     /// Lists the calls that `allow --always` has allowed each worker.
     pub(super) async fn allowed_calls(
         &self,
-    ) -> Result<BTreeMap<SessionName, Vec<PeerText>>, Fault> {
+    ) -> Result<BTreeMap<SessionName, Vec<PeerText>>, CliError> {
         Ok(self
             .link
             .call::<call::WorkerList>(&ListWorkers { key: self.key.clone(), all: true })
@@ -179,7 +179,7 @@ impl<'a> Caller<'a> {
         names: Vec<SessionName>,
         any: bool,
         wait: Duration,
-    ) -> Result<WaitedWorkers, Fault> {
+    ) -> Result<WaitedWorkers, CliError> {
         let wait_ms = Count::clamped(u64::try_from(wait.as_millis()).unwrap_or(u64::MAX));
         let params = WaitForWorkers { key: self.key.clone(), names: list(names)?, any, wait_ms };
         let waited = self.link.wait::<call::WorkerWait>("waiting for workers", &params).await;
@@ -193,7 +193,7 @@ impl<'a> Caller<'a> {
         &mut self,
         names: Vec<SessionName>,
         any: bool,
-    ) -> Result<WaitedWorkers, Fault> {
+    ) -> Result<WaitedWorkers, CliError> {
         let until = Instant::now() + self.context.globals.timeout.map_or(WAIT, Duration::from_secs);
         // Later polls use the worker names from the first response, so that a worker that ends
         // between two calls is not missed.
@@ -235,7 +235,7 @@ impl<'a> Caller<'a> {
     }
 
     /// Waits briefly, and returns whether a worker has ended.
-    pub(super) async fn ends_soon(&mut self, worker: &Worker) -> Result<bool, Fault> {
+    pub(super) async fn ends_soon(&mut self, worker: &Worker) -> Result<bool, CliError> {
         match self.poll(vec![worker.name.clone()], false, AGAIN).await {
             // Compare the task too, because a later worker may have reused the name.
             Ok(waited) => Ok(waited
@@ -248,7 +248,7 @@ impl<'a> Caller<'a> {
     }
 
     /// Adds the facts that were observed at each worker's end.
-    pub(in crate::commands) async fn observe(&self, workers: &[Worker]) -> Vec<Observation> {
+    pub(in crate::commands) async fn observe(&self, workers: &[Worker]) -> Vec<WorkerObservation> {
         let reported = self.activities().await;
         let stages = self.stages(workers, &reported);
         let Activities { activities, answers, .. } = reported;
@@ -259,7 +259,7 @@ impl<'a> Caller<'a> {
             let get = GetObserved { key: self.key.clone(), task: worker.task };
             // An older daemon reports no observations.
             let observed = self.link.call::<call::WorkerObserved>(&get).await.unwrap_or_default();
-            found.push(Observation {
+            found.push(WorkerObservation {
                 worker: worker.clone(),
                 stage,
                 observed: worker.result.as_ref().map(|_| observed),
@@ -270,7 +270,7 @@ impl<'a> Caller<'a> {
         found
     }
 
-    async fn reconnect(&mut self) -> Result<(), Fault> {
+    async fn reconnect(&mut self) -> Result<(), CliError> {
         loop {
             drop(self.context.connect_again().await?);
             match Self::open(self.context, &self.mailbox.name).await {
@@ -284,9 +284,9 @@ impl<'a> Caller<'a> {
     /// not show them again.
     pub(in crate::commands) async fn finish(
         &self,
-        report: Report,
+        report: CliOutput,
         waited: &WaitedWorkers,
-    ) -> Report {
+    ) -> CliOutput {
         let ended = waited.workers.iter().filter(|worker| worker.result.is_some());
         if let Ok(ids) = List::new(ended.map(|worker| worker.task).take(100).collect()) {
             let ack =
@@ -297,8 +297,8 @@ impl<'a> Caller<'a> {
         match waited.done {
             true if waited.workers.is_empty() => report.noting(super::text::NONE),
             true => report,
-            false => Report {
-                exit: Exit::WaitEnded,
+            false => CliOutput {
+                exit: CliExitCode::WaitEnded,
                 ..report.noting("The wait timed out. The workers keep running.")
             },
         }

@@ -11,22 +11,22 @@ use messaging_worker::offer::Offers;
 use messaging_worker::{Record, Shelf, Stage, Worktree};
 use serde_json::json;
 
-use super::Caller;
+use super::WorkerApiClient;
 use super::review::{ended_worktree, fenced, here};
-use crate::context::Context;
-use crate::exit::Exit;
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::CliContext;
+use crate::exit::CliExitCode;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// What is left of a worker.
-enum Remains {
+enum WorkerLeftovers {
     Worktree(Worktree),
     /// An offer's old branch, the work in a checkout that has moved, the entry of an interrupted worker, or only
     /// the calls that it is always allowed.
     Record(Box<Record>),
 }
 
-impl Remains {
+impl WorkerLeftovers {
     fn name(&self) -> String {
         match self {
             Self::Worktree(worktree) => one_line(worktree.id(), 256),
@@ -55,11 +55,11 @@ impl Remains {
 
 /// Removes what is left of one worker, or of all that have ended.
 pub(super) async fn run(
-    context: &Context,
-    caller: &Caller<'_>,
+    context: &CliContext,
+    caller: &WorkerApiClient<'_>,
     name: Option<SessionName>,
     force: bool,
-) -> Result<Report, Fault> {
+) -> Result<CliOutput, CliError> {
     let place = context.place()?;
     let is_person = !context.caller().is_agent();
     let known = caller.list(true).await?.into_iter().map(|worker| Record::of(&place, worker));
@@ -82,8 +82,8 @@ pub(super) async fn run(
     };
     let all = match &name {
         Some(name) => match caller.record(name.clone()).await? {
-            record if is_left(&record) => vec![Remains::Record(record.into())],
-            record => vec![Remains::Worktree(ended_worktree(&place, &record.worker)?)],
+            record if is_left(&record) => vec![WorkerLeftovers::Record(record.into())],
+            record => vec![WorkerLeftovers::Worktree(ended_worktree(&place, &record.worker)?)],
         },
         None => {
             let mut worktrees = Vec::from_iter(records.iter().filter_map(Record::worktree));
@@ -98,18 +98,18 @@ pub(super) async fn run(
             worktrees.dedup();
 
             let others = records.iter().filter(|record| is_left(record));
-            let others = others.map(|record| Remains::Record(record.clone().into()));
-            worktrees.into_iter().map(Remains::Worktree).chain(others).collect()
+            let others = others.map(|record| WorkerLeftovers::Record(record.clone().into()));
+            worktrees.into_iter().map(WorkerLeftovers::Worktree).chain(others).collect()
         }
     };
 
     let folders = Vec::from_iter(
-        all.iter().filter_map(Remains::folder).map(|folder| one_line(&folder, 4_096)),
+        all.iter().filter_map(WorkerLeftovers::folder).map(|folder| one_line(&folder, 4_096)),
     );
     let question =
         format!("Delete these worktrees with any unmerged work: {}.", folders.join(", "));
     if force && name.is_none() && !folders.is_empty() && !context.confirm(&question).await? {
-        return Ok(Report::declined());
+        return Ok(CliOutput::declined());
     }
 
     let mut removed = Vec::new();
@@ -119,7 +119,7 @@ pub(super) async fn run(
         let runs = Vec::from_iter(
             records.iter().filter(|record| remains.belongs_to(&record.worker)).cloned(),
         );
-        if let Remains::Worktree(worktree) = remains {
+        if let WorkerLeftovers::Worktree(worktree) = remains {
             super::merge::recover(context, worktree);
         }
         let stages = Stage::of(&runs);
@@ -153,29 +153,29 @@ pub(super) async fn run(
         removed.extend(remains.folder());
     }
 
-    let report = Report::new(json!({"removed": removed, "kept": kept}), text);
+    let report = CliOutput::new(json!({"removed": removed, "kept": kept}), text);
     Ok(match (all.is_empty(), kept.is_empty()) {
         (true, _) => report.noting("There are no worktrees to remove."),
         (_, true) => report,
-        _ => Report {
-            exit: if name.is_some() { Exit::Failed } else { Exit::Done },
+        _ => CliOutput {
+            exit: if name.is_some() { CliExitCode::Failed } else { CliExitCode::Done },
             ..report.noting("Next: keep the work with `messaging merge NAME`, or discard it with `messaging workers clean NAME --force`.")
         },
     })
 }
 
-fn remove(remains: &Remains, runs: &[Record], force: bool) -> io::Result<Option<String>> {
+fn remove(remains: &WorkerLeftovers, runs: &[Record], force: bool) -> io::Result<Option<String>> {
     if let Some(running) = runs.iter().find(|run| run.worker.result.is_none()) {
         return Err(io::Error::other(format!("worker {} is running in it", running.worker.name)));
     }
     match remains {
-        Remains::Worktree(worktree) => worktree.remove(&here(), force),
-        Remains::Record(record) if record.is_stranded() && !force => {
+        WorkerLeftovers::Worktree(worktree) => worktree.remove(&here(), force),
+        WorkerLeftovers::Record(record) if record.is_stranded() && !force => {
             let branch = record.worker.branch.as_deref().unwrap_or_default();
             Err(io::Error::other(format!(
                 "its checkout has moved, and has its work on the branch {branch}"
             )))
         }
-        Remains::Record(record) => record.delete_branch(force),
+        WorkerLeftovers::Record(record) => record.delete_branch(force),
     }
 }

@@ -16,21 +16,21 @@ use messaging_runtime::entropy::SystemRandom;
 use messaging_worker::Record;
 use serde_json::json;
 
-use super::Caller;
-use crate::commands::send::{Letter, Purpose};
+use super::WorkerApiClient;
+use crate::commands::send::{MailOrTask, MessageArgs};
 use crate::commands::spawn;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::CliOutput;
 use crate::{access, prompt};
 
 /// Hands a conflict that is marked in a worker's worktree back to it. `text` names the files.
 pub(super) async fn send(
-    context: &Context,
-    caller: &Caller<'_>,
+    context: &CliContext,
+    caller: &WorkerApiClient<'_>,
     worker: &Worker,
     text: &str,
-) -> Result<Report, Fault> {
+) -> Result<CliOutput, CliError> {
     let record = Record::of(&context.place()?, worker.clone());
     let name = record.handle();
     let next = match record.restarting(caller.key.clone(), String::new()) {
@@ -41,22 +41,25 @@ pub(super) async fn send(
         Ok(_) => {
             let status = caller.link.call::<call::DaemonStatus>(&Nothing {}).await?;
             let label = status.identity.as_ref().map(|me| format!("@{}", me.label));
-            let letter =
-                Letter::line_to(format!("me/{name}{}", label.unwrap_or_default()), text.to_owned());
-            return letter.send(context, Purpose::Mail).await;
+            let letter = MessageArgs::line_to(
+                format!("me/{name}{}", label.unwrap_or_default()),
+                text.to_owned(),
+            );
+            return letter.send(context, MailOrTask::Mail).await;
         }
     };
     let json = json!({"folder": worker.cwd, "instruction": text});
-    Ok(Report::new(json, super::review::shown(context, worker, &format!("{text}\n"))).noting(next))
+    Ok(CliOutput::new(json, super::review::shown(context, worker, &format!("{text}\n")))
+        .noting(next))
 }
 
 /// Restarts the worker that a refused message was for, after the person has confirmed its command.
 /// `None` if the message is not the person's text for one of their workers.
 pub(in crate::commands) async fn restart(
-    context: &Context,
-    link: &Link<'_>,
+    context: &CliContext,
+    link: &DaemonLink<'_>,
     send: &msg::Send,
-) -> Result<Option<Sent>, Fault> {
+) -> Result<Option<Sent>, CliError> {
     let (Target::Agent(to), [part]) = (&send.to, &send.parts[..]) else { return Ok(None) };
     let (Some(Content::Text(text)), Ok(())) = (part.content(), access::require_person(context))
     else {
@@ -69,7 +72,7 @@ pub(in crate::commands) async fn restart(
         _ => return Ok(None),
     };
 
-    let ended = |why: String| Fault::new(Code::UnknownSession, why);
+    let ended = |why: String| CliError::new(Code::UnknownSession, why);
     let mut restart = Restart::of(&context.place()?, &record, send.key.clone(), text)
         .map_err(|why| ended(why.message).next("see `messaging spawn --help`."))?;
     if context.globals.yes || !prompt::can_ask() {
@@ -86,6 +89,6 @@ pub(in crate::commands) async fn restart(
     restart.request.key.clone_from(&idempotency_key);
     restart.request.name = Some(to.session.clone());
     let started = tokio::task::spawn_blocking(move || restart.run(&place)).await;
-    started.map_err(|_| Fault::new(Code::Internal, "spawn failed"))?.map_err(spawn::fault)?;
+    started.map_err(|_| CliError::new(Code::Internal, "spawn failed"))?.map_err(spawn::fault)?;
     link.call::<MsgSend>(&msg::Send { idempotency_key, ..send.clone() }).await.map(Some)
 }

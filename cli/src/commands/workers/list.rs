@@ -9,14 +9,14 @@ use messaging_worker::{Stage, Waiting};
 use serde::Serialize;
 use serde_json::json;
 
-use super::{Caller, text};
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use super::{WorkerApiClient, text};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// A worker in the JSON list.
 #[derive(Serialize)]
-struct Listed<'a> {
+struct WorkerListJsonRow<'a> {
     #[serde(flatten)]
     worker: &'a Worker,
     stage: Stage,
@@ -27,10 +27,10 @@ struct Listed<'a> {
 
 /// Lists the running workers or all, and then the ended ones that wait.
 pub(super) async fn run(
-    context: &Context,
-    caller: &Caller<'_>,
+    context: &CliContext,
+    caller: &WorkerApiClient<'_>,
     all: bool,
-) -> Result<Report, Fault> {
+) -> Result<CliOutput, CliError> {
     let list = ListWorkers { key: caller.key.clone(), all: true };
     let Workers { mut workers, omitted, .. } = caller.link.call::<call::WorkerList>(&list).await?;
     let omitted = if all { omitted } else { None };
@@ -44,9 +44,12 @@ pub(super) async fn run(
     let activities = caller.activities().await;
     let stages = caller.stages(&workers, &activities);
     let next = |ended: &Waiting| format!("messaging {}", ended.next_step());
-    let listed =
-        workers.iter().zip(&stages).map(|(worker, &stage)| Listed { worker, stage, next: None });
-    let ended = waiting.iter().map(|ended| Listed {
+    let listed = workers.iter().zip(&stages).map(|(worker, &stage)| WorkerListJsonRow {
+        worker,
+        stage,
+        next: None,
+    });
+    let ended = waiting.iter().map(|ended| WorkerListJsonRow {
         worker: &ended.record.worker,
         stage: ended.stage,
         next: Some(next(ended)),
@@ -71,10 +74,10 @@ pub(super) async fn run(
 
     let table = text::tree(&context.screen, &workers, &stages);
     let report = match (lines.is_empty(), context.screen.tty) {
-        (true, _) => Report::new(json, table),
-        (_, false) => Report::new(json, table).noting(lines.trim_end()),
-        _ if workers.is_empty() => Report::new(json, lines),
-        _ => Report::new(json, format!("{table}\n{lines}")),
+        (true, _) => CliOutput::new(json, table),
+        (_, false) => CliOutput::new(json, table).noting(lines.trim_end()),
+        _ if workers.is_empty() => CliOutput::new(json, lines),
+        _ => CliOutput::new(json, format!("{table}\n{lines}")),
     };
     let mut report = text::with_answers(context, report, &workers, activities);
     if let Some(omitted) = omitted {

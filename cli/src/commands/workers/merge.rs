@@ -15,11 +15,11 @@ use serde_json::json;
 use super::review::{
     ended_worktree, failed, fenced, find, here, naming_files, or_only, shown, worktree,
 };
-use super::{Caller, follow_up};
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
-use crate::screen::{Screen, Style};
+use super::{WorkerApiClient, follow_up};
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
+use crate::screen::{OutputSettings, TextStyle};
 use crate::{access, complete, prompt};
 
 /// Print the changes in a worker's worktree as a patch, also while it runs
@@ -31,7 +31,7 @@ use crate::{access, complete, prompt};
 /// See also: messaging merge
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Diff {
+pub(crate) struct DiffArgs {
     /// The worker [default in a terminal: the only one with changes]
     #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
     name: Option<SessionName>,
@@ -53,7 +53,7 @@ pub(crate) struct Diff {
 /// See also: messaging diff, messaging workers clean
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct Merge {
+pub(crate) struct MergeArgs {
     /// The worker [default in a terminal: the only one with changes]
     #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
     name: Option<SessionName>,
@@ -71,12 +71,12 @@ pub(crate) struct Merge {
     resolve: bool,
 }
 
-impl Diff {
+impl DiffArgs {
     pub(in crate::commands) async fn run(
         self,
-        context: &Context,
-        caller: &Caller<'_>,
-    ) -> Result<Report, Fault> {
+        context: &CliContext,
+        caller: &WorkerApiClient<'_>,
+    ) -> Result<CliOutput, CliError> {
         let worker = find(caller, or_only(context, caller, "diff", self.name).await?).await?;
         let worktree = worktree(&context.place()?, &worker)?;
         let (key, diff) = match self.stat {
@@ -93,7 +93,7 @@ impl Diff {
             // Quote the patch, or git would apply it and write the escapes into the files.
             let quoted = text.lines().fold(String::new(), |all, line| all + "| " + line + "\n");
             let note = "Some text is escaped here, so this is not a patch to apply. Use `messaging merge`, or --json for the exact text.";
-            return Ok(Report::new(json, shown(context, &worker, &quoted)).noting(note));
+            return Ok(CliOutput::new(json, shown(context, &worker, &quoted)).noting(note));
         }
 
         if !(context.screen.tty
@@ -107,7 +107,7 @@ impl Diff {
                 Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
                     Err(failed(context, &worker, &error))
                 }
-                _ => Ok(Report::printed()),
+                _ => Ok(CliOutput::printed()),
             };
         }
 
@@ -115,7 +115,7 @@ impl Diff {
         if context.screen.color {
             safe = coloured(&context.screen, &safe);
         }
-        let report = Report::new(json, safe);
+        let report = CliOutput::new(json, safe);
         Ok(match text.is_empty() {
             true => report.noting("No changes."),
             false
@@ -129,28 +129,28 @@ impl Diff {
 }
 
 /// Colours the headers of a patch, and its added and removed lines.
-fn coloured(screen: &Screen, patch: &str) -> String {
+fn coloured(screen: &OutputSettings, patch: &str) -> String {
     let mut is_header = false;
     let paint = |line: &str| {
         is_header = line.starts_with("diff ") || (is_header && !line.starts_with("@@"));
         let style = match line.chars().next() {
-            _ if is_header => Style::Strong,
-            Some('+') => Style::Good,
-            Some('-') => Style::Bad,
-            Some('@') => Style::Dim,
-            _ => Style::Plain,
+            _ if is_header => TextStyle::Strong,
+            Some('+') => TextStyle::Good,
+            Some('-') => TextStyle::Bad,
+            Some('@') => TextStyle::Dim,
+            _ => TextStyle::Plain,
         };
         screen.paint(style, line) + "\n"
     };
     patch.split_terminator('\n').map(paint).collect()
 }
 
-impl Merge {
+impl MergeArgs {
     pub(in crate::commands) async fn run(
         self,
-        context: &Context,
-        caller: &Caller<'_>,
-    ) -> Result<Report, Fault> {
+        context: &CliContext,
+        caller: &WorkerApiClient<'_>,
+    ) -> Result<CliOutput, CliError> {
         let Self { name, squash, message, no_verify, resolve } = self;
         let name = or_only(context, caller, "merge", name).await?;
         let (worktree, worker) = locate(context, caller, &name).await?;
@@ -171,13 +171,16 @@ impl Merge {
                 let next = format!(
                     "edit the conflicting files in {folder}, and run `messaging merge {name}`."
                 );
-                return Err(Fault::new(Code::NotFound, format!("the worker of {name} is unknown"))
-                    .next(next));
+                return Err(CliError::new(
+                    Code::NotFound,
+                    format!("the worker of {name} is unknown"),
+                )
+                .next(next));
             }
             planned => planned.map_err(refused)?,
         };
         let Some(runs_hooks) = consent(context, &name, &merge).await? else {
-            return Ok(Report::declined());
+            return Ok(CliOutput::declined());
         };
 
         // No signal ends the program before the merge is done.
@@ -197,19 +200,22 @@ impl Merge {
             "Next: {}`messaging workers clean {id}` removes its worktree and branch.",
             first.unwrap_or_default()
         );
-        Ok(Report::of(&merged, fenced(context, name.as_str(), summary(&merged).trim_end()) + "\n")
-            .noting(next))
+        Ok(CliOutput::of(
+            &merged,
+            fenced(context, name.as_str(), summary(&merged).trim_end()) + "\n",
+        )
+        .noting(next))
     }
 }
 
-fn warn_of_failure(context: &Context, worker: &Worker) {
+fn warn_of_failure(context: &CliContext, worker: &Worker) {
     if let Some(failure) = failure(worker) {
         context.note(&format!("{}: {failure} Its work may be unfinished.", worker.name));
     }
 }
 
 /// Prints warnings that name the worker's files. JSON has them in its document.
-fn warn(context: &Context, name: &SessionName, warnings: &[String]) {
+fn warn(context: &CliContext, name: &SessionName, warnings: &[String]) {
     if !context.globals.json {
         warnings.iter().for_each(|warning| {
             context.tell(&format!("Warning: {}\n", fenced(context, name.as_str(), warning)))
@@ -218,7 +224,7 @@ fn warn(context: &Context, name: &SessionName, warnings: &[String]) {
 }
 
 /// Finishes an interrupted merge, and says so. The step that follows reports a failure.
-pub(super) fn recover(context: &Context, worktree: &Worktree) {
+pub(super) fn recover(context: &CliContext, worktree: &Worktree) {
     if let Ok(Some(note)) = worktree.recover(&here()) {
         context.tell(&format!("{}\n", fenced(context, worktree.id(), &note)));
     }
@@ -226,10 +232,10 @@ pub(super) fn recover(context: &Context, worktree: &Worktree) {
 
 /// Finds an ended worker's worktree. The person can also name one whose worker is forgotten.
 async fn locate(
-    context: &Context,
-    caller: &Caller<'_>,
+    context: &CliContext,
+    caller: &WorkerApiClient<'_>,
     name: &SessionName,
-) -> Result<(Worktree, Option<Worker>), Fault> {
+) -> Result<(Worktree, Option<Worker>), CliError> {
     match find(caller, name.clone()).await {
         Ok(worker) => Ok((ended_worktree(&context.place()?, &worker)?, Some(worker))),
         Err(fault) if fault.code == Code::NotFound && !context.caller().is_agent() => {
@@ -247,10 +253,10 @@ async fn locate(
 ///
 /// Errors: `forbidden` if only `--yes` stands behind a script that the worker changed.
 async fn consent(
-    context: &Context,
+    context: &CliContext,
     name: &SessionName,
     merge: &PendingMerge,
-) -> Result<Option<bool>, Fault> {
+) -> Result<Option<bool>, CliError> {
     let yes = context.globals.yes;
     let scripts = merge.needs_terminal();
     if scripts.is_none() && (yes || merge.is_routine()) {
@@ -272,11 +278,11 @@ async fn consent(
 }
 
 fn refusal(
-    context: &Context,
+    context: &CliContext,
     worker: Option<&Worker>,
     name: &SessionName,
     error: MergeError,
-) -> Fault {
+) -> CliError {
     let next = match &error {
         MergeError::Conflict(_) if worker.is_none_or(|worker| worker.harness.is_none()) => {
             format!(

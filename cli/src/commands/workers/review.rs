@@ -14,22 +14,22 @@ use messaging_runtime::program::quoted;
 use messaging_worker::{Record, Worktree};
 use serde_json::json;
 
-use super::Caller;
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
+use super::WorkerApiClient;
+use crate::context::CliContext;
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// Prints a worker's log, and with `follow` every later line until the worker ends.
 pub(super) async fn logs(
-    context: &Context,
-    caller: &mut Caller<'_>,
+    context: &CliContext,
+    caller: &mut WorkerApiClient<'_>,
     name: SessionName,
     follow: bool,
-) -> Result<Report, Fault> {
+) -> Result<CliOutput, CliError> {
     let worker = caller.get(name).await?;
     let path = messaging_worker::log_path(&context.place()?, &worker.task);
     let Some(mut file) = path.and_then(|path| folder::open(&path, false)) else {
-        let missing = Fault::new(Code::NotFound, format!("worker {} has no log", worker.name));
+        let missing = CliError::new(Code::NotFound, format!("worker {} has no log", worker.name));
         return Err(
             missing.next(format!("see its result with `messaging workers show {}`.", worker.name))
         );
@@ -42,14 +42,14 @@ pub(super) async fn logs(
         // character.
         let end = pending.iter().rposition(u8::is_ascii).map_or(0, |at| at + 1);
         let text = String::from_utf8_lossy(&Vec::from_iter(pending.drain(..end))).into_owned();
-        let report = Report::new(json!({"log": text}), shown(context, &worker, &text));
+        let report = CliOutput::new(json!({"log": text}), shown(context, &worker, &text));
         if !follow {
             return Ok(report);
         }
         let is_closed =
             !text.is_empty() && context.print_event(&report.json, &report.text).is_err();
         if has_ended || is_closed {
-            return Ok(Report::printed());
+            return Ok(CliOutput::printed());
         }
         has_ended = caller.ends_soon(&worker).await?;
     }
@@ -57,11 +57,11 @@ pub(super) async fn logs(
 
 /// Returns the given name, or that of the only worker that has a worktree to review.
 pub(super) async fn or_only(
-    context: &Context,
-    caller: &Caller<'_>,
+    context: &CliContext,
+    caller: &WorkerApiClient<'_>,
     verb: &str,
     name: Option<SessionName>,
-) -> Result<SessionName, Fault> {
+) -> Result<SessionName, CliError> {
     if let Some(name) = name {
         return Ok(name);
     }
@@ -82,7 +82,10 @@ pub(super) async fn or_only(
 
 /// Finds a worker by its name or by its worktree's name. The worktree's name is accepted because a
 /// later worker may have reused the worker's name.
-pub(super) async fn find(caller: &Caller<'_>, name: SessionName) -> Result<Worker, Fault> {
+pub(super) async fn find(
+    caller: &WorkerApiClient<'_>,
+    name: SessionName,
+) -> Result<Worker, CliError> {
     Ok(caller.record(name).await?.worker)
 }
 
@@ -90,10 +93,10 @@ pub(super) fn here() -> PathBuf {
     messaging_runtime::files::real(".").unwrap_or_default()
 }
 
-pub(super) fn worktree(place: &Place, worker: &Worker) -> Result<Worktree, Fault> {
+pub(super) fn worktree(place: &Place, worker: &Worker) -> Result<Worktree, CliError> {
     let name = &worker.name;
     let (Some(cwd), Some(_)) = (&worker.cwd, &worker.branch) else {
-        let fault = Fault::new(Code::InvalidState, format!("worker {name} has no worktree"));
+        let fault = CliError::new(Code::InvalidState, format!("worker {name} has no worktree"));
         return Err(fault.next(
             "see its changes with `git status`; `messaging spawn --worktree` keeps them apart.",
         ));
@@ -108,21 +111,21 @@ pub(super) fn worktree(place: &Place, worker: &Worker) -> Result<Worktree, Fault
             }
             _ => format!("see its result with `messaging workers show {name}`."),
         };
-        Fault::new(Code::NotFound, format!("the worktree of worker {name} was removed or moved"))
+        CliError::new(Code::NotFound, format!("the worktree of worker {name} was removed or moved"))
             .next(next)
     })
 }
 
-pub(super) fn ended_worktree(place: &Place, worker: &Worker) -> Result<Worktree, Fault> {
+pub(super) fn ended_worktree(place: &Place, worker: &Worker) -> Result<Worktree, CliError> {
     let name = &worker.name;
     let worktree = worktree(place, worker)?;
     worker.result.as_ref().map(|_| worktree).ok_or_else(|| {
-        Fault::new(Code::InvalidState, format!("worker {name} is still running"))
+        CliError::new(Code::InvalidState, format!("worker {name} is still running"))
             .next(format!("run `messaging wait {name}` or `messaging stop {name}` first."))
     })
 }
 
-pub(super) fn failed(context: &Context, worker: &Worker, error: &io::Error) -> Fault {
+pub(super) fn failed(context: &CliContext, worker: &Worker, error: &io::Error) -> CliError {
     let why = one_line(&error.to_string(), 600);
     naming_files(context, Code::InvalidState, &worker.name, &why)
         .next("fix the cause, and run the command again.")
@@ -130,24 +133,24 @@ pub(super) fn failed(context: &Context, worker: &Worker, error: &io::Error) -> F
 
 /// Returns an error whose cause may name a worker's files or branches, which a model must not obey.
 pub(super) fn naming_files(
-    context: &Context,
+    context: &CliContext,
     code: Code,
     worker: &SessionName,
     why: &str,
-) -> Fault {
+) -> CliError {
     let why = one_line(why, usize::MAX);
     let why = if context.globals.json { why } else { fenced(context, worker.as_str(), &why) };
-    Fault::new(code, format!("worker {worker}: {why}"))
+    CliError::new(code, format!("worker {worker}: {why}"))
 }
 
 /// Marks a text that names a worker's files or branches as untrusted, if a model reads it.
-pub(super) fn fenced(context: &Context, worker: &str, text: &str) -> String {
+pub(super) fn fenced(context: &CliContext, worker: &str, text: &str) -> String {
     context.screen.fence(text, worker, FenceKind::Artifact)
 }
 
 /// Prepares a worker's text for output: wrapped in tags that mark it as untrusted for a model,
 /// escaped for a terminal, and unchanged for a pipe.
-pub(super) fn shown(context: &Context, worker: &Worker, text: &str) -> String {
+pub(super) fn shown(context: &CliContext, worker: &Worker, text: &str) -> String {
     if context.caller().is_agent() && !text.is_empty() {
         context.screen.fence(text, worker.name.as_str(), FenceKind::Artifact) + "\n"
     } else if context.screen.tty {

@@ -6,11 +6,11 @@ use messaging_ipc::latest::Activities;
 use messaging_ipc::shapes::{ActivityState, EndReason, Worker};
 use messaging_worker::Stage;
 
-use super::caller::Observation;
+use super::caller::WorkerObservation;
 use super::review::fenced;
-use crate::context::Context;
-use crate::render::{self, Cell, Facts, Report, Table};
-use crate::screen::Screen;
+use crate::context::CliContext;
+use crate::render::{self, CliOutput, KeyValueList, OutputTable, TableCell};
+use crate::screen::OutputSettings;
 
 /// The note for an empty list.
 pub(super) const NONE: &str = "No workers are running. Start one with `messaging spawn`.";
@@ -20,7 +20,7 @@ pub(super) const WAITING: &str =
     "is waiting for approval. The person answers with `messaging allow` or `messaging deny`.";
 
 /// Returns a table in which each worker follows its parent, indented on a terminal.
-pub(super) fn tree(screen: &Screen, workers: &[Worker], stages: &[Stage]) -> String {
+pub(super) fn tree(screen: &OutputSettings, workers: &[Worker], stages: &[Stage]) -> String {
     // Parents come first in the input, so insert each row after its parent's existing descendants.
     let mut rows: Vec<&Worker> = Vec::new();
     for worker in workers {
@@ -33,7 +33,8 @@ pub(super) fn tree(screen: &Screen, workers: &[Worker], stages: &[Stage]) -> Str
         rows.insert(at, worker);
     }
     let top = rows.iter().map(|row| row.depth).min().unwrap_or_default();
-    let mut table = Table::new(&["NAME", "PARENT", "STATE", "SCOPE", "STARTED", "TITLE"], NONE);
+    let mut table =
+        OutputTable::new(&["NAME", "PARENT", "STATE", "SCOPE", "STARTED", "TITLE"], NONE);
     for worker in rows {
         let depth = if screen.tty { worker.depth } else { top };
         let indent: String = (top..depth).map(|_| "└ ").collect();
@@ -41,19 +42,19 @@ pub(super) fn tree(screen: &Screen, workers: &[Worker], stages: &[Stage]) -> Str
         let stage =
             stage.map(|(_, stage)| *stage).filter(|stage| screen.tty && *stage != Stage::Done);
         table.row([
-            Cell::id(format!("{indent}{}", worker.name)),
-            Cell::id(&worker.parent),
-            Cell::id(stage.map_or_else(|| state(worker), |stage| stage.label(worker))),
-            Cell::id(worker.scope.as_str()),
-            Cell::id(render::when(screen, worker.started_at)),
-            Cell::new(title(screen, worker, worker.title.as_untrusted())),
+            TableCell::id(format!("{indent}{}", worker.name)),
+            TableCell::id(&worker.parent),
+            TableCell::id(stage.map_or_else(|| state(worker), |stage| stage.label(worker))),
+            TableCell::id(worker.scope.as_str()),
+            TableCell::id(render::when(screen, worker.started_at)),
+            TableCell::new(title(screen, worker, worker.title.as_untrusted())),
         ]);
     }
     table.render(screen)
 }
 
 /// Fences a title for a model, because the worker's parent may be another agent.
-fn title(screen: &Screen, worker: &Worker, text: &str) -> String {
+fn title(screen: &OutputSettings, worker: &Worker, text: &str) -> String {
     screen.fence(text, &format!("me/{}", worker.parent), FenceKind::Task)
 }
 
@@ -69,9 +70,9 @@ fn state(worker: &Worker) -> String {
 }
 
 /// Renders the details of one worker.
-pub(super) fn details(context: &Context, observation: &Observation) -> String {
+pub(super) fn details(context: &CliContext, observation: &WorkerObservation) -> String {
     let worker = &observation.worker;
-    let mut facts = Facts::default();
+    let mut facts = KeyValueList::default();
     facts
         .add("Name", &worker.name)
         .add("Title", title(&context.screen, worker, &worker.title.one_line(64)))
@@ -93,7 +94,7 @@ pub(super) fn details(context: &Context, observation: &Observation) -> String {
 }
 
 /// Says why a worker that has answered is still running, and shows the answer.
-fn lingering(context: &Context, worker: &Worker, answer: &PeerText) -> String {
+fn lingering(context: &CliContext, worker: &Worker, answer: &PeerText) -> String {
     let name = &worker.name;
     format!(
         "{name} has answered, but a background command keeps it running. `messaging stop {name}` ends both, and keeps its work.\n{}",
@@ -103,11 +104,11 @@ fn lingering(context: &Context, worker: &Worker, answer: &PeerText) -> String {
 
 /// Adds the answers of [`lingering`] workers to a list. A pipe gets them on standard error.
 pub(super) fn with_answers(
-    context: &Context,
-    mut report: Report,
+    context: &CliContext,
+    mut report: CliOutput,
     workers: &[Worker],
     Activities { answers, .. }: Activities,
-) -> Report {
+) -> CliOutput {
     for worker in workers.iter().filter(|worker| worker.result.is_none()) {
         let Some(answer) = answers.get(&worker.name) else { continue };
         report.json["answers"][worker.name.as_str()] = answer.as_untrusted().into();
@@ -121,8 +122,8 @@ pub(super) fn with_answers(
 }
 
 /// Returns how each worker ended, with its output.
-pub(in crate::commands) fn results(context: &Context, workers: &[Observation]) -> String {
-    let one = |Observation { worker, observed, activity, answer, .. }: &Observation| {
+pub(in crate::commands) fn results(context: &CliContext, workers: &[WorkerObservation]) -> String {
+    let one = |WorkerObservation { worker, observed, activity, answer, .. }: &WorkerObservation| {
         let name = &worker.name;
         if let Some(answer) = answer {
             return lingering(context, worker, answer);
@@ -163,8 +164,11 @@ pub(in crate::commands) fn results(context: &Context, workers: &[Observation]) -
 
 /// Adds the next step for a single worker with a worktree: review its work, or clean up if it left
 /// none.
-pub(in crate::commands) fn with_next_step(report: Report, workers: &[Observation]) -> Report {
-    let [Observation { worker, stage, observed: Some(observed), .. }] = workers else {
+pub(in crate::commands) fn with_next_step(
+    report: CliOutput,
+    workers: &[WorkerObservation],
+) -> CliOutput {
+    let [WorkerObservation { worker, stage, observed: Some(observed), .. }] = workers else {
         return report;
     };
     let name = &worker.name;
@@ -188,7 +192,7 @@ pub(in crate::commands) fn with_next_step(report: Report, workers: &[Observation
 }
 
 /// Marks a worker's text as untrusted: wrapped in tags for a model, indented for a person.
-fn untrusted(context: &Context, worker: &Worker, text: &PeerText) -> String {
+fn untrusted(context: &CliContext, worker: &Worker, text: &PeerText) -> String {
     let from = worker.address.as_ref().map_or(worker.name.as_str(), |address| address.as_str());
     crate::untrusted::block(context, from, FenceKind::Artifact, text)
 }

@@ -15,15 +15,15 @@ use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{ConvEntry, Direction};
 
 use super::transcript;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::render::Report;
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::render::CliOutput;
 
 /// The entries that were seen, each with the time of its last change.
 #[derive(Default)]
-struct Seen(HashMap<(Ulid, bool), Ms>);
+struct SeenConversationEntries(HashMap<(Ulid, bool), Ms>);
 
-impl Seen {
+impl SeenConversationEntries {
     /// Records an entry and returns its previous change time, or `None` if the entry is new.
     fn replace(&mut self, entry: &ConvEntry) -> Option<Ms> {
         let (ConvEntry::Mail { id, direction, .. } | ConvEntry::Task { id, direction, .. }) = entry;
@@ -34,11 +34,11 @@ impl Seen {
 /// Prints the newest entries, then each new entry and each task update. Reconnects if the daemon
 /// goes away.
 pub(super) async fn follow<'c>(
-    context: &'c Context,
-    mut link: Link<'c>,
+    context: &'c CliContext,
+    mut link: DaemonLink<'c>,
     params: ReadAgent,
-) -> Result<Report, Fault> {
-    let mut seen = Seen::default();
+) -> Result<CliOutput, CliError> {
+    let mut seen = SeenConversationEntries::default();
     let mut most = Some(params.limit.as_usize());
     let mut names = Names::default();
 
@@ -54,7 +54,7 @@ pub(super) async fn follow<'c>(
         for entry in &entries {
             let json = entry.to_json();
             link.learn(&mut names, &json).await;
-            let screen = crate::screen::Screen {
+            let screen = crate::screen::OutputSettings {
                 now: messaging_runtime::clock::wall(),
                 header: false,
                 ..context.screen.clone()
@@ -63,7 +63,7 @@ pub(super) async fn follow<'c>(
                 .print_event(&json, &transcript::render(&screen, &names, slice::from_ref(entry)))
                 .is_err()
             {
-                return Ok(Report::printed());
+                return Ok(CliOutput::printed());
             }
         }
 
@@ -82,29 +82,29 @@ pub(super) async fn follow<'c>(
 
 /// Reports the entries with which [`follow`] starts.
 pub(super) async fn latest(
-    context: &Context,
-    link: &Link<'_>,
+    context: &CliContext,
+    link: &DaemonLink<'_>,
     params: &ReadAgent,
-) -> Result<Report, Fault> {
-    let mut seen = Seen::default();
+) -> Result<CliOutput, CliError> {
+    let mut seen = SeenConversationEntries::default();
     let entries = news(link, params, &mut seen, Some(params.limit.as_usize())).await?;
-    let json = serde_json::json!({"entries": Vec::from_iter(entries.iter().map(transcript::Entry::to_json))});
+    let json = serde_json::json!({"entries": Vec::from_iter(entries.iter().map(transcript::AgentTranscriptEntry::to_json))});
     let text = transcript::render(&context.screen, &link.names(&json).await, &entries);
 
     let note = (seen.0.len() > entries.len()).then(|| {
         format!("Older messages are not shown: see `messaging agents read {}`.", params.agent)
     });
-    Ok(Report { note, ..Report::new(json, text) })
+    Ok(CliOutput { note, ..CliOutput::new(json, text) })
 }
 
 /// Subscribes, then fetches new and changed entries, oldest first. On the first call, `most` limits
 /// the number of entries.
 async fn news(
-    link: &Link<'_>,
+    link: &DaemonLink<'_>,
     params: &ReadAgent,
-    seen: &mut Seen,
+    seen: &mut SeenConversationEntries,
     most: Option<usize>,
-) -> Result<Vec<transcript::Entry>, Fault> {
+) -> Result<Vec<transcript::AgentTranscriptEntry>, CliError> {
     link.call::<call::AgentsSubscribe>(&Nothing {}).await?;
     let mut page = ReadAgent { limit: Count::clamped(100), ..params.clone() };
     let mut conversations = Vec::from_iter(params.conversation.clone());
@@ -117,7 +117,7 @@ async fn news(
 
     // Entries count as seen only once their full text is fetched, so a daemon restart in between
     // loses none.
-    let mut now_seen = Seen(seen.0.clone());
+    let mut now_seen = SeenConversationEntries(seen.0.clone());
     let mut news = Vec::new();
     for conversation in conversations {
         page.conversation = Some(conversation);

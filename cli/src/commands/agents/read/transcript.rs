@@ -11,13 +11,13 @@ use serde_json::{Map, Value, json};
 
 use crate::commands::read::attachments;
 use crate::commands::task::list::word;
-use crate::context::Link;
-use crate::fault::Fault;
-use crate::render::{Cell, Table, behind, line, when};
-use crate::screen::{Screen, Style};
+use crate::context::DaemonLink;
+use crate::fault::CliError;
+use crate::render::{OutputTable, TableCell, behind, line, when};
+use crate::screen::{OutputSettings, TextStyle};
 
 /// A message or a task.
-pub(super) struct Entry {
+pub(super) struct AgentTranscriptEntry {
     listed: ConvEntry,
     /// The message, or the task's request and follow-ups. Empty when no copy was kept (`retention.sentText`).
     said: Vec<A2aObject>,
@@ -27,7 +27,10 @@ pub(super) struct Entry {
 
 /// Fetches each entry's full text separately, because a page of whole messages could exceed the IPC
 /// protocol's line length limit.
-pub(super) async fn whole(link: &Link<'_>, entries: &[ConvEntry]) -> Result<Vec<Entry>, Fault> {
+pub(super) async fn whole(
+    link: &DaemonLink<'_>,
+    entries: &[ConvEntry],
+) -> Result<Vec<AgentTranscriptEntry>, CliError> {
     let mut whole = Vec::new();
     for listed in entries {
         let (said, results) = match contents(link, listed).await {
@@ -37,7 +40,7 @@ pub(super) async fn whole(link: &Link<'_>, entries: &[ConvEntry]) -> Result<Vec<
             }
             contents => contents?,
         };
-        whole.push(Entry { listed: listed.clone(), said, results });
+        whole.push(AgentTranscriptEntry { listed: listed.clone(), said, results });
     }
     Ok(whole)
 }
@@ -53,9 +56,9 @@ fn start(listed: &ConvEntry) -> Option<A2aObject> {
 }
 
 async fn contents(
-    link: &Link<'_>,
+    link: &DaemonLink<'_>,
     listed: &ConvEntry,
-) -> Result<(Vec<A2aObject>, Vec<A2aObject>), Fault> {
+) -> Result<(Vec<A2aObject>, Vec<A2aObject>), CliError> {
     Ok(match *listed {
         ConvEntry::Mail { id, .. } => {
             let mail = link.call::<call::AgentsMessage>(&OneMessage { id }).await?;
@@ -69,22 +72,29 @@ async fn contents(
 }
 
 /// Renders entries as paragraphs on a terminal, or one row each in a pipe.
-pub(super) fn render(screen: &Screen, names: &Names, entries: &[Entry]) -> String {
+pub(super) fn render(
+    screen: &OutputSettings,
+    names: &Names,
+    entries: &[AgentTranscriptEntry],
+) -> String {
     if screen.tty && !entries.is_empty() {
         return entries.iter().map(|entry| entry.paragraph(screen, names)).collect();
     }
-    let mut table =
-        Table::new(&["WHEN", "WAY", "WITH", "WHAT", "STATE", "TEXT", "RESULT"], "No messages.");
+    let mut table = OutputTable::new(
+        &["WHEN", "WAY", "WITH", "WHAT", "STATE", "TEXT", "RESULT"],
+        "No messages.",
+    );
     for entry in entries {
         let [at, way, peer, kind, state] = entry.head(screen, names);
         table.row(
-            [at, way, peer, kind, state, text(&entry.said), text(&entry.results)].map(Cell::new),
+            [at, way, peer, kind, state, text(&entry.said), text(&entry.results)]
+                .map(TableCell::new),
         );
     }
     table.render(screen)
 }
 
-impl Entry {
+impl AgentTranscriptEntry {
     /// Returns the entry as JSON, with `text` and a task's `result` added.
     pub(super) fn to_json(&self) -> Value {
         let mut json = jcs::to_value(&self.listed).unwrap_or_default();
@@ -98,7 +108,7 @@ impl Entry {
         json
     }
 
-    fn head(&self, screen: &Screen, names: &Names) -> [String; 5] {
+    fn head(&self, screen: &OutputSettings, names: &Names) -> [String; 5] {
         let (ConvEntry::Mail { at, direction, peer, .. }
         | ConvEntry::Task { at, direction, peer, .. }) = &self.listed;
         let (kind, state) = match &self.listed {
@@ -113,11 +123,11 @@ impl Entry {
     }
 
     /// Renders the entry with its text indented, so that the text cannot imitate an entry's header.
-    fn paragraph(&self, screen: &Screen, names: &Names) -> String {
+    fn paragraph(&self, screen: &OutputSettings, names: &Names) -> String {
         let [at, way, peer, kind, state] = self.head(screen, names);
         let way = if way == "in" { "from" } else { "to" };
         let head = line(&format!("{at}  {kind} {way} {peer} ({state})"));
-        let mut paragraph = screen.paint(Style::Strong, &head) + "\n";
+        let mut paragraph = screen.paint(TextStyle::Strong, &head) + "\n";
         for (margin, parts) in [("  ", &self.said), ("  > ", &self.results)] {
             for part in parts {
                 for row in behind(screen.columns(), margin, margin, &part.text()) {

@@ -14,32 +14,32 @@ use messaging_ipc::results::task::TaskPage;
 use messaging_ipc::scalars::{SessionKey, Str};
 use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole, TaskStatus};
 
-use super::{Authors, Filter, table, word};
+use super::{CliTaskFilter, TaskTextFencer, table, word};
 use crate::commands::task::show::piece;
-use crate::context::{Context, Link};
-use crate::fault::Fault;
-use crate::mailbox::Mailbox;
-use crate::render::{Clock, Report, behind, cut, line, stamp};
-use crate::screen::{Screen, Style};
+use crate::context::{CliContext, DaemonLink};
+use crate::fault::CliError;
+use crate::mailbox::CliMailbox;
+use crate::render::{CliOutput, Clock, behind, cut, line, stamp};
+use crate::screen::{OutputSettings, TextStyle};
 
 /// The page size for fetching the changes missed while disconnected.
 const PAGE: u64 = 100;
 
 /// The state of a followed task list.
-pub(super) struct Follow<'a> {
-    context: &'a Context,
-    mailbox: Mailbox,
-    filter: Filter,
+pub(super) struct TaskListFollower<'a> {
+    context: &'a CliContext,
+    mailbox: CliMailbox,
+    filter: CliTaskFilter,
     clock: Clock,
     names: Names,
     /// Each task's state when it was last shown.
-    shown: BTreeMap<(Ulid, TaskRole), Shown>,
+    shown: BTreeMap<(Ulid, TaskRole), LastPrintedTaskState>,
     /// The time of the newest change shown.
     newest: Ms,
 }
 
 /// A task's state when it was last shown.
-struct Shown {
+struct LastPrintedTaskState {
     at: Ms,
     status: TaskStatus,
     /// Whether the state came from a list call, which may be newer than events that have not been
@@ -47,14 +47,14 @@ struct Shown {
     listed: bool,
 }
 
-impl Shown {
+impl LastPrintedTaskState {
     fn covers(&self, at: Ms, status: &TaskStatus) -> bool {
         at < self.at || at == self.at && *status == self.status
     }
 }
 
 /// A task change to print.
-struct Change<'a> {
+struct TaskChangeLine<'a> {
     id: Ulid,
     peer: &'a PeerRef,
     title: &'a str,
@@ -65,28 +65,28 @@ struct Change<'a> {
 }
 
 /// The reason why following stops.
-enum End {
+enum TaskFollowEnd {
     /// The output pipe was closed.
     Closed,
     /// An unrecoverable error.
-    Failed(Fault),
+    Failed(CliError),
 }
 
-impl From<Fault> for End {
-    fn from(fault: Fault) -> Self {
+impl From<CliError> for TaskFollowEnd {
+    fn from(fault: CliError) -> Self {
         Self::Failed(fault)
     }
 }
 
-impl From<std::io::Error> for End {
+impl From<std::io::Error> for TaskFollowEnd {
     fn from(_: std::io::Error) -> Self {
         Self::Closed
     }
 }
 
-impl<'a> Follow<'a> {
+impl<'a> TaskListFollower<'a> {
     /// Creates a follower for the mailbox's tasks that match a filter.
-    pub(super) fn new(context: &'a Context, mailbox: Mailbox, filter: Filter) -> Self {
+    pub(super) fn new(context: &'a CliContext, mailbox: CliMailbox, filter: CliTaskFilter) -> Self {
         let clock = Clock::local();
         let shown = BTreeMap::new();
         let newest = Ms(0);
@@ -94,14 +94,14 @@ impl<'a> Follow<'a> {
     }
 
     /// Prints the list and then each change, until the output is closed.
-    pub(super) async fn run(mut self, limit: u64) -> Result<Report, Fault> {
+    pub(super) async fn run(mut self, limit: u64) -> Result<CliOutput, CliError> {
         match self.follow(limit).await {
-            End::Closed => Ok(Report::printed()),
-            End::Failed(fault) => Err(fault),
+            TaskFollowEnd::Closed => Ok(CliOutput::printed()),
+            TaskFollowEnd::Failed(fault) => Err(fault),
         }
     }
 
-    async fn follow(&mut self, limit: u64) -> End {
+    async fn follow(&mut self, limit: u64) -> TaskFollowEnd {
         let mut link = match self.context.connect().await {
             Ok(link) => link,
             Err(fault) => return fault.into(),
@@ -123,7 +123,7 @@ impl<'a> Follow<'a> {
                         }
                     }
                 }
-                Err(End::Failed(fault)) if fault.is_absence() => {}
+                Err(TaskFollowEnd::Failed(fault)) if fault.is_absence() => {}
                 Err(end) => return end,
             }
             link = match self.context.connect_again().await {
@@ -134,18 +134,18 @@ impl<'a> Follow<'a> {
     }
 
     /// Opens the mailbox and subscribes. Call it before listing, so that no change is missed.
-    async fn subscribe(&self, link: &Link<'_>) -> Result<SessionKey, Fault> {
+    async fn subscribe(&self, link: &DaemonLink<'_>) -> Result<SessionKey, CliError> {
         let key = self.mailbox.open(link).await?;
         link.call::<call::EventsSubscribe>(&KeyOnly { key: key.clone() }).await?;
         Ok(key)
     }
 
-    async fn begin(&mut self, link: &Link<'_>, limit: u64) -> Result<(), End> {
+    async fn begin(&mut self, link: &DaemonLink<'_>, limit: u64) -> Result<(), TaskFollowEnd> {
         let key = self.subscribe(link).await?;
         let list = self.filter.params(key, limit)?;
         let page = link.call::<call::TaskList>(&list).await?;
         link.learn(&mut self.names, &page.tasks).await;
-        let report = Report::of(&page, table(self.context, &self.names, &page));
+        let report = CliOutput::of(&page, table(self.context, &self.names, &page));
         self.context.print_event(&report.json, &report.text)?;
         if page.next_cursor.is_some() {
             self.context
@@ -158,7 +158,7 @@ impl<'a> Follow<'a> {
     }
 
     /// Prints the changes missed while disconnected, oldest first.
-    async fn again(&mut self, link: &Link<'_>) -> Result<(), End> {
+    async fn again(&mut self, link: &DaemonLink<'_>) -> Result<(), TaskFollowEnd> {
         let key = self.subscribe(link).await?;
         let mut missed = Vec::new();
         let mut cursor: Option<Str<1, 512>> = None;
@@ -185,8 +185,8 @@ impl<'a> Follow<'a> {
         let mut text = String::new();
         for task in &missed {
             self.know(task.id, task.role, task.updated_at, &task.status, true);
-            let authors = Authors::new(&self.context.screen, task.role, &task.peer);
-            let change = Change {
+            let authors = TaskTextFencer::new(&self.context.screen, task.role, &task.peer);
+            let change = TaskChangeLine {
                 id: task.id,
                 peer: &task.peer,
                 title: &authors.request(task.title.as_untrusted()),
@@ -204,7 +204,7 @@ impl<'a> Follow<'a> {
         Ok(self.context.print_event(&json, &text)?)
     }
 
-    async fn told(&mut self, link: &Link<'_>, event: &Event) -> Result<(), End> {
+    async fn told(&mut self, link: &DaemonLink<'_>, event: &Event) -> Result<(), TaskFollowEnd> {
         let Event::Task { task, update, .. } = event else { return Ok(()) };
         link.release_task(task.id).await?;
         let shown = self.shown.get(&(task.id, task.role));
@@ -216,7 +216,7 @@ impl<'a> Follow<'a> {
         }
         self.know(task.id, task.role, task.updated_at, &task.status, false);
         link.learn(&mut self.names, &task.peer).await;
-        let authors = Authors::new(&self.context.screen, task.role, &task.peer);
+        let authors = TaskTextFencer::new(&self.context.screen, task.role, &task.peer);
         let (what, said) = match update {
             Some(TaskChange::Artifact { artifact, append, last_chunk }) => {
                 ("artifact", authors.artifact(&piece(artifact, *append, *last_chunk)))
@@ -224,7 +224,7 @@ impl<'a> Follow<'a> {
             Some(TaskChange::Status { status, .. }) => (word(status.state), authors.status(status)),
             None => (word(task.status.state), authors.status(&task.status)),
         };
-        let change = Change {
+        let change = TaskChangeLine {
             id: task.id,
             peer: &task.peer,
             title: &authors.request(task.title.as_untrusted()),
@@ -249,15 +249,15 @@ impl<'a> Follow<'a> {
     }
 
     fn know(&mut self, id: Ulid, role: TaskRole, at: Ms, status: &TaskStatus, listed: bool) {
-        self.shown.insert((id, role), Shown { at, status: status.clone(), listed });
+        self.shown.insert((id, role), LastPrintedTaskState { at, status: status.clone(), listed });
         self.newest = self.newest.max(at);
     }
 }
 
-impl Change<'_> {
+impl TaskChangeLine<'_> {
     /// Renders the list's columns and the message: one row in a pipe, or with the text indented
     /// below on a terminal.
-    fn text(&self, screen: &Screen, clock: &Clock, names: &Names) -> String {
+    fn text(&self, screen: &OutputSettings, clock: &Clock, names: &Names) -> String {
         let peer = names.peer(self.peer);
         if !screen.tty {
             let id = self.id.to_string();
@@ -276,7 +276,7 @@ impl Change<'_> {
                 out += &row;
             }
         }
-        let style = if self.ended { Style::Dim } else { Style::Plain };
+        let style = if self.ended { TextStyle::Dim } else { TextStyle::Plain };
         let painted: Vec<String> = out.split('\n').map(|row| screen.paint(style, row)).collect();
         painted.join("\n") + "\n"
     }
@@ -287,10 +287,18 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn change<'a>(peer: &'a PeerRef, what: &'static str, said: &str) -> Change<'a> {
+    fn change<'a>(peer: &'a PeerRef, what: &'static str, said: &str) -> TaskChangeLine<'a> {
         let id = Ulid::parse("01ARZ3NDEKTSV4RRFFQ69G5FAV").unwrap();
         let title = "find\u{1b}[2J\nit";
-        Change { id, peer, title, at: Ms(60_000), ended: false, what, said: said.to_owned() }
+        TaskChangeLine {
+            id,
+            peer,
+            title,
+            at: Ms(60_000),
+            ended: false,
+            what,
+            said: said.to_owned(),
+        }
     }
 
     fn peer() -> PeerRef {
@@ -305,11 +313,11 @@ mod tests {
         let peer = peer();
         let change = change(&peer, "working", "one\n14:05  two");
         assert_eq!(
-            change.text(&Screen::pipe(), &Clock::utc(), &Names::default()),
+            change.text(&OutputSettings::pipe(), &Clock::utc(), &Names::default()),
             "01ARZ3NDEKTSV4RRFFQ69G5FAV\tworking\tbob/api@desk\t1970-01-01T00:01:00Z\t\
              find[U+001B][2J⏎it\tone⏎14:05  two\n"
         );
-        let shown = change.text(&Screen::terminal(), &Clock::utc(), &Names::default());
+        let shown = change.text(&OutputSettings::terminal(), &Clock::utc(), &Names::default());
         let head = "00:01  01ARZ3NDEKTSV4RRFFQ69G5FAV  working  bob/api@desk  find[U+001B][2J⏎it\n";
         assert_eq!(shown, format!("{head}       one\n       14:05  two\n"));
     }

@@ -8,7 +8,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::RelayUrl;
 use messaging_core::{input, url};
 
-use crate::fault::Fault;
+use crate::fault::CliError;
 use crate::{prompt, render};
 
 const PORT: u16 = 8_443;
@@ -29,7 +29,7 @@ pub(super) fn parse(text: &str) -> Result<RelayUrl, &'static str> {
 }
 
 /// Lists this computer's addresses, and asks for one.
-pub(super) async fn choose() -> Result<RelayUrl, Fault> {
+pub(super) async fn choose() -> Result<RelayUrl, CliError> {
     let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
     let usable = interfaces
         .iter()
@@ -41,7 +41,7 @@ pub(super) async fn choose() -> Result<RelayUrl, Fault> {
         let own =
             if listed.is_empty() { "none but loopback".to_owned() } else { listed.join(", ") };
         let message = "an address is required, but there is no terminal to prompt on";
-        return Err(Fault::usage(
+        return Err(CliError::usage(
             message,
             format!("add --address HOST[:PORT]. This computer has: {own}."),
         ));
@@ -61,7 +61,7 @@ pub(super) async fn choose() -> Result<RelayUrl, Fault> {
             Err(_) => answer,
         };
     parse(&address).map_err(|expected| {
-        Fault::usage(format!("invalid address: expected {expected}"), "run the command again.")
+        CliError::usage(format!("invalid address: expected {expected}"), "run the command again.")
     })
 }
 
@@ -82,7 +82,7 @@ pub(super) fn listener(
     relay: &RelayUrl,
     given: Option<SocketAddr>,
     own: Option<SocketAddr>,
-) -> Result<SocketAddr, Fault> {
+) -> Result<SocketAddr, CliError> {
     let origin = url::origin(relay.as_str()).unwrap_or_default();
     let address = origin.trim_start_matches("wss://");
     let resolved =
@@ -92,7 +92,7 @@ pub(super) fn listener(
     // A computer's own name often has a loopback address too, which nobody else can reach.
     candidates.sort_by_key(|socket| (socket.ip().is_loopback(), socket.is_ipv6()));
     let mut failure =
-        Fault::usage(format!("the host name of {address} was not found"), "check --address.");
+        CliError::usage(format!("the host name of {address} was not found"), "check --address.");
     for candidate in candidates {
         let kind = match TcpListener::bind(candidate) {
             Ok(_) => return Ok(candidate),
@@ -106,8 +106,9 @@ pub(super) fn listener(
             ErrorKind::PermissionDenied => "choose a port of 1024 or above.",
             _ => "use an address of this computer, or name the local one with --listen IP:PORT.",
         };
-        failure = Fault::new(Code::InvalidState, format!("cannot listen on {candidate}: {kind}"))
-            .next(next);
+        failure =
+            CliError::new(Code::InvalidState, format!("cannot listen on {candidate}: {kind}"))
+                .next(next);
     }
     Err(failure)
 }

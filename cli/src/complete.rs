@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap_complete::CompletionCandidate;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_client::{Client, Place, Socket};
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::terminal_safe;
@@ -55,7 +55,7 @@ pub(crate) fn rooms(current: &OsStr) -> Vec<CompletionCandidate> {
 }
 
 /// Fetches the display names of people in a directory. In a team, no calls are made.
-async fn names(client: &Client, contacts: &Contacts) -> Names {
+async fn names(client: &Client, contacts: &Contacts) -> DisplayNames {
     let agents = contacts.entries.iter().map(|entry| &entry.person);
     let persons = agents.chain(contacts.reach.iter().map(|reach| &reach.person));
     let mut found = Vec::new();
@@ -63,7 +63,7 @@ async fn names(client: &Client, contacts: &Contacts) -> Names {
         let one = OnePerson { person: person.clone() };
         found.extend(client.call::<call::PeopleGet>(&one).await.map(|detail| detail.person));
     }
-    Names::found(&found)
+    DisplayNames::found(&found)
 }
 
 /// Completes the channels that the person is in.

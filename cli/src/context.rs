@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_client::{Client, Events, Place, Socket};
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
@@ -274,14 +274,14 @@ impl Borrow<Client> for DaemonLink<'_> {
 
 impl DaemonLink<'_> {
     /// Looks up the names in a result. Only a terminal gets the short names of agents.
-    pub(crate) async fn names(&self, result: &impl serde::Serialize) -> Names {
-        let mut names = Names::default();
+    pub(crate) async fn names(&self, result: &impl serde::Serialize) -> DisplayNames {
+        let mut names = DisplayNames::default();
         self.learn(&mut names, result).await;
         names
     }
 
     /// Adds the names in a further result.
-    pub(crate) async fn learn(&self, names: &mut Names, result: &impl serde::Serialize) {
+    pub(crate) async fn learn(&self, names: &mut DisplayNames, result: &impl serde::Serialize) {
         names.learn(self, result).await;
         if self.context.screen.tty && !self.context.globals.json {
             names.shorten(&self.client).await;

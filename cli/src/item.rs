@@ -3,7 +3,7 @@
 
 use std::str::FromStr;
 
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
 use messaging_core::ids::{Reference, Ulid};
 use messaging_core::task::TaskState;
@@ -56,7 +56,7 @@ impl MailboxItemRef {
                     )
                 })?;
                 if newest.stage == InboxStage::Delivered && !unseen {
-                    let names = Names::of(link, &newest.from).await;
+                    let names = DisplayNames::of(link, &newest.from).await;
                     let message = format!(
                         "a newer message arrived from {}; read it first or give the id",
                         names.peer(&newest.from)

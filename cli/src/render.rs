@@ -7,7 +7,7 @@ mod table;
 mod time;
 
 pub(crate) use messaging_actions::text::{behind, cut, line, width};
-pub(crate) use messaging_actions::time::Clock;
+pub(crate) use messaging_actions::time::LocalTimeFormatter;
 use messaging_core::jcs;
 use serde::Serialize;
 use serde_json::Value;

@@ -8,7 +8,7 @@ pub(in crate::commands) mod transcript;
 use std::io::IsTerminal as _;
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::ids::Ulid;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::conv::{ListConversations, MarkRead, PageCursor, Read};
@@ -116,7 +116,7 @@ impl ChatViewArgs {
         let mut transcript = ChatRenderer::new(&context.screen, self.ids, read_up_to);
 
         if self.follow {
-            let with = Names::of(&link, &room).await.room(&room);
+            let with = DisplayNames::of(&link, &room).await.room(&room);
             let follow = follow::ChatFollower::new(context, room, with, self.thread, reads, view);
             return follow.run(transcript, self.limit).await;
         }
@@ -245,7 +245,7 @@ async fn list(context: &CliContext) -> Result<CliOutput, CliError> {
     let found = link.call::<call::ConvList>(&list).await?;
     let mut table =
         OutputTable::new(&["WITH", "UNREAD", "LAST", "MEMBERS"], "No conversations yet.");
-    let names = Names::of(&link, &found).await;
+    let names = DisplayNames::of(&link, &found).await;
     for view in &found.conversations {
         let style = if view.unread > 0 { TextStyle::Strong } else { TextStyle::Plain };
         let members = view.persons.as_ref().map(|persons| names.list(persons));

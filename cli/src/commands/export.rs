@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
 use messaging_core::ids::{PersonId, Ulid};
@@ -197,7 +197,7 @@ async fn copy(
     manifest: &mut ExportManifest,
 ) -> Result<BTreeMap<Ulid, Vec<StoredFile>>, CliError> {
     sinks.begin()?;
-    let mut names = Names::default();
+    let mut names = DisplayNames::default();
     let mut attached = BTreeMap::new();
     loop {
         let HeldPage { entries, cursor } = link.call::<call::MailExport>(&ask).await?;
@@ -236,7 +236,7 @@ impl ExportWriters {
         }
     }
 
-    fn entry(&mut self, names: &Names, entry: &Held) -> Result<(), CliError> {
+    fn entry(&mut self, names: &DisplayNames, entry: &Held) -> Result<(), CliError> {
         if let Some(file) = &mut self.jsonl {
             file.write(jsonl::line(entry).as_bytes())?;
         }

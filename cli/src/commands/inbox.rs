@@ -2,7 +2,7 @@
 //! Spec: §11
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{FenceKind, PeerText};
 use messaging_ipc::latest::call;
@@ -94,7 +94,7 @@ fn labels(item: &InboxItem) -> Option<PeerText> {
     (!labels.is_empty()).then(|| labels.join(", ").into())
 }
 
-fn row(context: &CliContext, names: &Names, item: &InboxItem) -> [TableCell; 5] {
+fn row(context: &CliContext, names: &DisplayNames, item: &InboxItem) -> [TableCell; 5] {
     let style = if item.stage == InboxStage::Read { TextStyle::Dim } else { TextStyle::Plain };
     let kind = match item.kind {
         TaskOrMessage::Message => "message",

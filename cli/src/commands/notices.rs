@@ -5,7 +5,7 @@ mod ack;
 mod list;
 mod watch;
 
-use messaging_actions::names::{Names, requester};
+use messaging_actions::names::{DisplayNames, requester};
 use messaging_ipc::scalars::{Conversation, Room};
 use messaging_ipc::shapes::{Notice, NoticeCategory};
 
@@ -74,7 +74,7 @@ fn from(notice: &Notice) -> String {
 }
 
 /// Returns a notification's conversation: `bob`, `#ops`, `bob/api`.
-fn place(names: &Names, notice: &Notice) -> String {
+fn place(names: &DisplayNames, notice: &Notice) -> String {
     notice
         .conversation
         .as_ref()

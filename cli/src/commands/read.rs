@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::{AFTER_STEER, FenceKind, Lineage};
@@ -174,7 +174,7 @@ impl ReadArgs {
     fn show(
         &self,
         context: &CliContext,
-        names: &Names,
+        names: &DisplayNames,
         report: CliOutput,
         item: &InboxItem,
         message: &A2aObject,
@@ -189,7 +189,7 @@ impl ReadArgs {
     }
 }
 
-fn chat_message(context: &CliContext, names: &Names, of: &ChatLine) -> CliOutput {
+fn chat_message(context: &CliContext, names: &DisplayNames, of: &ChatLine) -> CliOutput {
     let mut facts = KeyValueList::default();
     let agent = of.agent.as_ref().map(|agent| format!("/{agent}")).unwrap_or_default();
     facts
@@ -210,7 +210,7 @@ fn chat_message(context: &CliContext, names: &Names, of: &ChatLine) -> CliOutput
 /// Renders a received message with its headers.
 pub(in crate::commands) fn received(
     context: &CliContext,
-    names: &Names,
+    names: &DisplayNames,
     item: &InboxItem,
     message: &A2aObject,
 ) -> String {
@@ -256,7 +256,7 @@ pub(in crate::commands) fn flags(flags: &[Flag]) -> Option<String> {
     (!flags.is_empty()).then(|| prefilter::names(flags))
 }
 
-fn headers(context: &CliContext, names: &Names, item: &InboxItem) -> KeyValueList {
+fn headers(context: &CliContext, names: &DisplayNames, item: &InboxItem) -> KeyValueList {
     let mut facts = KeyValueList::default();
     facts.add("From", names.peer(&item.from)).add("To", &item.to);
     let at = stamp(item.sent_at);

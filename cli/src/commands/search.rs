@@ -2,7 +2,7 @@
 //! Spec: §11, §8.2 "Chats"
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::conv::Search as Params;
 use messaging_ipc::scalars::{Count, Str};
@@ -57,7 +57,7 @@ impl SearchArgs {
         let found = link.call::<call::Search>(&search).await?;
         let mut table =
             OutputTable::new(&["WITH", "SEQ", "WHEN", "WHO", "TEXT"], "No chat messages found.");
-        let names = Names::of(&link, &found.hits).await;
+        let names = DisplayNames::of(&link, &found.hits).await;
         for hit in &found.hits {
             table.row(row(context, &names, hit));
         }
@@ -75,7 +75,7 @@ impl SearchArgs {
     }
 }
 
-fn row(context: &CliContext, names: &Names, hit: &ChatLine) -> [TableCell; 5] {
+fn row(context: &CliContext, names: &DisplayNames, hit: &ChatLine) -> [TableCell; 5] {
     [
         TableCell::new(names.room(&hit.conversation)),
         TableCell::new(hit.seq.to_string()),

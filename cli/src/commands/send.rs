@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
 use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_core::input;
@@ -505,7 +505,7 @@ async fn stranger(link: &DaemonLink<'_>, room: &Room) -> Option<String> {
     };
     let found = link.call::<call::PeopleGet>(&OnePerson { person }).await.ok()?.person;
     let is_stranger = found.relation == Relation::Stranger;
-    is_stranger.then(|| Names::found(std::slice::from_ref(&found)).short(&found.person))
+    is_stranger.then(|| DisplayNames::found(std::slice::from_ref(&found)).short(&found.person))
 }
 
 /// The hint for checking whether mail was sent.

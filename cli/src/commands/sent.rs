@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::ids::SessionName;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::inbox::ListSent;
@@ -84,7 +84,7 @@ impl SentArgs {
     }
 }
 
-fn row(context: &CliContext, names: &Names, item: &SentItem) -> [TableCell; 5] {
+fn row(context: &CliContext, names: &DisplayNames, item: &SentItem) -> [TableCell; 5] {
     let style = if item.stage.is_final() { TextStyle::Dim } else { TextStyle::Plain };
     let stage = match (item.waiting, item.code) {
         (Some(waiting), _) => format!("waiting: {}", waiting.code),

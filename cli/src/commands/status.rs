@@ -5,8 +5,8 @@ use std::borrow::Borrow as _;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use messaging_actions::names::Names;
-use messaging_actions::needs::Summary;
+use messaging_actions::names::DisplayNames;
+use messaging_actions::needs::AttentionItemSummary;
 pub(in crate::commands) use messaging_actions::words::counted;
 use messaging_core::code::Code;
 use messaging_core::jcs;
@@ -110,13 +110,13 @@ pub(in crate::commands) struct StatusCommandData {
     /// The pending permission prompts.
     approvals: Approvals,
     /// What waits for the person.
-    needs: Vec<Summary>,
+    needs: Vec<AttentionItemSummary>,
     /// The state of each agent, by its name.
     states: BTreeMap<String, &'static str>,
     /// The running SCP servers.
     scp: Vec<serde_json::Value>,
     /// The display name of this device's person.
-    pub(in crate::commands) names: Names,
+    pub(in crate::commands) names: DisplayNames,
 }
 
 impl StatusCommandData {
@@ -145,7 +145,7 @@ impl StatusCommandData {
                 .collect(),
             device: unless_damaged(is_damaged, device)?,
             counts: notices.map(|list| list.counts),
-            names: Names::of(link, &status.identity).await,
+            names: DisplayNames::of(link, &status.identity).await,
             approvals: link.approvals().await,
             needs: Vec::new(),
             states: BTreeMap::new(),
@@ -174,9 +174,12 @@ impl StatusCommandData {
         if overview.status.identity.is_some() && overview.counts.is_some() {
             let home = context.home().unwrap_or_default();
             let known = (overview.status.clone(), overview.health.clone());
-            let all =
-                messaging_actions::overview::Overview::read_needs(link.borrow(), &home, known)
-                    .await?;
+            let all = messaging_actions::overview::DeviceOverview::read_needs(
+                link.borrow(),
+                &home,
+                known,
+            )
+            .await?;
             overview.needs = all.needs().into_iter().map(|need| need.summary(&all)).collect();
             overview.states =
                 all.states().map(|(name, state)| (name.to_owned(), state.as_str())).collect();
@@ -185,8 +188,8 @@ impl StatusCommandData {
     }
 
     /// Lists the needs that have no line of their own, as alarms have.
-    fn listed_needs(&self) -> Vec<&Summary> {
-        let has_line = |need: &Summary| {
+    fn listed_needs(&self) -> Vec<&AttentionItemSummary> {
+        let has_line = |need: &AttentionItemSummary| {
             need.kind == "alarm" || self.turned_off.iter().any(|notice| notice.id == need.id)
         };
         self.needs.iter().filter(|need| !has_line(need)).collect()

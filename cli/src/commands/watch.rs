@@ -1,13 +1,13 @@
 //! `messaging watch`.
 //! Spec: §11
 
-use messaging_actions::feed::Feed;
-use messaging_actions::watch::{Change, Watcher};
+use messaging_actions::feed::OverviewFeed;
+use messaging_actions::watch::{OverviewChange, OverviewWatcher};
 use messaging_runtime::clock::wall;
 
 use crate::context::CliContext;
 use crate::fault::CliError;
-use crate::render::{CliOutput, Clock, stamp};
+use crate::render::{CliOutput, LocalTimeFormatter, stamp};
 
 /// Print each change that `messaging ui` shows as one line, for scripts and status bars
 ///
@@ -25,13 +25,13 @@ pub(crate) struct WatchArgs {}
 
 impl WatchArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        let mut feed = Feed::new(context.home()?, context.place()?);
-        let mut watcher = Watcher::default();
-        let clock = Clock::local();
+        let mut feed = OverviewFeed::new(context.home()?, context.place()?);
+        let mut watcher = OverviewWatcher::default();
+        let clock = LocalTimeFormatter::local();
         let mut overview = Some(feed.read().await?);
         loop {
             let at = wall();
-            for Change { mut json, text } in watcher.next(overview.as_ref()) {
+            for OverviewChange { mut json, text } in watcher.next(overview.as_ref()) {
                 json["at"] = at.0.into();
                 let kind = json["type"].as_str().unwrap_or_default();
                 let line = match context.screen.tty {

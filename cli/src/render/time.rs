@@ -1,7 +1,7 @@
 //! Times for people: relative on a terminal, RFC 3339 elsewhere.
 //! Spec: §11
 
-use messaging_actions::time::{Clock, short};
+use messaging_actions::time::{LocalTimeFormatter, short};
 use messaging_core::time::Ms;
 
 use crate::screen::OutputSettings;
@@ -52,7 +52,7 @@ pub(crate) fn stamp(at: Ms) -> String {
 
 /// Formats a time's local date, as in `2026-01-31`.
 pub(crate) fn date(at: Ms) -> String {
-    Clock::local().date(at)
+    LocalTimeFormatter::local().date(at)
 }
 
 #[cfg(test)]

@@ -11,13 +11,13 @@ use messaging_tau::Address;
 use messaging_worker::Preset;
 use serde::{Deserialize, Serialize};
 
-use crate::content::{Content, Thread};
+use crate::content::{ConversationRef, LoadedContent};
 use crate::overview::MAILBOX;
-use crate::review::Step;
+use crate::review::WorkerReviewStep;
 
 /// An action that the backend performs for the person.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Act {
+pub enum UserAction {
     /// Fetches the sentence that describes what this answer to a request would do.
     Preview(Ulid, Answer),
     Answer(Ulid, Answer),
@@ -29,7 +29,7 @@ pub enum Act {
     Tau(Address, Answer),
     /// Acknowledges an alert.
     Dismiss(String),
-    Send(Recipient, String),
+    Send(MessageDestination, String),
     ReadRoom(Room, u64),
     /// Marks mail in the person's own mailbox as read.
     ReadMail(Vec<Ulid>),
@@ -40,17 +40,17 @@ pub enum Act {
     /// Denies a permission prompt. The texts are the reason and the success message.
     Deny(Ulid, String, String),
     Spawn(Preset, PathBuf, Option<SessionName>, String),
-    Review(Step),
+    Review(WorkerReviewStep),
     Jump(TmuxPane),
     Stop(SessionName),
     Cancel(Ulid),
     Search(String),
-    Save(Source, String),
+    Save(AttachmentSource, String),
 }
 
 /// Where a message goes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Recipient {
+pub enum MessageDestination {
     Room {
         room: Room,
         thread: Option<Ulid>,
@@ -68,7 +68,7 @@ pub enum Recipient {
 
 /// What is saved to a folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Source {
+pub enum AttachmentSource {
     Mail(Ulid),
     /// A chat message's files.
     Line(Ulid),
@@ -77,13 +77,13 @@ pub enum Source {
 }
 
 /// Returns the action that marks a shown conversation as read, if it is the person's own.
-pub fn reading(thread: &Thread, content: &Content) -> Option<Act> {
+pub fn reading(thread: &ConversationRef, content: &LoadedContent) -> Option<UserAction> {
     match (thread, content) {
-        (Thread::Room(room), Content::Lines { lines, .. }) => {
+        (ConversationRef::Room(room), LoadedContent::Lines { lines, .. }) => {
             let newest = lines.iter().rfind(|line| line.direction == Direction::In);
-            newest.map(|line| Act::ReadRoom(room.clone(), line.seq))
+            newest.map(|line| UserAction::ReadRoom(room.clone(), line.seq))
         }
-        (Thread::Mail { session, .. }, Content::Mail { entries, .. })
+        (ConversationRef::Mail { session, .. }, LoadedContent::Mail { entries, .. })
             if session.as_str() == MAILBOX =>
         {
             let unread = entries.iter().filter_map(|(entry, _)| match *entry {
@@ -95,7 +95,7 @@ pub fn reading(thread: &Thread, content: &Content) -> Option<Act> {
                 } => Some(id),
                 _ => None,
             });
-            Some(Vec::from_iter(unread)).filter(|ids| !ids.is_empty()).map(Act::ReadMail)
+            Some(Vec::from_iter(unread)).filter(|ids| !ids.is_empty()).map(UserAction::ReadMail)
         }
         _ => None,
     }

@@ -19,7 +19,7 @@ use messaging_ipc::params::{Nothing, msg};
 use messaging_ipc::scalars::{Broadcast, List, Printable, SessionKey, Str, Target};
 use messaging_ipc::shapes::{Expect, Part, TaskOrMessage};
 
-use crate::action::{Act, Recipient};
+use crate::action::{MessageDestination, UserAction};
 use crate::permission;
 use crate::words::counted;
 
@@ -27,20 +27,20 @@ pub const INVALID: &str = "the daemon would not accept this request";
 
 /// Why an action failed, as a sentence for the person.
 #[derive(Debug)]
-pub struct Failure {
+pub struct ActionError {
     /// The sentence.
     pub why: Cow<'static, str>,
     /// Whether the daemon could not be reached.
     pub is_daemon_away: bool,
 }
 
-impl Failure {
+impl ActionError {
     pub fn new(why: impl Into<Cow<'static, str>>) -> Self {
         Self { why: why.into(), is_daemon_away: false }
     }
 }
 
-impl From<ClientError> for Failure {
+impl From<ClientError> for ActionError {
     fn from(error: ClientError) -> Self {
         Self {
             why: error.message().into_owned().into(),
@@ -49,27 +49,31 @@ impl From<ClientError> for Failure {
     }
 }
 
-impl From<std::io::Error> for Failure {
+impl From<std::io::Error> for ActionError {
     fn from(error: std::io::Error) -> Self {
         Self::new(error.to_string())
     }
 }
 
-impl From<messaging_worker::Refused> for Failure {
+impl From<messaging_worker::Refused> for ActionError {
     fn from(refused: messaging_worker::Refused) -> Self {
         Self::new(refused.message)
     }
 }
 
 /// Converts a violated limit of an IPC type into a failure.
-pub fn checked<T, E>(value: Result<T, E>, why: &'static str) -> Result<T, Failure> {
-    value.map_err(|_| Failure::new(why))
+pub fn checked<T, E>(value: Result<T, E>, why: &'static str) -> Result<T, ActionError> {
+    value.map_err(|_| ActionError::new(why))
 }
 
 /// Performs an action, and returns the text that reports it.
-pub async fn run(client: &Client, mailbox: &Register, act: &Act) -> Result<String, Failure> {
+pub async fn run(
+    client: &Client,
+    mailbox: &Register,
+    act: &UserAction,
+) -> Result<String, ActionError> {
     Ok(match act {
-        &Act::Answer(id, answer) => {
+        &UserAction::Answer(id, answer) => {
             client
                 .call::<call::RequestAnswer>(&AnswerRequest { id, answer, all: false }.into())
                 .await?;
@@ -82,29 +86,29 @@ pub async fn run(client: &Client, mailbox: &Register, act: &Act) -> Result<Strin
             }
             .to_owned()
         }
-        &Act::Instruct(id) => {
+        &UserAction::Instruct(id) => {
             let mut answer =
                 latest::AnswerRequest::from(AnswerRequest { id, answer: Answer::Once, all: false });
             answer.act = true;
             client.call::<call::RequestAnswer>(&answer).await?;
             "Approved. Your agent is told to do it.".to_owned()
         }
-        Act::AnswerQuestions(id, text) => {
+        UserAction::AnswerQuestions(id, text) => {
             let all = client.call::<call::ApprovalList>(&Nothing {}).await?.approvals;
             let approval = all
                 .iter()
                 .find(|approval| approval.id == *id)
-                .ok_or(Failure::new(ALREADY_ANSWERED))?;
+                .ok_or(ActionError::new(ALREADY_ANSWERED))?;
             let answer = permission::answer(approval, &permission::split_answers(approval, text));
-            client.call::<call::ApprovalAnswer>(&answer.map_err(Failure::new)?).await?;
+            client.call::<call::ApprovalAnswer>(&answer.map_err(ActionError::new)?).await?;
             format!("Answered {}.", approval.asker())
         }
-        Act::ReadRoom(room, up_to) => {
+        UserAction::ReadRoom(room, up_to) => {
             let mark = MarkRead { conversation: room.clone(), up_to: *up_to };
             client.call::<call::ConvMarkRead>(&mark).await?;
             String::new()
         }
-        Act::ReadMail(ids) => {
+        UserAction::ReadMail(ids) => {
             let key = register(client, mailbox).await?;
             for ids in ids.chunks(100) {
                 let ids = checked(List::new(ids.to_vec()), INVALID)?;
@@ -113,32 +117,32 @@ pub async fn run(client: &Client, mailbox: &Register, act: &Act) -> Result<Strin
             }
             String::new()
         }
-        Act::Allow(id, done) => {
+        UserAction::Allow(id, done) => {
             let answer = AnswerApproval { id: *id, allow: true, reason: None };
             client.call::<call::ApprovalAnswer>(&answer.into()).await?;
             done.clone()
         }
-        &Act::AllowAlways(id) => {
+        &UserAction::AllowAlways(id) => {
             client.call::<call::ApprovalAnswer>(&permission::always(id)).await?;
             permission::ALLOWED_ALWAYS.to_owned()
         }
-        Act::Deny(id, reason, done) => {
+        UserAction::Deny(id, reason, done) => {
             let answer = AnswerApproval { id: *id, allow: false, reason: Str::cut(reason) };
             client.call::<call::ApprovalAnswer>(&answer.into()).await?;
             done.clone()
         }
-        Act::Stop(name) => {
+        UserAction::Stop(name) => {
             let names = List::first(vec![name.clone()]);
             let stop = StopWorkers { key: register(client, mailbox).await?, names, all: false };
             client.call::<call::WorkerStop>(&stop).await?;
             format!("Stopping {name}.")
         }
-        &Act::Cancel(task_id) => {
+        &UserAction::Cancel(task_id) => {
             let cancel = CancelAny { task_id, reason: None };
             let sent = client.call::<call::AgentsCancelTask>(&cancel).await?.sent;
             if sent { "Cancel sent." } else { "The task had already ended." }.to_owned()
         }
-        _ => return Err(Failure::new("this action needs the terminal interface")),
+        _ => return Err(ActionError::new("this action needs the terminal interface")),
     })
 }
 
@@ -151,18 +155,18 @@ pub async fn register(client: &Client, mailbox: &Register) -> Result<SessionKey,
 pub async fn send(
     client: &Client,
     mailbox: &Register,
-    to: &Recipient,
+    to: &MessageDestination,
     text: &str,
     key: &str,
-) -> Result<String, Failure> {
-    let letter = async |to: &str, key: &str| -> Result<msg::Send, Failure> {
+) -> Result<String, ActionError> {
+    let letter = async |to: &str, key: &str| -> Result<msg::Send, ActionError> {
         let parts = checked(List::new(vec![Part::text(text)]), INVALID)?;
         let to = checked(Target::parse(to), INVALID)?;
         let send = msg::Send::new(register(client, mailbox).await?, to, parts);
         Ok(msg::Send { idempotency_key: Printable::parse(key).ok(), ..send })
     };
     match to {
-        Recipient::Room { room, thread } => {
+        MessageDestination::Room { room, thread } => {
             let send = PersonSend {
                 files: None,
                 conversation: room.clone(),
@@ -173,16 +177,16 @@ pub async fn send(
             client.call::<call::PersonSend>(&send).await?;
             Ok(String::new())
         }
-        Recipient::Agent { address, reply_to, task } => {
+        MessageDestination::Agent { address, reply_to, task } => {
             let letter = letter(address, key).await?;
             let send = msg::Send { reply_to: *reply_to, task_id: *task, ..letter };
             Ok(format!("Sent: {}.", deliver(client, &send).await?))
         }
-        Recipient::Task(address) => {
+        MessageDestination::Task(address) => {
             let send = msg::Send { kind: Some(TaskOrMessage::Task), ..letter(address, key).await? };
             Ok(format!("Task sent: {}.", deliver(client, &send).await?))
         }
-        Recipient::All => {
+        MessageDestination::All => {
             let resolve = Resolve { key: register(client, mailbox).await?, to: Broadcast::All };
             let members = client.call::<call::GroupResolve>(&resolve).await?.members;
             let mut missed = Vec::new();
@@ -190,12 +194,12 @@ pub async fn send(
                 let letter =
                     letter(member.as_str(), &format!("{key}-{}", member.session())).await?;
                 let send = msg::Send { context_id: Printable::parse(key).ok(), ..letter };
-                if let Err(Failure { why, .. }) = deliver(client, &send).await {
+                if let Err(ActionError { why, .. }) = deliver(client, &send).await {
                     missed.push(format!("{} missed it: {why}", member.session()));
                 }
             }
             if !missed.is_empty() {
-                return Err(Failure::new(missed.join("; ")));
+                return Err(ActionError::new(missed.join("; ")));
             }
             Ok(format!("Sent to {}.", counted(members.len() as u64, "agent")))
         }
@@ -203,11 +207,11 @@ pub async fn send(
 }
 
 /// Sends one message and describes the outcome. A rejection is a failure.
-async fn deliver(client: &Client, send: &msg::Send) -> Result<String, Failure> {
+async fn deliver(client: &Client, send: &msg::Send) -> Result<String, ActionError> {
     let sent = client.call::<MsgSend>(send).await?;
     let result = sent.results.first().ok_or(ClientError::Unreadable)?;
     match result.code {
-        Some(code) => Err(Failure::new(format!("the message was rejected ({code})"))),
+        Some(code) => Err(ActionError::new(format!("the message was rejected ({code})"))),
         None if send.kind.is_none() && send.task_id.is_none() && result.task_id.is_some() => {
             Ok("the worker continues".to_owned())
         }

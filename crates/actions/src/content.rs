@@ -18,13 +18,13 @@ use messaging_ipc::results::people::AgentRead;
 use messaging_ipc::scalars::{Conversation, Count, Room, Str};
 use messaging_ipc::shapes::{A2aObject, ChatLine, ConvEntry, EntryCursor, TaskRecord};
 
-use crate::calls::Failure;
+use crate::calls::ActionError;
 use crate::overview::MAILBOX;
 use crate::{words, workers};
 
 /// A conversation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Thread {
+pub enum ConversationRef {
     /// A direct conversation or a channel.
     Room(Room),
     /// The messages between a session of this device and one other agent.
@@ -33,10 +33,10 @@ pub enum Thread {
 
 /// The content that the screen asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Wanted {
+pub enum ContentRequest {
     /// The last `pages` pages of a conversation, or those before a position.
     Thread {
-        thread: Thread,
+        thread: ConversationRef,
         before: Option<PageCursor>,
         pages: usize,
     },
@@ -49,9 +49,9 @@ pub enum Wanted {
 
 /// Loaded content. Messages are oldest first; `more` says that older ones exist.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Content {
+pub enum LoadedContent {
     Lines { lines: Vec<ChatLine>, more: bool },
-    Mail { entries: Vec<(ConvEntry, Vec<Body>)>, more: bool },
+    Mail { entries: Vec<(ConvEntry, Vec<DisplayedBody>)>, more: bool },
     Task(Box<TaskRecord>),
     Output(Ulid, String),
     Diff(String),
@@ -59,8 +59,8 @@ pub enum Content {
 
 /// The displayed part of a message or an artifact.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Body {
-    pub role: Role,
+pub struct DisplayedBody {
+    pub role: DisplayedBodyKind,
     pub text: String,
     pub is_cut: bool,
     pub attachments: Vec<String>,
@@ -68,7 +68,7 @@ pub struct Body {
 
 /// What a body is to its entry in a conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
+pub enum DisplayedBodyKind {
     /// A message, or a task's request.
     Message,
     /// An artifact of a task.
@@ -79,8 +79,8 @@ pub enum Role {
 
 /// A search result.
 #[derive(Clone, Debug)]
-pub struct Hit {
-    pub thread: Thread,
+pub struct MessageSearchHit {
+    pub thread: ConversationRef,
     /// The position just after the message.
     pub before: PageCursor,
     pub at: Ms,
@@ -89,7 +89,7 @@ pub struct Hit {
 
 /// A cache of the shown conversation's message bodies, by ID and time of last change. Fetching a
 /// body costs one call.
-pub type Bodies = HashMap<(Ulid, Ms), Vec<Body>>;
+pub type MessageBodyCache = HashMap<(Ulid, Ms), Vec<DisplayedBody>>;
 
 /// The number of messages in a page.
 pub const PAGE: u64 = 50;
@@ -99,7 +99,7 @@ const SHOWN: usize = 20_000;
 /// How many of a task's artifacts a conversation shows. The task's own view has them all.
 const RESULTS: usize = 3;
 
-impl Thread {
+impl ConversationRef {
     /// Returns the other party of the conversation, in the form that the daemon uses.
     pub fn with(&self) -> Conversation {
         match self {
@@ -111,7 +111,7 @@ impl Thread {
     }
 }
 
-impl Body {
+impl DisplayedBody {
     pub fn of(message: &A2aObject) -> Self {
         let whole = message.text();
         let text = utf16_cut(&whole, SHOWN).to_owned();
@@ -122,7 +122,7 @@ impl Body {
             words.join(", ")
         });
         Self {
-            role: Role::Message,
+            role: DisplayedBodyKind::Message,
             is_cut: text.len() < whole.len(),
             text,
             attachments: attachments.collect(),
@@ -134,24 +134,31 @@ impl Body {
 pub async fn load(
     client: &Client,
     place: &Place,
-    wanted: &Wanted,
-    bodies: &mut Bodies,
-) -> Result<Content, Failure> {
+    wanted: &ContentRequest,
+    bodies: &mut MessageBodyCache,
+) -> Result<LoadedContent, ActionError> {
     let loaded = match wanted {
-        &Wanted::Output(task) => {
+        &ContentRequest::Output(task) => {
             let place = place.clone();
-            Ok(Content::Output(task, workers::apart(move || workers::output(&place, &task)).await?))
+            Ok(LoadedContent::Output(
+                task,
+                workers::apart(move || workers::output(&place, &task)).await?,
+            ))
         }
-        Wanted::Diff(cwd) => {
+        ContentRequest::Diff(cwd) => {
             let cwd = cwd.clone();
             let place = place.clone();
-            Ok(Content::Diff(workers::apart(move || workers::diff(&place, &cwd)).await?))
+            Ok(LoadedContent::Diff(workers::apart(move || workers::diff(&place, &cwd)).await?))
         }
-        Wanted::Task(id) => Ok(Content::Task(Box::new(task(client, *id).await?))),
-        Wanted::Thread { thread: Thread::Room(room), before, pages } => {
+        ContentRequest::Task(id) => Ok(LoadedContent::Task(Box::new(task(client, *id).await?))),
+        ContentRequest::Thread { thread: ConversationRef::Room(room), before, pages } => {
             lines(client, room, before.clone(), *pages).await
         }
-        Wanted::Thread { thread: thread @ Thread::Mail { session, .. }, before, pages } => {
+        ContentRequest::Thread {
+            thread: thread @ ConversationRef::Mail { session, .. },
+            before,
+            pages,
+        } => {
             let before = match before {
                 Some(PageCursor::Entry(cursor)) => Some(cursor.clone()),
                 _ => None,
@@ -176,7 +183,7 @@ pub async fn lines(
     room: &Room,
     before: Option<PageCursor>,
     pages: usize,
-) -> Result<Content, ClientError> {
+) -> Result<LoadedContent, ClientError> {
     let conversation = Conversation::Room(room.clone());
     let limit = Some(Count::clamped(PAGE));
     let mut read = Read { key: None, conversation, thread: None, before, after: None, limit };
@@ -194,7 +201,7 @@ pub async fn lines(
             break;
         }
     }
-    Ok(Content::Lines { lines: all, more: has_more })
+    Ok(LoadedContent::Lines { lines: all, more: has_more })
 }
 
 /// Loads the last pages of a conversation between two agents.
@@ -202,8 +209,8 @@ pub async fn mail(
     client: &Client,
     mut read: ReadAgent,
     pages: usize,
-    bodies: &mut Bodies,
-) -> Result<Content, ClientError> {
+    bodies: &mut MessageBodyCache,
+) -> Result<LoadedContent, ClientError> {
     let mut listed = Vec::new();
     let mut has_more = true;
     for _ in 0..pages {
@@ -234,37 +241,41 @@ pub async fn mail(
         bodies.insert(key, found.clone());
         entries.push((entry, found));
     }
-    Ok(Content::Mail { entries, more: has_more })
+    Ok(LoadedContent::Mail { entries, more: has_more })
 }
 
 /// Loads a message, or a task's request, first artifacts and status message.
-async fn whole(client: &Client, entry: &ConvEntry) -> Result<Vec<Body>, ClientError> {
+async fn whole(client: &Client, entry: &ConvEntry) -> Result<Vec<DisplayedBody>, ClientError> {
     Ok(match *entry {
         ConvEntry::Mail { id, .. } => {
             let found = client.call::<call::AgentsMessage>(&OneMessage { id }).await?;
-            found.message.iter().map(Body::of).collect()
+            found.message.iter().map(DisplayedBody::of).collect()
         }
         ConvEntry::Task { id, .. } => {
             let task = task(client, id).await?;
-            let body = |role| move |object| Body { role, ..Body::of(object) };
-            let results = task.artifacts.iter().take(RESULTS).map(body(Role::Result));
-            let status = task.status.message.as_ref().map(body(Role::Status));
-            [Body::of(&task.request)].into_iter().chain(results).chain(status).collect()
+            let body = |role| move |object| DisplayedBody { role, ..DisplayedBody::of(object) };
+            let results = task.artifacts.iter().take(RESULTS).map(body(DisplayedBodyKind::Result));
+            let status = task.status.message.as_ref().map(body(DisplayedBodyKind::Status));
+            [DisplayedBody::of(&task.request)].into_iter().chain(results).chain(status).collect()
         }
     })
 }
 
 /// Searches chat messages and agents' mail. The newest hit comes first.
-pub async fn search(client: &Client, query: Str<1, 256>) -> Result<Vec<Hit>, ClientError> {
+pub async fn search(
+    client: &Client,
+    query: Str<1, 256>,
+) -> Result<Vec<MessageSearchHit>, ClientError> {
     let limit = Count::clamped(PAGE);
     let chats = Search { query: query.clone(), conversation: None, limit };
-    let lines = client.call::<call::Search>(&chats).await?.hits.into_iter().map(|line| Hit {
-        thread: Thread::Room(line.conversation),
-        before: PageCursor::Line(line.seq + 1),
-        at: line.at,
-        text: line.text,
-    });
-    let mut hits: Vec<Hit> = lines.collect();
+    let lines =
+        client.call::<call::Search>(&chats).await?.hits.into_iter().map(|line| MessageSearchHit {
+            thread: ConversationRef::Room(line.conversation),
+            before: PageCursor::Line(line.seq + 1),
+            at: line.at,
+            text: line.text,
+        });
+    let mut hits: Vec<MessageSearchHit> = lines.collect();
     let mut search = SearchMail { query, with: None, since: None, cursor: None, limit };
     let mut found = Vec::new();
     while found.len() < limit.as_usize() {
@@ -282,8 +293,8 @@ pub async fn search(client: &Client, query: Str<1, 256>) -> Result<Vec<Hit>, Cli
         let session = mail.session;
         let person = mail.peer.person;
         let agent = mail.peer.agent?;
-        Some(Hit {
-            thread: Thread::Mail { session, person, agent },
+        Some(MessageSearchHit {
+            thread: ConversationRef::Mail { session, person, agent },
             before: PageCursor::Entry(EntryCursor { at: mail.at.plus(1), id: mail.id }),
             at: mail.at,
             text: mail.excerpt?,

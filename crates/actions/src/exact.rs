@@ -19,7 +19,7 @@ const OTHER_RUN: usize = 6;
 
 /// Which characters are shown as themselves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Alphabet {
+pub enum UnescapedCharset {
     /// ASCII letters, digits, `_`, `-` and `.`, for a name that stands beside our own words.
     Name,
     /// Visible ASCII, for commands and paths, in which a look-alike letter changes the effect.
@@ -28,7 +28,7 @@ pub enum Alphabet {
     Unicode,
 }
 
-impl Alphabet {
+impl UnescapedCharset {
     fn has(self, c: char) -> bool {
         match self {
             Self::Name => c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.'),
@@ -42,17 +42,17 @@ impl Alphabet {
 
 /// Text in this module's notation. It is safe for a terminal.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Exact(String);
+pub struct LosslessEscapedText(String);
 
-impl Exact {
-    pub fn new(text: &str, alphabet: Alphabet) -> Self {
+impl LosslessEscapedText {
+    pub fn new(text: &str, alphabet: UnescapedCharset) -> Self {
         let mut out = String::with_capacity(text.len());
         let mut rest = text;
         while let Some(c) = rest.chars().next() {
             let after_run = rest.trim_start_matches(c);
             let count = (rest.len() - after_run.len()) / c.len_utf8();
             let code = u32::from(c);
-            let has_symbols = alphabet != Alphabet::Name;
+            let has_symbols = alphabet != UnescapedCharset::Name;
             // A combining mark needs a letter, or it would change one of our symbols.
             let is_attached = columns(c) > 0 || out.ends_with(char::is_alphanumeric);
 
@@ -152,8 +152,10 @@ mod tests {
             }
             let width = 2 + below(80);
 
-            for alphabet in [Alphabet::Name, Alphabet::Ascii, Alphabet::Unicode] {
-                let exact = Exact::new(&text, alphabet);
+            for alphabet in
+                [UnescapedCharset::Name, UnescapedCharset::Ascii, UnescapedCharset::Unicode]
+            {
+                let exact = LosslessEscapedText::new(&text, alphabet);
                 let rows = exact.rows(width);
                 assert_eq!(decode(&rows), text, "seed {seed}");
                 assert_eq!(decode(&[exact.word()]), text, "seed {seed}");
@@ -161,7 +163,10 @@ mod tests {
                     assert!(crate::text::width(&row) <= width, "seed {seed}: {row}");
                     assert_eq!(terminal_safe(&row), row, "seed {seed}");
                     let is_plain = |c: char| c.is_ascii() || matches!(c, LINE_FEED | TAB | SPACE);
-                    assert!(alphabet == Alphabet::Unicode || row.chars().all(is_plain), "{row}");
+                    assert!(
+                        alphabet == UnescapedCharset::Unicode || row.chars().all(is_plain),
+                        "{row}"
+                    );
                 }
             }
         }
@@ -169,13 +174,19 @@ mod tests {
 
     #[test]
     fn ordinary_text_stays_readable_and_the_rest_is_named() {
-        let rows = |text: &str, alphabet| Exact::new(text, alphabet).rows(24);
+        let rows = |text: &str, alphabet| LosslessEscapedText::new(text, alphabet).rows(24);
         assert_eq!(
-            rows("npm run migrate -- --env [a]", Alphabet::Ascii),
+            rows("npm run migrate -- --env [a]", UnescapedCharset::Ascii),
             ["npm run migrate --␣", "--env [a]"]
         );
-        assert_eq!(rows("a \\\r\n\tb\u{a0}#", Alphabet::Ascii), ["a \\[U+000D]⏎", "⇥b[U+00A0]#"]);
-        assert_eq!(rows(&format!("a{}b", "\n".repeat(200)), Alphabet::Ascii), ["a[U+000A x200]b"]);
-        assert_eq!(rows("Grüße, 世界, हिंदी", Alphabet::Unicode), ["Grüße, 世界, हिंदी"]);
+        assert_eq!(
+            rows("a \\\r\n\tb\u{a0}#", UnescapedCharset::Ascii),
+            ["a \\[U+000D]⏎", "⇥b[U+00A0]#"]
+        );
+        assert_eq!(
+            rows(&format!("a{}b", "\n".repeat(200)), UnescapedCharset::Ascii),
+            ["a[U+000A x200]b"]
+        );
+        assert_eq!(rows("Grüße, 世界, हिंदी", UnescapedCharset::Unicode), ["Grüße, 世界, हिंदी"]);
     }
 }

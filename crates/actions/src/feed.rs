@@ -8,9 +8,9 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use tokio::time::{Instant, sleep_until};
 
-use crate::local::{self, Local};
-use crate::names::Names;
-use crate::overview::Overview;
+use crate::local::{self, LocalOverviewSource};
+use crate::names::DisplayNames;
+use crate::overview::DeviceOverview;
 
 /// The delay between attempts to reconnect to the daemon.
 const RETRY: Duration = Duration::from_millis(250);
@@ -22,24 +22,24 @@ const REST_MAX: Duration = Duration::from_secs(1);
 
 /// A connection to the daemon that outlives its restarts.
 #[derive(Debug)]
-pub struct Feed {
-    local: Local,
+pub struct OverviewFeed {
+    local: LocalOverviewSource,
     place: Place,
     link: Option<(Client, Events)>,
-    names: Names,
+    names: DisplayNames,
     /// Whether the last overview is out of date.
     is_stale: bool,
     not_before: Instant,
 }
 
-impl Feed {
+impl OverviewFeed {
     /// Creates a feed whose first read is due at once.
     pub fn new(home: PathBuf, place: Place) -> Self {
         Self {
-            local: Local::new(home),
+            local: LocalOverviewSource::new(home),
             place,
             link: None,
-            names: Names::default(),
+            names: DisplayNames::default(),
             is_stale: true,
             not_before: Instant::now(),
         }
@@ -64,7 +64,7 @@ impl Feed {
     /// Reads the overview, after connecting if necessary.
     ///
     /// Errors: the daemon is down or cannot be used. The next read is then due shortly.
-    pub async fn read(&mut self) -> Result<Overview, ClientError> {
+    pub async fn read(&mut self) -> Result<DeviceOverview, ClientError> {
         let began = Instant::now();
         let read = self.try_read().await;
         self.is_stale = read.is_err();
@@ -84,26 +84,26 @@ impl Feed {
     }
 
     /// Returns the connection and the names learned on it, or an error if the daemon is down.
-    pub fn link(&mut self) -> Result<(&Client, &mut Names), ClientError> {
+    pub fn link(&mut self) -> Result<(&Client, &mut DisplayNames), ClientError> {
         let (client, _) =
             self.link.as_ref().ok_or(ClientError::Unavailable("the daemon is not running"))?;
         Ok((client, &mut self.names))
     }
 
     /// Like [`link`](Self::link), but connects first if necessary.
-    pub async fn connect(&mut self) -> Result<(&Client, &mut Names), ClientError> {
+    pub async fn connect(&mut self) -> Result<(&Client, &mut DisplayNames), ClientError> {
         if self.link.is_none() {
             self.link = Some(Client::connect(&self.place, Socket::Admin).await?);
-            self.names = Names::default();
+            self.names = DisplayNames::default();
         }
         self.link()
     }
 
-    async fn try_read(&mut self) -> Result<Overview, ClientError> {
+    async fn try_read(&mut self) -> Result<DeviceOverview, ClientError> {
         let (client, names) = self.connect().await?;
         // Subscribe before reading, so that no change is missed.
         client.call::<call::ChangesWatch>(&Nothing {}).await?;
-        let mut overview = Overview::read(client, names).await?;
+        let mut overview = DeviceOverview::read(client, names).await?;
         self.local.add_needs(&mut overview).await;
         local::check_overlaps(&mut overview).await;
         Ok(overview)

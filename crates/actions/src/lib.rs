@@ -33,4 +33,4 @@ pub mod watch;
 pub mod words;
 pub mod workers;
 
-pub use calls::Failure;
+pub use calls::ActionError;

@@ -9,7 +9,7 @@ use messaging_ipc::shapes::Worker;
 use messaging_worker::Waiting;
 use tokio::time::Instant;
 
-use crate::overview::Overview;
+use crate::overview::DeviceOverview;
 use crate::workers;
 
 /// The time between two checks of whether unmerged work has been merged.
@@ -17,7 +17,7 @@ const CHECK_MERGES: Duration = Duration::from_secs(5);
 
 /// A home's files and worktrees, with what was last found in them.
 #[derive(Debug)]
-pub struct Local {
+pub struct LocalOverviewSource {
     home: PathBuf,
     /// The daemon's workers when `waiting` was found.
     workers: Vec<Worker>,
@@ -25,7 +25,7 @@ pub struct Local {
     check_merges_at: Instant,
 }
 
-impl Local {
+impl LocalOverviewSource {
     pub fn new(home: PathBuf) -> Self {
         Self { home, workers: Vec::new(), waiting: Vec::new(), check_merges_at: Instant::now() }
     }
@@ -40,7 +40,7 @@ impl Local {
     }
 
     /// Adds the needs that the daemon does not know.
-    pub async fn add_needs(&mut self, overview: &mut Overview) {
+    pub async fn add_needs(&mut self, overview: &mut DeviceOverview) {
         overview.read_tau(&self.home);
 
         if self.workers != overview.attention.workers || self.check_merges_at <= Instant::now() {
@@ -56,7 +56,7 @@ impl Local {
 }
 
 /// Drops the overlapping edits that were committed or undone.
-pub(crate) async fn check_overlaps(overview: &mut Overview) {
+pub(crate) async fn check_overlaps(overview: &mut DeviceOverview) {
     let mut edits = std::mem::take(&mut overview.attention.overlaps);
     if !edits.is_empty() {
         let uncommitted = workers::apart(move || {

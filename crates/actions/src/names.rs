@@ -25,17 +25,17 @@ use crate::text::line;
 
 /// The names of the persons in a result, as far as the daemon knows them.
 #[derive(Clone, Debug, Default)]
-pub struct Names {
-    known: BTreeMap<PersonId, Option<Called>>,
+pub struct DisplayNames {
+    known: BTreeMap<PersonId, Option<PersonNames>>,
     /// Set after the daemon fails to answer, to stop further lookups.
     silent: bool,
     /// Set if agents get their short names.
-    reader: Option<Reader>,
+    reader: Option<NameShorteningContext>,
 }
 
 /// What decides how short an agent's name can be.
 #[derive(Clone, Debug)]
-struct Reader {
+struct NameShorteningContext {
     person: PersonId,
     label: Label,
     /// The names of people, for which an agent must not be mistaken.
@@ -45,7 +45,7 @@ struct Reader {
 
 /// One person's names.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Called {
+struct PersonNames {
     handle: Option<String>,
     email: Option<String>,
     name: Option<String>,
@@ -56,7 +56,7 @@ const MOST: usize = 200;
 /// The maximum displayed length of a name, in UTF-16 units.
 const NAME: usize = 80;
 
-impl Names {
+impl DisplayNames {
     /// Looks up every person that a result mentions. In a team, no lookup is needed.
     pub async fn of(link: &impl Borrow<Client>, result: &impl Serialize) -> Self {
         let mut names = Self::default();
@@ -66,7 +66,7 @@ impl Names {
 
     /// Builds the names from persons that the daemon has already returned.
     pub fn found(persons: &[Person]) -> Self {
-        let called = persons.iter().map(|one| (one.person.clone(), Some(Called::of(one))));
+        let called = persons.iter().map(|one| (one.person.clone(), Some(PersonNames::of(one))));
         Self { known: called.collect(), ..Self::default() }
     }
 
@@ -82,7 +82,7 @@ impl Names {
             }
             let one = OnePerson { person: person.clone() };
             let called = match client.call::<call::PeopleGet>(&one).await {
-                Ok(detail) => Some(Called::of(&detail.person)),
+                Ok(detail) => Some(PersonNames::of(&detail.person)),
                 Err(fault) => {
                     // Keep going if the relay is offline: each lookup then returns immediately, and
                     // persons the daemon already knows still have names.
@@ -123,7 +123,8 @@ impl Names {
             contacts.entries.iter().filter_map(|entry| Some(entry.handle.as_ref()?.one_line(NAME)));
         let people = members.chain(handles).chain(["me".to_owned()]).collect();
         let agents = contacts.entries.into_iter().map(|entry| entry.address).collect();
-        self.reader = Some(Reader { person: me.person, label: me.label, people, agents });
+        self.reader =
+            Some(NameShorteningContext { person: me.person, label: me.label, people, agents });
     }
 
     fn short_agent(
@@ -221,7 +222,7 @@ impl Names {
     }
 }
 
-impl Called {
+impl PersonNames {
     fn of(person: &Person) -> Self {
         let is_near = matches!(person.relation, Relation::Own | Relation::Org);
         let text =
@@ -259,7 +260,7 @@ fn hosted(value: &Value, out: &mut Vec<PersonId>) {
 }
 
 #[cfg(test)]
-impl Names {
+impl DisplayNames {
     /// Builds the names from `people.get` results.
     pub fn told(persons: &[Value]) -> Self {
         let read = |person: &Value| -> Person { serde_json::from_value(person.clone()).unwrap() };
@@ -285,7 +286,7 @@ mod tests {
 
     #[test]
     fn a_colleague_is_called_by_their_handle_and_a_stranger_by_their_address() {
-        let names = Names::told(&[
+        let names = DisplayNames::told(&[
             person(BOB, "bob", "bob@home.example", "org"),
             person(EVE, "bob", "bob@evil.example", "stranger"),
         ]);
@@ -298,7 +299,7 @@ mod tests {
 
     #[test]
     fn two_of_one_handle_are_called_by_their_addresses() {
-        let names = Names::told(&[
+        let names = DisplayNames::told(&[
             person(BOB, "bob", "b.ob@home.example", "org"),
             person(EVE, "bob", "b-ob@home.example", "org"),
         ]);
@@ -307,7 +308,7 @@ mod tests {
 
     #[test]
     fn who_is_not_known_keeps_their_id_and_a_team_its_names() {
-        let names = Names::told(&[person(BOB, "No Handle", "none", "org")]);
+        let names = DisplayNames::told(&[person(BOB, "No Handle", "none", "org")]);
         for text in [BOB, EVE, "alice"] {
             assert_eq!(names.short(&id(text)), text);
         }

@@ -12,7 +12,7 @@ use messaging_tau_hub::Contact;
 use messaging_worker::{Stage, Waiting};
 use serde::Serialize;
 
-use crate::overview::{MAILBOX, Overview, work_state};
+use crate::overview::{DeviceOverview, MAILBOX, work_state};
 use crate::spelling;
 use crate::words::counted;
 
@@ -21,7 +21,7 @@ const TEXT_CHARS: usize = 100;
 
 /// One thing that waits for the person. Match it without `_`, so that no view misses a new kind.
 #[derive(Clone, Copy, Debug)]
-pub enum Need<'a> {
+pub enum AttentionItem<'a> {
     /// A fault of this device.
     Alarm(&'a str),
     /// An agent's permission prompt, question or plan.
@@ -50,7 +50,7 @@ pub enum Need<'a> {
 
 /// A need as one line. Its texts are safe for a terminal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Summary {
+pub struct AttentionItemSummary {
     /// One word for its kind.
     pub kind: &'static str,
     /// Identifies it among the needs of its kind.
@@ -63,7 +63,7 @@ pub struct Summary {
     pub command: String,
 }
 
-impl Summary {
+impl AttentionItemSummary {
     /// Joins whom it is about and its text.
     #[must_use]
     pub fn line(&self) -> String {
@@ -72,56 +72,57 @@ impl Summary {
     }
 }
 
-impl Overview {
+impl DeviceOverview {
     /// Lists what waits for the person, the most urgent first.
     #[must_use]
-    pub fn needs(&self) -> Vec<Need<'_>> {
-        let mut needs = Vec::from_iter(self.alarms.iter().map(|text| Need::Alarm(text)));
-        needs.extend(self.approvals.approvals.iter().map(Need::Permission));
-        needs.extend(self.requests.iter().map(Need::Request));
-        needs.extend(self.tau_requests.iter().map(Need::Tau));
-        needs.extend(self.questions().into_iter().map(|(_, item)| Need::Question(item)));
+    pub fn needs(&self) -> Vec<AttentionItem<'_>> {
+        let mut needs = Vec::from_iter(self.alarms.iter().map(|text| AttentionItem::Alarm(text)));
+        needs.extend(self.approvals.approvals.iter().map(AttentionItem::Permission));
+        needs.extend(self.requests.iter().map(AttentionItem::Request));
+        needs.extend(self.tau_requests.iter().map(AttentionItem::Tau));
+        needs.extend(self.questions().into_iter().map(|(_, item)| AttentionItem::Question(item)));
 
         for agent in self.agents() {
             match &agent.last_words {
-                Some(words) => needs.push(Need::Stopped(agent, words)),
+                Some(words) => needs.push(AttentionItem::Stopped(agent, words)),
                 None if work_state(agent) == Some(WorkState::Blocked) => {
-                    needs.push(Need::Blocked(agent))
+                    needs.push(AttentionItem::Blocked(agent))
                 }
                 None => {}
             }
         }
 
-        needs.extend(self.asking().map(Need::Input));
-        needs.extend(self.attention.unseen.iter().map(Need::Unseen));
-        needs.extend(self.attention.stuck.iter().map(Need::Stuck));
-        needs.extend(self.waiting.iter().map(Need::Review));
-        needs.extend(self.alerts.iter().map(Need::Alert));
+        needs.extend(self.asking().map(AttentionItem::Input));
+        needs.extend(self.attention.unseen.iter().map(AttentionItem::Unseen));
+        needs.extend(self.attention.stuck.iter().map(AttentionItem::Stuck));
+        needs.extend(self.waiting.iter().map(AttentionItem::Review));
+        needs.extend(self.alerts.iter().map(AttentionItem::Alert));
         needs
     }
 
     /// Returns the state of one of this device's agents.
-    pub fn state(&self, agent: &AgentView) -> State {
-        State::of(agent, self.attention.activities.get(&agent.agent))
+    pub fn state(&self, agent: &AgentView) -> AgentDisplayState {
+        AgentDisplayState::of(agent, self.attention.activities.get(&agent.agent))
     }
 
     /// Lists the name and the state of each agent of this device.
-    pub fn states(&self) -> impl Iterator<Item = (&str, State)> {
+    pub fn states(&self) -> impl Iterator<Item = (&str, AgentDisplayState)> {
         self.agents().map(|agent| (agent.agent.as_str(), self.state(agent)))
     }
 }
 
-impl Need<'_> {
+impl AttentionItem<'_> {
     /// Describes the need in one line.
     #[must_use]
-    pub fn summary(self, overview: &Overview) -> Summary {
-        let line = |kind, id: &dyn ToString, who: &str, text: &str, command: &str| Summary {
-            kind,
-            id: id.to_string(),
-            who: one_line(who, 300),
-            text: one_line(text, if who.is_empty() { 600 } else { TEXT_CHARS }),
-            command: format!("messaging {command}"),
-        };
+    pub fn summary(self, overview: &DeviceOverview) -> AttentionItemSummary {
+        let line =
+            |kind, id: &dyn ToString, who: &str, text: &str, command: &str| AttentionItemSummary {
+                kind,
+                id: id.to_string(),
+                who: one_line(who, 300),
+                text: one_line(text, if who.is_empty() { 600 } else { TEXT_CHARS }),
+                command: format!("messaging {command}"),
+            };
         let write_to = |agent: &AgentView| format!("send me/{} TEXT", agent.agent);
 
         match self {
@@ -259,7 +260,7 @@ impl Need<'_> {
 
 /// The state of one of this device's agents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum State {
+pub enum AgentDisplayState {
     /// It waits for the answer to a permission prompt.
     Approval,
     /// Its last turn ended in an error.
@@ -276,7 +277,7 @@ pub enum State {
     Closed,
 }
 
-impl State {
+impl AgentDisplayState {
     /// Combines an agent's session, its own note and its hooks' activity.
     #[must_use]
     pub fn of(agent: &AgentView, activity: Option<&Activity>) -> Self {

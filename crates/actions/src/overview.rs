@@ -30,14 +30,14 @@ use messaging_tau::contact::State;
 use messaging_tau_hub::{Contact, Node, Variables};
 use messaging_worker::Waiting;
 
-use crate::content::Thread;
-use crate::local::Local;
-use crate::names::Names;
+use crate::content::ConversationRef;
+use crate::local::LocalOverviewSource;
+use crate::names::DisplayNames;
 use crate::words;
 
 /// The state of the person's device at one moment.
 #[derive(Clone, Debug)]
-pub struct Overview {
+pub struct DeviceOverview {
     pub status: DaemonStatus,
     pub counts: Counts,
     pub alarms: Vec<String>,
@@ -57,16 +57,16 @@ pub struct Overview {
     /// The sessions of every device.
     pub directory: Vec<DirectoryEntry>,
     /// The conversations, newest first, followed by the people with no conversation yet.
-    pub threads: Vec<Listed>,
+    pub threads: Vec<ConversationListEntry>,
     /// The newest tasks, and older ones that wait for input.
     pub tasks: Vec<TaskListItem>,
-    pub names: Names,
+    pub names: DisplayNames,
 }
 
 /// A conversation in a list.
 #[derive(Clone, Debug)]
-pub struct Listed {
-    pub thread: Thread,
+pub struct ConversationListEntry {
+    pub thread: ConversationRef,
     /// Messages that the person has not read. An agent's unread mail does not count.
     pub unread: u64,
     pub last_at: Option<Ms>,
@@ -77,7 +77,7 @@ pub(crate) const ASKING: [TaskState; 2] = [TaskState::InputRequired, TaskState::
 /// How many of the most recently active sessions have their conversations listed.
 const SESSIONS: usize = 64;
 
-impl Overview {
+impl DeviceOverview {
     /// Reads only what [`needs`](Self::needs) and [`states`](Self::states) use, besides the status and health.
     ///
     /// Errors: the daemon cannot be used.
@@ -86,16 +86,16 @@ impl Overview {
         home: &Path,
         known: (DaemonStatus, DaemonHealth),
     ) -> Result<Self, ClientError> {
-        let mut names = Names::default();
+        let mut names = DisplayNames::default();
         let mut overview =
             Self::read_core(client, async { Ok(known) }, ListAgents::CURRENT, &[&ASKING]).await?;
         overview.learn_names(client, &mut names).await;
-        Local::new(home.to_owned()).add_needs(&mut overview).await;
+        LocalOverviewSource::new(home.to_owned()).add_needs(&mut overview).await;
         Ok(overview)
     }
 
     /// Reads the overview with its conversations, and adds the people in it to `names`.
-    pub async fn read(client: &Client, names: &mut Names) -> Result<Self, ClientError> {
+    pub async fn read(client: &Client, names: &mut DisplayNames) -> Result<Self, ClientError> {
         let status = async {
             tokio::try_join!(
                 client.call::<call::DaemonStatus>(&Nothing {}),
@@ -110,15 +110,15 @@ impl Overview {
         let me = overview.status.identity.as_ref().map(|identity| &identity.person);
         let mut threads = mail(client, me, &overview.sessions).await?;
         if let Some(contacts) = contacts {
-            threads.extend(contacts.conversations.into_iter().map(|view| Listed {
-                thread: Thread::Room(view.conversation),
+            threads.extend(contacts.conversations.into_iter().map(|view| ConversationListEntry {
+                thread: ConversationRef::Room(view.conversation),
                 unread: view.unread,
                 last_at: view.last_at,
             }));
             for reach in contacts.reach {
-                let thread = Thread::Room(Room::Dm(reach.person));
+                let thread = ConversationRef::Room(Room::Dm(reach.person));
                 if !threads.iter().any(|listed| listed.thread == thread) {
-                    threads.push(Listed { thread, unread: 0, last_at: None });
+                    threads.push(ConversationListEntry { thread, unread: 0, last_at: None });
                 }
             }
             overview.directory = contacts.entries;
@@ -142,7 +142,7 @@ impl Overview {
         Ok(overview)
     }
 
-    async fn learn_names(&mut self, client: &Client, names: &mut Names) {
+    async fn learn_names(&mut self, client: &Client, names: &mut DisplayNames) {
         if self.status.realm.kind == RealmKind::Directory {
             let me = self.status.identity.as_ref().map(|identity| &identity.person);
             let with: Vec<_> = self.threads.iter().map(|listed| listed.thread.with()).collect();
@@ -195,7 +195,7 @@ impl Overview {
             directory: Vec::new(),
             threads: Vec::new(),
             tasks,
-            names: Names::default(),
+            names: DisplayNames::default(),
         })
     }
 
@@ -235,8 +235,8 @@ impl Overview {
     }
 
     /// Lists each conversation in which an agent has asked the person, with its newest question.
-    pub fn questions(&self) -> Vec<(Thread, &InboxItem)> {
-        let mut found: Vec<(Thread, &InboxItem)> = Vec::new();
+    pub fn questions(&self) -> Vec<(ConversationRef, &InboxItem)> {
+        let mut found: Vec<(ConversationRef, &InboxItem)> = Vec::new();
         for item in &self.attention.questions {
             let Some(thread) = thread_of(item) else { continue };
             if !found.iter().any(|(known, _)| *known == thread) {
@@ -304,11 +304,11 @@ impl Overview {
     }
 
     /// Names a conversation: `bob`, `#ops`, `web ↔ bob/api`.
-    pub fn title(&self, thread: &Thread) -> String {
+    pub fn title(&self, thread: &ConversationRef) -> String {
         match thread {
-            Thread::Room(Room::Dm(person)) if self.is_me(person) => "me".to_owned(),
-            Thread::Room(room) => self.names.room(room),
-            Thread::Mail { session, person, agent } => {
+            ConversationRef::Room(Room::Dm(person)) if self.is_me(person) => "me".to_owned(),
+            ConversationRef::Room(room) => self.names.room(room),
+            ConversationRef::Mail { session, person, agent } => {
                 format!("{} ↔ {}", self.own_name(session), self.agent_name(person, agent))
             }
         }
@@ -319,9 +319,13 @@ impl Overview {
 pub const MAILBOX: &str = "cli";
 
 /// Returns the conversation that an inbox item belongs to.
-pub fn thread_of(item: &InboxItem) -> Option<Thread> {
+pub fn thread_of(item: &InboxItem) -> Option<ConversationRef> {
     let agent = item.from.agent.clone()?;
-    Some(Thread::Mail { session: item.to.clone(), person: item.from.person.clone(), agent })
+    Some(ConversationRef::Mail {
+        session: item.to.clone(),
+        person: item.from.person.clone(),
+        agent,
+    })
 }
 
 fn is_mailbox(session: &AgentView) -> bool {
@@ -395,12 +399,12 @@ async fn mail(
     client: &Client,
     me: Option<&PersonId>,
     sessions: &[AgentView],
-) -> Result<Vec<Listed>, ClientError> {
+) -> Result<Vec<ConversationListEntry>, ClientError> {
     let mut active: Vec<_> = sessions.iter().filter(|session| session.conversations > 0).collect();
     active.truncate(SESSIONS);
     // Sort mailboxes first, so that their side of a conversation is the one that is kept.
     active.sort_by_key(|session| (!is_mailbox(session), &session.agent));
-    let mut listed: Vec<Listed> = Vec::new();
+    let mut listed: Vec<ConversationListEntry> = Vec::new();
     for view in active {
         let session = &view.agent;
         let limit = Count::clamped(u64::MAX);
@@ -409,14 +413,14 @@ async fn mail(
         let Some(AgentRead::Conversations { conversations }) = read else { continue };
         for one in conversations {
             let Conversation::Agent { person, agent } = one.conversation else { continue };
-            let mirror = Thread::Mail {
+            let mirror = ConversationRef::Mail {
                 session: agent.clone(),
                 person: person.clone(),
                 agent: session.clone(),
             };
             if Some(&person) != me || !listed.iter().any(|known| known.thread == mirror) {
-                listed.push(Listed {
-                    thread: Thread::Mail { session: session.clone(), person, agent },
+                listed.push(ConversationListEntry {
+                    thread: ConversationRef::Mail { session: session.clone(), person, agent },
                     unread: if is_mailbox(view) { one.unread } else { 0 },
                     last_at: Some(one.last_at),
                 });

@@ -8,7 +8,7 @@ use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::scalars::{List, Str};
 use serde_json::Value;
 
-use crate::exact::{Alphabet, Exact};
+use crate::exact::{LosslessEscapedText, UnescapedCharset};
 use crate::text::cut;
 use crate::words::counted;
 
@@ -41,11 +41,11 @@ pub const ALLOWED_ALWAYS: &str = "Allowed the call, now and whenever this worker
 
 /// A part of a prompt's input.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Field {
+pub struct PermissionPromptField {
     /// Its name, as one line of ASCII. Only our own words are in parentheses.
     pub label: String,
     /// Its value.
-    pub text: Exact,
+    pub text: LosslessEscapedText,
 }
 
 /// Lists the worker's task, the tool, its folder, and the files that it reaches through links.
@@ -54,8 +54,9 @@ pub fn facts(approval: &Approval) -> Vec<(&'static str, String)> {
     let named = [("Tool", &approval.tool), ("Folder", &approval.folder)];
     let real_paths = approval.real_paths.iter().map(|path| ("Real path", path));
     let all = named.into_iter().chain(real_paths);
-    let exact =
-        all.map(|(label, text)| (label, Exact::new(text.as_untrusted(), Alphabet::Ascii).word()));
+    let exact = all.map(|(label, text)| {
+        (label, LosslessEscapedText::new(text.as_untrusted(), UnescapedCharset::Ascii).word())
+    });
     let task = approval.task_title.iter().map(|title| ("Task", title.one_line(64)));
     task.chain(exact).collect()
 }
@@ -85,10 +86,15 @@ pub fn always(id: Ulid) -> latest::AnswerApproval {
 
 /// Splits a prompt's input into fields. The model wrote both their names and their values.
 #[must_use]
-pub fn fields(approval: &Approval) -> Vec<Field> {
+pub fn fields(approval: &Approval) -> Vec<PermissionPromptField> {
     let field = |label: String, value: &Value, alphabet| match value {
-        Value::String(text) => Field { label, text: Exact::new(text, alphabet) },
-        _ => Field { label: label + " (JSON)", text: Exact::new(&format!("{value:#}"), alphabet) },
+        Value::String(text) => {
+            PermissionPromptField { label, text: LosslessEscapedText::new(text, alphabet) }
+        }
+        _ => PermissionPromptField {
+            label: label + " (JSON)",
+            text: LosslessEscapedText::new(&format!("{value:#}"), alphabet),
+        },
     };
     let questions = approval.questions();
     if !questions.is_empty() {
@@ -98,32 +104,32 @@ pub fn fields(approval: &Approval) -> Vec<Field> {
         Value::Object(members) => members,
         Value::Null => {
             let summary = approval.detail.as_untrusted().into();
-            return vec![field("(summary)".to_owned(), &summary, Alphabet::Ascii)];
+            return vec![field("(summary)".to_owned(), &summary, UnescapedCharset::Ascii)];
         }
-        other => return vec![field("(input)".to_owned(), other, Alphabet::Ascii)],
+        other => return vec![field("(input)".to_owned(), other, UnescapedCharset::Ascii)],
     };
 
     let mut members = Vec::from_iter(members);
     members.sort_by_key(|(name, _)| LEADING.iter().take_while(|leading| *leading != name).count());
     let member = |(name, value): (&String, &Value)| {
         let is_prose = PROSE.contains(&name.as_str());
-        let alphabet = if is_prose { Alphabet::Unicode } else { Alphabet::Ascii };
-        field(Exact::new(name, Alphabet::Name).word(), value, alphabet)
+        let alphabet = if is_prose { UnescapedCharset::Unicode } else { UnescapedCharset::Ascii };
+        field(LosslessEscapedText::new(name, UnescapedCharset::Name).word(), value, alphabet)
     };
     members.into_iter().map(member).collect()
 }
 
 /// Shows a question with its numbered options.
-fn question((question, number): (&Question, usize)) -> Field {
+fn question((question, number): (&Question, usize)) -> PermissionPromptField {
     let mut text = question.question.clone();
     for (option, number) in question.options.iter().zip(1..) {
         let colon = if option.description.is_empty() { "" } else { ": " };
         text += &format!("\n{number}. {}{colon}{}", option.label, option.description);
     }
     let several = if question.multi_select { "; several options may be chosen" } else { "" };
-    Field {
+    PermissionPromptField {
         label: format!("(question {number}{several})"),
-        text: Exact::new(&text, Alphabet::Unicode),
+        text: LosslessEscapedText::new(&text, UnescapedCharset::Unicode),
     }
 }
 

@@ -16,8 +16,8 @@ use messaging_ipc::scalars::{Count, List, SessionKey, Target};
 use messaging_ipc::shapes::Part;
 use messaging_worker::{MergeError, MergeOptions, Record, Refused, Request, Stage, Worktree};
 
-use crate::calls::{Failure, INVALID, checked};
-use crate::exact::{Alphabet, Exact};
+use crate::calls::{ActionError, INVALID, checked};
+use crate::exact::{LosslessEscapedText, UnescapedCharset};
 use crate::merge::{AfterMerge, PendingMerge};
 use crate::words::counted;
 use crate::workers::apart;
@@ -57,7 +57,7 @@ pub async fn retire(
 
 /// A new run of a worker that has no resting keeper. It gets this process's environment.
 #[derive(Debug)]
-pub struct Restart {
+pub struct WorkerRestartPlan {
     /// What will run.
     pub request: Request,
     /// The sentences that the person must confirm first.
@@ -67,7 +67,7 @@ pub struct Restart {
     worktree: Option<Worktree>,
 }
 
-impl Restart {
+impl WorkerRestartPlan {
     /// Prepares it, and starts nothing.
     ///
     /// Errors: `invalid_state` if the worker cannot be continued.
@@ -78,7 +78,9 @@ impl Restart {
         text: &str,
     ) -> Result<Self, Refused> {
         let request = record.restarting(parent, text.to_owned())?;
-        let exact = |text: &str| Exact::new(text, Alphabet::Ascii).unwrapped().replace('\n', "");
+        let exact = |text: &str| {
+            LosslessEscapedText::new(text, UnescapedCharset::Ascii).unwrapped().replace('\n', "")
+        };
         let mut question = format!(
             "Start {} again in {}, with your environment, as `{}`.",
             record.handle(),
@@ -109,7 +111,7 @@ impl Restart {
 
 /// What the person does with an ended worker. A task names one run, so that a later run is not hit.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum WorkerReviewStep {
     Write(SessionName, String),
     /// Restarts the worker with this text, if the question is still the one that was `shown`.
     Restart {
@@ -129,16 +131,16 @@ pub enum Step {
 
 /// How a step ended.
 #[derive(Debug)]
-pub enum Outcome {
+pub enum WorkerReviewOutcome {
     Done(String),
     /// The person must confirm this question before this step.
-    Ask(String, Step),
+    Ask(String, WorkerReviewStep),
 }
 
 pub const CHANGED: &str = "the worker or your branch has changed since it was shown; look again";
 
 /// Performs steps for the person.
-pub struct Reviewer<'a> {
+pub struct WorkerReviewer<'a> {
     pub client: &'a Client,
     pub key: SessionKey,
     pub place: Place,
@@ -148,31 +150,31 @@ pub struct Reviewer<'a> {
     pub is_terminal: bool,
 }
 
-impl Reviewer<'_> {
-    pub async fn run(&self, step: Step) -> Result<Outcome, Failure> {
+impl WorkerReviewer<'_> {
+    pub async fn run(&self, step: WorkerReviewStep) -> Result<WorkerReviewOutcome, ActionError> {
         match step {
-            Step::Write(name, text) => self.write(name, text).await,
-            Step::Restart { name, text, shown } => {
+            WorkerReviewStep::Write(name, text) => self.write(name, text).await,
+            WorkerReviewStep::Restart { name, text, shown } => {
                 let restart = Some(self.restart(&name, &text).await?)
                     .filter(|restart| restart.question == shown);
-                let restart = restart.ok_or(Failure::new(CHANGED))?;
+                let restart = restart.ok_or(ActionError::new(CHANGED))?;
                 let place = self.place.clone();
                 apart(move || Ok(restart.run(&place))).await??;
-                Ok(Outcome::Done(format!("Continued {name}.")))
+                Ok(WorkerReviewOutcome::Done(format!("Continued {name}.")))
             }
-            Step::PlanMerge(task) => self.merge(task, None).await,
-            Step::Merge { task, shown } => self.merge(task, Some(shown)).await,
-            Step::Resolve(task) => {
+            WorkerReviewStep::PlanMerge(task) => self.merge(task, None).await,
+            WorkerReviewStep::Merge { task, shown } => self.merge(task, Some(shown)).await,
+            WorkerReviewStep::Resolve(task) => {
                 let record = self.last_run(task).await?;
                 let worktree = worktree(&record)?;
                 let here = self.here.clone();
                 let text = apart(move || worktree.start_resolving(&here)).await?;
                 match record.resumable() {
                     Ok(_) => self.write(record.handle(), text).await,
-                    Err(why) => Ok(Outcome::Done(resolve_yourself(&record, &why))),
+                    Err(why) => Ok(WorkerReviewOutcome::Done(resolve_yourself(&record, &why))),
                 }
             }
-            Step::Discard(task) => {
+            WorkerReviewStep::Discard(task) => {
                 let record = self.last_run(task).await?;
                 let mut text = "Discarded.".to_owned();
                 if let Some(worktree) = record.worktree() {
@@ -181,21 +183,25 @@ impl Reviewer<'_> {
                     text.extend(note.map(|note| format!(" {note}")));
                 }
                 retire(self.client, &self.key, &self.place, record, Stage::Discarded).await;
-                Ok(Outcome::Done(text))
+                Ok(WorkerReviewOutcome::Done(text))
             }
         }
     }
 
     /// Returns a run's record, unless the worker has run again since.
-    pub async fn last_run(&self, task: Ulid) -> Result<Record, Failure> {
-        let name = Record::of_task(&self.place, &task).ok_or(Failure::new(CHANGED))?.handle();
+    pub async fn last_run(&self, task: Ulid) -> Result<Record, ActionError> {
+        let name = Record::of_task(&self.place, &task).ok_or(ActionError::new(CHANGED))?.handle();
         let last = find(self.client, &self.key, &self.place, &name).await?;
-        Some(last).filter(|record| record.worker.task == task).ok_or(Failure::new(CHANGED))
+        Some(last).filter(|record| record.worker.task == task).ok_or(ActionError::new(CHANGED))
     }
 
-    async fn write(&self, name: SessionName, text: String) -> Result<Outcome, Failure> {
+    async fn write(
+        &self,
+        name: SessionName,
+        text: String,
+    ) -> Result<WorkerReviewOutcome, ActionError> {
         let status = self.client.call::<call::DaemonStatus>(&Nothing {}).await?;
-        let me = status.released.identity.ok_or(Failure::new(INVALID))?;
+        let me = status.released.identity.ok_or(ActionError::new(INVALID))?;
         let to = Address { person: me.person, session: name.clone(), label: Some(me.label) };
         let parts = checked(List::new(vec![Part::text(&text)]), INVALID)?;
 
@@ -203,25 +209,38 @@ impl Reviewer<'_> {
         match self.client.call::<MsgSend>(&send).await {
             Err(error) if error.code() == Code::UnknownSession => {
                 let shown = self.restart(&name, &text).await?.question;
-                Ok(Outcome::Ask(shown.clone(), Step::Restart { name, text, shown }))
+                Ok(WorkerReviewOutcome::Ask(
+                    shown.clone(),
+                    WorkerReviewStep::Restart { name, text, shown },
+                ))
             }
             sent => match sent?.results.first().map(|result| (result.code, result.task_id)) {
-                Some((None, Some(_))) => Ok(Outcome::Done(format!("Continued {name}."))),
-                Some((None, None)) => {
-                    Ok(Outcome::Done(format!("Sent to {name}, which is running.")))
+                Some((None, Some(_))) => {
+                    Ok(WorkerReviewOutcome::Done(format!("Continued {name}.")))
                 }
-                _ => Err(Failure::new("the message was rejected")),
+                Some((None, None)) => {
+                    Ok(WorkerReviewOutcome::Done(format!("Sent to {name}, which is running.")))
+                }
+                _ => Err(ActionError::new("the message was rejected")),
             },
         }
     }
 
-    async fn restart(&self, name: &SessionName, text: &str) -> Result<Restart, Failure> {
+    async fn restart(
+        &self,
+        name: &SessionName,
+        text: &str,
+    ) -> Result<WorkerRestartPlan, ActionError> {
         let record = find(self.client, &self.key, &self.place, name).await?;
-        Ok(Restart::of(&self.place, &record, self.key.clone(), text)?)
+        Ok(WorkerRestartPlan::of(&self.place, &record, self.key.clone(), text)?)
     }
 
     /// Asks about a merge, or with the confirmed question merges, and removes the worktree.
-    async fn merge(&self, task: Ulid, shown: Option<[String; 2]>) -> Result<Outcome, Failure> {
+    async fn merge(
+        &self,
+        task: Ulid,
+        shown: Option<[String; 2]>,
+    ) -> Result<WorkerReviewOutcome, ActionError> {
         let record = self.last_run(task).await?;
         let worktree = worktree(&record)?;
         let name = record.handle();
@@ -237,7 +256,7 @@ impl Reviewer<'_> {
             let merge = match PendingMerge::plan(&worktree, &here, MergeOptions::default(), after) {
                 Err(conflict @ MergeError::Conflict { .. }) => {
                     let question = format!("{conflict}. Hand the conflict back to {name}.");
-                    return Ok(Outcome::Ask(question, Step::Resolve(task)));
+                    return Ok(WorkerReviewOutcome::Ask(question, WorkerReviewStep::Resolve(task)));
                 }
                 plan => plan.map_err(failed)?,
             };
@@ -250,7 +269,10 @@ impl Reviewer<'_> {
 
             let now = [merge.plan.tip.clone(), merge.plan.question()];
             let Some(shown) = shown else {
-                return Ok(Outcome::Ask(merge.question(), Step::Merge { task, shown: now }));
+                return Ok(WorkerReviewOutcome::Ask(
+                    merge.question(),
+                    WorkerReviewStep::Merge { task, shown: now },
+                ));
             };
             if shown != now {
                 return Err(io::Error::other(CHANGED));
@@ -261,11 +283,11 @@ impl Reviewer<'_> {
                 format!("Merged {} into {}.", counted(merged.created, "commit"), merged.into);
             text.extend(merged.rebase.map(|command| format!(" Next: `{command}`.")));
             text.extend(removal.map(|note| format!(" {note}")));
-            Ok(Outcome::Done(text))
+            Ok(WorkerReviewOutcome::Done(text))
         });
         let outcome = outcome.await?;
 
-        if matches!(outcome, Outcome::Done(_)) {
+        if matches!(outcome, WorkerReviewOutcome::Done(_)) {
             retire(self.client, &self.key, &self.place, record, Stage::Merged).await;
         }
         Ok(outcome)
@@ -291,6 +313,6 @@ pub fn resolve_yourself(record: &Record, why: &Refused) -> String {
     )
 }
 
-fn worktree(record: &Record) -> Result<Worktree, Failure> {
-    record.worktree().ok_or(Failure::new("its worktree was removed"))
+fn worktree(record: &Record) -> Result<Worktree, ActionError> {
+    record.worktree().ok_or(ActionError::new("its worktree was removed"))
 }

@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use messaging_core::ids::{Address, PersonId, SessionAddress, SessionName};
 use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole};
 
-use crate::content::Thread;
-use crate::overview::Overview;
+use crate::content::ConversationRef;
+use crate::overview::DeviceOverview;
 
-pub fn address(overview: &Overview, address: &SessionAddress) -> String {
+pub fn address(overview: &DeviceOverview, address: &SessionAddress) -> String {
     let Ok(Address { person, session, label: Some(label) }) = Address::parse(address.as_str())
     else {
         return address.to_string();
@@ -24,7 +24,7 @@ pub fn address(overview: &Overview, address: &SessionAddress) -> String {
 }
 
 /// Names an agent whose device is not given.
-pub fn agent(overview: &Overview, person: &PersonId, name: &SessionName) -> String {
+pub fn agent(overview: &DeviceOverview, person: &PersonId, name: &SessionName) -> String {
     match Vec::from_iter(known(overview, person, name))[..] {
         [only] => address(overview, only),
         _ if overview.is_me(person) => overview.own_name(name),
@@ -34,7 +34,7 @@ pub fn agent(overview: &Overview, person: &PersonId, name: &SessionName) -> Stri
 
 /// Finds the addresses of a person's agents with this name.
 fn known<'a>(
-    overview: &'a Overview,
+    overview: &'a DeviceOverview,
     person: &PersonId,
     name: &SessionName,
 ) -> BTreeSet<&'a SessionAddress> {
@@ -44,7 +44,7 @@ fn known<'a>(
         .collect()
 }
 
-pub fn peer(overview: &Overview, peer: &PeerRef) -> String {
+pub fn peer(overview: &DeviceOverview, peer: &PeerRef) -> String {
     match (&peer.address, &peer.agent) {
         (Some(full), _) => address(overview, full),
         (None, Some(name)) => agent(overview, &peer.person, name),
@@ -53,16 +53,16 @@ pub fn peer(overview: &Overview, peer: &PeerRef) -> String {
 }
 
 /// Names a task's requester and its executor.
-pub fn parties(overview: &Overview, task: &TaskListItem) -> (String, String) {
+pub fn parties(overview: &DeviceOverview, task: &TaskListItem) -> (String, String) {
     let own = overview.own_name(&task.session);
     let other = peer(overview, &task.peer);
     if task.role == TaskRole::Requester { (own, other) } else { (other, own) }
 }
 
-pub fn thread(overview: &Overview, thread: &Thread) -> String {
+pub fn thread(overview: &DeviceOverview, thread: &ConversationRef) -> String {
     match thread {
-        Thread::Room(_) => overview.title(thread),
-        Thread::Mail { session, person, agent: name } => {
+        ConversationRef::Room(_) => overview.title(thread),
+        ConversationRef::Mail { session, person, agent: name } => {
             format!("{} ↔ {}", overview.own_name(session), agent(overview, person, name))
         }
     }

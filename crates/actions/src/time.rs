@@ -11,9 +11,9 @@ const DAY: u64 = 24 * HOUR;
 
 /// Formats times in the person's time zone.
 #[derive(Clone, Debug)]
-pub struct Clock(TimeZone);
+pub struct LocalTimeFormatter(TimeZone);
 
-impl Clock {
+impl LocalTimeFormatter {
     /// Returns the clock for the local time zone: `TZ`, or else the system setting.
     pub fn local() -> Self {
         Self(TimeZone::system())
@@ -72,7 +72,7 @@ mod tests {
 
     #[test]
     fn a_clock_shows_the_time_of_its_place() {
-        let clock = Clock(TimeZone::fixed(jiff::tz::offset(2)));
+        let clock = LocalTimeFormatter(TimeZone::fixed(jiff::tz::offset(2)));
         assert_eq!(clock.minute(Ms(1_767_225_600_000)), "02:00");
         assert_eq!(clock.day(Ms(1_767_218_399_000)), "Wednesday, 31 December 2025");
         assert_eq!(clock.day(Ms(1_767_218_400_000)), "Thursday, 1 January 2026");
@@ -82,7 +82,7 @@ mod tests {
     #[test]
     fn a_brief_time_is_the_day_unless_that_is_today() {
         let new_year = Ms(1_767_225_600_000);
-        assert_eq!(Clock::utc().brief(new_year, new_year.plus(DAY - 1)), "00:00");
-        assert_eq!(Clock::utc().brief(new_year, new_year.plus(DAY)), "1 Jan");
+        assert_eq!(LocalTimeFormatter::utc().brief(new_year, new_year.plus(DAY - 1)), "00:00");
+        assert_eq!(LocalTimeFormatter::utc().brief(new_year, new_year.plus(DAY)), "1 Jan");
     }
 }

@@ -5,14 +5,14 @@ use messaging_ipc::results::people::AgentView;
 use messaging_ipc::shapes::{Activity, ActivityState, Approval, RequestView, TaskRole};
 use serde_json::{Value, json};
 
-use crate::content::Thread;
-use crate::needs::{State, Summary};
-use crate::overview::Overview;
+use crate::content::ConversationRef;
+use crate::needs::{AgentDisplayState, AttentionItemSummary};
+use crate::overview::DeviceOverview;
 use crate::words::{self, counted};
 
 /// One state change, as JSON and as text.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Change {
+pub struct OverviewChange {
     /// The JSON event. It has `type`, and `id` where there are several of a type.
     pub json: Value,
     /// One sentence.
@@ -21,17 +21,17 @@ pub struct Change {
 
 /// Remembers what was reported.
 #[derive(Debug, Default)]
-pub struct Watcher {
-    known: Option<Vec<Change>>,
+pub struct OverviewWatcher {
+    known: Option<Vec<OverviewChange>>,
     is_connected: Option<bool>,
 }
 
-impl Watcher {
+impl OverviewWatcher {
     /// Reports the differences from the last overview. `None` means that the daemon is unreachable.
     ///
     /// Everything in the first overview is reported, except for ended tasks and conversations
     /// without unread messages.
-    pub fn next(&mut self, overview: Option<&Overview>) -> Vec<Change> {
+    pub fn next(&mut self, overview: Option<&DeviceOverview>) -> Vec<OverviewChange> {
         let mut changes = Vec::new();
         let connected = overview.is_some();
         if self.is_connected.replace(connected) != Some(connected) {
@@ -59,7 +59,7 @@ impl Watcher {
 }
 
 /// Reports the end of a request, a prompt, an alarm, an alert, an agent or a need. Tasks and conversations only drop off their lists.
-fn gone(old: &Change, now: &[Change]) -> Option<Change> {
+fn gone(old: &OverviewChange, now: &[OverviewChange]) -> Option<OverviewChange> {
     let kind = &old.json["type"];
     let id = &old.json["id"];
     let can_end = matches!(
@@ -72,7 +72,7 @@ fn gone(old: &Change, now: &[Change]) -> Option<Change> {
 }
 
 /// Lists the state of every item, each with whether the initial report omits it.
-fn states(overview: &Overview) -> Vec<(Change, bool)> {
+fn states(overview: &DeviceOverview) -> Vec<(OverviewChange, bool)> {
     let mut states = Vec::new();
     let mut add = |json, text: &str, is_quiet| states.push((change(json, text), is_quiet));
 
@@ -124,9 +124,10 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
     for agent in overview.agents() {
         let AgentView { agent: id, unread, .. } = &agent.released;
         // `status` and the line keep their released word.
-        let released =
-            |state: State| if state == State::Closed { "closed" } else { state.as_str() };
-        let status = released(State::declared(agent));
+        let released = |state: AgentDisplayState| {
+            if state == AgentDisplayState::Closed { "closed" } else { state.as_str() }
+        };
+        let status = released(AgentDisplayState::declared(agent));
         let shown = overview.state(agent).as_str();
         let activity = overview.attention.activities.get(id);
         let json = json!({"type": "agent", "id": id, "status": status, "state": shown, "unread": unread, "parent": agent.parent, "activity": activity});
@@ -159,8 +160,8 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
     }
     for listed in overview.threads.iter().filter(|listed| listed.last_at.is_some()) {
         let agent = match &listed.thread {
-            Thread::Room(_) => None,
-            Thread::Mail { session, .. } => Some(session),
+            ConversationRef::Room(_) => None,
+            ConversationRef::Mail { session, .. } => Some(session),
         };
         let id = listed.thread.with();
         let unread = listed.unread;
@@ -169,7 +170,9 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
     }
 
     let needs = overview.needs();
-    for Summary { kind, id, command, .. } in needs.iter().map(|need| need.summary(overview)) {
+    for AttentionItemSummary { kind, id, command, .. } in
+        needs.iter().map(|need| need.summary(overview))
+    {
         let id = format!("{kind}:{id}");
         let json = json!({"type": "need", "id": id, "kind": kind, "command": command});
         add(json, &format!("{kind}: {command}"), false);
@@ -185,6 +188,6 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
     states
 }
 
-fn change(json: Value, text: &str) -> Change {
-    Change { json, text: crate::text::line(text) }
+fn change(json: Value, text: &str) -> OverviewChange {
+    OverviewChange { json, text: crate::text::line(text) }
 }

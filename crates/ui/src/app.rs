@@ -3,11 +3,11 @@
 
 mod keys;
 
-use messaging_actions::action::Act;
-use messaging_actions::content::{Content, Hit, Wanted};
-use messaging_actions::overview::Overview;
-use messaging_actions::review::Step;
-use messaging_actions::time::Clock;
+use messaging_actions::action::UserAction;
+use messaging_actions::content::{ContentRequest, LoadedContent, MessageSearchHit};
+use messaging_actions::overview::DeviceOverview;
+use messaging_actions::review::WorkerReviewStep;
+use messaging_actions::time::LocalTimeFormatter;
 use messaging_core::ids::SessionName;
 use messaging_core::time::{Mono, Ms, Now};
 use ratatui::layout::Rect;
@@ -24,14 +24,14 @@ use crate::theme::{BAD, GOOD, WARN};
 /// The whole state of the screen.
 pub(crate) struct App {
     pub(crate) color: bool,
-    pub(crate) overview: Option<Overview>,
+    pub(crate) overview: Option<DeviceOverview>,
     /// Why the daemon cannot be used.
     pub(crate) away: Option<String>,
     pub(crate) view: View,
     /// The lists of each view.
     views: [Lists; 4],
     /// The last search and its results, while they are shown.
-    pub(crate) found: Option<(String, Vec<Hit>)>,
+    pub(crate) found: Option<(String, Vec<MessageSearchHit>)>,
     /// Whether keys go to the detail pane instead of the lists.
     pub(crate) is_open: bool,
     pub(crate) pane: Pane,
@@ -44,12 +44,12 @@ pub(crate) struct App {
     /// The name of the worker whose prompt is being typed.
     new_name: Option<SessionName>,
     /// The content that a key selected, shown instead of the selection's details.
-    chosen: Option<Wanted>,
-    clock: Clock,
+    chosen: Option<ContentRequest>,
+    clock: LocalTimeFormatter,
     today: Ms,
     /// The subject that `content` and `pane` belong to.
     shown: Option<Subject>,
-    content: Option<Result<Content, String>>,
+    content: Option<Result<LoadedContent, String>>,
     /// How many pages of the conversation are wanted, and how many are loaded.
     pages: (usize, usize),
     /// The width that the pane's text is wrapped to; `None` when the text is out of date.
@@ -59,8 +59,8 @@ pub(crate) struct App {
     /// Unsent text, by purpose.
     pub(crate) drafts: Vec<(Purpose, Editor)>,
     /// The last mark-as-read action that was sent, so that it is not sent again.
-    marked: Option<Act>,
-    acts: Vec<Act>,
+    marked: Option<UserAction>,
+    acts: Vec<UserAction>,
 }
 
 /// The input mode, which determines what keys do.
@@ -69,11 +69,11 @@ pub(crate) enum Mode {
     Help,
     /// This action runs, and may end in a question. Keys are ignored, so that the person cannot
     /// confirm that before seeing it.
-    Awaiting(Act),
+    Awaiting(UserAction),
     /// A confirmation prompt. `y` runs the action, but only once the question has been drawn.
     Confirm {
         question: String,
-        act: Act,
+        act: UserAction,
         is_drawn: bool,
     },
     Input {
@@ -85,7 +85,7 @@ pub(crate) enum Mode {
 }
 
 impl App {
-    pub(crate) fn new(clock: Clock, color: bool) -> Self {
+    pub(crate) fn new(clock: LocalTimeFormatter, color: bool) -> Self {
         Self {
             color,
             overview: None,
@@ -160,7 +160,7 @@ impl App {
             Update::Done(text) if text.is_empty() => {}
             Update::Done(text) => {
                 self.flash = Some((text, GOOD));
-                if matches!(self.mode, Mode::Awaiting(Act::Review(_))) {
+                if matches!(self.mode, Mode::Awaiting(UserAction::Review(_))) {
                     self.mode = Mode::Browse;
                 }
             }
@@ -170,26 +170,26 @@ impl App {
     }
 
     /// Returns the content that the selection needs.
-    pub(crate) fn wanted(&self) -> Option<Wanted> {
+    pub(crate) fn wanted(&self) -> Option<ContentRequest> {
         let overview = self.overview.as_ref()?;
         match self.shown.clone()? {
             _ if self.chosen.is_some() => self.chosen.clone(),
-            Subject::Agent(name) => Some(Wanted::Output(overview.worker(&name)?.task)),
+            Subject::Agent(name) => Some(ContentRequest::Output(overview.worker(&name)?.task)),
             Subject::Work(task) => {
                 let worker = &overview.waiting(task)?.record.worker;
                 let worktree = if worker.branch.is_some() { worker.cwd.clone() } else { None };
-                Some(worktree.map_or(Wanted::Output(task), Wanted::Diff))
+                Some(worktree.map_or(ContentRequest::Output(task), ContentRequest::Diff))
             }
             Subject::Thread(thread, before) => {
-                Some(Wanted::Thread { thread, before, pages: self.pages.0 })
+                Some(ContentRequest::Thread { thread, before, pages: self.pages.0 })
             }
-            Subject::Task(id) => Some(Wanted::Task(id)),
+            Subject::Task(id) => Some(ContentRequest::Task(id)),
             _ => None,
         }
     }
 
     /// Takes the queued actions for the backend to run.
-    pub(crate) fn take_acts(&mut self) -> Vec<Act> {
+    pub(crate) fn take_acts(&mut self) -> Vec<UserAction> {
         std::mem::take(&mut self.acts)
     }
 
@@ -255,7 +255,7 @@ impl App {
         self.pane.replace(document.unwrap_or_default());
     }
 
-    fn loaded(&self) -> Option<&Content> {
+    fn loaded(&self) -> Option<&LoadedContent> {
         self.content.as_ref()?.as_ref().ok()
     }
 
@@ -294,7 +294,7 @@ impl App {
 
     /// Resets the detail pane. With `wanted` it opens on that content. Otherwise it is closed and
     /// shows the selection.
-    fn choose(&mut self, wanted: Option<Wanted>) {
+    fn choose(&mut self, wanted: Option<ContentRequest>) {
         self.is_open = wanted.is_some();
         self.chosen = wanted;
         self.content = None;
@@ -306,7 +306,7 @@ impl App {
     /// Closes the question about a request that was answered elsewhere, or has expired.
     fn drop_stale_question(&mut self) {
         if let Mode::Confirm {
-            act: Act::Answer(id, _) | Act::Allow(id, _) | Act::AllowAlways(id),
+            act: UserAction::Answer(id, _) | UserAction::Allow(id, _) | UserAction::AllowAlways(id),
             ..
         } = self.mode
             && self.overview.as_ref().is_some_and(|overview| {
@@ -318,27 +318,29 @@ impl App {
         }
     }
 
-    fn failed(&mut self, act: Act, why: &str) {
+    fn failed(&mut self, act: UserAction, why: &str) {
         if matches!(&self.mode, Mode::Awaiting(awaited) if *awaited == act) {
             self.mode = Mode::Browse;
         }
 
         let what = match act {
-            Act::Send(to, text) => {
+            UserAction::Send(to, text) => {
                 self.put_back(Purpose::Write(to), &text);
                 "Not sent; your text is kept"
             }
-            Act::Spawn(_, folder, _, prompt) => {
+            UserAction::Spawn(_, folder, _, prompt) => {
                 self.put_back(Purpose::Spawn(folder), &prompt);
                 "Not started; your text is kept"
             }
-            Act::Review(Step::Write(name, text) | Step::Restart { name, text, .. }) => {
+            UserAction::Review(
+                WorkerReviewStep::Write(name, text) | WorkerReviewStep::Restart { name, text, .. },
+            ) => {
                 self.put_back(Purpose::Continue(name), &text);
                 "Not sent; your text is kept"
             }
-            Act::Preview(..) => "Not answered",
+            UserAction::Preview(..) => "Not answered",
             // The mark-as-read action is sent again with the next update.
-            Act::ReadRoom(..) | Act::ReadMail(_) if self.away.is_some() => {
+            UserAction::ReadRoom(..) | UserAction::ReadMail(_) if self.away.is_some() => {
                 return self.marked = None;
             }
             _ => "Failed",
@@ -347,8 +349,8 @@ impl App {
     }
 
     /// Keeps the text of an action that was not confirmed.
-    fn declined(&mut self, act: Act) {
-        if matches!(act, Act::Review(Step::Restart { .. })) {
+    fn declined(&mut self, act: UserAction) {
+        if matches!(act, UserAction::Review(WorkerReviewStep::Restart { .. })) {
             self.failed(act, "the worker was not started again");
         }
     }

@@ -3,13 +3,15 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use messaging_actions::action::{Act, Source};
-use messaging_actions::calls::{self, Failure, INVALID, checked};
-use messaging_actions::content::{self, Bodies, Content, Hit, Wanted};
-use messaging_actions::feed::Feed;
-use messaging_actions::names::Names;
-use messaging_actions::overview::Overview;
-use messaging_actions::review::{Outcome, Reviewer};
+use messaging_actions::action::{AttachmentSource, UserAction};
+use messaging_actions::calls::{self, ActionError, INVALID, checked};
+use messaging_actions::content::{
+    self, ContentRequest, LoadedContent, MessageBodyCache, MessageSearchHit,
+};
+use messaging_actions::feed::OverviewFeed;
+use messaging_actions::names::DisplayNames;
+use messaging_actions::overview::DeviceOverview;
+use messaging_actions::review::{WorkerReviewOutcome, WorkerReviewer};
 use messaging_actions::{words, workers};
 use messaging_client::Client;
 use messaging_core::code::Code;
@@ -31,22 +33,22 @@ use crate::saver::Saver;
 /// An update from the backend to the screen.
 #[derive(Debug)]
 pub(crate) enum Update {
-    Overview(Box<Overview>),
+    Overview(Box<DeviceOverview>),
     /// The daemon cannot be used, for this reason.
     Away(String),
     /// The content or the reason why it is missing, with the names of its authors.
-    Content(Wanted, Result<Content, String>, Names),
-    Found(String, Vec<Hit>),
+    Content(ContentRequest, Result<LoadedContent, String>, DisplayNames),
+    Found(String, Vec<MessageSearchHit>),
     /// The first action needs a yes to this question, and continues as the second.
-    Ask(Act, String, Act),
+    Ask(UserAction, String, UserAction),
     /// An action succeeded. An empty text shows no message.
     Done(String),
-    Failed(Act, String),
+    Failed(UserAction, String),
 }
 
 /// The part of the interface that talks to the daemon.
 pub(crate) struct Backend {
-    pub(crate) feed: Feed,
+    pub(crate) feed: OverviewFeed,
     pub(crate) actor: Actor,
 }
 
@@ -58,7 +60,7 @@ pub(crate) struct Actor {
     saver: Saver,
     /// The last failed send and its idempotency key. The message may have been sent, so a retry
     /// must use the same key.
-    unsent: Option<(Act, String)>,
+    unsent: Option<(UserAction, String)>,
 }
 
 /// The shortest time between two reads of a worker's output or patch.
@@ -68,11 +70,11 @@ impl Backend {
     /// Serves the screen until it stops sending actions. Actions that are already queued still run.
     pub(crate) async fn serve(
         mut self,
-        mut acts: mpsc::UnboundedReceiver<Act>,
-        mut wanted: watch::Receiver<Option<Wanted>>,
+        mut acts: mpsc::UnboundedReceiver<UserAction>,
+        mut wanted: watch::Receiver<Option<ContentRequest>>,
         updates: mpsc::UnboundedSender<Update>,
     ) {
-        let mut bodies = Bodies::new();
+        let mut bodies = MessageBodyCache::new();
         // When to reload a worker's output or patch. They are polled because the daemon does not
         // see them change.
         let mut refresh_at = None;
@@ -89,10 +91,10 @@ impl Backend {
                         Ok((client, _)) => self.actor.run(client, &act).await,
                         Err(error) => Err(error.into()),
                     };
-                    if matches!(act, Act::Tau(..) | Act::Review(_)) {
+                    if matches!(act, UserAction::Tau(..) | UserAction::Review(_)) {
                         self.feed.invalidate();
                     }
-                    tell(done.unwrap_or_else(|Failure { why, .. }| Update::Failed(act, why.into_owned())));
+                    tell(done.unwrap_or_else(|ActionError { why, .. }| Update::Failed(act, why.into_owned())));
                     continue;
                 }
                 Ok(()) = wanted.changed() => refresh_at = None,
@@ -115,11 +117,11 @@ impl Backend {
             let began = Instant::now();
             let content =
                 content::load(client, &self.actor.saver.place, &wanted, &mut bodies).await;
-            if matches!(wanted, Wanted::Output(_) | Wanted::Diff(_)) {
+            if matches!(wanted, ContentRequest::Output(_) | ContentRequest::Diff(_)) {
                 refresh_at = Some(Instant::now() + REFRESH.max(began.elapsed() * 20));
             }
 
-            if let Ok(Content::Lines { lines, .. }) = &content {
+            if let Ok(LoadedContent::Lines { lines, .. }) = &content {
                 names.learn(client, &Vec::from_iter(lines.iter().map(|line| &line.person))).await;
             }
             // Without a daemon, the old content stays on the screen.
@@ -136,30 +138,30 @@ impl Actor {
         Self { home, mailbox, saver, unsent: None }
     }
 
-    async fn run(&mut self, client: &Client, act: &Act) -> Result<Update, Failure> {
+    async fn run(&mut self, client: &Client, act: &UserAction) -> Result<Update, ActionError> {
         let done = match act {
-            &Act::Preview(id, answer) => {
+            &UserAction::Preview(id, answer) => {
                 let params = AnswerRequest { id, answer, all: false };
                 let preview = client.call::<call::RequestAnswerPreview>(&params).await?;
                 let question = words::preview(&preview.sentence, answer);
-                return Ok(Update::Ask(act.clone(), question, Act::Answer(id, answer)));
+                return Ok(Update::Ask(act.clone(), question, UserAction::Answer(id, answer)));
             }
-            Act::Search(text) => {
+            UserAction::Search(text) => {
                 let query =
                     checked(Str::new(text.clone()), "the search has more than 256 characters")?;
                 return Ok(Update::Found(text.clone(), content::search(client, query).await?));
             }
-            Act::Tau(address, answer) => self
+            UserAction::Tau(address, answer) => self
                 .answer_tau(address, *answer)
-                .map_err(|error| Failure::new(error.message))?
+                .map_err(|error| ActionError::new(error.message))?
                 .to_owned(),
-            Act::Dismiss(id) => {
+            UserAction::Dismiss(id) => {
                 let ids =
                     checked(Str::new(id.clone()).and_then(|id| List::new(vec![id])), INVALID)?;
                 client.call::<call::NoticeAck>(&AckNotices { ids }).await?;
                 "Dismissed.".to_owned()
             }
-            Act::Spawn(preset, cwd, name, prompt) => {
+            UserAction::Spawn(preset, cwd, name, prompt) => {
                 let parent = calls::register(client, &self.mailbox).await?;
                 let spawn = {
                     let place = self.saver.place.clone();
@@ -172,24 +174,24 @@ impl Actor {
                 self.saver.run(act.clone(), spawn);
                 "Starting the worker…".to_owned()
             }
-            Act::Review(step) => {
+            UserAction::Review(step) => {
                 let key = calls::register(client, &self.mailbox).await?;
                 let place = self.saver.place.clone();
                 let reviewer =
-                    Reviewer { client, key, place, here: workers::here(), is_terminal: true };
+                    WorkerReviewer { client, key, place, here: workers::here(), is_terminal: true };
                 match reviewer.run(step.clone()).await? {
-                    Outcome::Done(text) => text,
-                    Outcome::Ask(question, next) => {
-                        return Ok(Update::Ask(act.clone(), question, Act::Review(next)));
+                    WorkerReviewOutcome::Done(text) => text,
+                    WorkerReviewOutcome::Ask(question, next) => {
+                        return Ok(Update::Ask(act.clone(), question, UserAction::Review(next)));
                     }
                 }
             }
-            Act::Jump(pane) => workers::jump(pane)?,
-            Act::Save(source, folder) => {
+            UserAction::Jump(pane) => workers::jump(pane)?,
+            UserAction::Save(source, folder) => {
                 self.saver.start(act.clone(), folder.clone(), Self::parts(client, *source).await?);
                 String::new()
             }
-            Act::Send(to, text) => {
+            UserAction::Send(to, text) => {
                 let key = match self.unsent.take() {
                     Some((unsent, key)) if unsent == *act => key,
                     _ => b64::encode(&random::bytes::<16>(&mut SystemRandom)),
@@ -219,20 +221,20 @@ impl Actor {
 
     async fn parts(
         client: &Client,
-        source: Source,
-    ) -> Result<messaging_ipc::shapes::A2aObject, Failure> {
+        source: AttachmentSource,
+    ) -> Result<messaging_ipc::shapes::A2aObject, ActionError> {
         let message = match source {
-            Source::Mail(id) => {
+            AttachmentSource::Mail(id) => {
                 client.call::<call::AgentsMessage>(&OneMessage { id }).await?.message
             }
-            Source::Line(id) => Some(
+            AttachmentSource::Line(id) => Some(
                 client
                     .call::<call::ConvLine>(&messaging_ipc::params::conv::OneLine { id })
                     .await?
                     .attachments(),
             ),
-            Source::Task(id) => Some(content::task(client, id).await?.results()),
+            AttachmentSource::Task(id) => Some(content::task(client, id).await?.results()),
         };
-        message.ok_or(Failure::new("no copy of this message was kept"))
+        message.ok_or(ActionError::new("no copy of this message was kept"))
     }
 }

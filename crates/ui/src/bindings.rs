@@ -4,9 +4,9 @@ mod agents;
 
 use std::path::PathBuf;
 
-use messaging_actions::action::{Act, Recipient, Source};
-use messaging_actions::content::{Content, Thread, Wanted};
-use messaging_actions::overview::{MAILBOX, Overview};
+use messaging_actions::action::{AttachmentSource, MessageDestination, UserAction};
+use messaging_actions::content::{ContentRequest, ConversationRef, LoadedContent};
+use messaging_actions::overview::{DeviceOverview, MAILBOX};
 use messaging_actions::spelling;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_ipc::params::consent::Answer;
@@ -21,9 +21,9 @@ pub(crate) use agents::Surroundings;
 /// The purpose of the text in the input box.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Purpose {
-    Write(Recipient),
+    Write(MessageDestination),
     Search,
-    Save(Source),
+    Save(AttachmentSource),
     /// The reason for denying a permission prompt.
     Deny(Ulid),
     /// The answers to the questions of a permission prompt.
@@ -46,13 +46,13 @@ impl Purpose {
 /// The effect of a key.
 #[derive(Clone, Debug)]
 pub(crate) enum Intent {
-    Run(Act),
+    Run(UserAction),
     /// Asks this question first.
-    Confirm(String, Act),
+    Confirm(String, UserAction),
     /// Opens the input box with this title.
     Type(String, Purpose),
     /// Shows this content in the detail pane.
-    Show(Wanted),
+    Show(ContentRequest),
 }
 
 /// A key binding that is currently available.
@@ -65,9 +65,9 @@ pub(crate) struct Binding {
 
 /// Lists the keys for a subject. `message` is the one under the cursor in an open conversation.
 pub(crate) fn bindings(
-    overview: &Overview,
+    overview: &DeviceOverview,
     subject: &Subject,
-    content: Option<&Content>,
+    content: Option<&LoadedContent>,
     message: Option<Ulid>,
     around: &Surroundings,
 ) -> Vec<Binding> {
@@ -78,7 +78,9 @@ pub(crate) fn bindings(
             .unwrap_or_default(),
         Subject::Work(task) => overview.waiting(*task).map(agents::work).unwrap_or_default(),
         Subject::Alarm(_) => Vec::new(),
-        Subject::Alert(id) => vec![bind('d', "dismiss", Intent::Run(Act::Dismiss(id.clone())))],
+        Subject::Alert(id) => {
+            vec![bind('d', "dismiss", Intent::Run(UserAction::Dismiss(id.clone())))]
+        }
         Subject::Request(id) => {
             overview.request(*id).map(|request| answers(overview, request)).unwrap_or_default()
         }
@@ -103,7 +105,7 @@ pub(crate) fn search() -> Binding {
     bind('/', "search", Intent::Type("Search messages".to_owned(), Purpose::Search))
 }
 
-fn answers(overview: &Overview, request: &RequestView) -> Vec<Binding> {
+fn answers(overview: &DeviceOverview, request: &RequestView) -> Vec<Binding> {
     let decline = ('d', "decline", Answer::Decline);
     let block = ('b', "block", Answer::Block);
     let keys: &[_] = match request {
@@ -116,14 +118,16 @@ fn answers(overview: &Overview, request: &RequestView) -> Vec<Binding> {
         RequestView::Contact { .. } => &[('a', "accept", Answer::Accept), decline, block],
         RequestView::Suggestion { .. } => &[decline],
     };
-    let preview = |answer| Intent::Run(Act::Preview(request.id(), answer));
+    let preview = |answer| Intent::Run(UserAction::Preview(request.id(), answer));
     let mut keys =
         Vec::from_iter(keys.iter().map(|&(key, label, answer)| bind(key, label, preview(answer))));
 
     // Only a request that is shown whole can become the person's instruction.
     if overview.request_texts.contains_key(&request.id()) {
-        let act =
-            Intent::Confirm(messaging_actions::words::ACT.to_owned(), Act::Instruct(request.id()));
+        let act = Intent::Confirm(
+            messaging_actions::words::ACT.to_owned(),
+            UserAction::Instruct(request.id()),
+        );
         keys.insert(1, bind('O', "let it do this", act));
     }
     keys
@@ -146,14 +150,14 @@ fn tau_answers(address: &Address) -> Vec<Binding> {
         ),
     ];
     keys.map(|(key, label, answer, question)| {
-        bind(key, label, Intent::Confirm(question, Act::Tau(address.clone(), answer)))
+        bind(key, label, Intent::Confirm(question, UserAction::Tau(address.clone(), answer)))
     })
     .into()
 }
 
 /// Lists the unfinished tasks that an agent of this device is doing, newest first.
 pub(crate) fn open_tasks<'a>(
-    overview: &'a Overview,
+    overview: &'a DeviceOverview,
     name: &'a SessionName,
 ) -> impl Iterator<Item = &'a TaskListItem> {
     let device = overview.status.identity.as_ref().map(|identity| identity.device);
@@ -168,7 +172,11 @@ pub(crate) fn open_tasks<'a>(
     })
 }
 
-fn task(overview: &Overview, task: &TaskListItem, content: Option<&Content>) -> Vec<Binding> {
+fn task(
+    overview: &DeviceOverview,
+    task: &TaskListItem,
+    content: Option<&LoadedContent>,
+) -> Vec<Binding> {
     let mut keys = Vec::new();
     if !task.status.state.is_terminal() {
         let is_mine = task.role == TaskRole::Requester && task.session.as_str() == MAILBOX;
@@ -182,32 +190,32 @@ fn task(overview: &Overview, task: &TaskListItem, content: Option<&Content>) -> 
         }
         keys.push(cancel(overview, task));
     }
-    if matches!(content, Some(Content::Task(record)) if !record.artifacts.is_empty()) {
-        keys.push(save(Source::Task(task.id)));
+    if matches!(content, Some(LoadedContent::Task(record)) if !record.artifacts.is_empty()) {
+        keys.push(save(AttachmentSource::Task(task.id)));
     }
     keys
 }
 
 fn conversation(
-    overview: &Overview,
-    thread: &Thread,
-    content: Option<&Content>,
+    overview: &DeviceOverview,
+    thread: &ConversationRef,
+    content: Option<&LoadedContent>,
     message: Option<Ulid>,
 ) -> Vec<Binding> {
     let (session, person, agent) = match thread {
-        Thread::Mail { session, person, agent } => (session, person, agent),
-        Thread::Room(room) => {
+        ConversationRef::Mail { session, person, agent } => (session, person, agent),
+        ConversationRef::Room(room) => {
             let name = overview.title(thread);
-            let to = |thread| Recipient::Room { room: room.clone(), thread };
+            let to = |thread| MessageDestination::Room { room: room.clone(), thread };
             let reply = message.map(|id| reply(&name, to(Some(id))));
-            let has_files = |id: &Ulid| matches!(content, Some(Content::Lines { lines, .. }) if lines.iter().any(|line| line.id == *id && !line.files.is_empty()));
-            let save = message.filter(has_files).map(|id| save(Source::Line(id)));
+            let has_files = |id: &Ulid| matches!(content, Some(LoadedContent::Lines { lines, .. }) if lines.iter().any(|line| line.id == *id && !line.files.is_empty()));
+            let save = message.filter(has_files).map(|id| save(AttachmentSource::Line(id)));
             return [write(&name, to(None))].into_iter().chain(reply).chain(save).collect();
         }
     };
 
     let entries = match content {
-        Some(Content::Mail { entries, .. }) => &entries[..],
+        Some(LoadedContent::Mail { entries, .. }) => &entries[..],
         _ => &[],
     };
     let mut entries = entries.iter().map(|(entry, _)| entry);
@@ -242,8 +250,8 @@ fn conversation(
         keys.extend(write_to_own(overview, session));
     }
     keys.extend(selected.map(|entry| match *entry {
-        ConvEntry::Mail { id, .. } => save(Source::Mail(id)),
-        ConvEntry::Task { id, .. } => save(Source::Task(id)),
+        ConvEntry::Mail { id, .. } => save(AttachmentSource::Mail(id)),
+        ConvEntry::Task { id, .. } => save(AttachmentSource::Task(id)),
     }));
     keys
 }
@@ -252,31 +260,31 @@ fn bind(key: char, label: &'static str, intent: Intent) -> Binding {
     Binding { key, label, intent }
 }
 
-fn to_agent(address: &str, reply_to: Option<Ulid>, task: Option<Ulid>) -> Recipient {
-    Recipient::Agent { address: address.to_owned(), reply_to, task }
+fn to_agent(address: &str, reply_to: Option<Ulid>, task: Option<Ulid>) -> MessageDestination {
+    MessageDestination::Agent { address: address.to_owned(), reply_to, task }
 }
 
-fn write(name: &str, to: Recipient) -> Binding {
+fn write(name: &str, to: MessageDestination) -> Binding {
     bind('i', "write", Intent::Type(format!("To {name}"), Purpose::Write(to)))
 }
 
-fn write_to_own(overview: &Overview, name: &SessionName) -> Option<Binding> {
+fn write_to_own(overview: &DeviceOverview, name: &SessionName) -> Option<Binding> {
     let address = overview.entry(name)?.address.as_str();
     Some(write(name.as_str(), to_agent(address, None, None)))
 }
 
-fn reply(name: &str, to: Recipient) -> Binding {
+fn reply(name: &str, to: MessageDestination) -> Binding {
     bind('r', "reply", Intent::Type(format!("Reply to {name}"), Purpose::Write(to)))
 }
 
-fn save(source: Source) -> Binding {
+fn save(source: AttachmentSource) -> Binding {
     bind('s', "save", Intent::Type("Save to this folder".to_owned(), Purpose::Save(source)))
 }
 
-fn cancel(overview: &Overview, task: &TaskListItem) -> Binding {
+fn cancel(overview: &DeviceOverview, task: &TaskListItem) -> Binding {
     let (from, to) = spelling::parties(overview, task);
     // The title is the requester's text, so it comes last and is short.
     let question =
         format!("Cancel the task that {from} gave to {to}: \"{}\"", task.title.one_line(40));
-    bind('c', "cancel task", Intent::Confirm(question, Act::Cancel(task.id)))
+    bind('c', "cancel task", Intent::Confirm(question, UserAction::Cancel(task.id)))
 }

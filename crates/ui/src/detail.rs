@@ -5,10 +5,12 @@
 
 mod agents;
 
-use messaging_actions::content::{Body, Content, Role, Thread};
-use messaging_actions::overview::Overview;
+use messaging_actions::content::{
+    ConversationRef, DisplayedBody, DisplayedBodyKind, LoadedContent,
+};
+use messaging_actions::overview::DeviceOverview;
 use messaging_actions::text::{behind, cut, line, width};
-use messaging_actions::time::Clock;
+use messaging_actions::time::LocalTimeFormatter;
 use messaging_actions::{spelling, words};
 use messaging_core::ids::{SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
@@ -31,8 +33,8 @@ const BAR: &str = "│ ";
 
 /// A document that is being written.
 pub(crate) struct Writer<'a> {
-    overview: &'a Overview,
-    clock: &'a Clock,
+    overview: &'a DeviceOverview,
+    clock: &'a LocalTimeFormatter,
     width: usize,
     document: Document,
     /// The day of the last message.
@@ -40,7 +42,11 @@ pub(crate) struct Writer<'a> {
 }
 
 impl<'a> Writer<'a> {
-    pub(crate) fn new(overview: &'a Overview, clock: &'a Clock, width: usize) -> Self {
+    pub(crate) fn new(
+        overview: &'a DeviceOverview,
+        clock: &'a LocalTimeFormatter,
+        width: usize,
+    ) -> Self {
         Self { overview, clock, width, document: Document::default(), day: String::new() }
     }
 
@@ -48,7 +54,7 @@ impl<'a> Writer<'a> {
     pub(crate) fn write(
         mut self,
         subject: &Subject,
-        content: Option<&Result<Content, String>>,
+        content: Option<&Result<LoadedContent, String>>,
         is_alone: bool,
     ) -> Document {
         let title = match subject {
@@ -73,17 +79,17 @@ impl<'a> Writer<'a> {
             self.document.lines.clear();
         }
         match (content, subject) {
-            (Some(Ok(Content::Output(task, text))), _) => self.output(*task, text, is_alone),
-            (Some(Ok(Content::Diff(patch))), _) => self.diff(patch),
+            (Some(Ok(LoadedContent::Output(task, text))), _) => self.output(*task, text, is_alone),
+            (Some(Ok(LoadedContent::Diff(patch))), _) => self.diff(patch),
             (Some(Err(why)), _) => self.prose(&format!("Cannot show this: {why}."), BAD),
-            (Some(Ok(Content::Task(task))), _) => self.task(task),
-            (Some(Ok(Content::Lines { lines, more })), _) => {
+            (Some(Ok(LoadedContent::Task(task))), _) => self.task(task),
+            (Some(Ok(LoadedContent::Lines { lines, more })), _) => {
                 self.start(lines.is_empty(), *more);
                 lines.iter().for_each(|line| self.chat_line(line));
             }
             (
-                Some(Ok(Content::Mail { entries, more })),
-                Subject::Thread(Thread::Mail { session, .. }, _),
+                Some(Ok(LoadedContent::Mail { entries, more })),
+                Subject::Thread(ConversationRef::Mail { session, .. }, _),
             ) => {
                 self.start(entries.is_empty(), *more);
                 entries.iter().for_each(|(entry, bodies)| self.mail(session, entry, bodies));
@@ -189,7 +195,7 @@ impl<'a> Writer<'a> {
         }
         if let Some(late) = &task.late {
             self.heading(&format!("Late result: {}", words::task_state(late.state)));
-            late.message.iter().for_each(|message| self.body(&Body::of(message)));
+            late.message.iter().for_each(|message| self.body(&DisplayedBody::of(message)));
         }
         for (at, message) in task.history.iter().enumerate() {
             self.part(if at == 0 { "Request" } else { "Follow-up" }, message);
@@ -246,11 +252,11 @@ impl<'a> Writer<'a> {
         };
         let start = self.head(of.at, &author, of.direction, stage);
         self.quote(of.text.as_untrusted());
-        self.body(&Body::of(&of.attachments()));
+        self.body(&DisplayedBody::of(&of.attachments()));
         self.document.messages.push((of.id, start..self.document.lines.len()));
     }
 
-    fn mail(&mut self, session: &SessionName, entry: &ConvEntry, bodies: &[Body]) {
+    fn mail(&mut self, session: &SessionName, entry: &ConvEntry, bodies: &[DisplayedBody]) {
         let (ConvEntry::Mail { id, at, direction, .. } | ConvEntry::Task { id, at, direction, .. }) =
             *entry;
         let author = match direction {
@@ -269,9 +275,9 @@ impl<'a> Writer<'a> {
         let start = self.head(at, &author, direction, stage);
         for body in bodies {
             match body.role {
-                Role::Message => {}
-                Role::Result => self.prose("Result:", DIM),
-                Role::Status => self.prose("Status:", DIM),
+                DisplayedBodyKind::Message => {}
+                DisplayedBodyKind::Result => self.prose("Result:", DIM),
+                DisplayedBodyKind::Status => self.prose("Status:", DIM),
             }
             self.body(body);
         }
@@ -345,10 +351,10 @@ impl<'a> Writer<'a> {
 
     fn part(&mut self, heading: &str, message: &A2aObject) {
         self.heading(heading);
-        self.body(&Body::of(message));
+        self.body(&DisplayedBody::of(message));
     }
 
-    fn body(&mut self, body: &Body) {
+    fn body(&mut self, body: &DisplayedBody) {
         if !body.text.is_empty() {
             self.quote(&body.text);
         }

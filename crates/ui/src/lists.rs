@@ -1,10 +1,10 @@
 //! Builds the lists of each view, and keeps the selection.
 
-use messaging_actions::content::{Hit, Thread};
-use messaging_actions::needs::{Need, State};
-use messaging_actions::overview::{Listed, MAILBOX, Overview, thread_of};
+use messaging_actions::content::{ConversationRef, MessageSearchHit};
+use messaging_actions::needs::{AgentDisplayState, AttentionItem};
+use messaging_actions::overview::{ConversationListEntry, DeviceOverview, MAILBOX, thread_of};
 use messaging_actions::text::line;
-use messaging_actions::time::{self, Clock};
+use messaging_actions::time::{self, LocalTimeFormatter};
 use messaging_actions::{spelling, words};
 use messaging_core::ids::{SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
@@ -44,7 +44,7 @@ pub(crate) enum Subject {
     /// An agent on another device.
     Peer(SessionAddress),
     /// A conversation. For a search hit, it is shown up to a position.
-    Thread(Thread, Option<PageCursor>),
+    Thread(ConversationRef, Option<PageCursor>),
     Task(Ulid),
 }
 
@@ -68,8 +68,8 @@ pub(crate) struct Row {
 /// The data from which lists are built.
 #[derive(Clone, Copy)]
 pub(crate) struct Builder<'a> {
-    pub(crate) overview: &'a Overview,
-    pub(crate) clock: &'a Clock,
+    pub(crate) overview: &'a DeviceOverview,
+    pub(crate) clock: &'a LocalTimeFormatter,
     pub(crate) now: Ms,
 }
 
@@ -97,7 +97,11 @@ const NO_CONVERSATIONS: &str = "No conversations yet.";
 
 impl Builder<'_> {
     /// Builds the lists of a view. Search results replace the list of conversations.
-    pub(crate) fn sections(self, view: View, found: Option<&(String, Vec<Hit>)>) -> Vec<Section> {
+    pub(crate) fn sections(
+        self,
+        view: View,
+        found: Option<&(String, Vec<MessageSearchHit>)>,
+    ) -> Vec<Section> {
         let section =
             |title: &str, header, empty, rows| Section { title: line(title), header, empty, rows };
         let threads = self.overview.threads.iter();
@@ -146,30 +150,30 @@ impl Builder<'_> {
     }
 
     fn needs_you(self) -> Vec<Row> {
-        let row = |need: Need<'_>| {
+        let row = |need: AttentionItem<'_>| {
             let mut summary = need.summary(self.overview);
             let (subject, style) = match need {
-                Need::Alarm(text) => (Subject::Alarm(text.to_owned()), BAD),
-                Need::Permission(approval) => (Subject::Approval(approval.id), WARN),
-                Need::Request(request) => (Subject::Request(request.id()), WARN),
-                Need::Tau(contact) => (Subject::Tau(contact.address.clone()), WARN),
-                Need::Question(item) | Need::Unseen(item) => {
+                AttentionItem::Alarm(text) => (Subject::Alarm(text.to_owned()), BAD),
+                AttentionItem::Permission(approval) => (Subject::Approval(approval.id), WARN),
+                AttentionItem::Request(request) => (Subject::Request(request.id()), WARN),
+                AttentionItem::Tau(contact) => (Subject::Tau(contact.address.clone()), WARN),
+                AttentionItem::Question(item) | AttentionItem::Unseen(item) => {
                     (Subject::Thread(thread_of(item)?, None), WARN)
                 }
-                Need::Stopped(agent, _) | Need::Blocked(agent) => {
+                AttentionItem::Stopped(agent, _) | AttentionItem::Blocked(agent) => {
                     (Subject::Agent(agent.agent.clone()), WARN)
                 }
-                Need::Input(task) => (Subject::Task(task.id), WARN),
-                Need::Stuck(_) => (Subject::Alarm(summary.line()), WARN),
-                Need::Review(waiting) if failure(&waiting.record.worker).is_some() => {
+                AttentionItem::Input(task) => (Subject::Task(task.id), WARN),
+                AttentionItem::Stuck(_) => (Subject::Alarm(summary.line()), WARN),
+                AttentionItem::Review(waiting) if failure(&waiting.record.worker).is_some() => {
                     summary.kind = "failed";
                     (Subject::Work(waiting.record.worker.task), BAD)
                 }
-                Need::Review(waiting) => {
+                AttentionItem::Review(waiting) => {
                     let style = if waiting.stage == Stage::ToReview { GOOD } else { WARN };
                     (Subject::Work(waiting.record.worker.task), style)
                 }
-                Need::Alert(notice) => (Subject::Alert(notice.id.clone()), WARN),
+                AttentionItem::Alert(notice) => (Subject::Alert(notice.id.clone()), WARN),
             };
             Some(Row {
                 subject,
@@ -242,7 +246,7 @@ impl Builder<'_> {
         self.overview.directory.iter().filter(is_agent).map(row).collect()
     }
 
-    fn thread(self, listed: &Listed) -> Row {
+    fn thread(self, listed: &ConversationListEntry) -> Row {
         let name = cell(
             &self.overview.title(&listed.thread),
             if listed.unread > 0 { STRONG } else { PLAIN },
@@ -254,7 +258,7 @@ impl Builder<'_> {
         }
     }
 
-    fn hit(self, hit: &Hit) -> Row {
+    fn hit(self, hit: &MessageSearchHit) -> Row {
         Row {
             subject: Subject::Thread(hit.thread.clone(), Some(hit.before.clone())),
             cells: vec![cell(&self.overview.title(&hit.thread), STRONG), peer(Some(&hit.text))],
@@ -301,13 +305,15 @@ fn descend<'a>(
 }
 
 /// Draws an agent's state.
-pub(crate) fn state(state: State) -> Span<'static> {
+pub(crate) fn state(state: AgentDisplayState) -> Span<'static> {
     let style = match state {
-        State::Failed => BAD,
-        State::Approval | State::Declared(WorkState::Blocked) => WARN,
-        State::Working | State::Busy | State::Declared(WorkState::Working) => GOOD,
-        State::Declared(_) => PLAIN,
-        State::Idle | State::Closed => DIM,
+        AgentDisplayState::Failed => BAD,
+        AgentDisplayState::Approval | AgentDisplayState::Declared(WorkState::Blocked) => WARN,
+        AgentDisplayState::Working
+        | AgentDisplayState::Busy
+        | AgentDisplayState::Declared(WorkState::Working) => GOOD,
+        AgentDisplayState::Declared(_) => PLAIN,
+        AgentDisplayState::Idle | AgentDisplayState::Closed => DIM,
     };
     cell(state.as_str(), style)
 }

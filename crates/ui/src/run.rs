@@ -4,8 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use messaging_actions::feed::Feed;
-use messaging_actions::time::Clock;
+use messaging_actions::feed::OverviewFeed;
+use messaging_actions::time::LocalTimeFormatter;
 use messaging_actions::workers;
 use messaging_client::Place;
 use messaging_ipc::params::session::Register;
@@ -64,7 +64,7 @@ pub async fn run(options: Options) -> io::Result<End> {
     let (want, wanted) = watch::channel(None);
     let (tell, mut updates) = mpsc::unbounded_channel();
     let backend = Backend {
-        feed: Feed::new(options.home.clone(), options.place.clone()),
+        feed: OverviewFeed::new(options.home.clone(), options.place.clone()),
         actor: Actor::new(
             options.home.clone(),
             options.mailbox,
@@ -78,7 +78,7 @@ pub async fn run(options: Options) -> io::Result<End> {
     let mut terminal =
         Terminal::new(CrosstermBackend::new(io::BufWriter::with_capacity(1 << 16, io::stdout())))?;
     let clock = SystemClock::start();
-    let mut app = App::new(Clock::local(), options.color);
+    let mut app = App::new(LocalTimeFormatter::local(), options.color);
     app.around = Surroundings {
         folder: workers::here(),
         harnesses: workers::installed(),

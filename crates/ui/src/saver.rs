@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use messaging_actions::action::Act;
+use messaging_actions::action::UserAction;
 use messaging_client::Place;
 use messaging_ipc::shapes::A2aObject;
 use tokio::sync::mpsc;
@@ -22,7 +22,7 @@ impl Saver {
     /// Runs an action on a new thread, and shows the text that it returns.
     pub(crate) fn run(
         &self,
-        act: Act,
+        act: UserAction,
         work: impl FnOnce() -> std::io::Result<String> + Send + 'static,
     ) {
         let updates = self.updates.clone();
@@ -33,7 +33,7 @@ impl Saver {
         });
     }
 
-    pub(crate) fn start(&self, act: Act, folder: String, message: A2aObject) {
+    pub(crate) fn start(&self, act: UserAction, folder: String, message: A2aObject) {
         let Self { save, place, updates } = self.clone();
         std::thread::spawn(move || {
             let mut shown = String::new();

@@ -7,11 +7,11 @@ mod scene;
 mod screenshot;
 mod views;
 
-use messaging_actions::action::Act;
-use messaging_actions::names::Names;
-use messaging_actions::overview::Overview;
+use messaging_actions::action::UserAction;
+use messaging_actions::names::DisplayNames;
+use messaging_actions::overview::DeviceOverview;
 use messaging_actions::text::width;
-use messaging_actions::time::Clock;
+use messaging_actions::time::LocalTimeFormatter;
 use messaging_core::time::{Mono, Now};
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
@@ -60,7 +60,7 @@ impl Rig {
     fn new(columns: u16, rows: u16) -> Self {
         let terminal = Terminal::new(TestBackend::new(columns, rows)).unwrap();
         let now = Now { wall: scene::NOW, mono: Mono(0) };
-        let mut rig = Self { app: App::new(Clock::utc(), true), terminal, now };
+        let mut rig = Self { app: App::new(LocalTimeFormatter::utc(), true), terminal, now };
         rig.show(scene::overview());
         rig.pass(1_000);
         rig
@@ -70,7 +70,7 @@ impl Rig {
         self.now.mono = self.now.mono.plus(ms);
     }
 
-    fn show(&mut self, overview: Overview) {
+    fn show(&mut self, overview: DeviceOverview) {
         self.update(Update::Overview(Box::new(overview)));
         self.load();
     }
@@ -83,12 +83,12 @@ impl Rig {
     fn load(&mut self) {
         if let Some(wanted) = self.app.wanted() {
             let content = scene::content(&wanted);
-            self.update(Update::Content(wanted, Ok(content), Names::default()));
+            self.update(Update::Content(wanted, Ok(content), DisplayNames::default()));
         }
     }
 
     /// Types keys, and returns the actions that they caused.
-    fn press(&mut self, script: &str) -> Vec<Act> {
+    fn press(&mut self, script: &str) -> Vec<UserAction> {
         for event in keys(script) {
             let wanted = self.app.wanted();
             self.app.handle(&event, self.now);

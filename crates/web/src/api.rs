@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use hyper::StatusCode;
-use messaging_actions::Failure;
+use messaging_actions::ActionError;
 use messaging_client::{Client, ClientError, Events, Place, Socket};
 use messaging_core::b64;
 use messaging_core::bucket::TokenBucket;
@@ -54,8 +54,8 @@ impl Refusal {
     }
 }
 
-impl From<Failure> for Refusal {
-    fn from(Failure { why, is_daemon_away }: Failure) -> Self {
+impl From<ActionError> for Refusal {
+    fn from(ActionError { why, is_daemon_away }: ActionError) -> Self {
         let status =
             if is_daemon_away { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::CONFLICT };
         Self(status, terminal_safe(&why).into())
@@ -64,7 +64,7 @@ impl From<Failure> for Refusal {
 
 impl From<ClientError> for Refusal {
     fn from(error: ClientError) -> Self {
-        Failure::from(error).into()
+        ActionError::from(error).into()
     }
 }
 

@@ -13,12 +13,12 @@ mod work;
 
 use std::path::PathBuf;
 
-use messaging_actions::action::{Act, Recipient};
-use messaging_actions::calls::{self, Failure};
-use messaging_actions::content::Bodies;
-use messaging_actions::local::Local;
-use messaging_actions::names::Names;
-use messaging_actions::overview::Overview;
+use messaging_actions::action::{MessageDestination, UserAction};
+use messaging_actions::calls::{self, ActionError};
+use messaging_actions::content::MessageBodyCache;
+use messaging_actions::local::LocalOverviewSource;
+use messaging_actions::names::DisplayNames;
+use messaging_actions::overview::DeviceOverview;
 use messaging_actions::{spelling, words};
 use messaging_client::{Client, Place};
 use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
@@ -122,9 +122,11 @@ impl Command {
         client: &Client,
         place: Place,
         mailbox: &Register,
-    ) -> Result<Value, Failure> {
-        let shorten =
-            |failure: Failure| Failure { why: spelling::paths(&failure.why).into(), ..failure };
+    ) -> Result<Value, ActionError> {
+        let shorten = |failure: ActionError| ActionError {
+            why: spelling::paths(&failure.why).into(),
+            ..failure
+        };
         let mut reply = json!(self.perform(client, place, mailbox).await.map_err(shorten)?);
         escape(&mut reply);
         Ok(reply)
@@ -135,46 +137,50 @@ impl Command {
         client: &Client,
         place: Place,
         mailbox: &Register,
-    ) -> Result<Reply, Failure> {
+    ) -> Result<Reply, ActionError> {
         let Self { action, text, key } = self;
         let send = async |to| match text.trim().is_empty() {
-            true => Err(Failure::new("the text is empty")),
+            true => Err(ActionError::new("the text is empty")),
             false => calls::send(client, mailbox, &to, &text, key.as_str()).await.map(Reply::Done),
         };
-        let agent = |address: SessionAddress, reply_to, task| Recipient::Agent {
+        let agent = |address: SessionAddress, reply_to, task| MessageDestination::Agent {
             address: address.to_string(),
             reply_to,
             task,
         };
 
         let act = match action {
-            Action::Chat(room) => return send(Recipient::Room { room, thread: None }).await,
+            Action::Chat(room) => {
+                return send(MessageDestination::Room { room, thread: None }).await;
+            }
             Action::Write(to, reply_to) => return send(agent(to, reply_to, None)).await,
             Action::FollowUp(to, task) => return send(agent(to, None, Some(task))).await,
-            Action::Task(to) => return send(Recipient::Task(to.to_string())).await,
+            Action::Task(to) => return send(MessageDestination::Task(to.to_string())).await,
             Action::Review(task, verdict) => {
                 let key = calls::register(client, mailbox).await?;
                 return verdict.run(client, key, place, task, text.clone()).await;
             }
-            Action::Allow(id) => Act::Allow(id, answered(client, id, true).await?),
-            Action::Always(id) => Act::AllowAlways(id),
-            Action::Deny(id) => Act::Deny(id, text.clone(), answered(client, id, false).await?),
-            Action::Answer(id) => Act::AnswerQuestions(id, text.clone()),
-            Action::Choose(id, number) => Act::AnswerQuestions(id, number),
-            Action::Act(id) => Act::Instruct(id),
-            Action::Once(id) => Act::Answer(id, Answer::Once),
-            Action::Decline(id) => Act::Answer(id, Answer::Decline),
-            Action::Cancel(id) => Act::Cancel(id),
-            Action::Stop(name) => Act::Stop(name),
-            Action::ReadRoom(room, up_to) => Act::ReadRoom(room, up_to),
-            Action::ReadMail(ids) => Act::ReadMail(ids),
+            Action::Allow(id) => UserAction::Allow(id, answered(client, id, true).await?),
+            Action::Always(id) => UserAction::AllowAlways(id),
+            Action::Deny(id) => {
+                UserAction::Deny(id, text.clone(), answered(client, id, false).await?)
+            }
+            Action::Answer(id) => UserAction::AnswerQuestions(id, text.clone()),
+            Action::Choose(id, number) => UserAction::AnswerQuestions(id, number),
+            Action::Act(id) => UserAction::Instruct(id),
+            Action::Once(id) => UserAction::Answer(id, Answer::Once),
+            Action::Decline(id) => UserAction::Answer(id, Answer::Decline),
+            Action::Cancel(id) => UserAction::Cancel(id),
+            Action::Stop(name) => UserAction::Stop(name),
+            Action::ReadRoom(room, up_to) => UserAction::ReadRoom(room, up_to),
+            Action::ReadMail(ids) => UserAction::ReadMail(ids),
         };
         calls::run(client, mailbox, &act).await.map(Reply::Done)
     }
 }
 
 /// Returns the sentence for after an answer. It is made first, because the answer ends the prompt.
-async fn answered(client: &Client, id: Ulid, allow: bool) -> Result<String, Failure> {
+async fn answered(client: &Client, id: Ulid, allow: bool) -> Result<String, ActionError> {
     let all = client.call::<call::ApprovalList>(&Nothing {}).await?.approvals;
     Ok(all
         .iter()
@@ -186,16 +192,16 @@ async fn answered(client: &Client, id: Ulid, allow: bool) -> Result<String, Fail
 /// Reads the page's state repeatedly, with caches that last as long as one connection.
 #[derive(Debug, Default)]
 pub struct Reader {
-    local: Option<Local>,
-    names: Names,
-    bodies: Bodies,
+    local: Option<LocalOverviewSource>,
+    names: DisplayNames,
+    bodies: MessageBodyCache,
 }
 
 impl Reader {
     /// Creates a reader that also looks at a home's files and worktrees.
     #[must_use]
     pub fn of_home(home: PathBuf) -> Self {
-        Self { local: Some(Local::new(home)), ..Self::default() }
+        Self { local: Some(LocalOverviewSource::new(home)), ..Self::default() }
     }
 
     /// Reads the lists, and the last `pages` pages of what is open, for a browser that was paired
@@ -208,8 +214,8 @@ impl Reader {
         open: Option<&Open>,
         pages: usize,
         paired_at: Ms,
-    ) -> Result<Value, Failure> {
-        let mut overview = Overview::read(client, &mut self.names).await?;
+    ) -> Result<Value, ActionError> {
+        let mut overview = DeviceOverview::read(client, &mut self.names).await?;
         if let Some(local) = &mut self.local {
             local.add_needs(&mut overview).await;
         }
@@ -250,7 +256,7 @@ pub struct State {
 
 impl State {
     /// Builds the views of an overview.
-    pub fn of(overview: &Overview, paired_at: Ms) -> Self {
+    pub fn of(overview: &DeviceOverview, paired_at: Ms) -> Self {
         Self {
             device: overview.status.identity.as_ref().map(|me| me.label.to_string()),
             needs: cards::needs_you(overview, paired_at),

@@ -1,7 +1,7 @@
 //! `messaging agents list`.
 //! Spec: §11
 
-use messaging_actions::needs::State;
+use messaging_actions::needs::AgentDisplayState;
 use messaging_core::code::Code;
 use messaging_core::ids::{GroupName, SessionName};
 use messaging_core::peer_text::PeerText;
@@ -113,7 +113,7 @@ impl AgentsListArgs {
                 TableCell::id(&agent.agent),
                 TableCell::new(match agent.state {
                     AgentState::Idle | AgentState::Busy if context.screen.tty => {
-                        State::of(agent, agent.activity.as_ref()).as_str()
+                        AgentDisplayState::of(agent, agent.activity.as_ref()).as_str()
                     }
                     AgentState::Idle => "idle",
                     AgentState::Busy => "busy",

@@ -2,7 +2,7 @@
 //! Spec: §11, §6.8
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::ids::ChannelName;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::channel::Create as Params;
@@ -39,7 +39,7 @@ impl ChannelCreateArgs {
         let persons = List::new(persons).map_err(|_| super::members::too_many())?;
         let create = Params { name: self.name, persons };
         let created = link.call::<call::ChannelCreate>(&create).await?;
-        let name = Names::default().room(&created.channel.conversation);
+        let name = DisplayNames::default().room(&created.channel.conversation);
         Ok(CliOutput::of(&created, format!("created {name}\n")))
     }
 }

@@ -1,7 +1,7 @@
 //! `messaging channel list`.
 //! Spec: §11
 
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_ipc::results::conv::Conversations;
 
 use crate::context::CliContext;
@@ -25,7 +25,7 @@ impl ChannelListArgs {
         let conversations = super::channels(&link).await?;
         let mut table =
             OutputTable::new(&["CHANNEL", "MEMBERS", "CREATOR", "UNREAD", "LAST"], "No channels.");
-        let names = Names::of(&link, &conversations).await;
+        let names = DisplayNames::of(&link, &conversations).await;
         for view in &conversations {
             table.row([
                 TableCell::id(names.room(&view.conversation)),

@@ -2,7 +2,7 @@
 //! Spec: §11, §6.8
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
 use messaging_core::ids::ChannelName;
 use messaging_ipc::latest::call;
@@ -76,7 +76,7 @@ impl ChannelInviteArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let members = self.who.members(&link).await?;
-        let names = Names::of(&link, &members.persons).await;
+        let names = DisplayNames::of(&link, &members.persons).await;
         let changed = link.call::<call::ChannelInvite>(&members).await;
         let changed = changed.map_err(|fault| {
             fault.next_if(Code::InvalidRequest, "list the members with `messaging channel show`.")
@@ -89,7 +89,7 @@ impl ChannelRemoveArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let members = self.who.members(&link).await?;
-        let names = Names::of(&link, &members.persons).await;
+        let names = DisplayNames::of(&link, &members.persons).await;
         // Look the channel up first, to avoid asking for confirmation about one that does not
         // exist.
         super::find(&link, &members.name).await?;
@@ -113,6 +113,6 @@ impl ChannelRemoveArgs {
 }
 
 fn report(changed: &ChannelChanged, done: &str, way: &str, persons: &str) -> CliOutput {
-    let channel = Names::default().room(&changed.channel.conversation);
+    let channel = DisplayNames::default().room(&changed.channel.conversation);
     CliOutput::of(changed, format!("{done} {persons} {way} {channel}\n"))
 }

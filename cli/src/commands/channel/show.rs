@@ -2,7 +2,7 @@
 //! Spec: §11
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::ids::ChannelName;
 use messaging_ipc::shapes::ConversationView;
 
@@ -32,13 +32,13 @@ impl ChannelShowArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let view = super::find(&link, &self.name).await?;
-        let names = Names::of(&link, &view).await;
+        let names = DisplayNames::of(&link, &view).await;
         let text = facts(&context.screen, &names, &view).render(&context.screen);
         Ok(CliOutput::of(&view, text))
     }
 }
 
-fn facts(screen: &OutputSettings, names: &Names, view: &ConversationView) -> KeyValueList {
+fn facts(screen: &OutputSettings, names: &DisplayNames, view: &ConversationView) -> KeyValueList {
     let mut facts = KeyValueList::default();
     facts.add("Channel", names.room(&view.conversation));
     facts.maybe("Original name", view.name.as_ref().map(|name| format!("#{name}")));

@@ -4,13 +4,13 @@
 //! Every terminal row starts with a time or a continuation margin that this module writes, so no
 //! text can imitate another person's message.
 
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
 use messaging_ipc::latest::Delay;
 use messaging_ipc::shapes::{ChatLine, Direction, LineState};
 
 use crate::context::DaemonLink;
-use crate::render::{Clock, behind, cut, line, stamp};
+use crate::render::{LocalTimeFormatter, behind, cut, line, stamp};
 use crate::screen::{OutputSettings, TextStyle};
 use crate::waiting;
 
@@ -25,14 +25,14 @@ const COLUMNS: &str = "SEQ\tTIME\tFROM\tSTATE\tID\tTEXT\n";
 /// A renderer for consecutive chat messages.
 #[derive(Clone, Debug)]
 pub(super) struct ChatRenderer {
-    clock: Clock,
+    clock: LocalTimeFormatter,
     ids: bool,
     header: bool,
     day: String,
     /// The sequence number of the last message already read. Cleared once the "new" separator is
     /// shown.
     read_up_to: Option<u64>,
-    names: Names,
+    names: DisplayNames,
     /// Why the latest waiting message waits.
     delay: Delay,
 }
@@ -40,7 +40,7 @@ pub(super) struct ChatRenderer {
 impl ChatRenderer {
     /// Creates a transcript that marks the messages after sequence number `read_up_to` as new.
     pub(super) fn new(screen: &OutputSettings, ids: bool, read_up_to: Option<u64>) -> Self {
-        let clock = Clock::local();
+        let clock = LocalTimeFormatter::local();
         let header = screen.header;
         Self {
             clock,
@@ -48,7 +48,7 @@ impl ChatRenderer {
             header,
             day: String::new(),
             read_up_to,
-            names: Names::default(),
+            names: DisplayNames::default(),
             delay: Delay::Unknown,
         }
     }
@@ -202,7 +202,7 @@ impl ChatRenderer {
 const LEAST: usize = 16;
 
 /// Returns a message's author: a person, or their agent.
-pub(in crate::commands) fn author(names: &Names, line: &ChatLine) -> String {
+pub(in crate::commands) fn author(names: &DisplayNames, line: &ChatLine) -> String {
     let person = names.short(&line.person);
     match &line.agent {
         Some(agent) => format!("{person}/{agent}"),
@@ -210,7 +210,7 @@ pub(in crate::commands) fn author(names: &Names, line: &ChatLine) -> String {
     }
 }
 
-fn shown_author(names: &Names, line: &ChatLine) -> String {
+fn shown_author(names: &DisplayNames, line: &ChatLine) -> String {
     match (line.direction, &line.agent) {
         (Direction::Out, None) => "you".to_owned(),
         (Direction::Out, Some(agent)) => format!("you/{agent}"),
@@ -267,7 +267,7 @@ pub(super) mod tests {
     fn utc(read_up_to: Option<u64>) -> ChatRenderer {
         ChatRenderer {
             delay: Delay::Unknown,
-            clock: Clock::utc(),
+            clock: LocalTimeFormatter::utc(),
             ..ChatRenderer::new(&OutputSettings::terminal(), false, read_up_to)
         }
     }

@@ -2,7 +2,7 @@
 //! Spec: §11, §6.9 "Contact cards"
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::people::OnePerson;
 
@@ -35,7 +35,7 @@ impl ContactCardArgs {
         let link = context.connect().await?;
         let person = whom.person(&link).await?;
         let asked = link.call::<call::CardGet>(&OnePerson { person: person.clone() }).await?;
-        let who = Names::of(&link, &person).await.short(&person);
+        let who = DisplayNames::of(&link, &person).await.short(&person);
         let text = if asked.sent {
             format!("asked {who} for their current permissions\n")
         } else {

@@ -1,8 +1,8 @@
 //! `messaging contact list`.
 //! Spec: §11
 
-use messaging_actions::names::Names;
-use messaging_actions::needs::State;
+use messaging_actions::names::DisplayNames;
+use messaging_actions::needs::AgentDisplayState;
 use messaging_core::peer_text::{FenceKind, PeerText};
 use messaging_harness::caller::Caller;
 use messaging_ipc::latest::{AgentView, ListAgents, call};
@@ -109,7 +109,7 @@ impl ContactListArgs {
 
 fn agent(
     context: &CliContext,
-    names: &Names,
+    names: &DisplayNames,
     entry: &DirectoryEntry,
     session: Option<&AgentView>,
 ) -> [TableCell; 6] {
@@ -121,8 +121,9 @@ fn agent(
         (true, false, SessionState::Busy) => "busy",
     };
     let running = if entry.kept.is_none() { session } else { None };
-    let state =
-        running.map_or(state, |session| State::of(session, session.activity.as_ref()).as_str());
+    let state = running.map_or(state, |session| {
+        AgentDisplayState::of(session, session.activity.as_ref()).as_str()
+    });
     let sees = match entry.expect {
         None => "",
         Some(Expect::Offline) => "when its device is online",
@@ -152,7 +153,7 @@ fn fenced(
     Some(screen.fence(text?.as_untrusted(), entry.address.as_str(), FenceKind::Presence).into())
 }
 
-fn person(screen: &OutputSettings, names: &Names, reach: &Reach) -> [TableCell; 5] {
+fn person(screen: &OutputSettings, names: &DisplayNames, reach: &Reach) -> [TableCell; 5] {
     let lines = |yes| TableCell::new(if yes { "open" } else { "refused" });
     let name = names.name(&reach.person).unwrap_or_default();
     [

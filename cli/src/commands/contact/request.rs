@@ -2,7 +2,7 @@
 //! Spec: §11, §6.9 "Message requests"
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_harness::caller::Caller;
@@ -86,7 +86,7 @@ impl ContactRequestArgs {
         let sent = link.call::<call::ContactRequest>(&request).await?;
         let text = format!(
             "sent a request to {}\n",
-            Names::of(&link, &sent).await.room(&sent.conversation)
+            DisplayNames::of(&link, &sent).await.room(&sent.conversation)
         );
         Ok(CliOutput::of(&sent, text))
     }

@@ -1,7 +1,7 @@
 //! `messaging device status`.
 //! Spec: §11
 
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, DeviceStatus, RealmKind, Via};
@@ -27,13 +27,13 @@ impl DeviceStatusArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let device = link.call::<call::DeviceStatus>(&Nothing {}).await?;
-        let names = Names::of(&link, &device.person).await;
+        let names = DisplayNames::of(&link, &device.person).await;
         Ok(CliOutput::of(&device, facts(&context.screen, &names, &device).render(&context.screen)))
     }
 }
 
 /// Returns the public facts about this device.
-fn facts(screen: &OutputSettings, names: &Names, device: &DeviceStatus) -> KeyValueList {
+fn facts(screen: &OutputSettings, names: &DisplayNames, device: &DeviceStatus) -> KeyValueList {
     let mut facts = KeyValueList::default();
     if let Some(alarm) = &device.alarm {
         facts.styled("Alarm", &alarm.reason, TextStyle::Bad);

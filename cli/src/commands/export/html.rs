@@ -1,7 +1,7 @@
 //! HTML export. All untrusted text is escaped, hidden characters are made visible, and the page may
 //! not load or run anything.
 
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::file::StoredFile;
 use messaging_core::peer_text::terminal_safe;
 use messaging_ipc::results::archive::{Held, HeldMail};
@@ -30,7 +30,7 @@ pre { font: inherit; white-space: pre-wrap; overflow-wrap: anywhere; margin: .3e
 pub(super) const FOOT: &str = "</body></html>\n";
 
 /// Renders one message as HTML.
-pub(super) fn entry(names: &Names, entry: &Held) -> String {
+pub(super) fn entry(names: &DisplayNames, entry: &Held) -> String {
     let time = stamp(at(entry));
     match entry {
         Held::Mail(mail) => self::mail(names, mail, &time),
@@ -38,7 +38,7 @@ pub(super) fn entry(names: &Names, entry: &Held) -> String {
     }
 }
 
-fn mail(names: &Names, mail: &HeldMail, time: &str) -> String {
+fn mail(names: &DisplayNames, mail: &HeldMail, time: &str) -> String {
     let peer = names.peer(&mail.peer);
     let (class, from, to) = match mail.direction {
         Direction::In => ("in", peer.as_str(), mail.session.as_str()),
@@ -59,7 +59,7 @@ fn mail(names: &Names, mail: &HeldMail, time: &str) -> String {
     text + "</article>\n"
 }
 
-fn line(names: &Names, line: &ChatLine, time: &str) -> String {
+fn line(names: &DisplayNames, line: &ChatLine, time: &str) -> String {
     let class = match line.direction {
         Direction::In => "in",
         Direction::Out => "out",

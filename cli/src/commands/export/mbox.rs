@@ -3,7 +3,7 @@
 
 use std::fmt::Write as _;
 
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::b64;
 use messaging_core::file::StoredFile;
 use messaging_core::time::Ms;
@@ -34,7 +34,7 @@ impl MboxFormatter {
     }
 
     /// Formats one message, including its mbox separator line.
-    pub(super) fn message(&self, names: &Names, entry: &Held) -> Result<String, CliError> {
+    pub(super) fn message(&self, names: &DisplayNames, entry: &Held) -> Result<String, CliError> {
         let time = at(entry);
         let mut out = format!("From messaging@localhost {}\n", date(time, "%a %b %e %H:%M:%S %Y"));
         let mut header = |name: &str, value: &str| {
@@ -164,7 +164,7 @@ fn media_type(part: &Map<String, Value>) -> Option<&str> {
 }
 
 /// Formats an address as an email mailbox in a reserved domain.
-fn mailbox(names: &Names, address: &str) -> String {
+fn mailbox(names: &DisplayNames, address: &str) -> String {
     format!(
         "{} <{}@messaging.invalid>",
         word(&names.typed(address)),
@@ -230,7 +230,7 @@ mod tests {
         let parts = json!([{"text": text}, {"raw": "AAEC/w==", "filename": "a\nEvil: yes", "mediaType": "a/b\nEvil: yes"},
             {"raw": "AAEC", "mediaType": "image/png"}]);
         let written = MboxFormatter::new("alice@laptop".to_owned())
-            .message(&Names::default(), &held(parts))
+            .message(&DisplayNames::default(), &held(parts))
             .unwrap();
         assert!(!written.contains("\nEvil"), "{written}");
         assert!(

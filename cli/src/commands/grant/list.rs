@@ -2,7 +2,7 @@
 //! Spec: §11, §6.9
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::time::Ms;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::ListGrants;
@@ -46,7 +46,7 @@ impl GrantListArgs {
             &["SUBJECT", "CHAT", "AGENT CHAT", "REQUESTS", "TRUST", "SET"],
             "No grants. By default in a team, chat messages are accepted and requests wait for your approval.",
         );
-        let names = Names::of(&link, &grants.grants).await;
+        let names = DisplayNames::of(&link, &grants.grants).await;
         for grant in &grants.grants {
             table.row(row(context, &names, grant));
         }
@@ -66,7 +66,7 @@ impl GrantListArgs {
     }
 }
 
-fn row(context: &CliContext, names: &Names, grant: &GrantView) -> [TableCell; 6] {
+fn row(context: &CliContext, names: &DisplayNames, grant: &GrantView) -> [TableCell; 6] {
     let levels = GrantLevels {
         chat: grant.chat,
         agent_mail: grant.agent_mail,
@@ -132,7 +132,7 @@ const fn chat_word(level: ChatLevel) -> &'static str {
 
 /// Formats a grant's subject: `bob`, `#ops`, or the id of a channel that is no longer on this
 /// device.
-pub(super) fn subject(names: &Names, subject: &GrantSubject) -> String {
+pub(super) fn subject(names: &DisplayNames, subject: &GrantSubject) -> String {
     match subject {
         GrantSubject::Person { person } => names.short(person),
         GrantSubject::Channel { name: Some(name), .. } => format!("#{name}"),

@@ -1,7 +1,7 @@
 //! `messaging grant review`.
 //! Spec: §11, §6.9
 
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::ListGrants;
 
@@ -32,7 +32,7 @@ impl GrantReviewArgs {
             &["SUBJECT", "CHAT", "AGENT CHAT", "REQUESTS", "TRUST", "LAPSED"],
             "Nothing to review.",
         );
-        let names = Names::of(&link, &grants.review).await;
+        let names = DisplayNames::of(&link, &grants.review).await;
         for item in &grants.review {
             let levels = GrantLevels {
                 chat: item.chat,

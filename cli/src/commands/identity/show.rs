@@ -1,7 +1,7 @@
 //! `messaging identity show`, or `messaging whoami`.
 //! Spec: §11
 
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
 use messaging_core::jcs;
 use messaging_ipc::latest::call;
@@ -37,7 +37,7 @@ impl IdentityShowArgs {
             ));
         };
         let mut facts = KeyValueList::default();
-        let names = Names::of(&link, &identity).await;
+        let names = DisplayNames::of(&link, &identity).await;
         facts.add("Person", names.full(&identity.person));
         facts.add("Label", &identity.label);
         facts.add("Device", identity.device);

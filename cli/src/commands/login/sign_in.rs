@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
 use messaging_ipc::error::RESTORED;
 use messaging_ipc::latest::call;
@@ -111,7 +111,7 @@ pub(in crate::commands) async fn who_i_am(
     let mut facts = KeyValueList::default();
     match identity {
         Some(identity) => {
-            let names = Names::of(link, &identity).await;
+            let names = DisplayNames::of(link, &identity).await;
             facts.add("You", names.full(&identity.person));
             facts.add("Device", format!("{} ({})", identity.label, identity.device));
         }

@@ -2,7 +2,7 @@
 //! Spec: §11
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::archive::SearchMail;
 use messaging_ipc::results::archive::{HeldMail, MailHits};
@@ -92,7 +92,7 @@ impl MailSearchArgs {
     }
 }
 
-fn row(context: &CliContext, names: &Names, mail: &HeldMail) -> [TableCell; 5] {
+fn row(context: &CliContext, names: &DisplayNames, mail: &HeldMail) -> [TableCell; 5] {
     let way = match mail.direction {
         Direction::In => "in",
         Direction::Out => "out",

@@ -1,7 +1,7 @@
 //! `messaging notices list`.
 //! Spec: §11
 
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::notice::ListNotices;
 use messaging_ipc::scalars::Count;
@@ -38,7 +38,7 @@ impl NoticesListArgs {
         let found = link.call::<call::NoticeList>(&list).await?;
         let mut table =
             OutputTable::new(&["ID", "KIND", "FROM", "WHERE", "AGE", "TEXT"], "No notifications.");
-        let names = Names::of(&link, &found.notices).await;
+        let names = DisplayNames::of(&link, &found.notices).await;
         for notice in &found.notices {
             table.row(row(context, &names, notice));
         }
@@ -47,7 +47,7 @@ impl NoticesListArgs {
     }
 }
 
-fn row(context: &CliContext, names: &Names, notice: &Notice) -> [TableCell; 6] {
+fn row(context: &CliContext, names: &DisplayNames, notice: &Notice) -> [TableCell; 6] {
     let style = match notice.category {
         NoticeCategory::Alert => TextStyle::Warn,
         NoticeCategory::Message | NoticeCategory::Request => TextStyle::Plain,

@@ -1,7 +1,7 @@
 //! `messaging notices watch`.
 //! Spec: §11, §8.2
 
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::jcs;
 use messaging_ipc::event::Event;
 use messaging_ipc::latest::call;
@@ -12,7 +12,7 @@ use messaging_ipc::shapes::{Notice, NoticeCategory};
 use crate::commands::status::{person_counts, waiting_note};
 use crate::context::CliContext;
 use crate::fault::CliError;
-use crate::render::{CliOutput, Clock, behind, line, stamp};
+use crate::render::{CliOutput, LocalTimeFormatter, behind, line, stamp};
 use crate::screen::{OutputSettings, TextStyle};
 
 /// Print notifications as they arrive, starting with unacknowledged ones
@@ -34,8 +34,8 @@ pub(crate) struct NoticesWatchArgs {
 
 impl NoticesWatchArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        let clock = Clock::local();
-        let mut names = Names::default();
+        let clock = LocalTimeFormatter::local();
+        let mut names = DisplayNames::default();
         let mut link = context.connect().await?;
         // Items may be waiting that have no notification, either because it was acknowledged or
         // because the item arrived before such notifications existed.
@@ -68,7 +68,12 @@ impl NoticesWatchArgs {
     }
 }
 
-fn text(screen: &OutputSettings, clock: &Clock, names: &Names, notice: &Notice) -> String {
+fn text(
+    screen: &OutputSettings,
+    clock: &LocalTimeFormatter,
+    names: &DisplayNames,
+    notice: &Notice,
+) -> String {
     let from = super::from(notice);
     let said = notice.line.as_deref().unwrap_or_default();
     if !screen.tty {
@@ -121,7 +126,12 @@ mod tests {
                 "from": {"name": "bob"}, "line": "Hi", "at": 0,
             });
             let notice: Notice = serde_json::from_value(notice).unwrap();
-            let text = text(&OutputSettings::terminal(), &Clock::utc(), &Names::default(), &notice);
+            let text = text(
+                &OutputSettings::terminal(),
+                &LocalTimeFormatter::utc(),
+                &DisplayNames::default(),
+                &notice,
+            );
             assert_eq!(text, format!("00:00  {shown}\n"));
         }
     }

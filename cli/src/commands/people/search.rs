@@ -1,7 +1,7 @@
 //! `messaging people search`.
 //! Spec: §11
 
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::params::people::PeopleQuery;
 use messaging_ipc::scalars::{Count, Email, Str};
@@ -54,7 +54,7 @@ impl PeopleSearchArgs {
             &["PERSON", "NAME", "EMAIL", "ORGANISATION", "RELATION", "ONLINE"],
             "No matching people.",
         );
-        let names = Names::found(&found.persons);
+        let names = DisplayNames::found(&found.persons);
         for person in &found.persons {
             table.row(row(&names, person));
         }
@@ -70,7 +70,7 @@ impl PeopleSearchArgs {
     }
 }
 
-fn row(names: &Names, person: &Person) -> [TableCell; 6] {
+fn row(names: &DisplayNames, person: &Person) -> [TableCell; 6] {
     let text =
         |text: &Option<PeerText>| text.as_ref().map_or_else(TableCell::empty, TableCell::peer);
     [

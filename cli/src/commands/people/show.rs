@@ -2,7 +2,7 @@
 //! Spec: §11, §8.2 "A person's devices changed"
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::results::people::PersonDetail;
@@ -57,7 +57,7 @@ fn facts(screen: &OutputSettings, found: &PersonDetail) -> KeyValueList {
         facts.styled("Changed", changed(screen, change), TextStyle::Warn);
     }
 
-    let names = Names::found(std::slice::from_ref(person));
+    let names = DisplayNames::found(std::slice::from_ref(person));
     facts.add("Person", names.short(&person.person));
     facts.maybe("Name", person.name.as_ref().map(|text| text.as_untrusted()));
     facts.maybe("Handle", person.handle.as_ref().map(|text| text.as_untrusted()));

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use messaging_actions::names::{Names, requester};
+use messaging_actions::names::{DisplayNames, requester};
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::latest::{Approval, ListRequests, call};
 use messaging_ipc::shapes::{HeldAsk, NoticeFrom, RequestView};
@@ -111,7 +111,7 @@ fn sender(request: &RequestView) -> Option<String> {
     Some(requester(&NoticeFrom { name: name.clone(), email: email.clone(), org: org.clone() }))
 }
 
-fn row(context: &CliContext, names: &Names, request: &RequestView) -> [TableCell; 6] {
+fn row(context: &CliContext, names: &DisplayNames, request: &RequestView) -> [TableCell; 6] {
     let ask = |kind, ask: &HeldAsk| {
         [
             TableCell::id(ask.id),

@@ -2,7 +2,7 @@
 //! Spec: §11, §6.9
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::jcs;
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::latest::call;
@@ -62,7 +62,12 @@ pub(super) async fn report(
     Ok(CliOutput::new(document, text(screen, &names, request, whole.as_untrusted())))
 }
 
-fn text(screen: &OutputSettings, names: &Names, request: &RequestView, whole: &str) -> String {
+fn text(
+    screen: &OutputSettings,
+    names: &DisplayNames,
+    request: &RequestView,
+    whole: &str,
+) -> String {
     let mut facts = KeyValueList::default();
     facts.add("Id", request.id());
 
@@ -115,7 +120,7 @@ fn text(screen: &OutputSettings, names: &Names, request: &RequestView, whole: &s
 fn ask(
     facts: &mut KeyValueList,
     screen: &OutputSettings,
-    names: &Names,
+    names: &DisplayNames,
     kind: &str,
     held: &HeldAsk,
 ) {

@@ -5,7 +5,7 @@ mod follow;
 
 use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 pub(in crate::commands) use messaging_actions::words::task_state as word;
 use messaging_core::ids::{SessionAddress, SessionName};
 use messaging_core::task::TaskState;
@@ -189,7 +189,7 @@ impl TaskListArgs {
     }
 }
 
-fn table(context: &CliContext, names: &Names, page: &TaskPage) -> String {
+fn table(context: &CliContext, names: &DisplayNames, page: &TaskPage) -> String {
     let mut table = OutputTable::new(&["ID", "STATE", "WITH", "AGE", "TITLE"], "No tasks.");
     for task in &page.tasks {
         table.row(row(context, names, task));
@@ -197,7 +197,7 @@ fn table(context: &CliContext, names: &Names, page: &TaskPage) -> String {
     table.render(&context.screen)
 }
 
-fn table_of_all(context: &CliContext, names: &Names, page: &TaskPage) -> String {
+fn table_of_all(context: &CliContext, names: &DisplayNames, page: &TaskPage) -> String {
     let mut table = OutputTable::new(&["ID", "STATE", "FROM", "TO", "AGE", "TITLE"], "No tasks.");
     for task in &page.tasks {
         let [id, state, peer, age, title] = row(context, names, task);
@@ -238,7 +238,7 @@ async fn peer(context: &CliContext, text: &str) -> Result<SessionAddress, CliErr
     SessionAddress::parse(&address).map_err(|_| wrong())
 }
 
-fn row(context: &CliContext, names: &Names, task: &TaskListItem) -> [TableCell; 5] {
+fn row(context: &CliContext, names: &DisplayNames, task: &TaskListItem) -> [TableCell; 5] {
     let style = if task.status.state.is_terminal() { TextStyle::Dim } else { TextStyle::Plain };
     let progress = messaging_actions::words::progress(task.status.state, task.delivery.as_ref());
     let state = if context.screen.tty { progress } else { task.status.state };

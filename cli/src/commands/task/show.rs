@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_actions::words::artifact_name;
 use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_core::peer_text::FenceKind;
@@ -214,7 +214,7 @@ fn said(screen: &OutputSettings, authors: &TaskTextFencer<'_>, status: &TaskStat
 /// Builds a task's report, as text and as JSON.
 pub(in crate::commands) fn report(
     screen: &OutputSettings,
-    names: &Names,
+    names: &DisplayNames,
     found: &OneTask,
 ) -> CliOutput {
     let task = &found.task;
@@ -267,7 +267,7 @@ pub(in crate::commands) fn report(
 /// Adds the delegation chain and scope, if they show more than the direct requester.
 pub(in crate::commands) fn chain(
     facts: &mut KeyValueList,
-    names: &Names,
+    names: &DisplayNames,
     chain: &DelegationSummary,
 ) {
     if chain.depth < 2 && chain.scope.is_none() {
@@ -344,7 +344,7 @@ mod tests {
     fn a_task_shows_what_was_said_and_what_came_of_it() {
         let shown = report(
             &OutputSettings::pipe(),
-            &Names::default(),
+            &DisplayNames::default(),
             &task("TASK_STATE_INPUT_REQUIRED", json!({})),
         );
         let expected = format!(
@@ -360,7 +360,7 @@ mod tests {
     fn an_ended_task_names_what_was_never_read() {
         let shown = report(
             &OutputSettings::pipe(),
-            &Names::default(),
+            &DisplayNames::default(),
             &task("TASK_STATE_COMPLETED", json!({})),
         );
         let end = "\nNot read before the task ended\n  01ARZ3NDEKTSV4RRFFQ69G5FAW  delivered\n";
@@ -373,7 +373,7 @@ mod tests {
             let sent =
                 json!({"envelopeId": ID, "messageId": "m", "at": 3, "stage": stage, "stageAt": 4});
             let open = task("TASK_STATE_WORKING", json!({"followUps": [sent]}));
-            let shown = report(&OutputSettings::pipe(), &Names::default(), &open).text;
+            let shown = report(&OutputSettings::pipe(), &DisplayNames::default(), &open).text;
             assert!(shown.ends_with(&format!("\nFailed follow-ups\n  {ID}  {stage}\n")), "{shown}");
         }
     }
@@ -388,7 +388,7 @@ mod tests {
             }
             report(
                 &OutputSettings::pipe(),
-                &Names::default(),
+                &DisplayNames::default(),
                 &task("TASK_STATE_WORKING", json!({"chain": chain})),
             )
             .text

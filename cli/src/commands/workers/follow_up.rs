@@ -3,7 +3,7 @@
 
 use std::borrow::Borrow as _;
 
-use messaging_actions::review::{self, Restart};
+use messaging_actions::review::{self, WorkerRestartPlan};
 use messaging_core::code::Code;
 use messaging_core::{b64, random};
 use messaging_ipc::call::MsgSend;
@@ -73,7 +73,7 @@ pub(in crate::commands) async fn restart(
     };
 
     let ended = |why: String| CliError::new(Code::UnknownSession, why);
-    let mut restart = Restart::of(&context.place()?, &record, send.key.clone(), text)
+    let mut restart = WorkerRestartPlan::of(&context.place()?, &record, send.key.clone(), text)
         .map_err(|why| ended(why.message).next("see `messaging spawn --help`."))?;
     if context.globals.yes || !prompt::can_ask() {
         context.tell(&format!("{}\n", restart.question));

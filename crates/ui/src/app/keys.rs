@@ -1,8 +1,8 @@
 //! Handles keys, pastes and the mouse wheel.
 
-use messaging_actions::action::{Act, Recipient, Source};
-use messaging_actions::content::Content;
-use messaging_actions::review::Step;
+use messaging_actions::action::{AttachmentSource, MessageDestination, UserAction};
+use messaging_actions::content::LoadedContent;
+use messaging_actions::review::WorkerReviewStep;
 use messaging_actions::{permission, words};
 use messaging_core::ids::SessionName;
 use messaging_core::time::Now;
@@ -129,7 +129,7 @@ impl App {
     fn load_older(&mut self) {
         let has_more = matches!(
             self.loaded(),
-            Some(Content::Lines { more: true, .. } | Content::Mail { more: true, .. })
+            Some(LoadedContent::Lines { more: true, .. } | LoadedContent::Mail { more: true, .. })
         );
         if has_more && self.pane.top == 0 && !self.pane.follows() {
             self.pages.0 = self.pages.1 + 1;
@@ -140,14 +140,14 @@ impl App {
         match intent {
             Intent::Run(act) => self.run(act),
             Intent::Show(wanted) => self.choose(Some(wanted)),
-            Intent::Confirm(_, Act::Allow(..) | Act::AllowAlways(_))
+            Intent::Confirm(_, UserAction::Allow(..) | UserAction::AllowAlways(_))
                 if !self.pane.has_shown_end =>
             {
                 self.is_open = true;
                 self.flash = Some(("Scroll to the end of the input first.".to_owned(), WARN));
             }
             Intent::Confirm(mut question, act) => {
-                if let Act::Allow(id, _) | Act::AllowAlways(id) = act
+                if let UserAction::Allow(id, _) | UserAction::AllowAlways(id) = act
                     && self.pane.top > 0
                     && let Some(approval) =
                         self.overview.as_ref().and_then(|overview| overview.approval(id))
@@ -160,7 +160,9 @@ impl App {
                 self.new_name = None;
                 let mut editor = Box::new(self.take_draft(&purpose));
                 match purpose {
-                    Purpose::Save(Source::Mail(id) | Source::Task(id)) if editor.is_empty() => {
+                    Purpose::Save(AttachmentSource::Mail(id) | AttachmentSource::Task(id))
+                        if editor.is_empty() =>
+                    {
                         editor.put_back(&format!("messaging-{id}"));
                     }
                     Purpose::Write(_) if matches!(self.shown, Some(Subject::Thread(..))) => {
@@ -187,11 +189,11 @@ impl App {
         }
     }
 
-    fn run(&mut self, act: Act) {
-        if matches!(act, Act::Review(_)) {
+    fn run(&mut self, act: UserAction) {
+        if matches!(act, UserAction::Review(_)) {
             self.flash = Some(("Working…".to_owned(), DIM));
         }
-        if matches!(act, Act::Preview(..) | Act::Review(_)) {
+        if matches!(act, UserAction::Preview(..) | UserAction::Review(_)) {
             self.mode = Mode::Awaiting(act.clone());
         }
         self.acts.push(act);
@@ -216,7 +218,7 @@ impl App {
                 let approval = self.overview.as_ref().and_then(|overview| overview.approval(id));
                 let done =
                     approval.map(|approval| words::answered(approval, false)).unwrap_or_default();
-                self.acts.push(Act::Deny(id, text.trim().to_owned(), done));
+                self.acts.push(UserAction::Deny(id, text.trim().to_owned(), done));
             }
             (Some(Typed::Line(text)), _) if text.trim().is_empty() => return,
             (Some(Typed::End), purpose) if purpose.is_kept() && !editor.is_empty() => {
@@ -224,12 +226,13 @@ impl App {
             }
             (Some(Typed::End), _) => {}
             (Some(Typed::Line(text)), Purpose::Answers(id)) => {
-                self.acts.push(Act::AnswerQuestions(id, text));
+                self.acts.push(UserAction::AnswerQuestions(id, text));
             }
             (Some(Typed::Line(text)), Purpose::Spawn(folder)) => {
                 let name = self.new_name.take();
                 let preset = self.around.harnesses.first();
-                self.acts.extend(preset.map(|preset| Act::Spawn(*preset, folder, name, text)));
+                self.acts
+                    .extend(preset.map(|preset| UserAction::Spawn(*preset, folder, name, text)));
             }
             (Some(Typed::Line(text)), Purpose::Name(folder)) => {
                 let Ok(name) = SessionName::parse(&text.trim().to_lowercase()) else {
@@ -242,23 +245,23 @@ impl App {
                 return self.new_name = Some(name);
             }
             (Some(Typed::Line(text)), Purpose::Continue(name)) => {
-                return self.run(Act::Review(Step::Write(name, text)));
+                return self.run(UserAction::Review(WorkerReviewStep::Write(name, text)));
             }
-            (Some(Typed::Line(text)), Purpose::Write(to @ Recipient::Task(_))) => {
-                self.acts.push(Act::Send(to, text))
+            (Some(Typed::Line(text)), Purpose::Write(to @ MessageDestination::Task(_))) => {
+                self.acts.push(UserAction::Send(to, text))
             }
             (Some(Typed::Line(text)), Purpose::Write(to)) => {
-                self.acts.push(Act::Send(to, text));
+                self.acts.push(UserAction::Send(to, text));
                 self.pane.scroll(isize::MAX);
                 // Keep the box open, or further typing would be treated as shortcuts.
                 return;
             }
             (Some(Typed::Line(text)), Purpose::Search) => {
-                self.acts.push(Act::Search(text.trim().to_owned()));
+                self.acts.push(UserAction::Search(text.trim().to_owned()));
                 self.flash = Some(("Searching…".to_owned(), DIM));
             }
             (Some(Typed::Line(text)), Purpose::Save(source)) => {
-                self.acts.push(Act::Save(source, text.trim().to_owned()))
+                self.acts.push(UserAction::Save(source, text.trim().to_owned()))
             }
         }
         self.mode = Mode::Browse;

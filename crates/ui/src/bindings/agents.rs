@@ -2,16 +2,19 @@
 
 use std::path::{Path, PathBuf};
 
-use messaging_actions::content::Wanted;
-use messaging_actions::overview::Overview;
-use messaging_actions::review::{Step, discard_question};
+use messaging_actions::content::ContentRequest;
+use messaging_actions::overview::DeviceOverview;
+use messaging_actions::review::{WorkerReviewStep, discard_question};
 use messaging_actions::{permission, words};
 use messaging_core::ids::SessionName;
 use messaging_ipc::latest::Approval;
 use messaging_ipc::shapes::Worker;
 use messaging_worker::{Preset, Stage, Waiting};
 
-use super::{Act, Binding, Intent, Purpose, Recipient, bind, cancel, open_tasks, write_to_own};
+use super::{
+    Binding, Intent, MessageDestination, Purpose, UserAction, bind, cancel, open_tasks,
+    write_to_own,
+};
 
 /// The environment that the interface runs in.
 #[derive(Clone, Debug, Default)]
@@ -44,7 +47,7 @@ impl Surroundings {
 }
 
 pub(super) fn approval(
-    overview: &Overview,
+    overview: &DeviceOverview,
     approval: &Approval,
     around: &Surroundings,
 ) -> Vec<Binding> {
@@ -56,7 +59,7 @@ pub(super) fn approval(
         true => bind(
             'o',
             "allow once",
-            Intent::Confirm(question, Act::Allow(*id, words::answered(approval, true))),
+            Intent::Confirm(question, UserAction::Allow(*id, words::answered(approval, true))),
         ),
         false => bind(
             'o',
@@ -73,7 +76,7 @@ pub(super) fn approval(
         ),
     );
     let lasting = permission::always_question(approval) + &caveats;
-    let always = bind('a', "always", Intent::Confirm(lasting, Act::AllowAlways(*id)));
+    let always = bind('a', "always", Intent::Confirm(lasting, UserAction::AllowAlways(*id)));
     let answers = [
         approval.can_allow.then_some(allow),
         approval.can_always.then_some(always),
@@ -85,7 +88,7 @@ pub(super) fn approval(
 }
 
 pub(super) fn agent(
-    overview: &Overview,
+    overview: &DeviceOverview,
     name: &SessionName,
     around: &Surroundings,
 ) -> Vec<Binding> {
@@ -95,7 +98,7 @@ pub(super) fn agent(
     if is_worker {
         keys.extend(overview.worker(name).into_iter().flat_map(views));
         let question = format!("Stop the worker {name}, and every worker that it started.");
-        keys.push(bind('x', "stop", Intent::Confirm(question, Act::Stop(name.clone()))));
+        keys.push(bind('x', "stop", Intent::Confirm(question, UserAction::Stop(name.clone()))));
     } else {
         keys.extend(
             overview.entry(name).map(|entry| give_task(name.as_str(), entry.address.as_str())),
@@ -105,7 +108,7 @@ pub(super) fn agent(
     keys.extend(open_tasks(overview, name).next().map(|task| cancel(overview, task)));
     let folder = if is_worker { None } else { session.and_then(|agent| agent.folder.as_ref()) };
     keys.extend(around.spawn(folder.map(|folder| folder.as_untrusted())));
-    let all = Purpose::Write(Recipient::All);
+    let all = Purpose::Write(MessageDestination::All);
     keys.push(bind('B', "broadcast", Intent::Type("To all your running agents".to_owned(), all)));
     keys
 }
@@ -113,14 +116,14 @@ pub(super) fn agent(
 pub(super) fn work(Waiting { record, stage, .. }: &Waiting) -> Vec<Binding> {
     let worker = &record.worker;
     let name = record.handle();
-    let run = |step| Intent::Run(Act::Review(step));
+    let run = |step| Intent::Run(UserAction::Review(step));
 
     let mut keys = Vec::new();
     if *stage == Stage::Conflict {
-        keys.push(bind('r', "hand back", run(Step::Resolve(worker.task))));
+        keys.push(bind('r', "hand back", run(WorkerReviewStep::Resolve(worker.task))));
     }
     if worker.branch.is_some() {
-        keys.push(bind('m', "merge", run(Step::PlanMerge(worker.task))));
+        keys.push(bind('m', "merge", run(WorkerReviewStep::PlanMerge(worker.task))));
     }
     if worker.harness.is_some() {
         keys.push(follow_up(name));
@@ -129,7 +132,10 @@ pub(super) fn work(Waiting { record, stage, .. }: &Waiting) -> Vec<Binding> {
     keys.push(bind(
         'x',
         "discard",
-        Intent::Confirm(discard_question(record), Act::Review(Step::Discard(worker.task))),
+        Intent::Confirm(
+            discard_question(record),
+            UserAction::Review(WorkerReviewStep::Discard(worker.task)),
+        ),
     ));
     keys.extend(views(worker));
     keys
@@ -149,23 +155,23 @@ pub(super) fn give_task(name: &str, address: &str) -> Binding {
         "task",
         Intent::Type(
             format!("Task for {name}"),
-            Purpose::Write(Recipient::Task(address.to_owned())),
+            Purpose::Write(MessageDestination::Task(address.to_owned())),
         ),
     )
 }
 
 fn views(worker: &Worker) -> Vec<Binding> {
-    let mut keys = vec![bind('w', "output", Intent::Show(Wanted::Output(worker.task)))];
+    let mut keys = vec![bind('w', "output", Intent::Show(ContentRequest::Output(worker.task)))];
     if worker.branch.is_some()
         && let Some(cwd) = &worker.cwd
     {
-        keys.push(bind('v', "diff", Intent::Show(Wanted::Diff(cwd.clone()))));
+        keys.push(bind('v', "diff", Intent::Show(ContentRequest::Diff(cwd.clone()))));
     }
     keys
 }
 
-fn jump(overview: &Overview, name: &SessionName, around: &Surroundings) -> Option<Binding> {
+fn jump(overview: &DeviceOverview, name: &SessionName, around: &Surroundings) -> Option<Binding> {
     let pane = overview.attention.panes.get(name)?;
     (around.tmux.as_deref() == Some(pane.socket.as_str()))
-        .then(|| bind('p', "pane", Intent::Run(Act::Jump(pane.clone()))))
+        .then(|| bind('p', "pane", Intent::Run(UserAction::Jump(pane.clone()))))
 }

@@ -1,9 +1,9 @@
 //! What keys do, and what updates and peers' text must not do.
 
-use messaging_actions::action::{Act, Recipient};
-use messaging_actions::content::{Content, Wanted};
-use messaging_actions::names::Names;
-use messaging_actions::overview::Overview;
+use messaging_actions::action::{MessageDestination, UserAction};
+use messaging_actions::content::{ContentRequest, LoadedContent};
+use messaging_actions::names::DisplayNames;
+use messaging_actions::overview::DeviceOverview;
 use messaging_actions::text::width;
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::params::consent::Answer;
@@ -15,9 +15,9 @@ use super::scene::{self, id, of};
 use super::{Rig, keys};
 use crate::backend::Update;
 
-fn with_requests(numbers: &[u64]) -> Overview {
+fn with_requests(numbers: &[u64]) -> DeviceOverview {
     let requests = numbers.iter().map(|number| of(scene::request(*number, "text"))).collect();
-    Overview { requests, ..scene::overview() }
+    DeviceOverview { requests, ..scene::overview() }
 }
 
 fn bob() -> Room {
@@ -25,12 +25,16 @@ fn bob() -> Room {
 }
 
 fn load_lines(rig: &mut Rig, lines: impl Iterator<Item = serde_json::Value>) {
-    let content = Content::Lines { lines: lines.map(of).collect(), more: true };
-    rig.update(Update::Content(rig.app.wanted().unwrap(), Ok(content), Names::default()));
+    let content = LoadedContent::Lines { lines: lines.map(of).collect(), more: true };
+    rig.update(Update::Content(rig.app.wanted().unwrap(), Ok(content), DisplayNames::default()));
 }
 
 fn preview(answer: Answer, sentence: &str) -> Update {
-    Update::Ask(Act::Preview(id(1), answer), sentence.to_owned(), Act::Answer(id(1), answer))
+    Update::Ask(
+        UserAction::Preview(id(1), answer),
+        sentence.to_owned(),
+        UserAction::Answer(id(1), answer),
+    )
 }
 
 #[test]
@@ -39,12 +43,12 @@ fn each_answer_needs_its_sentence_on_the_screen_first() {
         [("o", Answer::Once), ("a", Answer::Always), ("d", Answer::Decline), ("b", Answer::Block)]
     {
         let mut rig = Rig::new(80, 24);
-        assert_eq!(rig.press(&format!("{key}yy")), [Act::Preview(id(1), answer)]);
+        assert_eq!(rig.press(&format!("{key}yy")), [UserAction::Preview(id(1), answer)]);
         rig.app.update(preview(answer, "The sentence."), rig.now);
         rig.app.handle(&keys("y")[0], rig.now);
         assert_eq!(rig.app.take_acts(), [], "it has not been drawn");
         assert!(rig.text().contains("The sentence."));
-        assert_eq!(rig.press("<enter>yy"), [Act::Answer(id(1), answer)]);
+        assert_eq!(rig.press("<enter>yy"), [UserAction::Answer(id(1), answer)]);
     }
 }
 
@@ -53,14 +57,14 @@ fn an_arriving_request_never_takes_a_key() {
     // A new request arrives above the selected one, which stays selected.
     let mut rig = Rig::new(80, 24);
     rig.show(with_requests(&[2, 1]));
-    assert_eq!(rig.press("o"), [Act::Preview(id(1), Answer::Once)]);
+    assert_eq!(rig.press("o"), [UserAction::Preview(id(1), Answer::Once)]);
     // A new request replaces the one that is being confirmed.
     rig.update(preview(Answer::Once, "Deliver it."));
     rig.show(with_requests(&[2]));
     assert_eq!(rig.press("y"), []);
     // A new request becomes selected by itself, because the selected request disappeared or the
     // list was empty.
-    let calm = Overview { sessions: Vec::new(), tasks: Vec::new(), ..with_requests(&[]) };
+    let calm = DeviceOverview { sessions: Vec::new(), tasks: Vec::new(), ..with_requests(&[]) };
     for before in [with_requests(&[1]), calm] {
         let mut rig = Rig::new(80, 24);
         rig.show(before);
@@ -70,7 +74,7 @@ fn an_arriving_request_never_takes_a_key() {
         assert_eq!(rig.press("okay"), []);
         assert!(rig.press("o").is_empty() && rig.text().contains("has just changed"));
         rig.pass(1);
-        assert_eq!(rig.press("o"), [Act::Preview(id(2), Answer::Once)]);
+        assert_eq!(rig.press("o"), [UserAction::Preview(id(2), Answer::Once)]);
     }
 }
 
@@ -85,9 +89,9 @@ fn a_paste_outside_the_input_box_is_not_keys() {
 fn only_the_persons_own_open_conversations_are_marked_read() {
     let mut rig = Rig::new(80, 24);
     assert_eq!(rig.press("3"), [], "a preview");
-    assert_eq!(rig.press("<enter>kj"), [Act::ReadRoom(bob(), 23)]);
+    assert_eq!(rig.press("<enter>kj"), [UserAction::ReadRoom(bob(), 23)]);
     assert_eq!(rig.press("hj<enter>kj"), [], "an agent's mail");
-    assert_eq!(rig.press("hj<enter>"), [Act::ReadMail(vec![id(32)])]);
+    assert_eq!(rig.press("hj<enter>"), [UserAction::ReadMail(vec![id(32)])]);
 }
 
 #[test]
@@ -96,29 +100,35 @@ fn a_reply_names_the_selected_message() {
     let sent = rig.press("3<enter>krYes<enter>").pop();
     assert_eq!(
         sent,
-        Some(Act::Send(Recipient::Room { room: bob(), thread: Some(id(22)) }, "Yes".to_owned()))
+        Some(UserAction::Send(
+            MessageDestination::Room { room: bob(), thread: Some(id(22)) },
+            "Yes".to_owned()
+        ))
     );
-    let to_docs =
-        |reply_to, task| Recipient::Agent { address: "alice/docs@desk".to_owned(), reply_to, task };
+    let to_docs = |reply_to, task| MessageDestination::Agent {
+        address: "alice/docs@desk".to_owned(),
+        reply_to,
+        task,
+    };
     let sent = rig.press("<esc>hjj<enter>rNo<enter>").pop();
-    assert_eq!(sent, Some(Act::Send(to_docs(Some(id(32)), None), "No".to_owned())));
+    assert_eq!(sent, Some(UserAction::Send(to_docs(Some(id(32)), None), "No".to_owned())));
     let sent = rig.press("<esc>4jrShort<enter>").pop();
-    assert_eq!(sent, Some(Act::Send(to_docs(None, Some(id(12))), "Short".to_owned())));
+    assert_eq!(sent, Some(UserAction::Send(to_docs(None, Some(id(12))), "Short".to_owned())));
 }
 
 #[test]
 fn stopping_and_canceling_ask_first() {
     let mut rig = Rig::new(80, 24);
     assert_eq!(rig.press("2xy"), [], "api is not a worker");
-    assert_eq!(rig.press("jjjxnxy"), [Act::Stop(of(json!("tests")))]);
-    assert_eq!(rig.press("c<esc>cy"), [Act::Cancel(id(13))]);
+    assert_eq!(rig.press("jjjxnxy"), [UserAction::Stop(of(json!("tests")))]);
+    assert_eq!(rig.press("c<esc>cy"), [UserAction::Cancel(id(13))]);
 }
 
 #[test]
 fn typed_text_survives_leaving_the_box_and_a_failed_send() {
     let mut rig = Rig::new(80, 24);
     let send = rig.press("2iHalf<esc>1232i done<enter><esc>").pop().unwrap();
-    assert!(matches!(&send, Act::Send(_, text) if text == "Half done"));
+    assert!(matches!(&send, UserAction::Send(_, text) if text == "Half done"));
     rig.update(Update::Failed(send.clone(), "no daemon".to_owned()));
     assert_eq!(rig.press("i<enter>"), [send]);
 }
@@ -144,8 +154,8 @@ fn a_scrolled_conversation_stays_put_and_loads_older_pages() {
     load_lines(&mut rig, numbered(105..160));
     assert_eq!((rig.text(), rig.app.take_acts()), (before, Vec::new()));
     rig.app.handle(&keys("g")[0], rig.now);
-    assert!(matches!(rig.app.wanted(), Some(Wanted::Thread { pages: 2, .. })));
-    assert_eq!(rig.press("G"), [Act::ReadRoom(bob(), 159)]);
+    assert!(matches!(rig.app.wanted(), Some(ContentRequest::Thread { pages: 2, .. })));
+    assert_eq!(rig.press("G"), [UserAction::ReadRoom(bob(), 159)]);
 }
 
 #[test]
@@ -158,7 +168,7 @@ fn a_peers_text_cannot_leave_its_place() {
 
     for hostile in texts {
         let mut overview =
-            Overview { requests: vec![of(scene::request(1, &hostile))], ..scene::overview() };
+            DeviceOverview { requests: vec![of(scene::request(1, &hostile))], ..scene::overview() };
         let text = Some(PeerText::new(hostile.clone()));
         for session in &mut overview.sessions {
             session.title = text.clone();

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use messaging_actions::action::{Act, Recipient};
-use messaging_actions::review::Step;
+use messaging_actions::action::{MessageDestination, UserAction};
+use messaging_actions::review::WorkerReviewStep;
 use messaging_worker::Preset;
 use ratatui::backend::Backend as _;
 use serde_json::json;
@@ -36,7 +36,7 @@ fn a_prompt_is_allowed_only_after_its_whole_input_was_shown_and_only_while_it_wa
     assert!(rig.text().contains("rm -rf ~"));
     rig.press("o");
     assert!(rig.text().contains("║ ls[U+001B][2K[U+202E]:⏎"), "{}", rig.text());
-    assert!(matches!(rig.press("y")[..], [Act::Allow(id, _)] if id == scene::id(41)));
+    assert!(matches!(rig.press("y")[..], [UserAction::Allow(id, _)] if id == scene::id(41)));
     rig.press("o");
     rig.show(scene::overview());
     assert_eq!(rig.press("y"), []);
@@ -47,7 +47,10 @@ fn a_prompt_is_allowed_only_after_its_whole_input_was_shown_and_only_while_it_wa
     assert_eq!(rig.press("goy"), []);
     for reason in ["", "Use staging."] {
         let acts = rig.press(&format!("d{reason}<enter>"));
-        assert!(matches!(&acts[..], [Act::Deny(_, given, _)] if given == reason), "{acts:?}");
+        assert!(
+            matches!(&acts[..], [UserAction::Deny(_, given, _)] if given == reason),
+            "{acts:?}"
+        );
     }
 }
 
@@ -62,7 +65,7 @@ fn always_needs_a_prompt_that_accepts_it_and_its_whole_input_shown() {
     rig.show(of_worker);
     assert_eq!(rig.press("ay"), []);
     rig.press("Ga");
-    assert_eq!(rig.press("y"), [Act::AllowAlways(scene::id(41))]);
+    assert_eq!(rig.press("y"), [UserAction::AllowAlways(scene::id(41))]);
 }
 
 #[test]
@@ -97,9 +100,9 @@ fn different_inputs_never_give_the_same_screen() {
 #[test]
 fn keys_answer_a_question_review_work_and_reach_agents() {
     let mut rig = Rig::busy(160, 50, "ls");
-    assert!(matches!(rig.press("p")[..], [Act::Jump(_)]));
+    assert!(matches!(rig.press("p")[..], [UserAction::Jump(_)]));
     let acts = rig.press("jjrYes.<enter><esc><esc>");
-    let is_reply = |act: &Act| matches!(act, Act::Send(Recipient::Agent { reply_to, .. }, _) if *reply_to == Some(scene::id(32)));
+    let is_reply = |act: &UserAction| matches!(act, UserAction::Send(MessageDestination::Agent { reply_to, .. }, _) if *reply_to == Some(scene::id(32)));
     assert!(acts.iter().any(is_reply), "{acts:?}");
 
     rig.press("jjj");
@@ -108,16 +111,21 @@ fn keys_answer_a_question_review_work_and_reach_agents() {
     assert!(rig.text().contains("line 99") && !rig.text().contains("<label>"));
     rig.press("<esc>");
     assert!(rig.text().contains("+<label>"));
-    assert_eq!(rig.press("my<esc>"), [Act::Review(Step::PlanMerge(scene::id(42)))]);
+    assert_eq!(
+        rig.press("my<esc>"),
+        [UserAction::Review(WorkerReviewStep::PlanMerge(scene::id(42)))]
+    );
     let acts = rig.press("NTax <enter>Add it.<enter>");
-    assert!(matches!(&acts[..], [Act::Spawn(_, _, Some(name), _)] if name.as_str() == "tax"));
+    assert!(
+        matches!(&acts[..], [UserAction::Spawn(_, _, Some(name), _)] if name.as_str() == "tax")
+    );
     assert_eq!(
         rig.press("nFix it.<tab><enter>"),
-        [Act::Spawn(Preset::Codex, "/shop".into(), None, "Fix it.".into())]
+        [UserAction::Spawn(Preset::Codex, "/shop".into(), None, "Fix it.".into())]
     );
     assert_eq!(
         rig.press("2tTest it.<enter>"),
-        [Act::Send(Recipient::Task("alice/api@desk".into()), "Test it.".into())]
+        [UserAction::Send(MessageDestination::Task("alice/api@desk".into()), "Test it.".into())]
     );
 }
 
@@ -130,9 +138,11 @@ fn drafts_outlive_the_interface_whether_open_or_closed() {
     let mut later = Rig::busy(80, 24, "ls");
     later.app.drafts = drafts::load(home.path());
     assert!(
-        matches!(&later.press("n<enter>")[..], [Act::Spawn(.., text)] if text == "for a worker")
+        matches!(&later.press("n<enter>")[..], [UserAction::Spawn(.., text)] if text == "for a worker")
     );
-    assert!(matches!(&later.press("2i<enter>")[..], [Act::Send(_, text)] if text == "half\ntyped"));
+    assert!(
+        matches!(&later.press("2i<enter>")[..], [UserAction::Send(_, text)] if text == "half\ntyped")
+    );
     drafts::save(home.path(), &later.app.unsent()).unwrap();
     assert_eq!(home.path().read_dir().unwrap().count(), 0);
 }

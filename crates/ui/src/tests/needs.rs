@@ -1,8 +1,8 @@
 //! Every view reports the same needs and the same states.
 
-use messaging_actions::overview::Overview;
+use messaging_actions::overview::DeviceOverview;
 use messaging_actions::permission;
-use messaging_actions::watch::Watcher;
+use messaging_actions::watch::OverviewWatcher;
 use messaging_web::page;
 use serde_json::{Value, json};
 
@@ -10,7 +10,7 @@ use super::Rig;
 use super::scene::{self, NOW, id, of};
 
 /// Returns a scene with one need of each kind.
-fn everything() -> Overview {
+fn everything() -> DeviceOverview {
     let mut overview = scene::busy("npm run migrate");
     overview.alarms.push("The disk is full.".to_owned());
     overview.alerts.push(of(
@@ -39,7 +39,8 @@ fn every_view_reports_the_same_needs_and_states() {
     let overview = everything();
     let needs = Vec::from_iter(overview.needs().into_iter().map(|need| need.summary(&overview)));
     let mut kinds = Vec::from_iter(needs.iter().map(|need| need.kind));
-    let events = Watcher::default().next(Some(&overview)).into_iter().map(|event| event.json);
+    let events =
+        OverviewWatcher::default().next(Some(&overview)).into_iter().map(|event| event.json);
     let events: Vec<Value> = events.collect();
     let page = json!(page::State::of(&overview, NOW));
     let mut rig = Rig::new(240, 70);

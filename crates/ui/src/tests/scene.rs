@@ -1,8 +1,8 @@
 //! The data that the tests and the screenshot show.
 
-use messaging_actions::content::{Body, Content, Thread, Wanted};
-use messaging_actions::names::Names;
-use messaging_actions::overview::{Listed, Overview};
+use messaging_actions::content::{ContentRequest, ConversationRef, DisplayedBody, LoadedContent};
+use messaging_actions::names::DisplayNames;
+use messaging_actions::overview::{ConversationListEntry, DeviceOverview};
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
 use messaging_ipc::results::notice::Counts;
@@ -69,7 +69,7 @@ fn activity(state: &str, minutes: u64, call: Option<(&str, &str)>) -> Value {
 }
 
 /// The scene with a permission prompt for `command`, a question, and a worker's unmerged work.
-pub(super) fn busy(command: &str) -> Overview {
+pub(super) fn busy(command: &str) -> DeviceOverview {
     let mut overview = overview();
     overview.approvals.approvals = vec![of(json!({
         "id": id(41), "agent": "web", "device": KEY, "tool": "Bash", "detail": command.lines().next(), "folder": "/home/alice/shop/web",
@@ -99,7 +99,7 @@ pub(super) fn busy(command: &str) -> Overview {
     overview
 }
 
-pub(super) fn overview() -> Overview {
+pub(super) fn overview() -> DeviceOverview {
     let agent = |name: &str, client: &str, state: &str, more: Value| {
         let folder = format!("/home/alice/shop/{name}");
         with(
@@ -112,13 +112,13 @@ pub(super) fn overview() -> Overview {
         with(with(peer(person, name), own), more)
     };
     let own = |name, expect| entry("alice", name, expect, json!({"self": true}));
-    let room = |name: &str, unread, minutes| Listed {
-        thread: Thread::Room(of(json!(name))),
+    let room = |name: &str, unread, minutes| ConversationListEntry {
+        thread: ConversationRef::Room(of(json!(name))),
         unread,
         last_at: Some(ago(minutes)),
     };
-    let mail = |session: &str, person: &str, agent: &str, minutes| Listed {
-        thread: Thread::Mail {
+    let mail = |session: &str, person: &str, agent: &str, minutes| ConversationListEntry {
+        thread: ConversationRef::Mail {
             session: of(json!(session)),
             person: of(json!(person)),
             agent: of(json!(agent)),
@@ -129,7 +129,7 @@ pub(super) fn overview() -> Overview {
     let blocked = json!({"state": "blocked", "note": "The staging database refuses my password"});
     let text = "Find out why the nightly build took 20 minutes, and propose a fix.";
     let held: messaging_ipc::shapes::RequestView = of(request(1, text));
-    Overview {
+    DeviceOverview {
         status: of(json!({
             "version": "0.1.0", "protocol": 1, "storeSchema": 7, "pid": 1, "startedAt": 0, "state": "running", "realm": {"kind": "roster"},
             "identity": {"device": KEY, "person": "alice", "label": "desk", "enc": KEY},
@@ -186,7 +186,7 @@ pub(super) fn overview() -> Overview {
             room("channel:release", 0, 2_000),
         ],
         tasks: of(json!(tasks())),
-        names: Names::default(),
+        names: DisplayNames::default(),
     }
 }
 
@@ -199,25 +199,25 @@ pub(super) fn line(seq: u64, text: &str, state: Option<&str>) -> Value {
     })
 }
 
-pub(super) fn content(wanted: &Wanted) -> Content {
+pub(super) fn content(wanted: &ContentRequest) -> LoadedContent {
     match wanted {
-        Wanted::Output(task) => {
-            Content::Output(*task, (1..=99).map(|n| format!("line {n}\n")).collect())
+        ContentRequest::Output(task) => {
+            LoadedContent::Output(*task, (1..=99).map(|n| format!("line {n}\n")).collect())
         }
-        Wanted::Diff(_) => Content::Diff(
+        ContentRequest::Diff(_) => LoadedContent::Diff(
             "diff --git a/form.html b/form.html\n@@ -1 +1 @@\n-<input>\n+<label><input></label>\n"
                 .into(),
         ),
-        Wanted::Task(id) => {
+        ContentRequest::Task(id) => {
             let listed = tasks().into_iter().find(|task| task["id"] == json!(id)).unwrap();
             let request = text(listed["title"].as_str().unwrap());
             let artifact = json!({"name": "review", "parts": [{"text": "Two fields lack labels."}, {"raw": "YWJj", "filename": "fix.patch"}]});
             let steps =
                 json!([{"stage": "accepted", "at": ago(40)}, {"stage": "read", "at": ago(39)}]);
             let more = json!({"request": request, "history": [request], "artifacts": [artifact], "deliveryHistory": steps});
-            Content::Task(of(with(listed, more)))
+            LoadedContent::Task(of(with(listed, more)))
         }
-        Wanted::Thread { thread: Thread::Room(_), .. } => {
+        ContentRequest::Thread { thread: ConversationRef::Room(_), .. } => {
             let lines = json!([
                 line(21, "Is the checkout ready for review?", Some("delivered")),
                 line(
@@ -227,22 +227,22 @@ pub(super) fn content(wanted: &Wanted) -> Content {
                 ),
                 line(23, "It has a task for your api agent, too. Can you approve it?", None),
             ]);
-            Content::Lines { lines: of(lines), more: false }
+            LoadedContent::Lines { lines: of(lines), more: false }
         }
-        Wanted::Thread { thread: Thread::Mail { person, agent, .. }, .. } => {
+        ContentRequest::Thread { thread: ConversationRef::Mail { person, agent, .. }, .. } => {
             let entry = |number, direction: &str, stage: &str, body: Value| {
                 let entry = json!({
                     "type": "mail", "id": id(number), "at": ago(11), "direction": direction, "stage": stage,
                     "peer": peer(person.as_str(), agent.as_str()), "messageId": "m", "contextId": "c",
                 });
-                (of(entry), vec![Body::of(&of(body))])
+                (of(entry), vec![DisplayedBody::of(&of(body))])
             };
             let patch = json!({"parts": [{"text": "Yes. Here is a patch."}, {"raw": "YWJj", "filename": "fix.patch"}]});
             let entries = vec![
                 entry(31, "out", "replied", text("Do the labels matter?")),
                 entry(32, "in", "delivered", patch),
             ];
-            Content::Mail { entries, more: false }
+            LoadedContent::Mail { entries, more: false }
         }
     }
 }

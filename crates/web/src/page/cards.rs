@@ -1,7 +1,7 @@
 //! Builds the cards of "Needs you".
 
-use messaging_actions::needs::Need;
-use messaging_actions::overview::Overview;
+use messaging_actions::needs::AttentionItem;
+use messaging_actions::overview::DeviceOverview;
 use messaging_actions::text::line;
 use messaging_actions::{permission, words};
 use messaging_core::ids::Ulid;
@@ -16,14 +16,14 @@ use super::{Action, Button, Card, Node, Open, Tag, Tone, markdown, spelling, wor
 /// The columns and rows of input that a small phone shows together with the buttons.
 const SMALL_SCREEN: (usize, usize) = (28, 12);
 
-pub(super) fn needs_you(overview: &Overview, paired_at: Ms) -> Vec<Card> {
+pub(super) fn needs_you(overview: &DeviceOverview, paired_at: Ms) -> Vec<Card> {
     // A browser is warned of later pairings, but not of its own.
-    let is_own_pairing = |need: &Need<'_>| matches!(need, Need::Alert(notice) if notice.kind == Some(NoticeKind::BrowserPaired) && notice.at <= paired_at);
+    let is_own_pairing = |need: &AttentionItem<'_>| matches!(need, AttentionItem::Alert(notice) if notice.kind == Some(NoticeKind::BrowserPaired) && notice.at <= paired_at);
     let needs = overview.needs().into_iter().filter(|need| !is_own_pairing(need));
     needs.map(|need| card(overview, need)).collect()
 }
 
-fn card(overview: &Overview, need: Need<'_>) -> Card {
+fn card(overview: &DeviceOverview, need: AttentionItem<'_>) -> Card {
     let summary = need.summary(overview);
     let plain = |word, tone| Card {
         id: summary.id.clone(),
@@ -40,18 +40,18 @@ fn card(overview: &Overview, need: Need<'_>) -> Card {
     let own = |name| overview.entry(name).map(|entry| Open::Agent(entry.address.clone()));
 
     match need {
-        Need::Alarm(_) => on_computer("Alarm", Tone::Bad),
-        Need::Permission(prompt) => approval(prompt),
-        Need::Request(asked) => request(overview, asked),
-        Need::Tau(_) => on_computer("Tau contact", Tone::Warn),
-        Need::Question(item) => Card {
+        AttentionItem::Alarm(_) => on_computer("Alarm", Tone::Bad),
+        AttentionItem::Permission(prompt) => approval(prompt),
+        AttentionItem::Request(asked) => request(overview, asked),
+        AttentionItem::Tau(_) => on_computer("Tau contact", Tone::Warn),
+        AttentionItem::Question(item) => Card {
             title: spelling::peer(overview, &item.from),
             at: Some(item.at),
             texts: text(&item.preview),
             open: item.from.address.clone().map(Open::Agent),
             ..plain("Question", Tone::Warn)
         },
-        Need::Stopped(agent, words) => Card {
+        AttentionItem::Stopped(agent, words) => Card {
             at: Some(words.at),
             texts: text(&words.text),
             open: own(&agent.agent),
@@ -61,7 +61,7 @@ fn card(overview: &Overview, need: Need<'_>) -> Card {
                 plain("Waiting", Tone::Warn)
             }
         },
-        Need::Blocked(agent) => Card {
+        AttentionItem::Blocked(agent) => Card {
             texts: agent
                 .status
                 .as_ref()
@@ -71,7 +71,7 @@ fn card(overview: &Overview, need: Need<'_>) -> Card {
             open: own(&agent.agent),
             ..plain("Blocked", Tone::Warn)
         },
-        Need::Input(task) => {
+        AttentionItem::Input(task) => {
             let (from, to) = spelling::parties(overview, task);
             Card {
                 title: format!("{to} asks {from}"),
@@ -81,7 +81,7 @@ fn card(overview: &Overview, need: Need<'_>) -> Card {
                 ..plain("Needs input", Tone::Warn)
             }
         }
-        Need::Unseen(item) => Card {
+        AttentionItem::Unseen(item) => Card {
             title: format!("{} → {}", spelling::peer(overview, &item.from), item.to),
             at: Some(item.at),
             facts: vec![("Next", "Write to your agent, which then sees it.".to_owned())],
@@ -89,9 +89,9 @@ fn card(overview: &Overview, need: Need<'_>) -> Card {
             open: own(&item.to),
             ..plain("Not seen", Tone::Warn)
         },
-        Need::Stuck(_) => on_computer("Not sent", Tone::Warn),
-        Need::Review(waiting) => work::summary(waiting),
-        Need::Alert(_) => on_computer("Alert", Tone::Warn),
+        AttentionItem::Stuck(_) => on_computer("Not sent", Tone::Warn),
+        AttentionItem::Review(waiting) => work::summary(waiting),
+        AttentionItem::Alert(_) => on_computer("Alert", Tone::Warn),
     }
 }
 
@@ -161,7 +161,7 @@ fn answers(id: Ulid, questions: &[Question]) -> Vec<Button> {
     NUMBERS.into_iter().take(options).map(choose).chain([typed]).collect()
 }
 
-fn request(overview: &Overview, request: &RequestView) -> Card {
+fn request(overview: &DeviceOverview, request: &RequestView) -> Card {
     let id = request.id();
     let decline =
         Button::new("Decline", Action::Decline(id), Tone::Plain).asking("Decline this request?");

@@ -1,9 +1,11 @@
 //! Loads the conversation or task that is open on the page.
 
-use messaging_actions::action::{self, Act};
-use messaging_actions::calls::{Failure, INVALID, checked};
-use messaging_actions::content::{self, Bodies, Body, Content, PAGE, Role, Thread};
-use messaging_actions::overview::{MAILBOX, Overview};
+use messaging_actions::action::{self, UserAction};
+use messaging_actions::calls::{ActionError, INVALID, checked};
+use messaging_actions::content::{
+    self, ConversationRef, DisplayedBody, DisplayedBodyKind, LoadedContent, MessageBodyCache, PAGE,
+};
+use messaging_actions::overview::{DeviceOverview, MAILBOX};
 use messaging_actions::words;
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
@@ -19,34 +21,36 @@ use super::{Action, Button, Card, Detail, Open, Tag, Tone, rows, spelling, work}
 /// Loads what is open. Something that no longer exists gives a card that says so.
 pub(super) async fn load(
     client: &Client,
-    overview: &Overview,
+    overview: &DeviceOverview,
     open: &Open,
     pages: usize,
-    bodies: &mut Bodies,
-) -> Result<Detail, Failure> {
+    bodies: &mut MessageBodyCache,
+) -> Result<Detail, ActionError> {
     let (thread, address) = match open.clone() {
         Open::Task(id) => return or_notice(task(client, overview, id).await),
         Open::Review(task) => return Ok(work::load(overview, task).await),
-        Open::Room(room) => (Thread::Room(room), None),
-        Open::Mail(session, person, agent) => (Thread::Mail { session, person, agent }, None),
+        Open::Room(room) => (ConversationRef::Room(room), None),
+        Open::Mail(session, person, agent) => {
+            (ConversationRef::Mail { session, person, agent }, None)
+        }
         Open::Agent(address) => {
             let session = checked(SessionName::parse(MAILBOX), INVALID)?;
             let person = checked(PersonId::parse(address.person()), INVALID)?;
             let agent = checked(SessionName::parse(address.session()), INVALID)?;
-            (Thread::Mail { session, person, agent }, Some(address))
+            (ConversationRef::Mail { session, person, agent }, Some(address))
         }
     };
 
     let mut loaded = match &thread {
-        Thread::Room(room) => content::lines(client, room, None, pages).await,
-        Thread::Mail { session, .. } => {
+        ConversationRef::Room(room) => content::lines(client, room, None, pages).await,
+        ConversationRef::Mail { session, .. } => {
             let conversation = Some(thread.with());
             let limit = Count::clamped(PAGE);
             let read = ReadAgent { agent: session.clone(), conversation, before: None, limit };
             match content::mail(client, read, pages, bodies).await {
                 // The person's mailbox exists only after its first use.
                 Err(error) if error.code() == Code::NotFound => {
-                    Ok(Content::Mail { entries: Vec::new(), more: false })
+                    Ok(LoadedContent::Mail { entries: Vec::new(), more: false })
                 }
                 loaded => loaded,
             }
@@ -54,13 +58,13 @@ pub(super) async fn load(
     };
 
     // The daemon joins the conversations of agents that have one name on several devices.
-    if let (Ok(Content::Mail { entries, .. }), Some(_)) = (&mut loaded, &address) {
+    if let (Ok(LoadedContent::Mail { entries, .. }), Some(_)) = (&mut loaded, &address) {
         entries.retain(|(entry, _)| entry.peer().address == address);
     }
     or_notice(loaded.map(|content| conversation(overview, &thread, &content, address)))
 }
 
-fn or_notice(loaded: Result<Detail, ClientError>) -> Result<Detail, Failure> {
+fn or_notice(loaded: Result<Detail, ClientError>) -> Result<Detail, ActionError> {
     match loaded {
         Err(error) if error.code() != Code::DaemonUnavailable => {
             let title = format!("This cannot be shown: {}.", error.message());
@@ -72,21 +76,21 @@ fn or_notice(loaded: Result<Detail, ClientError>) -> Result<Detail, Failure> {
 }
 
 fn conversation(
-    overview: &Overview,
-    thread: &Thread,
-    content: &Content,
+    overview: &DeviceOverview,
+    thread: &ConversationRef,
+    content: &LoadedContent,
     address: Option<SessionAddress>,
 ) -> Detail {
     let mut detail = Detail { title: spelling::thread(overview, thread), ..Detail::default() };
     let is_unread =
         overview.threads.iter().any(|listed| listed.thread == *thread && listed.unread > 0);
     detail.read = match action::reading(thread, content) {
-        Some(Act::ReadRoom(room, up_to)) if is_unread => Some(Action::ReadRoom(room, up_to)),
-        Some(Act::ReadMail(ids)) if is_unread => Some(Action::ReadMail(ids)),
+        Some(UserAction::ReadRoom(room, up_to)) if is_unread => Some(Action::ReadRoom(room, up_to)),
+        Some(UserAction::ReadMail(ids)) if is_unread => Some(Action::ReadMail(ids)),
         _ => None,
     };
     match (thread, content) {
-        (Thread::Room(room), Content::Lines { lines, more }) => {
+        (ConversationRef::Room(room), LoadedContent::Lines { lines, more }) => {
             detail.messages.extend(lines.iter().map(|line| chat_line(overview, line)));
             detail.more = *more;
             if matches!(room, Room::Dm(_)) && detail.messages.iter().any(|card| card.open.is_some())
@@ -97,7 +101,7 @@ fn conversation(
             }
             detail.sends.push(Button::new("Send", Action::Chat(room.clone()), Tone::Good));
         }
-        (Thread::Mail { session, .. }, Content::Mail { entries, more }) => {
+        (ConversationRef::Mail { session, .. }, LoadedContent::Mail { entries, more }) => {
             for (entry, bodies) in entries {
                 detail.messages.extend(mail(overview, session, entry, bodies));
             }
@@ -116,7 +120,7 @@ fn conversation(
 }
 
 /// Adds an agent's state, and the ways to write to it.
-fn add_agent(detail: &mut Detail, overview: &Overview, address: SessionAddress) {
+fn add_agent(detail: &mut Detail, overview: &DeviceOverview, address: SessionAddress) {
     detail.title = spelling::address(overview, &address);
     let entry = overview.directory.iter().find(|entry| entry.address == address);
     let worker =
@@ -155,7 +159,7 @@ fn add_agent(detail: &mut Detail, overview: &Overview, address: SessionAddress) 
     }
 }
 
-fn chat_line(overview: &Overview, line: &ChatLine) -> Card {
+fn chat_line(overview: &DeviceOverview, line: &ChatLine) -> Card {
     let mine = line.direction == Direction::Out;
     let title = match &line.agent {
         _ if line.notice.is_some() => "(channel)".to_owned(),
@@ -178,16 +182,16 @@ fn chat_line(overview: &Overview, line: &ChatLine) -> Card {
     card.open =
         overview.directory.iter().find(is_author).map(|entry| Open::Agent(entry.address.clone()));
     card.texts.push((String::new(), line.text.as_untrusted().into()));
-    add_body(&mut card, "", &Body::of(&line.attachments()));
+    add_body(&mut card, "", &DisplayedBody::of(&line.attachments()));
     if line.agent.is_some() { card.formatted() } else { card }
 }
 
 /// Returns a message's card, or the cards of a task's request and of the executor's answer.
 fn mail(
-    overview: &Overview,
+    overview: &DeviceOverview,
     session: &SessionName,
     entry: &ConvEntry,
-    bodies: &[Body],
+    bodies: &[DisplayedBody],
 ) -> Vec<Card> {
     let (ConvEntry::Mail { id, at, direction, .. } | ConvEntry::Task { id, at, direction, .. }) =
         *entry;
@@ -213,16 +217,20 @@ fn mail(
             .for_each(|body| add_body(&mut card, "", body));
         if mine && session.as_str() == MAILBOX { card } else { card.formatted() }
     };
-    let request = card(Role::Message, mine, at);
+    let request = card(DisplayedBodyKind::Message, mine, at);
     let is_completed = matches!(entry, ConvEntry::Task { state: TaskState::Completed, .. });
-    let answer = if is_completed && has(Role::Result) { Role::Result } else { Role::Status };
+    let answer = if is_completed && has(DisplayedBodyKind::Result) {
+        DisplayedBodyKind::Result
+    } else {
+        DisplayedBodyKind::Status
+    };
     match has(answer) {
         true => vec![request, Card { tag, open, ..card(answer, !mine, entry.changed_at()) }],
         false => vec![Card { tag, open, ..request }],
     }
 }
 
-async fn task(client: &Client, overview: &Overview, id: Ulid) -> Result<Detail, ClientError> {
+async fn task(client: &Client, overview: &DeviceOverview, id: Ulid) -> Result<Detail, ClientError> {
     let task = content::task(client, id).await?;
     let is_open = !task.status.state.is_terminal();
     let own = overview.own_name(&task.session);
@@ -241,13 +249,17 @@ async fn task(client: &Client, overview: &Overview, id: Ulid) -> Result<Detail, 
     };
 
     let is_asking = task.status.state == TaskState::InputRequired;
-    let status = task.status.message.as_ref().map(Body::of);
+    let status = task.status.message.as_ref().map(DisplayedBody::of);
     for (at, message) in task.history.iter().enumerate() {
-        add_body(&mut head, if at == 0 { "Request" } else { "Follow-up" }, &Body::of(message));
+        add_body(
+            &mut head,
+            if at == 0 { "Request" } else { "Follow-up" },
+            &DisplayedBody::of(message),
+        );
     }
     for artifact in &task.artifacts {
         let label = format!("Result: {}", words::artifact_name(artifact));
-        add_body(&mut head, &label, &Body::of(artifact));
+        add_body(&mut head, &label, &DisplayedBody::of(artifact));
     }
     let label = if is_asking { "Question (shown until the agent goes on)" } else { "Status" };
     status.inspect(|body| add_body(&mut head, label, body));
@@ -266,7 +278,7 @@ async fn task(client: &Client, overview: &Overview, id: Ulid) -> Result<Detail, 
     })
 }
 
-fn add_body(card: &mut Card, label: &str, body: &Body) {
+fn add_body(card: &mut Card, label: &str, body: &DisplayedBody) {
     if !body.text.is_empty() {
         card.texts.push((label.to_owned(), body.text.as_str().into()));
     }

@@ -1,8 +1,8 @@
 //! Builds the lists of "Agents" and "Conversations".
 
-use messaging_actions::content::Thread;
-use messaging_actions::needs::State;
-use messaging_actions::overview::{MAILBOX, Overview};
+use messaging_actions::content::ConversationRef;
+use messaging_actions::needs::AgentDisplayState;
+use messaging_actions::overview::{DeviceOverview, MAILBOX};
 use messaging_actions::words;
 use messaging_core::task::TaskState;
 use messaging_ipc::params::offer::OFFER_CLIENT;
@@ -13,7 +13,7 @@ use super::{Open, Row, Section, Tag, Tone, spelling};
 /// How many tasks are listed.
 const TASKS: usize = 20;
 
-pub(super) fn agents(overview: &Overview) -> Vec<Section> {
+pub(super) fn agents(overview: &DeviceOverview) -> Vec<Section> {
     let mut entries =
         Vec::from_iter(overview.directory.iter().filter(|entry| entry.client.as_str() != MAILBOX));
     entries.sort_by_key(|entry| &entry.address);
@@ -27,7 +27,7 @@ pub(super) fn agents(overview: &Overview) -> Vec<Section> {
     ]
 }
 
-pub(super) fn agent(overview: &Overview, entry: &DirectoryEntry) -> Row {
+pub(super) fn agent(overview: &DeviceOverview, entry: &DirectoryEntry) -> Row {
     let local = if entry.own.is_some() { overview.session(&entry.agent) } else { None };
     let activity = local.and_then(|_| overview.attention.activities.get(&entry.agent));
     let is_offer = entry.client.as_str() == OFFER_CLIENT;
@@ -35,7 +35,9 @@ pub(super) fn agent(overview: &Overview, entry: &DirectoryEntry) -> Row {
     let tag = match local.map(|session| overview.state(session)) {
         _ if entry.online && is_offer => Tag::new("offer", Tone::Good),
         Some(state) => state_tag(state),
-        None if entry.online && entry.state == SessionState::Busy => state_tag(State::Busy),
+        None if entry.online && entry.state == SessionState::Busy => {
+            state_tag(AgentDisplayState::Busy)
+        }
         None => Tag::new(words::presence(entry), Tone::Plain),
     };
     let said = local.and_then(|agent| {
@@ -52,25 +54,29 @@ pub(super) fn agent(overview: &Overview, entry: &DirectoryEntry) -> Row {
     }
 }
 
-fn state_tag(state: State) -> Tag {
+fn state_tag(state: AgentDisplayState) -> Tag {
     let tone = match state {
-        State::Failed => Tone::Bad,
-        State::Approval | State::Declared(WorkState::Blocked) => Tone::Warn,
-        State::Working | State::Busy | State::Declared(WorkState::Working) => Tone::Busy,
-        State::Declared(_) | State::Idle | State::Closed => Tone::Plain,
+        AgentDisplayState::Failed => Tone::Bad,
+        AgentDisplayState::Approval | AgentDisplayState::Declared(WorkState::Blocked) => Tone::Warn,
+        AgentDisplayState::Working
+        | AgentDisplayState::Busy
+        | AgentDisplayState::Declared(WorkState::Working) => Tone::Busy,
+        AgentDisplayState::Declared(_) | AgentDisplayState::Idle | AgentDisplayState::Closed => {
+            Tone::Plain
+        }
     };
     Tag::new(state.as_str(), tone)
 }
 
-pub(super) fn conversations(overview: &Overview) -> Vec<Section> {
+pub(super) fn conversations(overview: &DeviceOverview) -> Vec<Section> {
     let threads = overview.threads.iter().map(|listed| Row {
         title: spelling::thread(overview, &listed.thread),
         note: String::new(),
         tag: (listed.unread > 0).then(|| Tag::new(format!("{} new", listed.unread), Tone::Busy)),
         at: listed.last_at,
         open: match listed.thread.clone() {
-            Thread::Room(room) => Open::Room(room),
-            Thread::Mail { session, person, agent } => Open::Mail(session, person, agent),
+            ConversationRef::Room(room) => Open::Room(room),
+            ConversationRef::Mail { session, person, agent } => Open::Mail(session, person, agent),
         },
     });
     let tasks = overview.tasks.iter().take(TASKS).map(|task| {

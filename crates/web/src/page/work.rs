@@ -1,8 +1,10 @@
 //! Shows an ended worker's work, and merges or discards exactly what was shown.
 
-use messaging_actions::Failure;
-use messaging_actions::overview::Overview;
-use messaging_actions::review::{CHANGED, Outcome, Reviewer, Step, discard_question};
+use messaging_actions::ActionError;
+use messaging_actions::overview::DeviceOverview;
+use messaging_actions::review::{
+    CHANGED, WorkerReviewOutcome, WorkerReviewStep, WorkerReviewer, discard_question,
+};
 use messaging_actions::workers::apart;
 use messaging_client::{Client, Place};
 use messaging_core::ids::Ulid;
@@ -66,7 +68,7 @@ fn card(Waiting { record, stage, .. }: &Waiting, report: &str) -> Card {
 }
 
 /// Loads a worker's report and diff.
-pub(super) async fn load(overview: &Overview, task: Ulid) -> Detail {
+pub(super) async fn load(overview: &DeviceOverview, task: Ulid) -> Detail {
     let mut detail = Detail { title: "Review".to_owned(), ..Detail::default() };
     let Some(waiting) = overview.waiting(task) else {
         let title = "This work no longer waits for you.".to_owned();
@@ -137,16 +139,18 @@ fn describe(Revision { commit, into, .. }: &Revision) -> String {
     format!("{commit:.10}, for {}", into.as_deref().unwrap_or("no branch"))
 }
 
-async fn preview(record: &Record) -> Result<Option<(Revision, WorkDiff)>, Failure> {
+async fn preview(record: &Record) -> Result<Option<(Revision, WorkDiff)>, ActionError> {
     let record = record.clone();
     Ok(apart(move || record.worktree().map(|worktree| worktree.preview()).transpose()).await?)
 }
 
 /// Refuses work that differs from what was shown, or that cannot have been shown whole.
-async fn check(record: &Record, shown: Option<&Revision>) -> Result<(), Failure> {
+async fn check(record: &Record, shown: Option<&Revision>) -> Result<(), ActionError> {
     match preview(record).await? {
-        now if now.as_ref().map(|(revision, _)| revision) != shown => Err(Failure::new(CHANGED)),
-        Some((_, diff)) if diff.bytes.len() > DIFF_BYTES => Err(Failure::new(CUT)),
+        now if now.as_ref().map(|(revision, _)| revision) != shown => {
+            Err(ActionError::new(CHANGED))
+        }
+        Some((_, diff)) if diff.bytes.len() > DIFF_BYTES => Err(ActionError::new(CUT)),
         _ => Ok(()),
     }
 }
@@ -160,9 +164,9 @@ impl Verdict {
         place: Place,
         task: Ulid,
         text: String,
-    ) -> Result<Reply, Failure> {
+    ) -> Result<Reply, ActionError> {
         let mut reviewer =
-            Reviewer { client, key, place, here: Default::default(), is_terminal: false };
+            WorkerReviewer { client, key, place, here: Default::default(), is_terminal: false };
         let record = reviewer.last_run(task).await?;
         let name = record.handle();
         reviewer.here =
@@ -170,47 +174,52 @@ impl Verdict {
 
         let step = match &self {
             Self::Change if text.trim().is_empty() => {
-                return Err(Failure::new("the text is empty"));
+                return Err(ActionError::new("the text is empty"));
             }
-            Self::Change => Step::Write(name.clone(), text),
-            Self::Resolve => Step::Resolve(task),
+            Self::Change => WorkerReviewStep::Write(name.clone(), text),
+            Self::Resolve => WorkerReviewStep::Resolve(task),
             Self::PlanMerge(revision) => {
                 check(&record, Some(revision)).await?;
-                Step::PlanMerge(task)
+                WorkerReviewStep::PlanMerge(task)
             }
             Self::Merge(revision, shown) => {
                 check(&record, Some(revision)).await?;
-                Step::Merge { task, shown: shown.clone() }
+                WorkerReviewStep::Merge { task, shown: shown.clone() }
             }
             Self::Discard(revision) => {
                 check(&record, revision.as_ref()).await?;
-                Step::Discard(task)
+                WorkerReviewStep::Discard(task)
             }
         };
 
         let next = match (reviewer.run(step).await?, self) {
-            (Outcome::Done(text), _) => return Ok(Reply::Done(spelling::paths(&text))),
-            (Outcome::Ask(question, Step::Merge { shown, .. }), Self::PlanMerge(mut revision)) => {
+            (WorkerReviewOutcome::Done(text), _) => return Ok(Reply::Done(spelling::paths(&text))),
+            (
+                WorkerReviewOutcome::Ask(question, WorkerReviewStep::Merge { shown, .. }),
+                Self::PlanMerge(mut revision),
+            ) => {
                 // The plan has committed any files that were shown uncommitted.
                 revision.commit.clone_from(&shown[0]);
                 let question = format!("{question}\nCommit {}.", describe(&revision));
                 button("Merge", task, Self::Merge(revision, shown), Tone::Good).asking(question)
             }
-            (Outcome::Ask(_, Step::Resolve(_)), _) if record.resumable().is_err() => {
-                return Err(Failure::new(format!(
+            (WorkerReviewOutcome::Ask(_, WorkerReviewStep::Resolve(_)), _)
+                if record.resumable().is_err() =>
+            {
+                return Err(ActionError::new(format!(
                     "the work conflicts with yours, and {name} cannot be continued: run `messaging merge {name} --resolve` on the computer"
                 )));
             }
-            (Outcome::Ask(question, Step::Resolve(_)), _) => {
+            (WorkerReviewOutcome::Ask(question, WorkerReviewStep::Resolve(_)), _) => {
                 button("Resolve", task, Self::Resolve, Tone::Good).asking(question)
             }
             // A restart would run a recorded command, with the daemon's environment.
-            (Outcome::Ask(..), verdict) => {
+            (WorkerReviewOutcome::Ask(..), verdict) => {
                 let command = match verdict {
                     Self::Resolve => format!("merge {name} --resolve"),
                     _ => format!("send me/{name} TEXT"),
                 };
-                return Err(Failure::new(format!(
+                return Err(ActionError::new(format!(
                     "only the computer can start {name} again: run `messaging {command}` there"
                 )));
             }

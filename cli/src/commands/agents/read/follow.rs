@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::slice;
 
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
 use messaging_ipc::event::Event;
@@ -40,7 +40,7 @@ pub(super) async fn follow<'c>(
 ) -> Result<CliOutput, CliError> {
     let mut seen = SeenConversationEntries::default();
     let mut most = Some(params.limit.as_usize());
-    let mut names = Names::default();
+    let mut names = DisplayNames::default();
 
     loop {
         let entries = match news(&link, &params, &mut seen, most).await {

@@ -1,6 +1,6 @@
 //! The entries of an agent's conversation, each with its full text.
 
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
 use messaging_core::jcs;
 use messaging_ipc::latest::call;
@@ -74,7 +74,7 @@ async fn contents(
 /// Renders entries as paragraphs on a terminal, or one row each in a pipe.
 pub(super) fn render(
     screen: &OutputSettings,
-    names: &Names,
+    names: &DisplayNames,
     entries: &[AgentTranscriptEntry],
 ) -> String {
     if screen.tty && !entries.is_empty() {
@@ -108,7 +108,7 @@ impl AgentTranscriptEntry {
         json
     }
 
-    fn head(&self, screen: &OutputSettings, names: &Names) -> [String; 5] {
+    fn head(&self, screen: &OutputSettings, names: &DisplayNames) -> [String; 5] {
         let (ConvEntry::Mail { at, direction, peer, .. }
         | ConvEntry::Task { at, direction, peer, .. }) = &self.listed;
         let (kind, state) = match &self.listed {
@@ -123,7 +123,7 @@ impl AgentTranscriptEntry {
     }
 
     /// Renders the entry with its text indented, so that the text cannot imitate an entry's header.
-    fn paragraph(&self, screen: &OutputSettings, names: &Names) -> String {
+    fn paragraph(&self, screen: &OutputSettings, names: &DisplayNames) -> String {
         let [at, way, peer, kind, state] = self.head(screen, names);
         let way = if way == "in" { "from" } else { "to" };
         let head = line(&format!("{at}  {kind} {way} {peer} ({state})"));

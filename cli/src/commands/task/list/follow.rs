@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use messaging_actions::names::Names;
+use messaging_actions::names::DisplayNames;
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
 use messaging_ipc::event::{Event, TaskChange};
@@ -19,7 +19,7 @@ use crate::commands::task::show::piece;
 use crate::context::{CliContext, DaemonLink};
 use crate::fault::CliError;
 use crate::mailbox::CliMailbox;
-use crate::render::{CliOutput, Clock, behind, cut, line, stamp};
+use crate::render::{CliOutput, LocalTimeFormatter, behind, cut, line, stamp};
 use crate::screen::{OutputSettings, TextStyle};
 
 /// The page size for fetching the changes missed while disconnected.
@@ -30,8 +30,8 @@ pub(super) struct TaskListFollower<'a> {
     context: &'a CliContext,
     mailbox: CliMailbox,
     filter: CliTaskFilter,
-    clock: Clock,
-    names: Names,
+    clock: LocalTimeFormatter,
+    names: DisplayNames,
     /// Each task's state when it was last shown.
     shown: BTreeMap<(Ulid, TaskRole), LastPrintedTaskState>,
     /// The time of the newest change shown.
@@ -87,10 +87,10 @@ impl From<std::io::Error> for TaskFollowEnd {
 impl<'a> TaskListFollower<'a> {
     /// Creates a follower for the mailbox's tasks that match a filter.
     pub(super) fn new(context: &'a CliContext, mailbox: CliMailbox, filter: CliTaskFilter) -> Self {
-        let clock = Clock::local();
+        let clock = LocalTimeFormatter::local();
         let shown = BTreeMap::new();
         let newest = Ms(0);
-        Self { context, mailbox, filter, clock, names: Names::default(), shown, newest }
+        Self { context, mailbox, filter, clock, names: DisplayNames::default(), shown, newest }
     }
 
     /// Prints the list and then each change, until the output is closed.
@@ -257,7 +257,12 @@ impl<'a> TaskListFollower<'a> {
 impl TaskChangeLine<'_> {
     /// Renders the list's columns and the message: one row in a pipe, or with the text indented
     /// below on a terminal.
-    fn text(&self, screen: &OutputSettings, clock: &Clock, names: &Names) -> String {
+    fn text(
+        &self,
+        screen: &OutputSettings,
+        clock: &LocalTimeFormatter,
+        names: &DisplayNames,
+    ) -> String {
         let peer = names.peer(self.peer);
         if !screen.tty {
             let id = self.id.to_string();
@@ -313,11 +318,19 @@ mod tests {
         let peer = peer();
         let change = change(&peer, "working", "one\n14:05  two");
         assert_eq!(
-            change.text(&OutputSettings::pipe(), &Clock::utc(), &Names::default()),
+            change.text(
+                &OutputSettings::pipe(),
+                &LocalTimeFormatter::utc(),
+                &DisplayNames::default()
+            ),
             "01ARZ3NDEKTSV4RRFFQ69G5FAV\tworking\tbob/api@desk\t1970-01-01T00:01:00Z\t\
              find[U+001B][2J⏎it\tone⏎14:05  two\n"
         );
-        let shown = change.text(&OutputSettings::terminal(), &Clock::utc(), &Names::default());
+        let shown = change.text(
+            &OutputSettings::terminal(),
+            &LocalTimeFormatter::utc(),
+            &DisplayNames::default(),
+        );
         let head = "00:01  01ARZ3NDEKTSV4RRFFQ69G5FAV  working  bob/api@desk  find[U+001B][2J⏎it\n";
         assert_eq!(shown, format!("{head}       one\n       14:05  two\n"));
     }

@@ -23,12 +23,12 @@ use messaging_core::directory::{EpochProof, KeyRotation, Path, PersonHead, TreeH
 use messaging_core::ids::HostedPerson;
 use messaging_core::time::Ms;
 
-use crate::evidence::{Committed, Evidence, Lie};
-use crate::history::{History, Record};
+use crate::evidence::{DirectoryMisbehavior, MisbehaviorEvidence, PersonCommitment};
+use crate::history::{AuditHistory, AuditRecord};
 
 /// A request to the directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Ask {
+pub enum AuditRequest {
     /// A tree head: `dir.sth`.
     Head {
         /// The head's size, or `None` for the latest.
@@ -49,7 +49,7 @@ pub enum Ask {
 
 /// The directory's answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum AuditResponse {
     /// `dir.sthIs`.
     Head {
         /// The tree head.
@@ -78,16 +78,16 @@ pub enum Answer {
 
 /// The result of processing an answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Heard {
+pub struct AuditStepOutput {
     /// Records to append to the audit file.
-    pub records: Vec<Record>,
+    pub records: Vec<AuditRecord>,
     /// Evidence of misbehaviour, which ends the check.
-    pub evidence: Option<Evidence>,
+    pub evidence: Option<MisbehaviorEvidence>,
 }
 
 /// Counters since the auditor started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Tally {
+pub struct AuditCounters {
     /// Completed checks.
     pub looks: u64,
     /// Epochs read.
@@ -102,19 +102,19 @@ pub struct Tally {
 
 /// Follows one directory.
 #[derive(Clone, Debug)]
-pub struct Auditor {
-    history: History,
+pub struct DirectoryAuditor {
+    history: AuditHistory,
     followed: Vec<HostedPerson>,
-    stage: Stage,
+    stage: AuditStage,
     /// Tree head sizes at which the followed persons still have to be read.
     changed: VecDeque<u64>,
     /// The persons read so far at the current size.
-    read: Vec<Committed>,
-    tally: Tally,
+    read: Vec<PersonCommitment>,
+    tally: AuditCounters,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+enum AuditStage {
     Head,
     /// Request only the latest head, because the directory's log is shorter than the known head.
     Bare,
@@ -123,17 +123,17 @@ enum Stage {
     Done,
 }
 
-impl Auditor {
+impl DirectoryAuditor {
     /// Creates an auditor that resumes from `history`. It reads the `followed` persons at every
     /// change of the map.
     #[must_use]
-    pub fn new(history: History, mut followed: Vec<HostedPerson>) -> Self {
+    pub fn new(history: AuditHistory, mut followed: Vec<HostedPerson>) -> Self {
         followed.sort_unstable();
         followed.dedup();
         Self {
             history,
             followed,
-            stage: Stage::Head,
+            stage: AuditStage::Head,
             changed: Default::default(),
             read: Default::default(),
             tally: Default::default(),
@@ -144,42 +144,42 @@ impl Auditor {
     pub fn look(&mut self) {
         self.changed.clear();
         self.read.clear();
-        self.stage = Stage::Head;
+        self.stage = AuditStage::Head;
     }
 
     /// Returns the recorded history.
     #[must_use]
-    pub fn history(&self) -> &History {
+    pub fn history(&self) -> &AuditHistory {
         &self.history
     }
 
     /// Returns the counters.
     #[must_use]
-    pub fn tally(&self) -> Tally {
+    pub fn tally(&self) -> AuditCounters {
         self.tally
     }
 
     /// Returns the next request, or `None` when the check is done. It stays the same until it is
     /// answered.
     #[must_use]
-    pub fn ask(&self) -> Option<Ask> {
+    pub fn ask(&self) -> Option<AuditRequest> {
         let latest = self.history.latest().map(|(sth, _)| sth);
         match self.stage {
-            Stage::Head => Some(Ask::Head {
+            AuditStage::Head => Some(AuditRequest::Head {
                 size: None,
                 from: latest.map(|sth| sth.size.get()),
                 epoch: latest.map(TreeHead::last_epoch),
             }),
-            Stage::Bare => Some(Ask::Head { size: None, from: None, epoch: None }),
-            Stage::Epoch(index) => {
+            AuditStage::Bare => Some(AuditRequest::Head { size: None, from: None, epoch: None }),
+            AuditStage::Epoch(index) => {
                 let size = latest.map(|sth| sth.size.get());
-                Some(Ask::Head { size, from: None, epoch: Some(index) })
+                Some(AuditRequest::Head { size, from: None, epoch: Some(index) })
             }
-            Stage::Persons(size) => {
+            AuditStage::Persons(size) => {
                 let rest = self.followed.iter().skip(self.read.len()).take(ASKED_AT_ONCE);
-                Some(Ask::Persons { persons: rest.cloned().collect(), size })
+                Some(AuditRequest::Persons { persons: rest.cloned().collect(), size })
             }
-            Stage::Done => None,
+            AuditStage::Done => None,
         }
     }
 
@@ -187,37 +187,39 @@ impl Auditor {
     ///
     /// Errors: the code of a refusal; `invalid_request` for an answer to a different request. Both
     /// end the check, and neither is evidence against the directory.
-    pub fn answer(&mut self, answer: Answer, now: Ms) -> Result<Heard, Failure> {
-        let mut heard = Heard::default();
+    pub fn answer(&mut self, answer: AuditResponse, now: Ms) -> Result<AuditStepOutput, Failure> {
+        let mut heard = AuditStepOutput::default();
         let judged = match (self.stage, answer) {
-            (Stage::Persons(_), Answer::Refused(Code::InvalidRequest)) => {
+            (AuditStage::Persons(_), AuditResponse::Refused(Code::InvalidRequest)) => {
                 // The directory answers for its last epochs only.
                 self.tally.missed = self.tally.missed.saturating_add(1);
                 self.next_change();
                 Ok(())
             }
-            (Stage::Head, Answer::Refused(Code::InvalidRequest))
+            (AuditStage::Head, AuditResponse::Refused(Code::InvalidRequest))
                 if self.history.latest().is_some() =>
             {
                 // A directory restored from an old backup answers this way. Ask for its latest head
                 // without a proof to find out.
-                self.stage = Stage::Bare;
+                self.stage = AuditStage::Bare;
                 Ok(())
             }
-            (_, Answer::Refused(code)) => {
-                self.stage = Stage::Done;
+            (_, AuditResponse::Refused(code)) => {
+                self.stage = AuditStage::Done;
                 return Err(Failure::new(code, "directory"));
             }
-            (Stage::Head, answer @ Answer::Head { .. }) => self.latest(answer, now, &mut heard),
-            (Stage::Bare, answer @ Answer::Head { .. }) if !self.is_longer(&answer) => {
+            (AuditStage::Head, answer @ AuditResponse::Head { .. }) => {
                 self.latest(answer, now, &mut heard)
             }
-            (Stage::Epoch(index), Answer::Head { sth, epoch: Some(epoch), .. })
+            (AuditStage::Bare, answer @ AuditResponse::Head { .. }) if !self.is_longer(&answer) => {
+                self.latest(answer, now, &mut heard)
+            }
+            (AuditStage::Epoch(index), AuditResponse::Head { sth, epoch: Some(epoch), .. })
                 if epoch.index == index =>
             {
                 self.epoch(&sth, epoch, &mut heard)
             }
-            (Stage::Persons(size), Answer::Persons { sth, head, persons })
+            (AuditStage::Persons(size), AuditResponse::Persons { sth, head, persons })
                 if sth.size.get() == size
                     && !persons.is_empty()
                     && persons.len() <= self.followed.len().saturating_sub(self.read.len()) =>
@@ -225,29 +227,29 @@ impl Auditor {
                 self.persons(&sth, &head, persons, &mut heard)
             }
             _ => {
-                self.stage = Stage::Done;
+                self.stage = AuditStage::Done;
                 return Err(Failure::invalid("answer"));
             }
         };
 
         if let Err(lie) = judged {
-            self.stage = Stage::Done;
+            self.stage = AuditStage::Done;
             let pin = self.history.pin();
             let signers = self.history.signers();
-            heard.evidence = Some(Evidence::new(pin, signers, now, *lie));
+            heard.evidence = Some(MisbehaviorEvidence::new(pin, signers, now, *lie));
         }
         Ok(heard)
     }
 
     /// Whether an answer's head is larger than the known one, and so needs a consistency proof.
-    fn is_longer(&self, answer: &Answer) -> bool {
+    fn is_longer(&self, answer: &AuditResponse) -> bool {
         match (answer, self.history.latest()) {
-            (Answer::Head { sth, .. }, Some((held, _))) => sth.size > held.size,
+            (AuditResponse::Head { sth, .. }, Some((held, _))) => sth.size > held.size,
             _ => false,
         }
     }
 
-    fn keep(&mut self, record: Record, heard: &mut Heard) {
+    fn keep(&mut self, record: AuditRecord, heard: &mut AuditStepOutput) {
         self.history.take(record.clone());
         heard.records.push(record);
     }
@@ -257,7 +259,7 @@ impl Auditor {
         let latest = self.history.latest().map_or(0, |(sth, _)| sth.last_epoch());
         let unread = self.history.unread(after);
         if unread <= latest {
-            self.stage = Stage::Epoch(unread);
+            self.stage = AuditStage::Epoch(unread);
         } else {
             self.plan_persons(latest.saturating_add(1));
             self.next_change();
@@ -266,7 +268,7 @@ impl Auditor {
 }
 
 /// The result of a verification: an error is a lie that was found.
-type Judged = Result<(), Box<Lie>>;
+type AuditCheckResult = Result<(), Box<DirectoryMisbehavior>>;
 
 /// Maximum persons per request. A frame before `hello` may have 32 KiB, and the answer a megabyte.
 const ASKED_AT_ONCE: usize = messaging_core::limits::DIR_LOOKUP_PERSONS;

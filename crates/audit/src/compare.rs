@@ -4,45 +4,53 @@
 use messaging_core::code::Failure;
 use messaging_core::time::Ms;
 
-use crate::evidence::{Evidence, Lie};
-use crate::history::{History, Known};
+use crate::evidence::{DirectoryMisbehavior, MisbehaviorEvidence};
+use crate::history::{AuditHistory, TreeHeadRelation};
 
 /// The result of a comparison.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Comparison {
+pub struct AuditComparison {
     /// The number of tree heads from either file that were checked against the other.
     pub compared: usize,
     /// The number that could not be checked, because the other file does not cover that period.
     pub apart: usize,
     /// Evidence of the first lie found.
-    pub evidence: Option<Evidence>,
+    pub evidence: Option<MisbehaviorEvidence>,
 }
 
 /// Checks every tree head of each file against the other file.
 ///
 /// Cost: one Merkle path per head. Errors: `invalid_request` if the files are about different
 /// directories.
-pub fn compare(ours: &History, theirs: &History, now: Ms) -> Result<Comparison, Failure> {
+pub fn compare(
+    ours: &AuditHistory,
+    theirs: &AuditHistory,
+    now: Ms,
+) -> Result<AuditComparison, Failure> {
     if ours.signers().realm() != theirs.signers().realm() {
         return Err(Failure::invalid("realm"));
     }
-    let mut comparison = Comparison { compared: 0, apart: 0, evidence: None };
+    let mut comparison = AuditComparison { compared: 0, apart: 0, evidence: None };
     let one = ours.signers().rotations();
     let other = theirs.signers().rotations();
     // The history with more rotations has all the signing keys.
     let longer = if one.len() >= other.len() { ours } else { theirs };
-    let found = |lie: Lie| Evidence::new(ours.pin(), longer.signers(), now, lie);
+    let found = |lie: DirectoryMisbehavior| {
+        MisbehaviorEvidence::new(ours.pin(), longer.signers(), now, lie)
+    };
     if let Some((one, other)) = one.iter().zip(other).find(|(one, other)| one != other) {
-        let lie = Lie::Rotation { one: one.clone(), other: other.clone() };
+        let lie = DirectoryMisbehavior::Rotation { one: one.clone(), other: other.clone() };
         comparison.evidence = Some(found(lie));
         return Ok(comparison);
     }
     for (held, heads) in [(ours, theirs), (theirs, ours)] {
         for sth in heads.heads() {
             match held.against(sth) {
-                Known::Same => comparison.compared = comparison.compared.saturating_add(1),
-                Known::Unknown => comparison.apart = comparison.apart.saturating_add(1),
-                Known::Other(lie) => {
+                TreeHeadRelation::Same => {
+                    comparison.compared = comparison.compared.saturating_add(1)
+                }
+                TreeHeadRelation::Unknown => comparison.apart = comparison.apart.saturating_add(1),
+                TreeHeadRelation::Other(lie) => {
                     comparison.compared = comparison.compared.saturating_add(1);
                     comparison.evidence.get_or_insert_with(|| found(*lie));
                 }
@@ -60,29 +68,29 @@ mod tests {
     use messaging_core::keys::SigningKey;
 
     use super::*;
-    use crate::evidence::Weight;
-    use crate::history::Record;
-    use crate::realm::Pin;
+    use crate::evidence::EvidenceStrength;
+    use crate::history::AuditRecord;
+    use crate::realm::AuditedRealmPin;
 
     const URL: &str = "wss://relay.example/v1/connect";
 
     /// Returns the history of an auditor that checked after each of these numbers of epochs.
-    fn seen(mut realm: Realm, looks: &[u64]) -> History {
-        let pin = Pin {
+    fn seen(mut realm: Realm, looks: &[u64]) -> AuditHistory {
+        let pin = AuditedRealmPin {
             url: RelayUrl::parse(URL).unwrap(),
             issuer: ISSUER.to_owned(),
             key: realm.epoch_key(),
         };
-        let mut history = History::new(pin).unwrap();
+        let mut history = AuditHistory::new(pin).unwrap();
         for epochs in looks {
             let from = history.latest().map_or(u64::MAX, |(sth, _)| sth.size.get());
             for _ in 0..*epochs {
                 realm.epoch();
             }
             let size = realm.sth().size.get();
-            history.take(Record::Head { sth: realm.sth(), last: realm.head() });
+            history.take(AuditRecord::Head { sth: realm.sth(), last: realm.head() });
             for index in from..size {
-                history.take(Record::Epoch { epoch: realm.proof(index), size });
+                history.take(AuditRecord::Epoch { epoch: realm.proof(index), size });
             }
         }
         history
@@ -104,7 +112,7 @@ mod tests {
         // after ours.
         assert_eq!((compared.compared, compared.apart), (4, 2));
         let url = RelayUrl::parse("wss://other.example").unwrap();
-        let other = History::new(Pin { url, ..ours.pin().clone() }).unwrap();
+        let other = AuditHistory::new(AuditedRealmPin { url, ..ours.pin().clone() }).unwrap();
         assert_eq!(compare(&ours, &other, realm().clock), Err(Failure::invalid("realm")));
     }
 
@@ -119,7 +127,10 @@ mod tests {
             let theirs = seen(forked.clone(), other);
             let compared = compare(&ours, &theirs, honest.clock).unwrap();
             let evidence = compared.evidence.expect("a fork shows");
-            assert_eq!((evidence.lie.kind(), evidence.verify()), ("fork", Ok(Weight::Proven)));
+            assert_eq!(
+                (evidence.lie.kind(), evidence.verify()),
+                ("fork", Ok(EvidenceStrength::Proven))
+            );
         }
     }
 
@@ -130,12 +141,15 @@ mod tests {
             let mut history = seen(realm.clone(), &[1]);
             let to = SigningKey::from_seed(&[seed; 32]);
             let rotation = KeyRotation::sign(&realm.id(), 9, &realm.epoch_signer(), &to).unwrap();
-            history.take(Record::Rotation(rotation));
+            history.take(AuditRecord::Rotation(rotation));
             history
         };
         let compared = compare(&rotated(1), &rotated(2), realm.clock).unwrap();
         let evidence = compared.evidence.expect("two rotations");
-        assert_eq!((evidence.lie.kind(), evidence.verify()), ("rotation", Ok(Weight::Proven)));
+        assert_eq!(
+            (evidence.lie.kind(), evidence.verify()),
+            ("rotation", Ok(EvidenceStrength::Proven))
+        );
         assert_eq!(compare(&rotated(1), &rotated(1), realm.clock).unwrap().evidence, None);
         assert_eq!(compare(&rotated(1), &seen(realm.clone(), &[1]), realm.clock).unwrap().apart, 0);
     }

@@ -3,8 +3,8 @@
 //!
 //! A directory signs only its tree heads, and every head commits to its whole history. So two
 //! heads, or a head and the data that it commits to, can contradict each other. Such evidence is
-//! [`Weight::Proven`], regardless of who made the file. But no signature can show that something
-//! was *served*, or served late. Evidence of that is [`Weight::Reported`] and only as credible as
+//! [`EvidenceStrength::Proven`], regardless of who made the file. But no signature can show that something
+//! was *served*, or served late. Evidence of that is [`EvidenceStrength::Reported`] and only as credible as
 //! its author, although its verifiable parts are still checked.
 
 mod check;
@@ -20,27 +20,27 @@ use messaging_core::ids::HostedPerson;
 use messaging_core::time::Ms;
 use serde::{Deserialize, Serialize};
 
-use crate::realm::{Pin, Signers};
+use crate::realm::{AuditedRealmPin, TreeHeadSigners};
 
 pub(crate) use check::{follows, is_of, leaf_of, rewrites};
 pub(crate) use shape::{part, some};
 
 /// A lie, with everything needed to verify it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Evidence {
+pub struct MisbehaviorEvidence {
     /// The directory.
-    pub realm: Pin,
+    pub realm: AuditedRealmPin,
     /// The key rotations from the pinned key to the keys that signed.
     pub rotations: Vec<KeyRotation>,
     /// When the lie was found, by the finder's clock.
     pub found_at: Ms,
     /// What was found.
-    pub lie: Lie,
+    pub lie: DirectoryMisbehavior,
 }
 
 /// The strength of a piece of evidence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Weight {
+pub enum EvidenceStrength {
     /// The directory's signatures contradict each other.
     Proven,
     /// The parts are authentic and inconsistent, but only the file's author claims that the
@@ -50,7 +50,7 @@ pub enum Weight {
 
 /// An epoch in the log of a tree head.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Placed {
+pub struct EpochInclusion {
     /// The tree head.
     pub sth: TreeHead,
     /// The epoch.
@@ -59,7 +59,7 @@ pub struct Placed {
 
 /// The map value that a tree head commits to for a person.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Committed {
+pub struct PersonCommitment {
     /// The tree head.
     pub sth: TreeHead,
     /// Its last epoch.
@@ -70,7 +70,7 @@ pub struct Committed {
 
 /// The data served for a person at a tree head.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Served {
+pub enum ServedPersonData {
     /// Their log and statements.
     View(Box<PersonView>),
     /// Only their committed map value and its proof.
@@ -79,7 +79,7 @@ pub enum Served {
 
 /// The kinds of directory misbehaviour that evidence can show.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Lie {
+pub enum DirectoryMisbehavior {
     /// Two logs: the newer head's log does not extend the older head's.
     Fork {
         /// The smaller head, or either of two heads of equal size.
@@ -93,9 +93,9 @@ pub enum Lie {
     /// the previous one.
     Epochs {
         /// The earlier epoch.
-        earlier: Box<Placed>,
+        earlier: Box<EpochInclusion>,
         /// The later epoch, or the earlier one again if that is invalid by itself.
-        later: Box<Placed>,
+        later: Box<EpochInclusion>,
     },
     /// A head whose timestamp differs from its last epoch's.
     Date {
@@ -108,18 +108,18 @@ pub enum Lie {
     /// map, or their erasure was undone.
     Person {
         /// The person's earlier committed value.
-        earlier: Box<Committed>,
+        earlier: Box<PersonCommitment>,
         /// The person's later committed value.
-        later: Box<Committed>,
+        later: Box<PersonCommitment>,
         /// The entries between the two, if they are needed to show that the log was rewritten.
         log: Vec<LogEntry>,
     },
     /// A device's encryption key was replaced with an older one.
     Keys {
         /// The person's earlier committed value.
-        earlier: Box<Committed>,
+        earlier: Box<PersonCommitment>,
         /// The person's later committed value.
-        later: Box<Committed>,
+        later: Box<PersonCommitment>,
         /// The statement that the earlier head commits to.
         held: Box<KeysStatement>,
         /// The statement that the later head commits to.
@@ -141,14 +141,14 @@ pub enum Lie {
         /// Its last epoch.
         head: EpochProof,
         /// What was served.
-        served: Served,
+        served: ServedPersonData,
     },
     /// An entry that the directory had accepted was left out of a later epoch.
     Withheld {
         /// The entry, which its device signed.
         entry: Box<LogEntry>,
         /// The map value that the later head commits to for the entry's person.
-        committed: Box<Committed>,
+        committed: Box<PersonCommitment>,
     },
     /// An old head was served as the latest one.
     Old {
@@ -180,13 +180,18 @@ pub enum Lie {
     },
 }
 
-impl Evidence {
+impl MisbehaviorEvidence {
     /// Creates evidence of a lie by the directory with these keys.
     #[must_use]
-    pub fn new(pin: &Pin, signers: &Signers, found_at: Ms, lie: Lie) -> Self {
+    pub fn new(
+        pin: &AuditedRealmPin,
+        signers: &TreeHeadSigners,
+        found_at: Ms,
+        lie: DirectoryMisbehavior,
+    ) -> Self {
         // If there are two conflicting rotations of the same key, only the keys up to that point
         // are undisputed.
-        let disputed = |known: &KeyRotation| matches!(&lie, Lie::Rotation { one, other } if one == known || other == known);
+        let disputed = |known: &KeyRotation| matches!(&lie, DirectoryMisbehavior::Rotation { one, other } if one == known || other == known);
         let rotations = signers.rotations().iter().take_while(|known| !disputed(known));
         Self { realm: pin.clone(), rotations: rotations.cloned().collect(), found_at, lie }
     }
@@ -196,14 +201,14 @@ impl Evidence {
     /// Cost: a few signature checks, and 257 hashes for each person. Errors: `invalid_request` for
     /// a part that does not show what the evidence claims; `directory_inconsistent` for a part that
     /// does not come from the directory.
-    pub fn verify(&self) -> Result<Weight, Failure> {
-        let signers = Signers::new(&self.realm, &self.rotations)?;
+    pub fn verify(&self) -> Result<EvidenceStrength, Failure> {
+        let signers = TreeHeadSigners::new(&self.realm, &self.rotations)?;
         check::lie(&self.lie, &signers, self.found_at)?;
         Ok(self.lie.weight())
     }
 }
 
-impl Lie {
+impl DirectoryMisbehavior {
     /// Its name in a file.
     #[must_use]
     pub fn kind(&self) -> &'static str {
@@ -225,20 +230,20 @@ impl Lie {
 
     /// Returns the strength of evidence for this kind of lie.
     #[must_use]
-    pub fn weight(&self) -> Weight {
+    pub fn weight(&self) -> EvidenceStrength {
         match self {
             Self::Fork { .. }
             | Self::Epochs { .. }
             | Self::Date { .. }
             | Self::Person { .. }
             | Self::Keys { .. }
-            | Self::Rotation { .. } => Weight::Proven,
+            | Self::Rotation { .. } => EvidenceStrength::Proven,
             Self::Uncommitted { .. }
             | Self::Withheld { .. }
             | Self::Old { .. }
             | Self::Clock { .. }
             | Self::Unsigned { .. }
-            | Self::Unproven { .. } => Weight::Reported,
+            | Self::Unproven { .. } => EvidenceStrength::Reported,
         }
     }
 

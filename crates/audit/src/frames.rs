@@ -7,35 +7,35 @@ use messaging_core::json;
 use messaging_core::limits::FRAME_BYTES;
 use serde_json::{Value, json};
 
-use crate::auditor::{Answer, Ask};
+use crate::auditor::{AuditRequest, AuditResponse};
 use crate::evidence::{part, some};
 
 /// A relay frame, classified for a client that waits for an answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Reply {
+pub(crate) enum AuditReplyFrame {
     /// The connection's first frame.
     Challenge,
     /// The answer.
-    Answer(Box<Answer>),
+    Answer(Box<AuditResponse>),
     /// Rate-limited: repeat the request after this many ms.
     Later(u64),
     /// Something else.
     Other,
 }
 
-impl Reply {
-    fn answer(answer: Answer) -> Self {
+impl AuditReplyFrame {
+    fn answer(answer: AuditResponse) -> Self {
         Self::Answer(Box::new(answer))
     }
 }
 
 /// Builds the frame for a request.
-pub(crate) fn request(ask: &Ask, req: &str) -> String {
+pub(crate) fn request(ask: &AuditRequest, req: &str) -> String {
     let mut frame = match ask {
-        Ask::Head { size, from, epoch } => {
+        AuditRequest::Head { size, from, epoch } => {
             json!({"t": "dir.sth", "req": req, "size": size, "from": from, "epoch": epoch})
         }
-        Ask::Persons { persons, size } => {
+        AuditRequest::Persons { persons, size } => {
             json!({"t": "dir.heads", "req": req, "persons": persons, "size": size})
         }
     };
@@ -48,13 +48,13 @@ pub(crate) fn request(ask: &Ask, req: &str) -> String {
 /// Parses a frame as the answer to the request `req`.
 ///
 /// Errors: `invalid_request` for a text that is not a frame, and for a malformed answer.
-pub(crate) fn reply(text: &[u8], req: &str) -> Result<Reply, Failure> {
+pub(crate) fn reply(text: &[u8], req: &str) -> Result<AuditReplyFrame, Failure> {
     let frame = json::parse(text, FRAME_BYTES)?;
     let is = |name: &str, value: &str| frame.get(name).and_then(Value::as_str) == Some(value);
     let t = frame.get("t").and_then(Value::as_str).unwrap_or_default();
     Ok(match t {
-        "challenge" => Reply::Challenge,
-        "dir.sthIs" if is("req", req) => Reply::answer(Answer::Head {
+        "challenge" => AuditReplyFrame::Challenge,
+        "dir.sthIs" if is("req", req) => AuditReplyFrame::answer(AuditResponse::Head {
             sth: part(&frame, "sth")?,
             head: part(&frame, "head")?,
             consistency: some(&frame, "consistency")?,
@@ -68,11 +68,11 @@ pub(crate) fn reply(text: &[u8], req: &str) -> Result<Reply, Failure> {
                 persons.iter().map(PersonHead::read).collect();
             let sth = part(&frame, "sth")?;
             let head = part(&frame, "head")?;
-            Reply::answer(Answer::Persons { sth, head, persons: persons? })
+            AuditReplyFrame::answer(AuditResponse::Persons { sth, head, persons: persons? })
         }
         "nack" if is("id", req) => refusal(&frame)?,
         "error" => refusal(&frame)?,
-        _ => Reply::Other,
+        _ => AuditReplyFrame::Other,
     })
 }
 
@@ -84,10 +84,12 @@ fn rotations(frame: &Value) -> Result<Vec<KeyRotation>, Failure> {
     }
 }
 
-fn refusal(frame: &Value) -> Result<Reply, Failure> {
+fn refusal(frame: &Value) -> Result<AuditReplyFrame, Failure> {
     match part(frame, "code")? {
-        Code::RateLimited => Ok(Reply::Later(some(frame, "retryAfterMs")?.unwrap_or(LATER_MS))),
-        code => Ok(Reply::answer(Answer::Refused(code))),
+        Code::RateLimited => {
+            Ok(AuditReplyFrame::Later(some(frame, "retryAfterMs")?.unwrap_or(LATER_MS)))
+        }
+        code => Ok(AuditReplyFrame::answer(AuditResponse::Refused(code))),
     }
 }
 
@@ -102,9 +104,9 @@ mod tests {
 
     #[test]
     fn questions_hold_what_was_asked_and_no_more() {
-        let first = Ask::Head { size: None, from: None, epoch: None };
+        let first = AuditRequest::Head { size: None, from: None, epoch: None };
         assert_eq!(request(&first, "a"), r#"{"req":"a","t":"dir.sth"}"#);
-        let next = Ask::Head { size: Some(9), from: Some(4), epoch: Some(3) };
+        let next = AuditRequest::Head { size: Some(9), from: Some(4), epoch: Some(3) };
         let frame = json::parse(request(&next, "b").as_bytes(), 1_000).unwrap();
         assert_eq!(frame, json!({"t": "dir.sth", "req": "b", "size": 9, "from": 4, "epoch": 3}));
     }
@@ -118,17 +120,17 @@ mod tests {
         let head = realm.head();
         let read = |frame: Value| reply(frame.to_string().as_bytes(), "r");
         let is = json!({"t": "dir.sthIs", "req": "r", "sth": sth, "head": head});
-        let answer = Answer::Head {
+        let answer = AuditResponse::Head {
             sth: sth.clone(),
             head: head.clone(),
             consistency: None,
             epoch: None,
             rotations: Vec::new(),
         };
-        assert_eq!(read(is.clone()), Ok(Reply::answer(answer)));
+        assert_eq!(read(is.clone()), Ok(AuditReplyFrame::answer(answer)));
         let mut other = is.clone();
         other["req"] = json!("q");
-        assert_eq!(read(other), Ok(Reply::Other));
+        assert_eq!(read(other), Ok(AuditReplyFrame::Other));
         let mut bad = is;
         bad["sth"] = json!({});
         assert_eq!(read(bad), Err(Failure::invalid("sth")));
@@ -136,21 +138,24 @@ mod tests {
         let person = realm.person_head("alice");
         let heads =
             json!({"t": "dir.headsAre", "req": "r", "sth": sth, "head": head, "persons": [person]});
-        let answer = Answer::Persons { sth, head, persons: vec![person] };
-        assert_eq!(read(heads), Ok(Reply::answer(answer)));
+        let answer = AuditResponse::Persons { sth, head, persons: vec![person] };
+        assert_eq!(read(heads), Ok(AuditReplyFrame::answer(answer)));
         for (frame, expected) in [
-            (json!({"t": "challenge", "nonce": "x"}), Reply::Challenge),
+            (json!({"t": "challenge", "nonce": "x"}), AuditReplyFrame::Challenge),
             (
                 json!({"t": "nack", "id": "r", "code": "rate_limited", "retryAfterMs": 7}),
-                Reply::Later(7),
+                AuditReplyFrame::Later(7),
             ),
-            (json!({"t": "nack", "id": "r", "code": "rate_limited"}), Reply::Later(LATER_MS)),
+            (
+                json!({"t": "nack", "id": "r", "code": "rate_limited"}),
+                AuditReplyFrame::Later(LATER_MS),
+            ),
             (
                 json!({"t": "nack", "id": "r", "code": "invalid_request"}),
-                Reply::answer(Answer::Refused(Code::InvalidRequest)),
+                AuditReplyFrame::answer(AuditResponse::Refused(Code::InvalidRequest)),
             ),
-            (json!({"t": "nack", "id": "q", "code": "forbidden"}), Reply::Other),
-            (json!({"t": "dir.changed"}), Reply::Other),
+            (json!({"t": "nack", "id": "q", "code": "forbidden"}), AuditReplyFrame::Other),
+            (json!({"t": "dir.changed"}), AuditReplyFrame::Other),
         ] {
             assert_eq!(read(frame), Ok(expected));
         }

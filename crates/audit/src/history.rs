@@ -21,12 +21,12 @@ use messaging_core::ids::HostedPerson;
 use messaging_core::json;
 use serde_json::{Value, json};
 
-use crate::evidence::{Committed, Lie, part};
-use crate::realm::{Pin, Signers};
+use crate::evidence::{DirectoryMisbehavior, PersonCommitment, part};
+use crate::realm::{AuditedRealmPin, TreeHeadSigners};
 
 /// One line of an audit file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Record {
+pub enum AuditRecord {
     /// The signing key was rotated.
     Rotation(KeyRotation),
     /// A tree head was served.
@@ -44,10 +44,10 @@ pub enum Record {
         size: u64,
     },
     /// A person's value was read.
-    Person(Box<Committed>),
+    Person(Box<PersonCommitment>),
 }
 
-impl Record {
+impl AuditRecord {
     /// Serializes the record as a line, including the newline.
     #[must_use]
     pub fn line(&self) -> String {
@@ -67,7 +67,7 @@ impl Record {
         } else if raw.get("epoch").is_some() {
             Ok(Self::Epoch { epoch: part(&raw, "epoch")?, size: part(&raw, "size")? })
         } else if let Some(person) = raw.get("person") {
-            Ok(Self::Person(Box::new(Committed::read(person)?)))
+            Ok(Self::Person(Box::new(PersonCommitment::read(person)?)))
         } else {
             Ok(Self::Rotation(part(&raw, "rotation")?))
         }
@@ -76,7 +76,7 @@ impl Record {
 
 /// The error for an invalid audit file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Torn {
+pub struct AuditFileError {
     /// The line at fault, from 1.
     pub line: usize,
     /// What is wrong with it.
@@ -85,31 +85,31 @@ pub struct Torn {
 
 /// How a tree head relates to the recorded history.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Known {
+pub enum TreeHeadRelation {
     /// The head belongs to the recorded log.
     Same,
     /// The history neither confirms nor contradicts the head.
     Unknown,
     /// The head belongs to another log.
-    Other(Box<Lie>),
+    Other(Box<DirectoryMisbehavior>),
 }
 
 /// The recorded history of one directory.
 #[derive(Clone, Debug)]
-pub struct History {
-    pin: Pin,
-    signers: Signers,
+pub struct AuditHistory {
+    pin: AuditedRealmPin,
+    signers: TreeHeadSigners,
     heads: BTreeMap<u64, (TreeHead, EpochProof)>,
     epochs: BTreeMap<u64, (EpochProof, u64)>,
-    persons: BTreeMap<HostedPerson, Committed>,
+    persons: BTreeMap<HostedPerson, PersonCommitment>,
 }
 
-impl History {
+impl AuditHistory {
     /// Creates an empty history.
     ///
     /// Errors: none for a pin that was parsed successfully.
-    pub fn new(pin: Pin) -> Result<Self, Failure> {
-        let signers = Signers::new(&pin, &[])?;
+    pub fn new(pin: AuditedRealmPin) -> Result<Self, Failure> {
+        let signers = TreeHeadSigners::new(&pin, &[])?;
         Ok(Self {
             pin,
             signers,
@@ -128,17 +128,18 @@ impl History {
     /// Parses and verifies a file. A last line without a newline was cut off, and is ignored.
     ///
     /// Errors: the first invalid line.
-    pub fn read(text: &str) -> Result<Self, Torn> {
-        let torn = |at: usize| move |failure| Torn { line: at.saturating_add(1), failure };
+    pub fn read(text: &str) -> Result<Self, AuditFileError> {
+        let torn =
+            |at: usize| move |failure| AuditFileError { line: at.saturating_add(1), failure };
         let whole = text.rfind('\n').map_or("", |end| text.get(..end).unwrap_or_default());
         let mut lines = whole.split('\n').enumerate();
         let (_, first) = lines.next().unwrap_or_default();
         let mut history = json::parse(first.as_bytes(), LINE_BYTES)
-            .and_then(|raw: Value| part::<Pin>(&raw, "realm"))
+            .and_then(|raw: Value| part::<AuditedRealmPin>(&raw, "realm"))
             .and_then(Self::new)
             .map_err(torn(0))?;
         for (at, line) in lines {
-            let record = Record::read(line).map_err(torn(at))?;
+            let record = AuditRecord::read(line).map_err(torn(at))?;
             history.check(&record).map_err(torn(at))?;
             history.take(record);
         }
@@ -146,23 +147,23 @@ impl History {
     }
 
     /// Checks that a record comes from the directory.
-    fn check(&self, record: &Record) -> Result<(), Failure> {
+    fn check(&self, record: &AuditRecord) -> Result<(), Failure> {
         let unsigned = Failure::new(Code::DirectoryInconsistent, "head.sig");
         match record {
-            Record::Rotation(rotation) => self.signers.clone().rotate(rotation),
-            Record::Head { sth, last } => {
+            AuditRecord::Rotation(rotation) => self.signers.clone().rotate(rotation),
+            AuditRecord::Head { sth, last } => {
                 if self.signers.signed(sth) {
                     sth.verify_last(last)
                 } else {
                     Err(unsigned)
                 }
             }
-            Record::Epoch { epoch, size } => match self.heads.get(size) {
+            AuditRecord::Epoch { epoch, size } => match self.heads.get(size) {
                 Some((sth, _)) => epoch.verify(sth),
                 None => Err(Failure::invalid("size")),
             },
-            Record::Person(committed) => {
-                let Committed { sth, head, person } = committed.as_ref();
+            AuditRecord::Person(committed) => {
+                let PersonCommitment { sth, head, person } = committed.as_ref();
                 if !self.signers.signed(sth) {
                     return Err(unsigned);
                 }
@@ -172,21 +173,21 @@ impl History {
     }
 
     /// Adds a verified record.
-    pub(crate) fn take(&mut self, record: Record) {
+    pub(crate) fn take(&mut self, record: AuditRecord) {
         match record {
-            Record::Rotation(rotation) => {
+            AuditRecord::Rotation(rotation) => {
                 // The rotation was already verified, so this cannot fail.
                 let _ = self.signers.rotate(&rotation);
             }
-            Record::Head { sth, last } => {
+            AuditRecord::Head { sth, last } => {
                 let size = sth.size.get();
                 self.epochs.entry(last.index).or_insert_with(|| (last.clone(), size));
                 self.heads.insert(size, (sth, last));
             }
-            Record::Epoch { epoch, size } => {
+            AuditRecord::Epoch { epoch, size } => {
                 self.epochs.insert(epoch.index, (epoch, size));
             }
-            Record::Person(committed) => {
+            AuditRecord::Person(committed) => {
                 self.persons.insert(committed.person.person.clone(), *committed);
             }
         }
@@ -194,13 +195,13 @@ impl History {
 
     /// The directory.
     #[must_use]
-    pub fn pin(&self) -> &Pin {
+    pub fn pin(&self) -> &AuditedRealmPin {
         &self.pin
     }
 
     /// Its keys.
     #[must_use]
-    pub fn signers(&self) -> &Signers {
+    pub fn signers(&self) -> &TreeHeadSigners {
         &self.signers
     }
 
@@ -249,27 +250,27 @@ impl History {
 
     /// Returns a person's most recently seen committed value.
     #[must_use]
-    pub fn person(&self, person: &HostedPerson) -> Option<&Committed> {
+    pub fn person(&self, person: &HostedPerson) -> Option<&PersonCommitment> {
         self.persons.get(person)
     }
 
     /// Checks a signed tree head against the whole history. Cost: the hashes of one path.
     #[must_use]
-    pub fn against(&self, sth: &TreeHead) -> Known {
+    pub fn against(&self, sth: &TreeHead) -> TreeHeadRelation {
         let other = |newer: &TreeHead, epoch: Option<&EpochProof>| {
             let older = sth.clone();
             let newer = newer.clone();
             let epoch = epoch.cloned();
-            Known::Other(Box::new(Lie::Fork { older, newer, epoch }))
+            TreeHeadRelation::Other(Box::new(DirectoryMisbehavior::Fork { older, newer, epoch }))
         };
         if let Some((held, _)) = self.heads.get(&sth.size.get()) {
-            return if held.root == sth.root { Known::Same } else { other(held, None) };
+            return if held.root == sth.root { TreeHeadRelation::Same } else { other(held, None) };
         }
         match self.epoch(sth.last_epoch()).map(|(epoch, head)| (epoch, head, epoch.root_then(head)))
         {
-            Some((_, _, Ok(root))) if root == sth.root => Known::Same,
+            Some((_, _, Ok(root))) if root == sth.root => TreeHeadRelation::Same,
             Some((epoch, head, Ok(_))) => other(head, Some(epoch)),
-            _ => Known::Unknown,
+            _ => TreeHeadRelation::Unknown,
         }
     }
 }

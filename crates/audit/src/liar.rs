@@ -12,43 +12,64 @@ mod stories;
 #[cfg(test)]
 mod tests;
 
-use crate::Evidence;
+use crate::MisbehaviorEvidence;
 
-pub use client::{Client, Disbelief, accounts, answer};
+pub use client::{RejectionEvidence, VerifyingTestClient, accounts, answer};
 
 /// A scenario in which the directory lies.
-pub struct Told {
+pub struct MisbehaviorScenario {
     /// What the directory does.
     pub does: &'static str,
     /// Runs the scenario, and returns who noticed.
-    pub tell: fn() -> Vec<Noticed>,
+    pub tell: fn() -> Vec<MisbehaviorDetection>,
 }
 
 /// A party that detected the lie.
-pub struct Noticed {
+pub struct MisbehaviorDetection {
     /// Who detected the lie.
     pub who: &'static str,
     /// When they detected it.
     pub when: &'static str,
     /// What they can show.
-    pub evidence: Evidence,
+    pub evidence: MisbehaviorEvidence,
 }
 
 /// Every lie.
-pub const LIES: &[Told] = &[
-    Told { does: "goes on with another history than the one it published", tell: stories::fork },
-    Told { does: "keeps two histories, one for each of two clients", tell: stories::two_histories },
-    Told { does: "is restored from an old copy and goes on", tell: stories::rollback },
-    Told { does: "serves an old tree head as its latest", tell: stories::old_head },
-    Told { does: "dates an epoch back", tell: stories::backdated },
-    Told { does: "dates a tree head otherwise than its epoch", tell: stories::misdated },
-    Told { does: "accepts an entry and never commits it", tell: stories::withheld },
-    Told { does: "leaves committed entries out of a view", tell: stories::cut_view },
-    Told { does: "takes committed entries back", tell: stories::taken_back },
-    Told { does: "gives a person another past", tell: stories::rewritten },
-    Told { does: "serves an older encryption key of a device", tell: stories::stale_keys },
-    Told { does: "commits to an older encryption key of a device", tell: stories::keys_taken_back },
-    Told { does: "serves one person's devices as another's", tell: stories::swapped },
-    Told { does: "hands its signing key on to two others", tell: stories::two_keys },
-    Told { does: "lets another key sign", tell: stories::other_key },
+pub const LIES: &[MisbehaviorScenario] = &[
+    MisbehaviorScenario {
+        does: "goes on with another history than the one it published",
+        tell: stories::fork,
+    },
+    MisbehaviorScenario {
+        does: "keeps two histories, one for each of two clients",
+        tell: stories::two_histories,
+    },
+    MisbehaviorScenario {
+        does: "is restored from an old copy and goes on",
+        tell: stories::rollback,
+    },
+    MisbehaviorScenario { does: "serves an old tree head as its latest", tell: stories::old_head },
+    MisbehaviorScenario { does: "dates an epoch back", tell: stories::backdated },
+    MisbehaviorScenario {
+        does: "dates a tree head otherwise than its epoch",
+        tell: stories::misdated,
+    },
+    MisbehaviorScenario { does: "accepts an entry and never commits it", tell: stories::withheld },
+    MisbehaviorScenario { does: "leaves committed entries out of a view", tell: stories::cut_view },
+    MisbehaviorScenario { does: "takes committed entries back", tell: stories::taken_back },
+    MisbehaviorScenario { does: "gives a person another past", tell: stories::rewritten },
+    MisbehaviorScenario {
+        does: "serves an older encryption key of a device",
+        tell: stories::stale_keys,
+    },
+    MisbehaviorScenario {
+        does: "commits to an older encryption key of a device",
+        tell: stories::keys_taken_back,
+    },
+    MisbehaviorScenario {
+        does: "serves one person's devices as another's",
+        tell: stories::swapped,
+    },
+    MisbehaviorScenario { does: "hands its signing key on to two others", tell: stories::two_keys },
+    MisbehaviorScenario { does: "lets another key sign", tell: stories::other_key },
 ];

@@ -12,9 +12,9 @@
 //!              └─────────────────┘
 //! ```
 //!
-//! [`Auditor`] has the logic, and uses no socket, file or clock. [`History`] is what it has seen,
+//! [`DirectoryAuditor`] has the logic, and uses no socket, file or clock. [`AuditHistory`] is what it has seen,
 //! as a file of lines that can be given to another auditor; [`compare`] finds where the directory
-//! showed two auditors different histories. [`Evidence`] is self-contained: anyone with the file
+//! showed two auditors different histories. [`MisbehaviorEvidence`] is self-contained: anyone with the file
 //! can verify it offline, using only the realm's pinned key. [`main`] is the command-line program.
 #![forbid(unsafe_code)]
 
@@ -28,9 +28,12 @@ pub mod liar;
 mod realm;
 mod shell;
 
-pub use auditor::{Answer, Ask, Auditor, Heard, Tally};
-pub use compare::{Comparison, compare};
-pub use evidence::{Committed, Evidence, Lie, Placed, Served, Weight};
-pub use history::{History, Known, Record, Torn};
-pub use realm::{Pin, Signers};
+pub use auditor::{AuditCounters, AuditRequest, AuditResponse, AuditStepOutput, DirectoryAuditor};
+pub use compare::{AuditComparison, compare};
+pub use evidence::{
+    DirectoryMisbehavior, EpochInclusion, EvidenceStrength, MisbehaviorEvidence, PersonCommitment,
+    ServedPersonData,
+};
+pub use history::{AuditFileError, AuditHistory, AuditRecord, TreeHeadRelation};
+pub use realm::{AuditedRealmPin, TreeHeadSigners};
 pub use shell::main;

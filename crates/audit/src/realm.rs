@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// The realm settings that a client or an auditor pins. Everything else is verified by signatures.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Pin {
+pub struct AuditedRealmPin {
     /// The relay's connect URL.
     pub url: RelayUrl,
     /// The account service, exactly as its tokens name it as their issuer.
@@ -17,7 +17,7 @@ pub struct Pin {
     pub key: MachineId,
 }
 
-impl Pin {
+impl AuditedRealmPin {
     /// The realm's id.
     ///
     /// Errors: none for a URL that was parsed successfully.
@@ -28,18 +28,18 @@ impl Pin {
 
 /// The keys that signed the realm's tree heads, each with the tree size from which it applies.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Signers {
+pub struct TreeHeadSigners {
     realm: Hash,
     first: MachineId,
     rotations: Vec<KeyRotation>,
 }
 
-impl Signers {
+impl TreeHeadSigners {
     /// Builds the key chain from the pinned key and these rotations, oldest first.
     ///
     /// Cost: two signature checks per rotation. Errors: `directory_inconsistent` for an invalid
     /// chain.
-    pub fn new(pin: &Pin, rotations: &[KeyRotation]) -> Result<Self, Failure> {
+    pub fn new(pin: &AuditedRealmPin, rotations: &[KeyRotation]) -> Result<Self, Failure> {
         let mut signers = Self { realm: pin.realm()?, first: pin.key, rotations: Vec::new() };
         rotations.iter().try_for_each(|rotation| signers.rotate(rotation))?;
         Ok(signers)

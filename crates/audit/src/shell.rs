@@ -15,10 +15,10 @@ use std::process::ExitCode;
 use clap::Parser as _;
 
 use crate::compare::compare;
-use crate::evidence::{Evidence, Weight};
-use args::{Args, Command};
-use trouble::Trouble;
-use words::Voice;
+use crate::evidence::{EvidenceStrength, MisbehaviorEvidence};
+use args::{AuditArgs, AuditCommand};
+use trouble::AuditError;
+use words::AuditPrinter;
 
 /// No misbehaviour was found. For `verify`: the evidence proves a lie.
 const GOOD: u8 = 0;
@@ -34,7 +34,7 @@ const DOUBTED: u8 = 4;
 /// Exit statuses: as the constants of this module, and 2 for bad arguments.
 #[must_use]
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let args = match Args::try_parse_from(args) {
+    let args = match AuditArgs::try_parse_from(args) {
         Ok(args) => args,
         Err(error) => {
             // Help and version go to stdout, the rest to stderr.
@@ -42,15 +42,16 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
         }
     };
-    let voice = Voice { json: args.json };
+    let voice = AuditPrinter { json: args.json };
 
     let done = match args.command {
-        Command::Follow(follow) => follow::run(&follow, voice),
-        Command::Compare { ours, theirs, evidence } => files::history(&ours)
+        AuditCommand::Follow(follow) => follow::run(&follow, voice),
+        AuditCommand::Compare { ours, theirs, evidence } => files::history(&ours)
             .and_then(|ours| Ok((ours, files::history(&theirs)?)))
             .and_then(|(ours, theirs)| {
                 let now = messaging_runtime::clock::wall();
-                let compared = compare(&ours, &theirs, now).map_err(|_| Trouble::OtherDirectory)?;
+                let compared =
+                    compare(&ours, &theirs, now).map_err(|_| AuditError::OtherDirectory)?;
                 voice.compared(&compared);
                 if compared.compared == 0 && compared.evidence.is_none() {
                     // A script must not mistake this for agreement.
@@ -58,11 +59,11 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
                 }
                 report(compared.evidence.as_ref(), &evidence, voice)
             }),
-        Command::Verify { evidence } => {
+        AuditCommand::Verify { evidence } => {
             files::evidence(&evidence).map(|evidence| match evidence.verify() {
                 Ok(weight) => {
                     voice.verified(&evidence, weight);
-                    if weight == Weight::Proven { GOOD } else { DOUBTED }
+                    if weight == EvidenceStrength::Proven { GOOD } else { DOUBTED }
                 }
                 Err(failure) => {
                     voice.refuted(&evidence, failure);
@@ -79,9 +80,13 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
 }
 
 /// Saves the evidence, if there is any, and returns the exit status.
-fn report(found: Option<&Evidence>, path: &std::path::Path, voice: Voice) -> Result<u8, Trouble> {
+fn report(
+    found: Option<&MisbehaviorEvidence>,
+    path: &std::path::Path,
+    voice: AuditPrinter,
+) -> Result<u8, AuditError> {
     let Some(evidence) = found else { return Ok(GOOD) };
     let path = files::keep_evidence(path, evidence)?;
     voice.found(evidence, &path);
-    Ok(if evidence.lie.weight() == Weight::Proven { LIED } else { DOUBTED })
+    Ok(if evidence.lie.weight() == EvidenceStrength::Proven { LIED } else { DOUBTED })
 }

@@ -23,10 +23,10 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::handshake::server::{Request, Response};
 use tokio_tungstenite::tungstenite::http::HeaderValue;
 
-type Shared = Arc<Mutex<Realm>>;
+type SharedTestRealm = Arc<Mutex<Realm>>;
 
 /// Serves a relay's HTTP and WebSocket endpoints for as long as the test's runtime lives.
-async fn serve() -> (String, Shared) {
+async fn serve() -> (String, SharedTestRealm) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("ws://{}/v1/connect", listener.local_addr().unwrap());
     let mut realm = Realm::at(&url);
@@ -48,7 +48,7 @@ fn now() -> Ms {
     messaging_runtime::clock::wall()
 }
 
-async fn connection(mut stream: TcpStream, realm: Shared, url: String) {
+async fn connection(mut stream: TcpStream, realm: SharedTestRealm, url: String) {
     let mut head = [0; 64];
     let length = stream.peek(&mut head).await.unwrap();
     if head[..length].starts_with(b"GET /.well-known/") {

@@ -5,45 +5,50 @@ use messaging_core::directory::{EpochProof, KeyRotation, Path, TreeHead, verify_
 use messaging_core::ids::Hash;
 use messaging_core::time::Ms;
 
-use super::{Answer, Auditor, Heard, Judged};
-use crate::evidence::{Lie, Placed, follows, is_of};
-use crate::history::{Known, Record};
+use super::{AuditCheckResult, AuditResponse, AuditStepOutput, DirectoryAuditor};
+use crate::evidence::{DirectoryMisbehavior, EpochInclusion, follows, is_of};
+use crate::history::{AuditRecord, TreeHeadRelation};
 
-impl Auditor {
+impl DirectoryAuditor {
     /// Verifies the answer to a request for the latest head.
-    pub(super) fn latest(&mut self, answer: Answer, now: Ms, heard: &mut Heard) -> Judged {
-        let Answer::Head { sth, head, consistency, epoch, rotations } = answer else {
+    pub(super) fn latest(
+        &mut self,
+        answer: AuditResponse,
+        now: Ms,
+        heard: &mut AuditStepOutput,
+    ) -> AuditCheckResult {
+        let AuditResponse::Head { sth, head, consistency, epoch, rotations } = answer else {
             return Ok(());
         };
         self.rotations(&rotations, heard)?;
         if !self.history.signers().signed(&sth) {
-            return Err(Box::new(Lie::Unsigned { sth }));
+            return Err(Box::new(DirectoryMisbehavior::Unsigned { sth }));
         }
         if sth.verify_last(&head).is_err() {
             let is_last = head.index == sth.last_epoch() && head.verify(&sth).is_ok();
             return Err(Box::new(if is_last {
-                Lie::Date { sth, head }
+                DirectoryMisbehavior::Date { sth, head }
             } else {
-                Lie::Unproven { held: None, sth, head, consistency: None }
+                DirectoryMisbehavior::Unproven { held: None, sth, head, consistency: None }
             }));
         }
         let held = self.history.latest().map(|(held, _)| held.clone());
         let known = self.history.against(&sth);
         match (known, held) {
-            (Known::Other(lie), _) => return Err(lie),
+            (TreeHeadRelation::Other(lie), _) => return Err(lie),
             (_, Some(held)) if sth.size < held.size => {
-                return Err(Box::new(Lie::Old { held, served: sth }));
+                return Err(Box::new(DirectoryMisbehavior::Old { held, served: sth }));
             }
-            (Known::Unknown, Some(held)) => {
+            (TreeHeadRelation::Unknown, Some(held)) => {
                 self.continues(&held, &sth, &head, consistency, epoch)?;
             }
             _ => {}
         }
         if !is_of(&sth, now) {
-            return Err(Box::new(Lie::Clock { sth }));
+            return Err(Box::new(DirectoryMisbehavior::Clock { sth }));
         }
         if self.history.latest().is_none_or(|(held, _)| held.size < sth.size) {
-            self.keep(Record::Head { sth, last: head }, heard);
+            self.keep(AuditRecord::Head { sth, last: head }, heard);
         }
         // Start from the first epoch ever read, because an interrupted check may have left gaps.
         let first = self.history.heads().next().map_or(0, TreeHead::last_epoch);
@@ -51,7 +56,11 @@ impl Auditor {
         Ok(())
     }
 
-    fn rotations(&mut self, rotations: &[KeyRotation], heard: &mut Heard) -> Judged {
+    fn rotations(
+        &mut self,
+        rotations: &[KeyRotation],
+        heard: &mut AuditStepOutput,
+    ) -> AuditCheckResult {
         for rotation in rotations {
             let known = self.history.signers().rotations();
             if known.contains(rotation) {
@@ -62,11 +71,11 @@ impl Auditor {
             {
                 let one = held.clone();
                 let other = rotation.clone();
-                return Err(Box::new(Lie::Rotation { one, other }));
+                return Err(Box::new(DirectoryMisbehavior::Rotation { one, other }));
             }
             // An invalid rotation adds no key, so the head then counts as unsigned.
             if self.history.signers().clone().rotate(rotation).is_ok() {
-                self.keep(Record::Rotation(rotation.clone()), heard);
+                self.keep(AuditRecord::Rotation(rotation.clone()), heard);
             }
         }
         Ok(())
@@ -80,7 +89,7 @@ impl Auditor {
         head: &EpochProof,
         consistency: Option<Path>,
         epoch: Option<EpochProof>,
-    ) -> Judged {
+    ) -> AuditCheckResult {
         let path: Vec<_> =
             consistency.iter().flat_map(|path| path.iter()).map(Hash::to_bytes).collect();
         let old = held.root.to_bytes();
@@ -91,65 +100,87 @@ impl Auditor {
             // The proof for the known head's last epoch yields the root at that size, so the
             // directory's own proof shows the fork.
             Some(Ok(root)) if root != held.root => {
-                return Err(Box::new(Lie::Fork { older: held.clone(), newer: sth.clone(), epoch }));
+                return Err(Box::new(DirectoryMisbehavior::Fork {
+                    older: held.clone(),
+                    newer: sth.clone(),
+                    epoch,
+                }));
             }
             _ if proven => {}
             _ => {
                 let held = Some(held.clone());
                 let sth = sth.clone();
                 let head = head.clone();
-                return Err(Box::new(Lie::Unproven { held, sth, head, consistency }));
+                return Err(Box::new(DirectoryMisbehavior::Unproven {
+                    held,
+                    sth,
+                    head,
+                    consistency,
+                }));
             }
         }
         self.in_order(sth, head)
     }
 
     /// Checks that an epoch can follow the nearest earlier epoch that was read.
-    fn in_order(&self, sth: &TreeHead, epoch: &EpochProof) -> Judged {
-        let later = Placed { sth: sth.clone(), epoch: epoch.clone() };
+    fn in_order(&self, sth: &TreeHead, epoch: &EpochProof) -> AuditCheckResult {
+        let later = EpochInclusion { sth: sth.clone(), epoch: epoch.clone() };
         let earlier = match self.history.before(epoch.index) {
-            Some((epoch, sth)) => Placed { sth: sth.clone(), epoch: epoch.clone() },
+            Some((epoch, sth)) => EpochInclusion { sth: sth.clone(), epoch: epoch.clone() },
             None => later.clone(),
         };
         if follows(&earlier.epoch, &later.epoch) {
             Ok(())
         } else {
-            Err(Box::new(Lie::Epochs { earlier: Box::new(earlier), later: Box::new(later) }))
+            Err(Box::new(DirectoryMisbehavior::Epochs {
+                earlier: Box::new(earlier),
+                later: Box::new(later),
+            }))
         }
     }
 
     /// Verifies the answer to a request for an epoch.
-    pub(super) fn epoch(&mut self, sth: &TreeHead, epoch: EpochProof, heard: &mut Heard) -> Judged {
+    pub(super) fn epoch(
+        &mut self,
+        sth: &TreeHead,
+        epoch: EpochProof,
+        heard: &mut AuditStepOutput,
+    ) -> AuditCheckResult {
         self.same_log(sth)?;
         let index = epoch.index;
         if epoch.verify(sth).is_err() {
             let held = None;
             let sth = sth.clone();
-            return Err(Box::new(Lie::Unproven { held, sth, head: epoch, consistency: None }));
+            return Err(Box::new(DirectoryMisbehavior::Unproven {
+                held,
+                sth,
+                head: epoch,
+                consistency: None,
+            }));
         }
         self.in_order(sth, &epoch)?;
         if let Some((next, over)) = self.history.after(index)
             && !follows(&epoch, next)
         {
-            let earlier = Box::new(Placed { sth: sth.clone(), epoch });
-            let later = Box::new(Placed { sth: over.clone(), epoch: next.clone() });
-            return Err(Box::new(Lie::Epochs { earlier, later }));
+            let earlier = Box::new(EpochInclusion { sth: sth.clone(), epoch });
+            let later = Box::new(EpochInclusion { sth: over.clone(), epoch: next.clone() });
+            return Err(Box::new(DirectoryMisbehavior::Epochs { earlier, later }));
         }
         self.tally.epochs = self.tally.epochs.saturating_add(1);
-        self.keep(Record::Epoch { epoch, size: sth.size.get() }, heard);
+        self.keep(AuditRecord::Epoch { epoch, size: sth.size.get() }, heard);
         self.next_epoch(index);
         Ok(())
     }
 
     /// Checks that a head served with an answer is signed by the directory and belongs to the known
     /// log.
-    pub(super) fn same_log(&self, sth: &TreeHead) -> Judged {
+    pub(super) fn same_log(&self, sth: &TreeHead) -> AuditCheckResult {
         if !self.history.signers().signed(sth) {
-            return Err(Box::new(Lie::Unsigned { sth: sth.clone() }));
+            return Err(Box::new(DirectoryMisbehavior::Unsigned { sth: sth.clone() }));
         }
         match self.history.against(sth) {
-            Known::Other(lie) => Err(lie),
-            Known::Same | Known::Unknown => Ok(()),
+            TreeHeadRelation::Other(lie) => Err(lie),
+            TreeHeadRelation::Same | TreeHeadRelation::Unknown => Ok(()),
         }
     }
 }

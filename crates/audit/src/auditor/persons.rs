@@ -7,14 +7,16 @@ use messaging_core::directory::{
 };
 use messaging_core::ids::Hash;
 
-use super::{Auditor, Heard, Judged, Stage};
-use crate::evidence::{Committed, Lie, Served, leaf_of, rewrites};
-use crate::history::Record;
+use super::{AuditCheckResult, AuditStage, AuditStepOutput, DirectoryAuditor};
+use crate::evidence::{
+    DirectoryMisbehavior, PersonCommitment, ServedPersonData, leaf_of, rewrites,
+};
+use crate::history::AuditRecord;
 
 /// A directory answers queries about persons for this many of its latest epochs. Spec: §15.10
 const RETAINED: u64 = 32;
 
-impl Auditor {
+impl DirectoryAuditor {
     /// Lists the sizes at which the map changed since the persons were last read, limited to those
     /// that the directory still serves.
     pub(super) fn plan_persons(&mut self, latest: u64) {
@@ -41,10 +43,10 @@ impl Auditor {
     pub(super) fn next_change(&mut self) {
         self.read.clear();
         self.stage = match self.changed.pop_front() {
-            Some(size) => Stage::Persons(size),
+            Some(size) => AuditStage::Persons(size),
             None => {
                 self.tally.looks = self.tally.looks.saturating_add(1);
-                Stage::Done
+                AuditStage::Done
             }
         };
     }
@@ -55,32 +57,46 @@ impl Auditor {
         sth: &TreeHead,
         head: &EpochProof,
         persons: Vec<PersonHead>,
-        heard: &mut Heard,
-    ) -> Judged {
+        heard: &mut AuditStepOutput,
+    ) -> AuditCheckResult {
         self.same_log(sth)?;
         let asked: Vec<_> = self.followed.iter().skip(self.read.len()).cloned().collect();
         if sth.verify_last(head).is_err() {
             let held = None;
             let sth = sth.clone();
             let head = head.clone();
-            return Err(Box::new(Lie::Unproven { held, sth, head, consistency: None }));
+            return Err(Box::new(DirectoryMisbehavior::Unproven {
+                held,
+                sth,
+                head,
+                consistency: None,
+            }));
         }
 
         for (person, asked) in persons.into_iter().zip(asked) {
             let at = At { sth, head, kept: &KeptHeads::new() };
             if person.person != asked || verify_person_head(&person, at).is_err() {
-                let served = Served::Head(Box::new(person));
+                let served = ServedPersonData::Head(Box::new(person));
                 let sth = sth.clone();
                 let head = head.clone();
-                return Err(Box::new(Lie::Uncommitted { asked, sth, head, served }));
+                return Err(Box::new(DirectoryMisbehavior::Uncommitted {
+                    asked,
+                    sth,
+                    head,
+                    served,
+                }));
             }
-            let later = Committed { sth: sth.clone(), head: head.clone(), person };
+            let later = PersonCommitment { sth: sth.clone(), head: head.clone(), person };
             if let Some(earlier) = self.history.person(&later.person.person)
                 && rewrites(&earlier.person.committed, &later.person.committed, &[])
             {
                 let earlier = Box::new(earlier.clone());
                 let later = Box::new(later);
-                return Err(Box::new(Lie::Person { earlier, later, log: Vec::new() }));
+                return Err(Box::new(DirectoryMisbehavior::Person {
+                    earlier,
+                    later,
+                    log: Vec::new(),
+                }));
             }
             self.read.push(later);
         }
@@ -88,7 +104,7 @@ impl Auditor {
         if self.read.len() == self.followed.len() {
             self.derive(head);
             for committed in std::mem::take(&mut self.read) {
-                self.keep(Record::Person(Box::new(committed)), heard);
+                self.keep(AuditRecord::Person(Box::new(committed)), heard);
             }
             self.next_change();
         }
@@ -98,7 +114,7 @@ impl Auditor {
     /// Recomputes the epoch's map root from the followed persons, if they were last read at the
     /// previous map.
     fn derive(&mut self, head: &EpochProof) {
-        let before: Option<Vec<&Committed>> = self
+        let before: Option<Vec<&PersonCommitment>> = self
             .read
             .iter()
             .map(|now| self.history.person(&now.person.person))

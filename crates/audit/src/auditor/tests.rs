@@ -6,15 +6,15 @@ use messaging_core::keys::SigningKey;
 use messaging_core::limits::EPOCH_HEARTBEAT_MS;
 
 use super::*;
-use crate::evidence::Weight;
-use crate::history::History;
+use crate::evidence::EvidenceStrength;
+use crate::history::AuditHistory;
 use crate::liar;
-use crate::realm::Pin;
+use crate::realm::AuditedRealmPin;
 
 const URL: &str = "wss://relay.example/v1/connect";
 
-fn pin(realm: &Realm) -> Pin {
-    let pin = Pin {
+fn pin(realm: &Realm) -> AuditedRealmPin {
+    let pin = AuditedRealmPin {
         url: messaging_core::ids::RelayUrl::parse(URL).unwrap(),
         issuer: ISSUER.to_owned(),
         key: realm.epoch_key(),
@@ -23,34 +23,41 @@ fn pin(realm: &Realm) -> Pin {
     pin
 }
 
-fn auditor(realm: &Realm, followed: &[&str]) -> Auditor {
+fn auditor(realm: &Realm, followed: &[&str]) -> DirectoryAuditor {
     let followed = followed.iter().map(|account| realm.person(account)).collect();
-    Auditor::new(History::new(pin(realm)).unwrap(), followed)
+    DirectoryAuditor::new(AuditHistory::new(pin(realm)).unwrap(), followed)
 }
 
 /// Returns an honest answer. Persons are read only at the latest head, so a test that follows
 /// persons makes one epoch between two checks.
-fn answer(realm: &Realm, accounts: &[&str], ask: &Ask) -> Answer {
+fn answer(realm: &Realm, accounts: &[&str], ask: &AuditRequest) -> AuditResponse {
     match ask {
-        Ask::Head { size, .. } => {
+        AuditRequest::Head { size, .. } => {
             assert!(size.is_none_or(|size| size == realm.sth().size.get()));
             liar::answer(realm, ask)
         }
-        Ask::Persons { persons, size } if *size == realm.sth().size.get() => {
+        AuditRequest::Persons { persons, size } if *size == realm.sth().size.get() => {
             let named = |person: &HostedPerson| {
                 accounts.iter().find(|account| realm.person(account) == *person)
             };
             let heads = persons.iter().filter_map(named).map(|account| realm.person_head(account));
-            Answer::Persons { sth: realm.sth(), head: realm.head(), persons: heads.collect() }
+            AuditResponse::Persons {
+                sth: realm.sth(),
+                head: realm.head(),
+                persons: heads.collect(),
+            }
         }
-        Ask::Persons { .. } => Answer::Refused(Code::InvalidRequest),
+        AuditRequest::Persons { .. } => AuditResponse::Refused(Code::InvalidRequest),
     }
 }
 
 const ACCOUNTS: [&str; 3] = ["alice", "bob", "nobody"];
 
 /// Runs one check until it is done or finds a lie.
-fn look(auditor: &mut Auditor, realm: &Realm) -> (Vec<Record>, Option<Evidence>) {
+fn look(
+    auditor: &mut DirectoryAuditor,
+    realm: &Realm,
+) -> (Vec<AuditRecord>, Option<MisbehaviorEvidence>) {
     auditor.look();
     let mut records = Vec::new();
     while let Some(ask) = auditor.ask() {
@@ -64,12 +71,16 @@ fn look(auditor: &mut Auditor, realm: &Realm) -> (Vec<Record>, Option<Evidence>)
 }
 
 #[track_caller]
-fn caught(found: (Vec<Record>, Option<Evidence>), kind: &str, weight: Weight) {
+fn caught(
+    found: (Vec<AuditRecord>, Option<MisbehaviorEvidence>),
+    kind: &str,
+    weight: EvidenceStrength,
+) {
     let evidence = found.1.expect("a lie shows");
     assert_eq!(evidence.lie.kind(), kind);
     // Verify the file as a third party would.
     let text = evidence.to_value().to_string();
-    let read = Evidence::read(text.as_bytes()).unwrap();
+    let read = MisbehaviorEvidence::read(text.as_bytes()).unwrap();
     assert_eq!(read, evidence);
     assert_eq!(read.verify(), Ok(weight));
 }
@@ -99,7 +110,7 @@ fn an_honest_directory_is_followed_epoch_by_epoch_and_its_map_made_again() {
         realm.epoch();
         let (records, lie) = look(&mut auditor, &realm);
         assert_eq!(lie, None, "step {step}");
-        file.extend(records.iter().map(Record::line));
+        file.extend(records.iter().map(AuditRecord::line));
     }
     let tally = auditor.tally();
     assert_eq!((tally.looks, tally.epochs), (6, 0), "one new epoch a look: its head shows it");
@@ -111,16 +122,16 @@ fn an_honest_directory_is_followed_epoch_by_epoch_and_its_map_made_again() {
         realm.epoch();
     }
     let (records, lie) = look(&mut auditor, &realm);
-    file.extend(records.iter().map(Record::line));
+    file.extend(records.iter().map(AuditRecord::line));
     assert_eq!((lie, auditor.tally().epochs), (None, 2));
     assert_eq!(auditor.history().epochs(), 9);
 
-    let again = History::read(&file).unwrap();
+    let again = AuditHistory::read(&file).unwrap();
     assert_eq!(again.latest(), auditor.history().latest());
     assert_eq!(again.epochs(), 9);
     let torn = format!("{file}{{\"head\":");
-    assert_eq!(History::read(&torn).unwrap().epochs(), 9, "a line that was cut off");
-    assert_eq!(look(&mut Auditor::new(again, Vec::new()), &realm).1, None);
+    assert_eq!(AuditHistory::read(&torn).unwrap().epochs(), 9, "a line that was cut off");
+    assert_eq!(look(&mut DirectoryAuditor::new(again, Vec::new()), &realm).1, None);
 }
 
 #[test]
@@ -158,7 +169,7 @@ fn two_histories_are_a_fork_at_the_same_size_and_later() {
         for _ in 0..=later {
             forked.epoch();
         }
-        caught(look(&mut auditor, &forked), "fork", Weight::Proven);
+        caught(look(&mut auditor, &forked), "fork", EvidenceStrength::Proven);
     }
 }
 
@@ -176,10 +187,10 @@ fn a_restored_directory_that_goes_on_is_a_fork_and_one_that_does_not_serves_an_o
     assert_eq!(look(&mut auditor.clone(), &restored).1.unwrap().lie.kind(), "old");
     restored.bind("bob", 5);
     restored.epoch();
-    caught(look(&mut auditor.clone(), &restored), "fork", Weight::Proven);
+    caught(look(&mut auditor.clone(), &restored), "fork", EvidenceStrength::Proven);
     let mut old = backup;
     old.clock = realm.clock;
-    caught(look(&mut auditor, &old), "old", Weight::Reported);
+    caught(look(&mut auditor, &old), "old", EvidenceStrength::Reported);
 }
 
 #[test]
@@ -189,10 +200,10 @@ fn a_longer_log_without_its_proof_is_asked_again_and_no_lie() {
     assert_eq!(look(&mut auditor, &realm).1, None);
     realm.epoch();
     auditor.look();
-    let refused = Answer::Refused(Code::InvalidRequest);
-    assert_eq!(auditor.answer(refused.clone(), realm.clock), Ok(Heard::default()));
+    let refused = AuditResponse::Refused(Code::InvalidRequest);
+    assert_eq!(auditor.answer(refused.clone(), realm.clock), Ok(AuditStepOutput::default()));
     let bare = auditor.ask().unwrap();
-    assert_eq!(bare, Ask::Head { size: None, from: None, epoch: None });
+    assert_eq!(bare, AuditRequest::Head { size: None, from: None, epoch: None });
     let again = auditor.clone().answer(refused, realm.clock).unwrap_err();
     assert_eq!(again.code, Code::InvalidRequest, "it is asked once");
     let longer = answer(&realm, &ACCOUNTS, &bare);
@@ -210,10 +221,10 @@ fn a_persons_past_cannot_be_taken_back() {
     assert_eq!(look(&mut auditor, &realm).1, None);
     realm.take_back("alice", before);
     realm.epoch();
-    caught(look(&mut auditor.clone(), &realm), "person", Weight::Proven);
+    caught(look(&mut auditor.clone(), &realm), "person", EvidenceStrength::Proven);
     realm.attest("alice", 1);
     realm.epoch();
-    caught(look(&mut auditor, &realm), "person", Weight::Proven);
+    caught(look(&mut auditor, &realm), "person", EvidenceStrength::Proven);
 }
 
 #[test]
@@ -225,29 +236,33 @@ fn time_goes_forward() {
     realm.clock = START;
     realm.epoch();
     realm.clock = now;
-    caught(look(&mut auditor.clone(), &realm), "epochs", Weight::Proven);
+    caught(look(&mut auditor.clone(), &realm), "epochs", EvidenceStrength::Proven);
     // It is also caught under a correctly dated head, because every epoch is read.
     realm.epoch();
-    caught(look(&mut auditor.clone(), &realm), "epochs", Weight::Proven);
+    caught(look(&mut auditor.clone(), &realm), "epochs", EvidenceStrength::Proven);
 
     let honest = grown();
     let mut late = honest.clone();
     late.clock = late.clock.plus(3 * EPOCH_HEARTBEAT_MS);
-    caught(look(&mut auditor, &late), "clock", Weight::Reported);
+    caught(look(&mut auditor, &late), "clock", EvidenceStrength::Reported);
     let mut early = honest;
     early.clock = START.minus(2 * EPOCH_HEARTBEAT_MS);
-    caught(look(&mut self::auditor(&early, &[]), &early), "clock", Weight::Reported);
+    caught(look(&mut self::auditor(&early, &[]), &early), "clock", EvidenceStrength::Reported);
 }
 
 /// Returns the result of a modified answer to a check's first request.
-fn changed(realm: &Realm, change: impl Fn(&mut TreeHead, &mut Vec<KeyRotation>)) -> Heard {
+fn changed(
+    realm: &Realm,
+    change: impl Fn(&mut TreeHead, &mut Vec<KeyRotation>),
+) -> AuditStepOutput {
     let mut auditor = auditor(realm, &[]);
-    let Answer::Head { mut sth, head, .. } = answer(realm, &[], &auditor.ask().unwrap()) else {
+    let AuditResponse::Head { mut sth, head, .. } = answer(realm, &[], &auditor.ask().unwrap())
+    else {
         panic!("a head")
     };
     let mut rotations = Vec::new();
     change(&mut sth, &mut rotations);
-    let answer = Answer::Head { sth, head, consistency: None, epoch: None, rotations };
+    let answer = AuditResponse::Head { sth, head, consistency: None, epoch: None, rotations };
     auditor.answer(answer, realm.clock).unwrap()
 }
 
@@ -260,9 +275,9 @@ fn a_head_is_signed_by_the_realms_key_and_of_the_time_of_its_epoch() {
     };
     let other = SigningKey::from_seed(&[5; 32]);
     let found = changed(&realm, |sth, _| *sth = sign(sth, sth.ts, &other));
-    caught((found.records, found.evidence), "unsigned", Weight::Reported);
+    caught((found.records, found.evidence), "unsigned", EvidenceStrength::Reported);
     let found = changed(&realm, |sth, _| *sth = sign(sth, sth.ts.plus(1), &signer));
-    caught((found.records, found.evidence), "date", Weight::Proven);
+    caught((found.records, found.evidence), "date", EvidenceStrength::Proven);
 
     let size = realm.sth().size.get();
     let rotate = |to: &SigningKey| KeyRotation::sign(&realm.id(), size, &signer, to).unwrap();
@@ -271,29 +286,33 @@ fn a_head_is_signed_by_the_realms_key_and_of_the_time_of_its_epoch() {
         *sth = sign(sth, sth.ts, &other);
     });
     assert_eq!(found.evidence, None);
-    assert!(matches!(found.records.as_slice(), [Record::Rotation(_), Record::Head { .. }]));
+    assert!(matches!(
+        found.records.as_slice(),
+        [AuditRecord::Rotation(_), AuditRecord::Head { .. }]
+    ));
     let third = SigningKey::from_seed(&[6; 32]);
     let found = changed(&realm, |_, rotations| {
         rotations.extend([rotate(&other), rotate(&third)]);
     });
-    caught((found.records, found.evidence), "rotation", Weight::Proven);
+    caught((found.records, found.evidence), "rotation", EvidenceStrength::Proven);
 }
 
 #[test]
 fn what_is_no_answer_is_no_lie() {
     let realm = grown();
     let mut auditor = auditor(&realm, &["alice"]);
-    let refused = auditor.answer(Answer::Refused(Code::RateLimited), realm.clock).unwrap_err();
+    let refused =
+        auditor.answer(AuditResponse::Refused(Code::RateLimited), realm.clock).unwrap_err();
     assert_eq!((refused.code, auditor.ask()), (Code::RateLimited, None));
     auditor.look();
     let sth = realm.sth();
     let head = realm.head();
-    let other = Answer::Persons { sth, head, persons: Vec::new() };
+    let other = AuditResponse::Persons { sth, head, persons: Vec::new() };
     assert_eq!(auditor.answer(other.clone(), realm.clock).unwrap_err().code, Code::InvalidRequest);
     auditor.look();
     let first = answer(&realm, &ACCOUNTS, &auditor.ask().unwrap());
     assert_eq!(auditor.answer(first, realm.clock).unwrap().evidence, None);
-    assert!(matches!(auditor.ask(), Some(Ask::Persons { .. })));
+    assert!(matches!(auditor.ask(), Some(AuditRequest::Persons { .. })));
     assert_eq!(auditor.answer(other, realm.clock).unwrap_err().code, Code::InvalidRequest);
     assert_eq!(look(&mut auditor, &realm).1, None);
 }
@@ -306,13 +325,13 @@ fn an_epoch_that_is_missing_is_no_answer_and_one_that_is_not_proven_is_a_lie() {
     realm.epoch();
     realm.epoch();
     auditor.look();
-    let told = |auditor: &Auditor, change: &dyn Fn(&mut Option<EpochProof>)| {
+    let told = |auditor: &DirectoryAuditor, change: &dyn Fn(&mut Option<EpochProof>)| {
         let honest = answer(&realm, &ACCOUNTS, &auditor.ask().unwrap());
-        let Answer::Head { sth, head, consistency, mut epoch, rotations } = honest else {
+        let AuditResponse::Head { sth, head, consistency, mut epoch, rotations } = honest else {
             panic!("a head")
         };
         change(&mut epoch);
-        Answer::Head { sth, head, consistency, epoch, rotations }
+        AuditResponse::Head { sth, head, consistency, epoch, rotations }
     };
     // Consistency is proven without the epoch.
     let first = told(&auditor, &|epoch| *epoch = None);
@@ -325,7 +344,7 @@ fn an_epoch_that_is_missing_is_no_answer_and_one_that_is_not_proven_is_a_lie() {
         leaf.ts = leaf.ts.plus(1);
     });
     let heard = auditor.answer(forged, realm.clock).unwrap();
-    caught((heard.records, heard.evidence), "unproven", Weight::Reported);
+    caught((heard.records, heard.evidence), "unproven", EvidenceStrength::Reported);
 }
 
 #[test]
@@ -343,8 +362,8 @@ fn a_swapped_person_is_told_by_the_map() {
         PersonHead { committed: realm.person_head("bob").committed, ..realm.person_head("alice") },
     ] {
         let persons = vec![swapped];
-        let answer = Answer::Persons { sth: sth.clone(), head: head.clone(), persons };
+        let answer = AuditResponse::Persons { sth: sth.clone(), head: head.clone(), persons };
         let heard = auditor.clone().answer(answer, realm.clock).unwrap();
-        caught((heard.records, heard.evidence), "uncommitted", Weight::Reported);
+        caught((heard.records, heard.evidence), "uncommitted", EvidenceStrength::Reported);
     }
 }

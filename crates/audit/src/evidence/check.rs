@@ -10,48 +10,52 @@ use messaging_core::ids::{Hash, HostedPerson};
 use messaging_core::limits::{CLOCK_SKEW_MS, EPOCH_HEARTBEAT_MS};
 use messaging_core::time::Ms;
 
-use super::{Committed, Lie, Served};
-use crate::realm::Signers;
+use super::{DirectoryMisbehavior, PersonCommitment, ServedPersonData};
+use crate::realm::TreeHeadSigners;
 
 /// The maximum age of a working directory's latest head, in ms.
 pub(crate) const STALE_MS: u64 = 2 * EPOCH_HEARTBEAT_MS + CLOCK_SKEW_MS;
 
 /// Checks that the evidence really shows a lie.
-pub(super) fn lie(lie: &Lie, signers: &Signers, found_at: Ms) -> Result<(), Failure> {
+pub(super) fn lie(
+    lie: &DirectoryMisbehavior,
+    signers: &TreeHeadSigners,
+    found_at: Ms,
+) -> Result<(), Failure> {
     match lie {
-        Lie::Fork { older, newer, epoch } => {
+        DirectoryMisbehavior::Fork { older, newer, epoch } => {
             signed(signers, older)?;
             signed(signers, newer)?;
             fork(older, newer, epoch.as_ref())
         }
-        Lie::Epochs { earlier, later } => {
+        DirectoryMisbehavior::Epochs { earlier, later } => {
             for placed in [earlier, later] {
                 signed(signers, &placed.sth)?;
                 placed.epoch.verify(&placed.sth)?;
             }
             shows(!follows(&earlier.epoch, &later.epoch), "evidence.later")
         }
-        Lie::Date { sth, head } => {
+        DirectoryMisbehavior::Date { sth, head } => {
             signed(signers, sth)?;
             head.verify(sth)?;
             shows(head.index == sth.last_epoch() && head.leaf.ts != sth.ts, "evidence.head")
         }
-        Lie::Person { earlier, later, log } => {
+        DirectoryMisbehavior::Person { earlier, later, log } => {
             pair(signers, earlier, later)?;
             shows(
                 rewrites(&earlier.person.committed, &later.person.committed, log),
                 "evidence.later",
             )
         }
-        Lie::Keys { earlier, later, held, served } => {
+        DirectoryMisbehavior::Keys { earlier, later, held, served } => {
             pair(signers, earlier, later)?;
-            let holds = |committed: &Committed, hash: Hash| matches!(&committed.person.committed, CommittedPerson::Live { value } if value.keys.contains(&hash));
+            let holds = |committed: &PersonCommitment, hash: Hash| matches!(&committed.person.committed, CommittedPerson::Live { value } if value.keys.contains(&hash));
             shows(holds(earlier, held.hash()?), "evidence.held")?;
             shows(holds(later, served.hash()?), "evidence.served")?;
             let older = served.seq < held.seq || (served.seq == held.seq && served != held);
             shows(served.device == held.device && older, "evidence.served")
         }
-        Lie::Rotation { one, other } => {
+        DirectoryMisbehavior::Rotation { one, other } => {
             let ours = [one, other].into_iter().all(|rotation| {
                 rotation.realm == *signers.realm()
                     && rotation.old == *signers.latest()
@@ -60,12 +64,12 @@ pub(super) fn lie(lie: &Lie, signers: &Signers, found_at: Ms) -> Result<(), Fail
             let differ = one.new != other.new || one.from_size != other.from_size;
             shows(ours && differ, "evidence.other")
         }
-        Lie::Uncommitted { asked, sth, head, served } => {
+        DirectoryMisbehavior::Uncommitted { asked, sth, head, served } => {
             signed(signers, sth)?;
             sth.verify_last(head)?;
             shows(!is_committed(asked, head, served)?, "evidence.served")
         }
-        Lie::Withheld { entry, committed } => {
+        DirectoryMisbehavior::Withheld { entry, committed } => {
             genuine(signers, committed)?;
             let place = &committed.person;
             shows(entry.is_signed() && *entry.person() == place.person, "evidence.entry")?;
@@ -74,17 +78,17 @@ pub(super) fn lie(lie: &Lie, signers: &Signers, found_at: Ms) -> Result<(), Fail
             let late = committed.sth.ts > entry.ts().plus(CLOCK_SKEW_MS);
             shows(late && is_left_out(entry, &place.committed), "evidence.committed")
         }
-        Lie::Old { held, served } => {
+        DirectoryMisbehavior::Old { held, served } => {
             signed(signers, held)?;
             signed(signers, served)?;
             shows(served.size < held.size, "evidence.served")
         }
-        Lie::Clock { sth } => {
+        DirectoryMisbehavior::Clock { sth } => {
             signed(signers, sth)?;
             shows(!is_of(sth, found_at), "evidence.sth")
         }
-        Lie::Unsigned { sth } => shows(!signers.signed(sth), "evidence.sth"),
-        Lie::Unproven { held, sth, head, consistency } => {
+        DirectoryMisbehavior::Unsigned { sth } => shows(!signers.signed(sth), "evidence.sth"),
+        DirectoryMisbehavior::Unproven { held, sth, head, consistency } => {
             signed(signers, sth)?;
             let mut proven = sth.verify_last(head).is_ok();
             if let Some(held) = held {
@@ -104,7 +108,7 @@ fn shows(good: bool, at: &'static str) -> Result<(), Failure> {
     if good { Ok(()) } else { Err(Failure::invalid(at)) }
 }
 
-fn signed(signers: &Signers, sth: &TreeHead) -> Result<(), Failure> {
+fn signed(signers: &TreeHeadSigners, sth: &TreeHead) -> Result<(), Failure> {
     shows(signers.signed(sth), "evidence.sth.sig")
 }
 
@@ -136,13 +140,17 @@ pub(crate) fn is_of(sth: &TreeHead, now: Ms) -> bool {
     sth.ts <= now.plus(CLOCK_SKEW_MS) && now.since(sth.ts) <= STALE_MS
 }
 
-fn genuine(signers: &Signers, committed: &Committed) -> Result<(), Failure> {
-    let Committed { sth, head, person } = committed;
+fn genuine(signers: &TreeHeadSigners, committed: &PersonCommitment) -> Result<(), Failure> {
+    let PersonCommitment { sth, head, person } = committed;
     signed(signers, sth)?;
     verify_person_head(person, At { sth, head, kept: &KeptHeads::new() })
 }
 
-fn pair(signers: &Signers, earlier: &Committed, later: &Committed) -> Result<(), Failure> {
+fn pair(
+    signers: &TreeHeadSigners,
+    earlier: &PersonCommitment,
+    later: &PersonCommitment,
+) -> Result<(), Failure> {
     genuine(signers, earlier)?;
     genuine(signers, later)?;
     shows(earlier.person.person == later.person.person, "evidence.later.person")?;
@@ -198,10 +206,14 @@ fn is_left_out(entry: &LogEntry, committed: &CommittedPerson) -> bool {
 }
 
 /// Whether the served data is for the requested person and matches the map at this epoch.
-fn is_committed(asked: &HostedPerson, head: &EpochProof, served: &Served) -> Result<bool, Failure> {
+fn is_committed(
+    asked: &HostedPerson,
+    head: &EpochProof,
+    served: &ServedPersonData,
+) -> Result<bool, Failure> {
     let (person, leaf, proof) = match served {
-        Served::Head(served) => (&served.person, leaf_of(served)?, &served.map_proof),
-        Served::View(view) => (&view.person, leaf_of_view(view)?, &view.map_proof),
+        ServedPersonData::Head(served) => (&served.person, leaf_of(served)?, &served.map_proof),
+        ServedPersonData::View(view) => (&view.person, leaf_of_view(view)?, &view.map_proof),
     };
     let root = proof.root(&MapKey::of(person), leaf);
     Ok(person == asked && Hash::from_bytes(&root) == head.leaf.map_root)

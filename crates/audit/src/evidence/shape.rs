@@ -7,13 +7,13 @@ use messaging_core::time::Ms;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
-use super::{Committed, Evidence, Lie, Served};
+use super::{DirectoryMisbehavior, MisbehaviorEvidence, PersonCommitment, ServedPersonData};
 
 /// Maximum evidence file size. A person's whole view is at most one frame, and everything else is
 /// small.
 const EVIDENCE_BYTES: usize = 8 * 1_048_576;
 
-impl Evidence {
+impl MisbehaviorEvidence {
     /// Parses an evidence file. Use [`verify`](Self::verify) to check what it proves.
     ///
     /// Errors: `invalid_request`.
@@ -49,44 +49,48 @@ impl Evidence {
     }
 }
 
-fn lie(kind: &str, raw: &Value) -> Result<Lie, Failure> {
+fn lie(kind: &str, raw: &Value) -> Result<DirectoryMisbehavior, Failure> {
     Ok(match kind {
-        "fork" => Lie::Fork {
+        "fork" => DirectoryMisbehavior::Fork {
             older: part(raw, "older")?,
             newer: part(raw, "newer")?,
             epoch: some(raw, "epoch")?,
         },
-        "epochs" => Lie::Epochs {
+        "epochs" => DirectoryMisbehavior::Epochs {
             earlier: Box::new(part(raw, "earlier")?),
             later: Box::new(part(raw, "later")?),
         },
-        "date" => Lie::Date { sth: part(raw, "sth")?, head: part(raw, "head")? },
-        "person" => Lie::Person {
+        "date" => DirectoryMisbehavior::Date { sth: part(raw, "sth")?, head: part(raw, "head")? },
+        "person" => DirectoryMisbehavior::Person {
             earlier: Box::new(committed(raw, "earlier")?),
             later: Box::new(committed(raw, "later")?),
             log: entries(raw)?,
         },
-        "keys" => Lie::Keys {
+        "keys" => DirectoryMisbehavior::Keys {
             earlier: Box::new(committed(raw, "earlier")?),
             later: Box::new(committed(raw, "later")?),
             held: Box::new(part(raw, "held")?),
             served: Box::new(part(raw, "served")?),
         },
-        "rotation" => Lie::Rotation { one: part(raw, "one")?, other: part(raw, "other")? },
-        "uncommitted" => Lie::Uncommitted {
+        "rotation" => {
+            DirectoryMisbehavior::Rotation { one: part(raw, "one")?, other: part(raw, "other")? }
+        }
+        "uncommitted" => DirectoryMisbehavior::Uncommitted {
             asked: part(raw, "asked")?,
             sth: part(raw, "sth")?,
             head: part(raw, "head")?,
             served: served(raw)?,
         },
-        "withheld" => Lie::Withheld {
+        "withheld" => DirectoryMisbehavior::Withheld {
             entry: Box::new(LogEntry::read(member(raw, "entry")?)?),
             committed: Box::new(committed(raw, "committed")?),
         },
-        "old" => Lie::Old { held: part(raw, "held")?, served: part(raw, "served")? },
-        "clock" => Lie::Clock { sth: part(raw, "sth")? },
-        "unsigned" => Lie::Unsigned { sth: part(raw, "sth")? },
-        "unproven" => Lie::Unproven {
+        "old" => {
+            DirectoryMisbehavior::Old { held: part(raw, "held")?, served: part(raw, "served")? }
+        }
+        "clock" => DirectoryMisbehavior::Clock { sth: part(raw, "sth")? },
+        "unsigned" => DirectoryMisbehavior::Unsigned { sth: part(raw, "sth")? },
+        "unproven" => DirectoryMisbehavior::Unproven {
             held: some(raw, "held")?,
             sth: part(raw, "sth")?,
             head: part(raw, "head")?,
@@ -96,34 +100,38 @@ fn lie(kind: &str, raw: &Value) -> Result<Lie, Failure> {
     })
 }
 
-fn parts(lie: &Lie) -> Map<String, Value> {
+fn parts(lie: &DirectoryMisbehavior) -> Map<String, Value> {
     let object = match lie {
-        Lie::Fork { older, newer, epoch } => {
+        DirectoryMisbehavior::Fork { older, newer, epoch } => {
             json!({"older": older, "newer": newer, "epoch": epoch})
         }
-        Lie::Epochs { earlier, later } => json!({"earlier": earlier, "later": later}),
-        Lie::Date { sth, head } => json!({"sth": sth, "head": head}),
-        Lie::Person { earlier, later, log } => json!({
+        DirectoryMisbehavior::Epochs { earlier, later } => {
+            json!({"earlier": earlier, "later": later})
+        }
+        DirectoryMisbehavior::Date { sth, head } => json!({"sth": sth, "head": head}),
+        DirectoryMisbehavior::Person { earlier, later, log } => json!({
             "earlier": earlier.to_value(), "later": later.to_value(),
             "log": log.iter().map(entry).collect::<Vec<Value>>(),
         }),
-        Lie::Keys { earlier, later, held, served } => json!({
+        DirectoryMisbehavior::Keys { earlier, later, held, served } => json!({
             "earlier": earlier.to_value(), "later": later.to_value(), "held": held, "served": served,
         }),
-        Lie::Rotation { one, other } => json!({"one": one, "other": other}),
-        Lie::Uncommitted { asked, sth, head, served } => {
+        DirectoryMisbehavior::Rotation { one, other } => json!({"one": one, "other": other}),
+        DirectoryMisbehavior::Uncommitted { asked, sth, head, served } => {
             let (name, served) = match served {
-                Served::View(view) => ("view", view.to_value().unwrap_or_default()),
-                Served::Head(person) => ("person", json!(person)),
+                ServedPersonData::View(view) => ("view", view.to_value().unwrap_or_default()),
+                ServedPersonData::Head(person) => ("person", json!(person)),
             };
             json!({"asked": asked, "sth": sth, "head": head, name: served})
         }
-        Lie::Withheld { entry: left_out, committed } => {
+        DirectoryMisbehavior::Withheld { entry: left_out, committed } => {
             json!({"entry": entry(left_out), "committed": committed.to_value()})
         }
-        Lie::Old { held, served } => json!({"held": held, "served": served}),
-        Lie::Clock { sth } | Lie::Unsigned { sth } => json!({"sth": sth}),
-        Lie::Unproven { held, sth, head, consistency } => {
+        DirectoryMisbehavior::Old { held, served } => json!({"held": held, "served": served}),
+        DirectoryMisbehavior::Clock { sth } | DirectoryMisbehavior::Unsigned { sth } => {
+            json!({"sth": sth})
+        }
+        DirectoryMisbehavior::Unproven { held, sth, head, consistency } => {
             json!({"held": held, "sth": sth, "head": head, "consistency": consistency})
         }
     };
@@ -134,7 +142,7 @@ fn parts(lie: &Lie) -> Map<String, Value> {
     }
 }
 
-impl Committed {
+impl PersonCommitment {
     /// Parses a committed value from JSON.
     ///
     /// Errors: `invalid_request`.
@@ -150,14 +158,14 @@ impl Committed {
     }
 }
 
-fn committed(raw: &Value, name: &'static str) -> Result<Committed, Failure> {
-    Committed::read(member(raw, name)?)
+fn committed(raw: &Value, name: &'static str) -> Result<PersonCommitment, Failure> {
+    PersonCommitment::read(member(raw, name)?)
 }
 
-fn served(raw: &Value) -> Result<Served, Failure> {
+fn served(raw: &Value) -> Result<ServedPersonData, Failure> {
     match raw.get("view") {
-        Some(view) => Ok(Served::View(Box::new(PersonView::read(view)?))),
-        None => Ok(Served::Head(Box::new(PersonHead::read(member(raw, "person")?)?))),
+        Some(view) => Ok(ServedPersonData::View(Box::new(PersonView::read(view)?))),
+        None => Ok(ServedPersonData::Head(Box::new(PersonHead::read(member(raw, "person")?)?))),
     }
 }
 

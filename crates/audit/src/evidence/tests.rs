@@ -17,21 +17,21 @@ fn realm() -> Realm {
     realm
 }
 
-fn evidence(realm: &Realm, lie: Lie) -> Evidence {
-    let pin = Pin {
+fn evidence(realm: &Realm, lie: DirectoryMisbehavior) -> MisbehaviorEvidence {
+    let pin = AuditedRealmPin {
         url: RelayUrl::parse(URL).unwrap(),
         issuer: ISSUER.to_owned(),
         key: realm.epoch_key(),
     };
-    Evidence::new(&pin, &Signers::new(&pin, &[]).unwrap(), realm.clock, lie)
+    MisbehaviorEvidence::new(&pin, &TreeHeadSigners::new(&pin, &[]).unwrap(), realm.clock, lie)
 }
 
-fn committed(realm: &Realm, account: &str) -> Committed {
-    Committed { sth: realm.sth(), head: realm.head(), person: realm.person_head(account) }
+fn committed(realm: &Realm, account: &str) -> PersonCommitment {
+    PersonCommitment { sth: realm.sth(), head: realm.head(), person: realm.person_head(account) }
 }
 
 /// Returns one valid piece of evidence of each kind that an auditor alone does not find.
-fn all() -> Vec<Evidence> {
+fn all() -> Vec<MisbehaviorEvidence> {
     let mut realm = realm();
     let first = realm.clone();
     let earlier = Box::new(committed(&realm, "alice"));
@@ -43,7 +43,7 @@ fn all() -> Vec<Evidence> {
     let newest = statement(&realm);
     realm.take_back("alice", held.clone());
     realm.epoch();
-    let keys = Lie::Keys {
+    let keys = DirectoryMisbehavior::Keys {
         earlier: newer,
         later: Box::new(committed(&realm, "alice")),
         held: newest,
@@ -62,7 +62,7 @@ fn all() -> Vec<Evidence> {
     let state = rewritten.state_of("alice");
     let log = state.log.entries().iter().skip(2).map(|logged| logged.entry.clone()).collect();
     let later = Box::new(committed(&rewritten, "alice"));
-    let person = Lie::Person { earlier: seen, later: later.clone(), log };
+    let person = DirectoryMisbehavior::Person { earlier: seen, later: later.clone(), log };
 
     let mut withholding = first.clone();
     withholding.link("alice", 2, 1);
@@ -70,15 +70,18 @@ fn all() -> Vec<Evidence> {
     let mut without = first.clone();
     without.clock = without.clock.plus(600_000);
     without.epoch();
-    let left_out =
-        Lie::Withheld { entry: Box::new(entry), committed: Box::new(committed(&without, "alice")) };
+    let left_out = DirectoryMisbehavior::Withheld {
+        entry: Box::new(entry),
+        committed: Box::new(committed(&without, "alice")),
+    };
 
     let mut view = first.view("alice", None);
     view.keys.clear();
-    let served = Served::View(Box::new(view));
+    let served = ServedPersonData::View(Box::new(view));
     let asked = first.person("alice");
-    let uncommitted = Lie::Uncommitted { asked, sth: first.sth(), head: first.head(), served };
-    let fork = Lie::Fork {
+    let uncommitted =
+        DirectoryMisbehavior::Uncommitted { asked, sth: first.sth(), head: first.head(), served };
+    let fork = DirectoryMisbehavior::Fork {
         older: without.sth(),
         newer: rewritten.sth(),
         epoch: Some(rewritten.proof(without.sth().last_epoch())),
@@ -93,7 +96,7 @@ fn each_kind_verifies_after_a_way_through_a_file() {
         let kind = evidence.lie.kind();
         assert_eq!(evidence.verify(), Ok(evidence.lie.weight()), "{kind}");
         let text = evidence.to_value().to_string();
-        assert_eq!(Evidence::read(text.as_bytes()), Ok(evidence), "{kind}");
+        assert_eq!(MisbehaviorEvidence::read(text.as_bytes()), Ok(evidence), "{kind}");
     }
 }
 
@@ -107,7 +110,7 @@ fn an_honest_directory_cannot_be_accused() {
     realm.epoch();
 
     let later = Box::new(committed(&realm, "alice"));
-    let placed = |epoch| Box::new(Placed { sth: realm.sth(), epoch });
+    let placed = |epoch| Box::new(EpochInclusion { sth: realm.sth(), epoch });
     let entry = realm.state_of("alice").log.entries()[1].entry.clone();
     let statement = Box::new(realm.state_of("alice").keys[&device(1)].clone());
     let asked = realm.person("alice");
@@ -120,39 +123,67 @@ fn an_honest_directory_cannot_be_accused() {
     .unwrap();
 
     for lie in [
-        Lie::Fork { older: older.clone(), newer: realm.sth(), epoch: Some(realm.proof(0)) },
-        Lie::Fork { older: older.clone(), newer: realm.sth(), epoch: None },
-        Lie::Fork { older: older.clone(), newer: older.clone(), epoch: None },
-        Lie::Epochs { earlier: placed(realm.proof(0)), later: placed(realm.proof(1)) },
-        Lie::Epochs { earlier: placed(realm.proof(1)), later: placed(realm.proof(0)) },
-        Lie::Date { sth: realm.sth(), head: realm.head() },
-        Lie::Person { earlier: earlier.clone(), later: later.clone(), log: vec![entry.clone()] },
-        Lie::Person { earlier: later.clone(), later: earlier.clone(), log: Vec::new() },
-        Lie::Keys { earlier, later: later.clone(), held: statement.clone(), served: statement },
-        Lie::Rotation { one: rotation.clone(), other: rotation },
-        Lie::Uncommitted {
+        DirectoryMisbehavior::Fork {
+            older: older.clone(),
+            newer: realm.sth(),
+            epoch: Some(realm.proof(0)),
+        },
+        DirectoryMisbehavior::Fork { older: older.clone(), newer: realm.sth(), epoch: None },
+        DirectoryMisbehavior::Fork { older: older.clone(), newer: older.clone(), epoch: None },
+        DirectoryMisbehavior::Epochs {
+            earlier: placed(realm.proof(0)),
+            later: placed(realm.proof(1)),
+        },
+        DirectoryMisbehavior::Epochs {
+            earlier: placed(realm.proof(1)),
+            later: placed(realm.proof(0)),
+        },
+        DirectoryMisbehavior::Date { sth: realm.sth(), head: realm.head() },
+        DirectoryMisbehavior::Person {
+            earlier: earlier.clone(),
+            later: later.clone(),
+            log: vec![entry.clone()],
+        },
+        DirectoryMisbehavior::Person {
+            earlier: later.clone(),
+            later: earlier.clone(),
+            log: Vec::new(),
+        },
+        DirectoryMisbehavior::Keys {
+            earlier,
+            later: later.clone(),
+            held: statement.clone(),
+            served: statement,
+        },
+        DirectoryMisbehavior::Rotation { one: rotation.clone(), other: rotation },
+        DirectoryMisbehavior::Uncommitted {
             asked: asked.clone(),
             sth: realm.sth(),
             head: realm.head(),
-            served: Served::View(Box::new(realm.view("alice", None))),
+            served: ServedPersonData::View(Box::new(realm.view("alice", None))),
         },
-        Lie::Uncommitted {
+        DirectoryMisbehavior::Uncommitted {
             asked,
             sth: realm.sth(),
             head: realm.head(),
-            served: Served::Head(Box::new(realm.person_head("alice"))),
+            served: ServedPersonData::Head(Box::new(realm.person_head("alice"))),
         },
-        Lie::Withheld { entry: Box::new(entry), committed: later },
-        Lie::Old { held: older.clone(), served: realm.sth() },
-        Lie::Clock { sth: realm.sth() },
-        Lie::Unsigned { sth: realm.sth() },
-        Lie::Unproven {
+        DirectoryMisbehavior::Withheld { entry: Box::new(entry), committed: later },
+        DirectoryMisbehavior::Old { held: older.clone(), served: realm.sth() },
+        DirectoryMisbehavior::Clock { sth: realm.sth() },
+        DirectoryMisbehavior::Unsigned { sth: realm.sth() },
+        DirectoryMisbehavior::Unproven {
             held: Some(older),
             sth: realm.sth(),
             head: realm.head(),
             consistency: Some(realm.consistency(1)),
         },
-        Lie::Unproven { held: None, sth: realm.sth(), head: realm.head(), consistency: None },
+        DirectoryMisbehavior::Unproven {
+            held: None,
+            sth: realm.sth(),
+            head: realm.head(),
+            consistency: None,
+        },
     ] {
         let accusation = evidence(&realm, lie);
         assert!(accusation.verify().is_err(), "{}", accusation.lie.kind());
@@ -165,19 +196,22 @@ fn an_honest_directory_cannot_be_accused() {
 /// verification panic.
 #[test]
 fn every_changed_byte_is_refused_or_says_the_same() {
-    for good in all().into_iter().filter(|evidence| evidence.lie.weight() == Weight::Proven) {
+    for good in
+        all().into_iter().filter(|evidence| evidence.lie.weight() == EvidenceStrength::Proven)
+    {
         let text = good.to_value().to_string();
         let mut judged = 0;
         for at in (0..text.len()).step_by(3) {
             let mut bytes = text.clone().into_bytes();
             bytes[at] ^= 1;
             let Ok(raw) = json::parse(&bytes, 1 << 20) else { continue };
-            let Ok(changed) = Evidence::from_value(&raw) else { continue };
+            let Ok(changed) = MisbehaviorEvidence::from_value(&raw) else { continue };
             judged += 1;
             // The discovery time and the URL's path are not authenticated. The rest is signed or
             // hashed.
-            let realm = Pin { url: good.realm.url.clone(), ..changed.realm.clone() };
-            let same = Evidence { found_at: good.found_at, realm, ..changed.clone() } == good;
+            let realm = AuditedRealmPin { url: good.realm.url.clone(), ..changed.realm.clone() };
+            let same =
+                MisbehaviorEvidence { found_at: good.found_at, realm, ..changed.clone() } == good;
             let around = &text[at.saturating_sub(60)..(at + 60).min(text.len())];
             assert!(
                 same || changed.verify().is_err(),
@@ -203,7 +237,7 @@ fn other_files_do_not_read() {
     ] {
         let mut bad = good.clone();
         bad[member] = value;
-        assert!(Evidence::from_value(&bad).is_err(), "{member}");
+        assert!(MisbehaviorEvidence::from_value(&bad).is_err(), "{member}");
     }
-    assert!(Evidence::read(b"").is_err());
+    assert!(MisbehaviorEvidence::read(b"").is_err());
 }

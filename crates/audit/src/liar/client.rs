@@ -13,7 +13,10 @@ use messaging_core::directory::{
 use messaging_core::ids::{HostedPerson, RelayUrl};
 use messaging_core::time::Ms;
 
-use crate::{Answer, Ask, Auditor, Committed, Evidence, History, Lie, Pin, Served};
+use crate::{
+    AuditHistory, AuditRequest, AuditResponse, AuditedRealmPin, DirectoryAuditor,
+    DirectoryMisbehavior, MisbehaviorEvidence, PersonCommitment, ServedPersonData,
+};
 
 /// The relay URL of every scenario.
 pub(super) const URL: &str = "wss://relay.example/v1/connect";
@@ -26,55 +29,59 @@ pub fn accounts() -> [&'static str; 3] {
 
 /// Returns an honest directory's answer. It refuses proofs beyond the end of its log.
 #[must_use]
-pub fn answer(realm: &Realm, ask: &Ask) -> Answer {
+pub fn answer(realm: &Realm, ask: &AuditRequest) -> AuditResponse {
     let latest = realm.sth().size.get();
     match ask {
-        Ask::Head { from, epoch, .. }
+        AuditRequest::Head { from, epoch, .. }
             if from.is_some_and(|from| from > latest)
                 || epoch.is_some_and(|epoch| epoch >= latest) =>
         {
-            Answer::Refused(Code::InvalidRequest)
+            AuditResponse::Refused(Code::InvalidRequest)
         }
-        Ask::Head { from, epoch, .. } => Answer::Head {
+        AuditRequest::Head { from, epoch, .. } => AuditResponse::Head {
             sth: realm.sth(),
             head: realm.head(),
             consistency: from.map(|from| realm.consistency(from)),
             epoch: epoch.map(|epoch| realm.proof(epoch)),
             rotations: Vec::new(),
         },
-        Ask::Persons { persons, size } if *size == latest => {
+        AuditRequest::Persons { persons, size } if *size == latest => {
             let heads = persons.iter().filter_map(|person| {
                 let account =
                     accounts().into_iter().find(|account| realm.person(account) == *person)?;
                 Some(realm.person_head(account))
             });
-            Answer::Persons { sth: realm.sth(), head: realm.head(), persons: heads.collect() }
+            AuditResponse::Persons {
+                sth: realm.sth(),
+                head: realm.head(),
+                persons: heads.collect(),
+            }
         }
-        Ask::Persons { .. } => Answer::Refused(Code::InvalidRequest),
+        AuditRequest::Persons { .. } => AuditResponse::Refused(Code::InvalidRequest),
     }
 }
 
 /// Returns the settings that a client pins for a realm's directory.
-pub(super) fn pin(realm: &Realm) -> Pin {
+pub(super) fn pin(realm: &Realm) -> AuditedRealmPin {
     #[allow(clippy::expect_used, reason = "a fixture fails loudly")]
     let url = RelayUrl::parse(URL).expect("a relay's URL");
-    Pin { url, issuer: ISSUER.to_owned(), key: realm.epoch_key() }
+    AuditedRealmPin { url, issuer: ISSUER.to_owned(), key: realm.epoch_key() }
 }
 
 /// A rejection, with evidence of misbehaviour if there is any.
-pub type Disbelief = Option<Box<Evidence>>;
+pub type RejectionEvidence = Option<Box<MisbehaviorEvidence>>;
 
 /// A client, with what it verified.
-pub struct Client {
-    pin: Pin,
+pub struct VerifyingTestClient {
+    pin: AuditedRealmPin,
     /// Writes the evidence for heads that were refused.
-    notes: Auditor,
+    notes: DirectoryAuditor,
     head: Option<(TreeHead, EpochProof)>,
     kept: KeptHeads,
-    persons: BTreeMap<HostedPerson, (PersonState, Committed)>,
+    persons: BTreeMap<HostedPerson, (PersonState, PersonCommitment)>,
 }
 
-impl Client {
+impl VerifyingTestClient {
     /// A client that was just set up.
     ///
     /// # Panics
@@ -83,10 +90,10 @@ impl Client {
     pub fn new(realm: &Realm) -> Self {
         let pin = pin(realm);
         #[allow(clippy::expect_used, reason = "a fixture fails loudly")]
-        let history = History::new(pin.clone()).expect("a realm");
+        let history = AuditHistory::new(pin.clone()).expect("a realm");
         Self {
             pin,
-            notes: Auditor::new(history, Vec::new()),
+            notes: DirectoryAuditor::new(history, Vec::new()),
             head: Default::default(),
             kept: Default::default(),
             persons: Default::default(),
@@ -94,21 +101,23 @@ impl Client {
     }
 
     /// Adopts the latest tree head, or returns why it was rejected.
-    pub fn adopt(&mut self, realm: &Realm, now: Ms) -> Result<(), Disbelief> {
+    pub fn adopt(&mut self, realm: &Realm, now: Ms) -> Result<(), RejectionEvidence> {
         self.notes.look();
         let told = match self.notes.ask().map(|ask| answer(realm, &ask)) {
-            Some(told @ Answer::Head { .. }) => told,
+            Some(told @ AuditResponse::Head { .. }) => told,
             // The directory's log is shorter than the known head, so request its own latest head.
-            _ => answer(realm, &Ask::Head { size: None, from: None, epoch: None }),
+            _ => answer(realm, &AuditRequest::Head { size: None, from: None, epoch: None }),
         };
         self.hear(told, now)
     }
 
     /// Verifies an answer to a request for the latest tree head.
-    pub fn hear(&mut self, answer: Answer, now: Ms) -> Result<(), Disbelief> {
+    pub fn hear(&mut self, answer: AuditResponse, now: Ms) -> Result<(), RejectionEvidence> {
         self.notes.look();
         let heard = self.notes.answer(answer.clone(), now).unwrap_or_default();
-        let Answer::Head { sth, head, consistency, rotations, .. } = answer else { return Ok(()) };
+        let AuditResponse::Head { sth, head, consistency, rotations, .. } = answer else {
+            return Ok(());
+        };
         let held = self.head.as_ref().map(|(sth, _)| sth);
         let adopted = adopt_tree_head(
             &sth.realm,
@@ -135,7 +144,7 @@ impl Client {
         realm: &Realm,
         account: &str,
         view: &PersonView,
-    ) -> Result<(), Disbelief> {
+    ) -> Result<(), RejectionEvidence> {
         let asked = realm.person(account);
         let Some((sth, head)) = &self.head else { return Ok(()) };
         let at = At { sth, head, kept: &self.kept };
@@ -156,7 +165,7 @@ impl Client {
                     view,
                 );
                 let signers = self.notes.history().signers();
-                let found = found.map(|lie| Evidence::new(&self.pin, signers, now, lie));
+                let found = found.map(|lie| MisbehaviorEvidence::new(&self.pin, signers, now, lie));
                 // Prefer proven evidence over reported evidence.
                 let found = found.filter(|evidence| evidence.verify().is_ok());
                 Err(found.min_by_key(|evidence| evidence.lie.weight()).map(Box::new))
@@ -166,7 +175,7 @@ impl Client {
 }
 
 /// Returns the value that the head would commit to if the view were true.
-fn committed(sth: &TreeHead, head: &EpochProof, view: &PersonView) -> Committed {
+fn committed(sth: &TreeHead, head: &EpochProof, view: &PersonView) -> PersonCommitment {
     let mut statements: Vec<_> = view.keys.iter().collect();
     statements.sort_by_key(|statement| statement.device);
     let keys = statements.into_iter().filter_map(|statement| statement.hash().ok()).collect();
@@ -175,21 +184,22 @@ fn committed(sth: &TreeHead, head: &EpochProof, view: &PersonView) -> Committed 
         value.map_or(CommittedPerson::Absent {}, |value| CommittedPerson::Live { value });
     let person =
         PersonHead { person: view.person.clone(), map_proof: view.map_proof.clone(), committed };
-    Committed { sth: sth.clone(), head: head.clone(), person }
+    PersonCommitment { sth: sth.clone(), head: head.clone(), person }
 }
 
 /// Returns every lie that a rejected view might show.
 fn lies<'a>(
-    held: Option<(&'a PersonState, &'a Committed)>,
+    held: Option<(&'a PersonState, &'a PersonCommitment)>,
     asked: &HostedPerson,
     (sth, head): (&'a TreeHead, &'a EpochProof),
     view: &'a PersonView,
-) -> impl Iterator<Item = Lie> + use<'a> {
-    let served = Served::View(Box::new(view.clone()));
+) -> impl Iterator<Item = DirectoryMisbehavior> + use<'a> {
+    let served = ServedPersonData::View(Box::new(view.clone()));
     let asked = asked.clone();
     let sth_then = sth.clone();
     let head_then = head.clone();
-    let uncommitted = Lie::Uncommitted { asked, sth: sth_then, head: head_then, served };
+    let uncommitted =
+        DirectoryMisbehavior::Uncommitted { asked, sth: sth_then, head: head_then, served };
     let past = held.into_iter().flat_map(move |(state, earlier)| {
         let later = Box::new(committed(sth, head, view));
         let earlier = Box::new(earlier.clone());
@@ -202,16 +212,21 @@ fn lies<'a>(
             PersonState::Live(person) => person.keys.values().cloned().collect(),
             PersonState::Erased => Vec::new(),
         };
-        let keys: Vec<Lie> = statements
+        let keys: Vec<DirectoryMisbehavior> = statements
             .into_iter()
             .filter_map(|held| {
                 let served = view.keys.iter().find(|served| served.device == held.device)?;
                 let held = Box::new(held);
                 let served = Box::new(served.clone());
-                Some(Lie::Keys { earlier: earlier.clone(), later: later.clone(), held, served })
+                Some(DirectoryMisbehavior::Keys {
+                    earlier: earlier.clone(),
+                    later: later.clone(),
+                    held,
+                    served,
+                })
             })
             .collect();
-        keys.into_iter().chain([Lie::Person { earlier, later, log }])
+        keys.into_iter().chain([DirectoryMisbehavior::Person { earlier, later, log }])
     });
     past.chain([uncommitted])
 }

@@ -9,9 +9,12 @@ use messaging_core::keys::SigningKey;
 use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::realm::{DirectoryView, RealmView as _, Relation};
 
-use super::Noticed;
-use super::client::{Client, Disbelief, URL, answer, pin};
-use crate::{Answer, Ask, Auditor, Committed, Evidence, History, Lie, Signers, compare};
+use super::MisbehaviorDetection;
+use super::client::{RejectionEvidence, URL, VerifyingTestClient, answer, pin};
+use crate::{
+    AuditHistory, AuditRequest, AuditResponse, DirectoryAuditor, DirectoryMisbehavior,
+    MisbehaviorEvidence, PersonCommitment, TreeHeadSigners, compare,
+};
 
 const CLIENT: &str = "a client";
 const AUDITOR: &str = "an auditor";
@@ -32,23 +35,23 @@ fn grown() -> Realm {
 }
 
 /// Creates a client that has verified everything so far, including alice's devices.
-fn client(realm: &Realm) -> Client {
-    let mut client = Client::new(realm);
+fn client(realm: &Realm) -> VerifyingTestClient {
+    let mut client = VerifyingTestClient::new(realm);
     client.adopt(realm, realm.clock).expect("an honest head");
     client.read(realm, "alice", &realm.view("alice", None)).expect("an honest view");
     client
 }
 
 /// Creates an auditor that has verified everything so far and follows alice.
-fn auditor(realm: &Realm) -> Auditor {
-    let history = History::new(pin(realm)).expect("a realm");
-    let mut auditor = Auditor::new(history, vec![realm.person("alice")]);
+fn auditor(realm: &Realm) -> DirectoryAuditor {
+    let history = AuditHistory::new(pin(realm)).expect("a realm");
+    let mut auditor = DirectoryAuditor::new(history, vec![realm.person("alice")]);
     assert!(look(&mut auditor, realm).is_none(), "an honest look");
     auditor
 }
 
 /// Runs one check.
-fn look(auditor: &mut Auditor, realm: &Realm) -> Option<Evidence> {
+fn look(auditor: &mut DirectoryAuditor, realm: &Realm) -> Option<MisbehaviorEvidence> {
     auditor.look();
     while let Some(ask) = auditor.ask() {
         let heard = auditor.answer(answer(realm, &ask), realm.clock).expect("an answer");
@@ -59,18 +62,22 @@ fn look(auditor: &mut Auditor, realm: &Realm) -> Option<Evidence> {
     None
 }
 
-fn noticed(who: &'static str, when: &'static str, evidence: Option<Evidence>) -> Noticed {
-    Noticed { who, when, evidence: evidence.expect("somebody noticed") }
+fn noticed(
+    who: &'static str,
+    when: &'static str,
+    evidence: Option<MisbehaviorEvidence>,
+) -> MisbehaviorDetection {
+    MisbehaviorDetection { who, when, evidence: evidence.expect("somebody noticed") }
 }
 
 /// Asserts that a client rejected something, and returns its evidence.
-fn refused(judged: Result<(), Disbelief>) -> Option<Evidence> {
+fn refused(judged: Result<(), RejectionEvidence>) -> Option<MisbehaviorEvidence> {
     judged.expect_err("nobody believes it").map(|evidence| *evidence)
 }
 
 /// Shows the head of `after` to a client and an auditor that have seen the latest head of each
 /// realm in `before`.
-fn both_at_the_next_head(before: &[&Realm], after: &Realm) -> Vec<Noticed> {
+fn both_at_the_next_head(before: &[&Realm], after: &Realm) -> Vec<MisbehaviorDetection> {
     let (first, more) = before.split_first().expect("a past");
     let mut client = client(first);
     let mut auditor = auditor(first);
@@ -83,12 +90,16 @@ fn both_at_the_next_head(before: &[&Realm], after: &Realm) -> Vec<Noticed> {
 }
 
 /// Shows a view of alice to a client that has adopted the latest head.
-fn at_the_view(mut client: Client, realm: &Realm, view: &PersonView) -> Noticed {
+fn at_the_view(
+    mut client: VerifyingTestClient,
+    realm: &Realm,
+    view: &PersonView,
+) -> MisbehaviorDetection {
     client.adopt(realm, realm.clock).expect("a head that continues");
     noticed(CLIENT, NEXT_READ, refused(client.read(realm, "alice", view)))
 }
 
-pub(super) fn fork() -> Vec<Noticed> {
+pub(super) fn fork() -> Vec<MisbehaviorDetection> {
     let honest = grown();
     let mut published = honest.clone();
     let mut other = honest;
@@ -99,7 +110,7 @@ pub(super) fn fork() -> Vec<Noticed> {
     both_at_the_next_head(&[&published], &other)
 }
 
-pub(super) fn two_histories() -> Vec<Noticed> {
+pub(super) fn two_histories() -> Vec<MisbehaviorDetection> {
     let mut one = grown();
     let mut other = grown();
     let mut alice = client(&one);
@@ -117,7 +128,7 @@ pub(super) fn two_histories() -> Vec<Noticed> {
     let told = compare(first.history(), second.history(), one.clock).expect("one directory");
     // An envelope names its sender's head, and the recipient requests proof that the two heads are
     // consistent.
-    let asked = Ask::Head { size: None, from: None, epoch: None };
+    let asked = AuditRequest::Head { size: None, from: None, epoch: None };
     let anchor = DirectoryView::new(&one.sth()).relate(&other.sth().anchor());
     assert!(matches!(anchor, Relation::Diverged { .. }), "bob's envelope shows it to alice");
     let crossed = refused(alice.hear(answer(&other, &asked), one.clock));
@@ -127,7 +138,7 @@ pub(super) fn two_histories() -> Vec<Noticed> {
     ]
 }
 
-pub(super) fn rollback() -> Vec<Noticed> {
+pub(super) fn rollback() -> Vec<MisbehaviorDetection> {
     let copy = grown();
     let mut published = copy.clone();
     published.epoch();
@@ -138,7 +149,7 @@ pub(super) fn rollback() -> Vec<Noticed> {
     both_at_the_next_head(&[&copy, &published], &restored)
 }
 
-pub(super) fn old_head() -> Vec<Noticed> {
+pub(super) fn old_head() -> Vec<MisbehaviorDetection> {
     let old = grown();
     let mut published = old.clone();
     published.epoch();
@@ -147,7 +158,7 @@ pub(super) fn old_head() -> Vec<Noticed> {
     both_at_the_next_head(&[&published], &served)
 }
 
-pub(super) fn backdated() -> Vec<Noticed> {
+pub(super) fn backdated() -> Vec<MisbehaviorDetection> {
     let published = grown();
     let mut dated = published.clone();
     dated.clock = START;
@@ -156,13 +167,13 @@ pub(super) fn backdated() -> Vec<Noticed> {
     both_at_the_next_head(&[&published], &dated)
 }
 
-pub(super) fn misdated() -> Vec<Noticed> {
+pub(super) fn misdated() -> Vec<MisbehaviorDetection> {
     let realm = grown();
-    let sign = |answer: Answer| match answer {
-        Answer::Head { sth, head, consistency, epoch, rotations } => {
+    let sign = |answer: AuditResponse| match answer {
+        AuditResponse::Head { sth, head, consistency, epoch, rotations } => {
             let later = sth.ts.plus(1);
             let sth = TreeHead::sign(&sth.realm, sth.size, &sth.root, later, &realm.epoch_signer());
-            Answer::Head { sth: sth.expect("a head"), head, consistency, epoch, rotations }
+            AuditResponse::Head { sth: sth.expect("a head"), head, consistency, epoch, rotations }
         }
         other => other,
     };
@@ -170,15 +181,19 @@ pub(super) fn misdated() -> Vec<Noticed> {
 }
 
 /// Shows a modified first answer to a new client and a new auditor.
-fn changed(realm: &Realm, change: impl Fn(Answer) -> Answer) -> Vec<Noticed> {
-    let mut auditor = Auditor::new(History::new(pin(realm)).expect("a realm"), Vec::new());
+fn changed(
+    realm: &Realm,
+    change: impl Fn(AuditResponse) -> AuditResponse,
+) -> Vec<MisbehaviorDetection> {
+    let mut auditor =
+        DirectoryAuditor::new(AuditHistory::new(pin(realm)).expect("a realm"), Vec::new());
     let first = change(answer(realm, &auditor.ask().expect("a question")));
-    let refused = refused(Client::new(realm).hear(first.clone(), realm.clock));
+    let refused = refused(VerifyingTestClient::new(realm).hear(first.clone(), realm.clock));
     let found = auditor.answer(first, realm.clock).expect("an answer").evidence;
     vec![noticed(CLIENT, NEXT_HEAD, refused), noticed(AUDITOR, NEXT_LOOK, found)]
 }
 
-pub(super) fn withheld() -> Vec<Noticed> {
+pub(super) fn withheld() -> Vec<MisbehaviorDetection> {
     let mut accepted = grown();
     let mut published = accepted.clone();
     accepted.link("alice", 3, 1);
@@ -186,14 +201,15 @@ pub(super) fn withheld() -> Vec<Noticed> {
     published.clock = published.clock.plus(CLOCK_SKEW_MS + 5_000);
     published.epoch();
     let person = published.person_head("alice");
-    let committed = Committed { sth: published.sth(), head: published.head(), person };
-    let lie = Lie::Withheld { entry: Box::new(entry), committed: Box::new(committed) };
-    let signers = Signers::new(&pin(&published), &[]).expect("a realm");
-    let evidence = Evidence::new(&pin(&published), &signers, published.clock, lie);
+    let committed = PersonCommitment { sth: published.sth(), head: published.head(), person };
+    let lie =
+        DirectoryMisbehavior::Withheld { entry: Box::new(entry), committed: Box::new(committed) };
+    let signers = TreeHeadSigners::new(&pin(&published), &[]).expect("a realm");
+    let evidence = MisbehaviorEvidence::new(&pin(&published), &signers, published.clock, lie);
     vec![noticed("the device that sent it", "when it reads its own person", Some(evidence))]
 }
 
-pub(super) fn cut_view() -> Vec<Noticed> {
+pub(super) fn cut_view() -> Vec<MisbehaviorDetection> {
     let mut realm = grown();
     realm.link("alice", 3, 1);
     realm.epoch();
@@ -202,7 +218,7 @@ pub(super) fn cut_view() -> Vec<Noticed> {
     vec![at_the_view(client(&grown()), &realm, &view)]
 }
 
-pub(super) fn taken_back() -> Vec<Noticed> {
+pub(super) fn taken_back() -> Vec<MisbehaviorDetection> {
     let mut realm = grown();
     let before = realm.state_of("alice");
     realm.link("alice", 3, 1);
@@ -216,7 +232,7 @@ pub(super) fn taken_back() -> Vec<Noticed> {
     vec![at_the_view(client, &realm, &view), noticed(AUDITOR, NEXT_LOOK, found)]
 }
 
-pub(super) fn rewritten() -> Vec<Noticed> {
+pub(super) fn rewritten() -> Vec<MisbehaviorDetection> {
     let mut realm = grown();
     let before = realm.state_of("alice");
     realm.link("alice", 3, 1);
@@ -230,7 +246,7 @@ pub(super) fn rewritten() -> Vec<Noticed> {
     vec![at_the_view(client, &realm, &view)]
 }
 
-pub(super) fn stale_keys() -> Vec<Noticed> {
+pub(super) fn stale_keys() -> Vec<MisbehaviorDetection> {
     let mut realm = grown();
     let stale = realm.view("alice", None).keys;
     realm.publish("alice", 1);
@@ -239,7 +255,7 @@ pub(super) fn stale_keys() -> Vec<Noticed> {
     vec![at_the_view(client(&grown()), &realm, &view)]
 }
 
-pub(super) fn keys_taken_back() -> Vec<Noticed> {
+pub(super) fn keys_taken_back() -> Vec<MisbehaviorDetection> {
     let mut realm = grown();
     let before = realm.state_of("alice");
     realm.publish("alice", 1);
@@ -251,34 +267,35 @@ pub(super) fn keys_taken_back() -> Vec<Noticed> {
     vec![at_the_view(client, &realm, &view)]
 }
 
-pub(super) fn swapped() -> Vec<Noticed> {
+pub(super) fn swapped() -> Vec<MisbehaviorDetection> {
     let realm = grown();
     let bob = realm.view("bob", None);
     let alice = realm.person("alice");
-    let mut client = Client::new(&realm);
+    let mut client = VerifyingTestClient::new(&realm);
     client.adopt(&realm, realm.clock).expect("an honest head");
     assert!(refused(client.read(&realm, "alice", &bob)).is_some(), "bob's own view is not alice's");
     vec![at_the_view(client, &realm, &PersonView { person: alice, ..bob })]
 }
 
-pub(super) fn two_keys() -> Vec<Noticed> {
+pub(super) fn two_keys() -> Vec<MisbehaviorDetection> {
     let realm = grown();
     let size = realm.sth().size.get();
     let rotate = |seed: u8| {
         let to = SigningKey::from_seed(&[seed; 32]);
         KeyRotation::sign(&realm.id(), size, &realm.epoch_signer(), &to).expect("a statement")
     };
-    let told = |answer: Answer, rotation: KeyRotation, seed: u8| match answer {
-        Answer::Head { sth, head, consistency, epoch, .. } => {
+    let told = |answer: AuditResponse, rotation: KeyRotation, seed: u8| match answer {
+        AuditResponse::Head { sth, head, consistency, epoch, .. } => {
             let key = SigningKey::from_seed(&[seed; 32]);
             let sth =
                 TreeHead::sign(&sth.realm, sth.size, &sth.root, sth.ts, &key).expect("a head");
-            Answer::Head { sth, head, consistency, epoch, rotations: vec![rotation] }
+            AuditResponse::Head { sth, head, consistency, epoch, rotations: vec![rotation] }
         }
         other => other,
     };
     let seen = |seed: u8| {
-        let mut auditor = Auditor::new(History::new(pin(&realm)).expect("a realm"), Vec::new());
+        let mut auditor =
+            DirectoryAuditor::new(AuditHistory::new(pin(&realm)).expect("a realm"), Vec::new());
         let first = answer(&realm, &auditor.ask().expect("a question"));
         let heard = auditor.answer(told(first, rotate(seed), seed), realm.clock);
         assert!(heard.expect("an answer").evidence.is_none(), "one rotation is no lie");
@@ -296,14 +313,14 @@ pub(super) fn two_keys() -> Vec<Noticed> {
     ]
 }
 
-pub(super) fn other_key() -> Vec<Noticed> {
+pub(super) fn other_key() -> Vec<MisbehaviorDetection> {
     let realm = grown();
     changed(&realm, |answer| match answer {
-        Answer::Head { sth, head, consistency, epoch, rotations } => {
+        AuditResponse::Head { sth, head, consistency, epoch, rotations } => {
             let key = SigningKey::from_seed(&[21; 32]);
             let sth =
                 TreeHead::sign(&sth.realm, sth.size, &sth.root, sth.ts, &key).expect("a head");
-            Answer::Head { sth, head, consistency, epoch, rotations }
+            AuditResponse::Head { sth, head, consistency, epoch, rotations }
         }
         other => other,
     })

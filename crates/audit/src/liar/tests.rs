@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 
 use super::*;
-use crate::Weight;
+use crate::EvidenceStrength;
 
 const HEAD: &str = "\
 # A directory that lies
@@ -38,12 +38,12 @@ fn every_lie_is_noticed_and_the_page_says_by_whom() {
     for told in LIES {
         let noticed = (told.tell)();
         assert!(!noticed.is_empty(), "{}", told.does);
-        for Noticed { who, when, evidence } in noticed {
+        for MisbehaviorDetection { who, when, evidence } in noticed {
             let text = evidence.to_value().to_string();
-            let read = Evidence::read(text.as_bytes()).expect("a file");
+            let read = MisbehaviorEvidence::read(text.as_bytes()).expect("a file");
             let worth = match read.verify() {
-                Ok(Weight::Proven) => "proven",
-                Ok(Weight::Reported) => "reported",
+                Ok(EvidenceStrength::Proven) => "proven",
+                Ok(EvidenceStrength::Reported) => "reported",
                 Err(failure) => panic!("{}, {who}: {failure}", told.does),
             };
             let kind = evidence.lie.kind();

@@ -17,18 +17,18 @@ use messaging_core::input;
 /// evidence proves it; 4 the directory served inconsistent data, but only according to the author of the evidence.
 #[derive(Debug, Parser)]
 #[command(name = "messaging-audit", version, max_term_width = 100)]
-pub(super) struct Args {
+pub(super) struct AuditArgs {
     /// Print one JSON object per line
     #[arg(long, global = true)]
     pub(super) json: bool,
     #[command(subcommand)]
-    pub(super) command: Command,
+    pub(super) command: AuditCommand,
 }
 
 #[derive(Debug, Subcommand)]
-pub(super) enum Command {
+pub(super) enum AuditCommand {
     /// Check a directory repeatedly, until it misbehaves or you stop the program
-    Follow(Follow),
+    Follow(AuditFollowArgs),
     /// Compare the records of two auditors
     Compare {
         /// Your audit file
@@ -47,7 +47,7 @@ pub(super) enum Command {
 }
 
 #[derive(Debug, clap::Args)]
-pub(super) struct Follow {
+pub(super) struct AuditFollowArgs {
     /// Relay URL, as your client uses it: wss://relay.example/v1/connect
     #[arg(value_parser = relay)]
     pub(super) url: RelayUrl,
@@ -92,8 +92,8 @@ mod tests {
 
     #[test]
     fn the_arguments_are_well_formed() {
-        Args::command().debug_assert();
-        let read = |words: &str| Args::try_parse_from(words.split(' '));
+        AuditArgs::command().debug_assert();
+        let read = |words: &str| AuditArgs::try_parse_from(words.split(' '));
         assert!(read("messaging-audit follow wss://relay.example --once --json").is_ok());
         assert!(read("messaging-audit follow ws://relay.example").is_err());
         assert!(read("messaging-audit follow wss://relay.example --person alice").is_err());

@@ -11,17 +11,17 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use url::{Host, Url};
 
-use super::trouble::Trouble;
+use super::trouble::AuditError;
 
 /// A bidirectional byte stream.
-pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+pub(super) trait AsyncByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> AsyncByteStream for T {}
 
 /// Connects to the host of a relay's URL.
-pub(super) async fn open(url: &Url) -> Result<Box<dyn Stream>, Trouble> {
+pub(super) async fn open(url: &Url) -> Result<Box<dyn AsyncByteStream>, AuditError> {
     let secure = url.scheme() == "wss";
     let port = url.port().unwrap_or(if secure { 443 } else { 80 });
-    let host = url.host().ok_or(Trouble::Unreachable("the URL has no host"))?;
+    let host = url.host().ok_or(AuditError::Unreachable("the URL has no host"))?;
     let name = match &host {
         Host::Domain(name) => (*name).to_owned(),
         Host::Ipv4(address) => address.to_string(),
@@ -29,31 +29,32 @@ pub(super) async fn open(url: &Url) -> Result<Box<dyn Stream>, Trouble> {
     };
     let found = tokio::net::lookup_host((name.as_str(), port)).await;
     let addresses: Vec<SocketAddr> =
-        found.map_err(|_| Trouble::Unreachable("no such host"))?.collect();
+        found.map_err(|_| AuditError::Unreachable("no such host"))?.collect();
     // `localhost` could resolve to any address, so check that unencrypted traffic stays on this
     // machine.
     if !secure && !addresses.iter().all(|address| address.ip().is_loopback()) {
-        return Err(Trouble::Unreachable("ws:// works only for localhost"));
+        return Err(AuditError::Unreachable("ws:// works only for localhost"));
     }
     let stream = TcpStream::connect(addresses.as_slice()).await;
-    let stream = stream.map_err(|_| Trouble::Unreachable("the connection failed"))?;
+    let stream = stream.map_err(|_| AuditError::Unreachable("the connection failed"))?;
     if !secure {
         return Ok(Box::new(stream));
     }
-    let name = ServerName::try_from(name).map_err(|_| Trouble::Unreachable("invalid host name"))?;
+    let name =
+        ServerName::try_from(name).map_err(|_| AuditError::Unreachable("invalid host name"))?;
     match TlsConnector::from(config()?).connect(name, stream).await {
         Ok(stream) => Ok(Box::new(stream)),
-        Err(_) => Err(Trouble::Unreachable("the server's certificate is not trusted")),
+        Err(_) => Err(AuditError::Unreachable("the server's certificate is not trusted")),
     }
 }
 
-fn config() -> Result<Arc<ClientConfig>, Trouble> {
+fn config() -> Result<Arc<ClientConfig>, AuditError> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     let provider = Arc::new(messaging_tls::provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
-        .map_err(|_| Trouble::Unreachable("no TLS version"))?
+        .map_err(|_| AuditError::Unreachable("no TLS version"))?
         .with_root_certificates(roots)
         .with_no_client_auth();
     Ok(Arc::new(config))

@@ -17,9 +17,9 @@ use tokio::time::timeout;
 use url::Url;
 
 use super::dial;
-use super::trouble::Trouble;
+use super::trouble::AuditError;
 use crate::evidence::part;
-use crate::realm::Pin;
+use crate::realm::AuditedRealmPin;
 
 const PATH: &str = "/.well-known/messaging.json";
 /// Maximum document size, in bytes.
@@ -27,20 +27,23 @@ const BYTES: usize = 65_536;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Fetches the directory's description and returns the realm settings to pin.
-pub(super) async fn pin_of(url: &RelayUrl) -> Result<Pin, Trouble> {
-    let parsed = Url::parse(url.as_str()).map_err(|_| Trouble::Unreachable("the URL"))?;
+pub(super) async fn pin_of(url: &RelayUrl) -> Result<AuditedRealmPin, AuditError> {
+    let parsed = Url::parse(url.as_str()).map_err(|_| AuditError::Unreachable("the URL"))?;
     let text = timeout(REQUEST_TIMEOUT, fetch(&parsed))
         .await
-        .map_err(|_| Trouble::Unreachable("the request timed out"))??;
-    read(&text, url).map_err(|_| Trouble::NoDirectory)
+        .map_err(|_| AuditError::Unreachable("the request timed out"))??;
+    read(&text, url).map_err(|_| AuditError::NoDirectory)
 }
 
 /// Parses a document into a pin. The realm ID must match the URL that was connected to, not a URL
 /// that the document names.
-fn read(text: &[u8], url: &RelayUrl) -> Result<Pin, Failure> {
+fn read(text: &[u8], url: &RelayUrl) -> Result<AuditedRealmPin, Failure> {
     let document = json::parse(text, BYTES)?;
-    let pin =
-        Pin { url: url.clone(), issuer: part(&document, "issuer")?, key: part(&document, "key")? };
+    let pin = AuditedRealmPin {
+        url: url.clone(),
+        issuer: part(&document, "issuer")?,
+        key: part(&document, "key")?,
+    };
     if pin.realm()? == part::<Hash>(&document, "realm")? {
         Ok(pin)
     } else {
@@ -48,8 +51,8 @@ fn read(text: &[u8], url: &RelayUrl) -> Result<Pin, Failure> {
     }
 }
 
-async fn fetch(url: &Url) -> Result<Bytes, Trouble> {
-    const SILENT: Trouble = Trouble::Unreachable("the server does not speak HTTP");
+async fn fetch(url: &Url) -> Result<Bytes, AuditError> {
+    const SILENT: AuditError = AuditError::Unreachable("the server does not speak HTTP");
     let host = url.host_str().unwrap_or_default();
     let host = url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
     let request = Request::get(PATH).header(HOST, host).header(CONNECTION, "close");
@@ -59,10 +62,10 @@ async fn fetch(url: &Url) -> Result<Bytes, Trouble> {
     let asking = async move {
         let answer = sender.send_request(request).await.map_err(|_| SILENT)?;
         if answer.status() != StatusCode::OK {
-            return Err(Trouble::NoDirectory);
+            return Err(AuditError::NoDirectory);
         }
         let body = Limited::new(answer.into_body(), BYTES).collect().await;
-        body.map(|body| body.to_bytes()).map_err(|_| Trouble::NoDirectory)
+        body.map(|body| body.to_bytes()).map_err(|_| AuditError::NoDirectory)
     };
     // The connection makes progress only while it is polled.
     let mut asking = pin!(asking);

@@ -4,32 +4,35 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use super::trouble::Trouble;
-use crate::evidence::Evidence;
-use crate::history::{History, Record};
+use super::trouble::AuditError;
+use crate::evidence::MisbehaviorEvidence;
+use crate::history::{AuditHistory, AuditRecord};
 
-fn at(path: &Path) -> impl Fn(io::Error) -> Trouble {
+fn at(path: &Path) -> impl Fn(io::Error) -> AuditError {
     let path = path.to_path_buf();
-    move |error| Trouble::File(path.clone(), error.kind())
+    move |error| AuditError::File(path.clone(), error.kind())
 }
 
 /// Reads and verifies an audit file.
-pub(super) fn history(path: &Path) -> Result<History, Trouble> {
+pub(super) fn history(path: &Path) -> Result<AuditHistory, AuditError> {
     let text = fs::read_to_string(path).map_err(at(path))?;
-    History::read(&text).map_err(|torn| Trouble::Torn(path.to_path_buf(), torn))
+    AuditHistory::read(&text).map_err(|torn| AuditError::Torn(path.to_path_buf(), torn))
 }
 
 /// Reads a piece of evidence.
-pub(super) fn evidence(path: &Path) -> Result<Evidence, Trouble> {
+pub(super) fn evidence(path: &Path) -> Result<MisbehaviorEvidence, AuditError> {
     let text = fs::read(path).map_err(at(path))?;
     let decoded = messaging_core::input::text(&text);
-    Evidence::read(decoded.as_ref().map_or(&text, |text| text.as_bytes()))
-        .map_err(|failure| Trouble::NoEvidence(path.to_path_buf(), failure))
+    MisbehaviorEvidence::read(decoded.as_ref().map_or(&text, |text| text.as_bytes()))
+        .map_err(|failure| AuditError::NoEvidence(path.to_path_buf(), failure))
 }
 
 /// Writes evidence to a new file. Never overwrites one, which may be the only evidence of another
 /// lie.
-pub(super) fn keep_evidence(path: &Path, evidence: &Evidence) -> Result<PathBuf, Trouble> {
+pub(super) fn keep_evidence(
+    path: &Path,
+    evidence: &MisbehaviorEvidence,
+) -> Result<PathBuf, AuditError> {
     let text = format!("{}\n", evidence.to_value());
     for number in 1..=MOST_NAMES {
         let path = if number == 1 { path.to_path_buf() } else { numbered(path, number) };
@@ -44,7 +47,7 @@ pub(super) fn keep_evidence(path: &Path, evidence: &Evidence) -> Result<PathBuf,
             Err(error) => return Err(at(&path)(error)),
         }
     }
-    Err(Trouble::File(path.to_path_buf(), io::ErrorKind::AlreadyExists))
+    Err(AuditError::File(path.to_path_buf(), io::ErrorKind::AlreadyExists))
 }
 
 fn numbered(path: &Path, number: u32) -> PathBuf {
@@ -56,14 +59,14 @@ fn numbered(path: &Path, number: u32) -> PathBuf {
 const MOST_NAMES: u32 = 1_000;
 
 /// The open file of a history, to which lines are added.
-pub(super) struct Lines {
+pub(super) struct AuditFileWriter {
     path: PathBuf,
     file: File,
 }
 
-impl Lines {
+impl AuditFileWriter {
     /// Opens an existing audit file for appending, and truncates an incomplete last line.
-    pub(super) fn go_on(path: &Path) -> Result<Self, Trouble> {
+    pub(super) fn go_on(path: &Path) -> Result<Self, AuditError> {
         let file = OpenOptions::new().append(true).open(path).map_err(at(path))?;
         let text = fs::read(path).map_err(at(path))?;
         let whole =
@@ -77,7 +80,7 @@ impl Lines {
     }
 
     /// Begins a new file.
-    pub(super) fn begin(path: &Path, history: &History) -> Result<Self, Trouble> {
+    pub(super) fn begin(path: &Path, history: &AuditHistory) -> Result<Self, AuditError> {
         let file = OpenOptions::new().append(true).create_new(true).open(path).map_err(at(path))?;
         let mut lines = Self { path: path.to_path_buf(), file };
         lines.write(&history.first_line())?;
@@ -85,15 +88,15 @@ impl Lines {
     }
 
     /// Appends records.
-    pub(super) fn add(&mut self, records: &[Record]) -> Result<(), Trouble> {
+    pub(super) fn add(&mut self, records: &[AuditRecord]) -> Result<(), AuditError> {
         if records.is_empty() {
             return Ok(());
         }
-        let text: String = records.iter().map(Record::line).collect();
+        let text: String = records.iter().map(AuditRecord::line).collect();
         self.write(&text)
     }
 
-    fn write(&mut self, text: &str) -> Result<(), Trouble> {
+    fn write(&mut self, text: &str) -> Result<(), AuditError> {
         self.file.write_all(text.as_bytes()).map_err(at(&self.path))
     }
 }

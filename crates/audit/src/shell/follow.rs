@@ -5,23 +5,23 @@ use std::time::Duration;
 use messaging_runtime::clock;
 use messaging_runtime::stop::StopSignal;
 
-use super::args::Follow;
-use super::files::{self, Lines};
-use super::link::Link;
-use super::trouble::Trouble;
-use super::words::Voice;
+use super::args::AuditFollowArgs;
+use super::files::{self, AuditFileWriter};
+use super::link::AuditRelayClient;
+use super::trouble::AuditError;
+use super::words::AuditPrinter;
 use super::{GOOD, document, report};
-use crate::auditor::Auditor;
-use crate::evidence::Evidence;
-use crate::history::History;
+use crate::auditor::DirectoryAuditor;
+use crate::evidence::MisbehaviorEvidence;
+use crate::history::AuditHistory;
 
 /// Runs the command on its own runtime.
-pub(super) fn run(follow: &Follow, voice: Voice) -> Result<u8, Trouble> {
+pub(super) fn run(follow: &AuditFollowArgs, voice: AuditPrinter) -> Result<u8, AuditError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|_| Trouble::Unreachable("cannot start a thread"))?;
+    let runtime = runtime.map_err(|_| AuditError::Unreachable("cannot start a thread"))?;
     runtime.block_on(async {
         let mut stop = StopSignal::listen()
-            .map_err(|_| Trouble::Unreachable("cannot install signal handlers"))?;
+            .map_err(|_| AuditError::Unreachable("cannot install signal handlers"))?;
         tokio::select! {
             done = go(follow, voice) => done,
             () = stop.requested() => Ok(GOOD),
@@ -29,10 +29,10 @@ pub(super) fn run(follow: &Follow, voice: Voice) -> Result<u8, Trouble> {
     })
 }
 
-async fn go(follow: &Follow, voice: Voice) -> Result<u8, Trouble> {
+async fn go(follow: &AuditFollowArgs, voice: AuditPrinter) -> Result<u8, AuditError> {
     let (history, mut lines) = open(follow, voice).await?;
-    let mut auditor = Auditor::new(history, follow.persons.clone());
-    let mut link = Link::new(&follow.url);
+    let mut auditor = DirectoryAuditor::new(history, follow.persons.clone());
+    let mut link = AuditRelayClient::new(&follow.url);
     loop {
         match look(&mut auditor, &mut link, &mut lines).await {
             Ok(None) => voice.looked(&auditor),
@@ -49,40 +49,43 @@ async fn go(follow: &Follow, voice: Voice) -> Result<u8, Trouble> {
 }
 
 /// Loads the existing audit file, or creates a new one.
-async fn open(follow: &Follow, voice: Voice) -> Result<(History, Lines), Trouble> {
-    let pinned = |history: &History| follow.key.is_none_or(|key| key == history.pin().key);
+async fn open(
+    follow: &AuditFollowArgs,
+    voice: AuditPrinter,
+) -> Result<(AuditHistory, AuditFileWriter), AuditError> {
+    let pinned = |history: &AuditHistory| follow.key.is_none_or(|key| key == history.pin().key);
     if follow.file.exists() {
         let history = files::history(&follow.file)?;
         if history.pin().url != follow.url {
-            return Err(Trouble::OtherDirectory);
+            return Err(AuditError::OtherDirectory);
         }
         if !pinned(&history) {
-            return Err(Trouble::OtherKey);
+            return Err(AuditError::OtherKey);
         }
         voice.began(&history.pin().key, true);
-        return Ok((history, Lines::go_on(&follow.file)?));
+        return Ok((history, AuditFileWriter::go_on(&follow.file)?));
     }
     let pin = document::pin_of(&follow.url).await?;
-    let history = History::new(pin).map_err(|_| Trouble::NoDirectory)?;
+    let history = AuditHistory::new(pin).map_err(|_| AuditError::NoDirectory)?;
     if !pinned(&history) {
-        return Err(Trouble::OtherKey);
+        return Err(AuditError::OtherKey);
     }
     voice.began(&history.pin().key, follow.key.is_some());
-    let lines = Lines::begin(&follow.file, &history)?;
+    let lines = AuditFileWriter::begin(&follow.file, &history)?;
     Ok((history, lines))
 }
 
 /// Runs one check. Each answer's records are written before the next request.
 async fn look(
-    auditor: &mut Auditor,
-    link: &mut Link,
-    lines: &mut Lines,
-) -> Result<Option<Evidence>, Trouble> {
+    auditor: &mut DirectoryAuditor,
+    link: &mut AuditRelayClient,
+    lines: &mut AuditFileWriter,
+) -> Result<Option<MisbehaviorEvidence>, AuditError> {
     auditor.look();
     while let Some(ask) = auditor.ask() {
         let answer = link.ask(&ask).await?;
         let heard = auditor.answer(answer, clock::wall());
-        let heard = heard.map_err(|failure| Trouble::Refused(failure.code))?;
+        let heard = heard.map_err(|failure| AuditError::Refused(failure.code))?;
         lines.add(&heard.records)?;
         if heard.evidence.is_some() {
             return Ok(heard.evidence);

@@ -15,35 +15,35 @@ use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 use url::Url;
 
-use super::dial::{self, Stream};
-use super::trouble::Trouble;
-use crate::auditor::{Answer, Ask};
-use crate::frames::{self, Reply};
+use super::dial::{self, AsyncByteStream};
+use super::trouble::AuditError;
+use crate::auditor::{AuditRequest, AuditResponse};
+use crate::frames::{self, AuditReplyFrame};
 
-type Socket = WebSocketStream<Box<dyn Stream>>;
+type AuditWebSocket = WebSocketStream<Box<dyn AsyncByteStream>>;
 
 /// A client for one relay, which reconnects as needed.
-pub(super) struct Link {
+pub(super) struct AuditRelayClient {
     url: RelayUrl,
-    open: Option<Open>,
+    open: Option<AuditConnection>,
     asked: u64,
 }
 
 /// A connection that the relay still accepts requests on.
-struct Open {
-    socket: Socket,
+struct AuditConnection {
+    socket: AuditWebSocket,
     /// The number of requests still allowed.
     left: u32,
     until: Instant,
 }
 
-impl Link {
+impl AuditRelayClient {
     pub(super) fn new(url: &RelayUrl) -> Self {
         Self { url: url.clone(), open: None, asked: 0 }
     }
 
     /// Sends a request until it is answered, waiting as long as the relay asks when rate-limited.
-    pub(super) async fn ask(&mut self, ask: &Ask) -> Result<Answer, Trouble> {
+    pub(super) async fn ask(&mut self, ask: &AuditRequest) -> Result<AuditResponse, AuditError> {
         for _ in 0..MAX_ATTEMPTS {
             let mut open = match self.open.take() {
                 Some(open) if open.left > 0 && Instant::now() < open.until => open,
@@ -53,11 +53,11 @@ impl Link {
             let req = format!("a{}", self.asked);
             open.left = open.left.saturating_sub(1);
             match timeout(REQUEST_TIMEOUT, exchange(&mut open.socket, ask, &req)).await {
-                Ok(Ok(Reply::Answer(answer))) => {
+                Ok(Ok(AuditReplyFrame::Answer(answer))) => {
                     self.open = Some(open);
                     return Ok(*answer);
                 }
-                Ok(Ok(Reply::Later(ms))) => {
+                Ok(Ok(AuditReplyFrame::Later(ms))) => {
                     sleep(Duration::from_millis(ms.clamp(1, MAX_RETRY_DELAY_MS))).await
                 }
                 // The relay closed the connection between two requests, so reconnect.
@@ -66,20 +66,20 @@ impl Link {
                 Err(_) => return Err(LATE),
             }
         }
-        Err(Trouble::Unreachable("the server closes every connection"))
+        Err(AuditError::Unreachable("the server closes every connection"))
     }
 }
 
-const LATE: Trouble = Trouble::Unreachable("the request timed out");
+const LATE: AuditError = AuditError::Unreachable("the request timed out");
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// Maximum retry delay that a relay can impose, in ms.
 const MAX_RETRY_DELAY_MS: u64 = 60_000;
 /// Maximum attempts per request, after which the relay is assumed never to answer.
 const MAX_ATTEMPTS: u32 = 8;
 
-async fn connect(url: &RelayUrl) -> Result<Open, Trouble> {
-    const NO_RELAY: Trouble = Trouble::Unreachable("there is no relay at this URL");
-    let parsed = Url::parse(url.as_str()).map_err(|_| Trouble::Unreachable("the URL"))?;
+async fn connect(url: &RelayUrl) -> Result<AuditConnection, AuditError> {
+    const NO_RELAY: AuditError = AuditError::Unreachable("there is no relay at this URL");
+    let parsed = Url::parse(url.as_str()).map_err(|_| AuditError::Unreachable("the URL"))?;
     let mut request = url.as_str().into_client_request().map_err(|_| NO_RELAY)?;
     request.headers_mut().insert("Sec-WebSocket-Protocol", HeaderValue::from_static(SUB_PROTOCOL));
     let limits = WebSocketConfig::default()
@@ -90,29 +90,35 @@ async fn connect(url: &RelayUrl) -> Result<Open, Trouble> {
         client_async_with_config(request, stream, Some(limits)).await.map_err(|_| NO_RELAY)?;
     let until = Instant::now() + Duration::from_millis(HELLO_TIMEOUT_MS / 2);
     match next(&mut socket, "").await? {
-        Reply::Challenge => Ok(Open { socket, left: PRE_AUTH_FRAMES.saturating_sub(1), until }),
+        AuditReplyFrame::Challenge => {
+            Ok(AuditConnection { socket, left: PRE_AUTH_FRAMES.saturating_sub(1), until })
+        }
         _ => Err(NO_RELAY),
     }
 }
 
-async fn exchange(socket: &mut Socket, ask: &Ask, req: &str) -> Result<Reply, Trouble> {
+async fn exchange(
+    socket: &mut AuditWebSocket,
+    ask: &AuditRequest,
+    req: &str,
+) -> Result<AuditReplyFrame, AuditError> {
     if socket.send(Message::text(frames::request(ask, req))).await.is_err() {
-        return Ok(Reply::Other);
+        return Ok(AuditReplyFrame::Other);
     }
     next(socket, req).await
 }
 
-/// Returns the next relevant frame, or [`Reply::Other`] when the connection closes.
-async fn next(socket: &mut Socket, req: &str) -> Result<Reply, Trouble> {
+/// Returns the next relevant frame, or [`AuditReplyFrame::Other`] when the connection closes.
+async fn next(socket: &mut AuditWebSocket, req: &str) -> Result<AuditReplyFrame, AuditError> {
     while let Some(Ok(message)) = socket.next().await {
         let Message::Text(text) = message else { continue };
         match frames::reply(text.as_bytes(), req) {
-            Ok(Reply::Other) => {}
+            Ok(AuditReplyFrame::Other) => {}
             Ok(reply) => return Ok(reply),
-            Err(_) => return Err(Trouble::NoDirectory),
+            Err(_) => return Err(AuditError::NoDirectory),
         }
     }
-    Ok(Reply::Other)
+    Ok(AuditReplyFrame::Other)
 }
 
 /// The relay's sub-protocol. Spec: §7

@@ -6,15 +6,15 @@ use std::path::PathBuf;
 
 use messaging_core::code::{Code, Failure};
 
-use crate::history::Torn;
+use crate::history::AuditFileError;
 
 /// An error that prevents a command from completing.
 #[derive(Debug)]
-pub(super) enum Trouble {
+pub(super) enum AuditError {
     /// A file cannot be read or written.
     File(PathBuf, io::ErrorKind),
     /// An audit file is invalid or was modified.
-    Torn(PathBuf, Torn),
+    Torn(PathBuf, AuditFileError),
     /// A file is not an evidence file.
     NoEvidence(PathBuf, Failure),
     /// The file belongs to another directory.
@@ -29,7 +29,7 @@ pub(super) enum Trouble {
     Refused(Code),
 }
 
-impl Trouble {
+impl AuditError {
     /// Whether another try later may help.
     pub(super) fn passes(&self) -> bool {
         matches!(self, Self::Unreachable(_) | Self::Refused(_))
@@ -68,14 +68,14 @@ impl Trouble {
     }
 }
 
-impl fmt::Display for Trouble {
+impl fmt::Display for AuditError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File(path, io::ErrorKind::NotFound) => {
                 write!(f, "{}: there is no such file or folder", path.display())
             }
             Self::File(path, kind) => write!(f, "{}: {kind}", path.display()),
-            Self::Torn(path, Torn { line, failure }) => {
+            Self::Torn(path, AuditFileError { line, failure }) => {
                 write!(f, "{}: line {line} is invalid ({failure})", path.display())
             }
             Self::NoEvidence(path, failure) => {

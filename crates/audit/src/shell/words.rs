@@ -7,19 +7,19 @@ use messaging_core::code::Failure;
 use messaging_core::ids::MachineId;
 use serde_json::{Value, json};
 
-use super::trouble::Trouble;
-use crate::auditor::Auditor;
-use crate::compare::Comparison;
-use crate::evidence::{Evidence, Weight};
+use super::trouble::AuditError;
+use crate::auditor::DirectoryAuditor;
+use crate::compare::AuditComparison;
+use crate::evidence::{EvidenceStrength, MisbehaviorEvidence};
 
 /// The output printer.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Voice {
+pub(super) struct AuditPrinter {
     /// Whether to print JSON.
     pub(super) json: bool,
 }
 
-impl Voice {
+impl AuditPrinter {
     fn say(self, words: &str, value: &Value) {
         let line = if self.json { value.to_string() } else { words.to_owned() };
         // A closed stdout must not end the audit: the files are what matters.
@@ -41,7 +41,7 @@ impl Voice {
     }
 
     /// Reports a completed check.
-    pub(super) fn looked(self, auditor: &Auditor) {
+    pub(super) fn looked(self, auditor: &DirectoryAuditor) {
         let history = auditor.history();
         let tally = auditor.tally();
         let latest = history.latest().map_or(0, |(sth, _)| sth.size.get());
@@ -72,8 +72,8 @@ impl Voice {
     }
 
     /// Reports the result of comparing two files.
-    pub(super) fn compared(self, comparison: &Comparison) {
-        let Comparison { compared, apart, evidence } = comparison;
+    pub(super) fn compared(self, comparison: &AuditComparison) {
+        let AuditComparison { compared, apart, evidence } = comparison;
         let mut words = match evidence {
             Some(_) => "The two files record different histories.".to_owned(),
             None if *compared == 0 => {
@@ -92,7 +92,7 @@ impl Voice {
     }
 
     /// Reports a lie and where its evidence was saved.
-    pub(super) fn found(self, evidence: &Evidence, path: &Path) {
+    pub(super) fn found(self, evidence: &MisbehaviorEvidence, path: &Path) {
         let weight = evidence.lie.weight();
         let words = format!(
             "{}\n{}\nThe evidence is in {}.\nNext: keep a copy, and show it to the directory's users and \
@@ -103,13 +103,13 @@ impl Voice {
             path.display(),
         );
         let value = json!({
-            "event": "found", "kind": evidence.lie.kind(), "proven": weight == Weight::Proven, "evidence": path,
+            "event": "found", "kind": evidence.lie.kind(), "proven": weight == EvidenceStrength::Proven, "evidence": path,
         });
         self.say(&words, &value);
     }
 
     /// Reports that the evidence is valid.
-    pub(super) fn verified(self, evidence: &Evidence, weight: Weight) {
+    pub(super) fn verified(self, evidence: &MisbehaviorEvidence, weight: EvidenceStrength) {
         let words = format!(
             "{}\n{}\nThe evidence is about {}, whose first key is {}.",
             evidence.lie.says(),
@@ -118,14 +118,14 @@ impl Voice {
             evidence.realm.key.as_str()
         );
         let value = json!({
-            "event": "verified", "kind": evidence.lie.kind(), "holds": true, "proven": weight == Weight::Proven,
+            "event": "verified", "kind": evidence.lie.kind(), "holds": true, "proven": weight == EvidenceStrength::Proven,
             "url": evidence.realm.url, "key": evidence.realm.key,
         });
         self.say(&words, &value);
     }
 
     /// Reports that the evidence proves nothing.
-    pub(super) fn refuted(self, evidence: &Evidence, failure: Failure) {
+    pub(super) fn refuted(self, evidence: &MisbehaviorEvidence, failure: Failure) {
         let words = format!(
             "The evidence proves nothing against the directory: {} is invalid.",
             failure.at
@@ -135,7 +135,7 @@ impl Voice {
     }
 
     /// Reports an error on stderr.
-    pub(super) fn trouble(self, trouble: &Trouble) {
+    pub(super) fn trouble(self, trouble: &AuditError) {
         let mut stderr = io::stderr();
         let _ = if self.json {
             let value =
@@ -147,10 +147,12 @@ impl Voice {
     }
 }
 
-fn worth(weight: Weight) -> &'static str {
+fn worth(weight: EvidenceStrength) -> &'static str {
     match weight {
-        Weight::Proven => "This is proven: the directory's own signatures contradict each other.",
-        Weight::Reported => {
+        EvidenceStrength::Proven => {
+            "This is proven: the directory's own signatures contradict each other."
+        }
+        EvidenceStrength::Reported => {
             "Every part is authentic, but only the author of the evidence claims that the directory served it."
         }
     }

@@ -2,7 +2,7 @@
 //! loop or raise a false alarm, and a forked history must leave evidence.
 //! Spec: §15.6, §15.9 "Alarms"
 
-use messaging_audit::{Evidence, Weight};
+use messaging_audit::{EvidenceStrength, MisbehaviorEvidence};
 use messaging_core::bounded::List;
 use messaging_core::code::Code;
 use messaging_core::directory::testing::{Realm, key};
@@ -60,9 +60,10 @@ fn two_heads_of_one_size_are_kept_as_proof_wherever_they_are_named() {
             double.link();
             double.read("bob");
             let alarm = double.home.client.alarm().unwrap();
-            let evidence = Evidence::read(alarm.evidence.to_string().as_bytes()).unwrap();
+            let evidence =
+                MisbehaviorEvidence::read(alarm.evidence.to_string().as_bytes()).unwrap();
             assert_eq!(alarm.evidence["kind"], "fork", "{way}");
-            assert_eq!(evidence.verify().unwrap(), Weight::Proven, "{way}");
+            assert_eq!(evidence.verify().unwrap(), EvidenceStrength::Proven, "{way}");
         }
     }
 }

@@ -2,7 +2,7 @@
 //! pinned key can check.
 //! Spec: §15.6 "Adopting an STH", §15.7, §15.9 "Alarms"
 
-use messaging_audit::{Evidence, Weight};
+use messaging_audit::{EvidenceStrength, MisbehaviorEvidence};
 use messaging_core::directory::testing::{START, key};
 use messaging_core::directory::{PersonView, TreeHead};
 use messaging_directory_client::{AlarmKind, Event, Freshness};
@@ -12,7 +12,7 @@ use crate::double::{Double, rotation};
 
 /// Fetches the latest head, and returns the kind of the resulting evidence and how much it proves
 /// to an auditor.
-fn told(double: &mut Double) -> (String, Option<Weight>) {
+fn told(double: &mut Double) -> (String, Option<EvidenceStrength>) {
     let held = double.home.client.head().unwrap().clone();
     double.read("bob");
     let alarm = double.home.client.alarm().unwrap().clone();
@@ -21,7 +21,8 @@ fn told(double: &mut Double) -> (String, Option<Weight>) {
     let stored = double.home.store.alarm.clone().unwrap();
     assert!(stored.contains(r#""kind":"directory""#));
     let text = alarm.evidence.to_string();
-    let checked = Evidence::read(text.as_bytes()).ok().and_then(|evidence| evidence.verify().ok());
+    let checked =
+        MisbehaviorEvidence::read(text.as_bytes()).ok().and_then(|evidence| evidence.verify().ok());
     // Nothing was adopted after the alarm, and a restart does not change that.
     let kept = double.home.client.head().unwrap();
     assert!(kept.size >= held.size && kept.ts >= held.ts);
@@ -36,11 +37,11 @@ fn told(double: &mut Double) -> (String, Option<Weight>) {
 }
 
 fn is_proven(double: &mut Double, kind: &str) {
-    assert_eq!(told(double), (kind.to_owned(), Some(Weight::Proven)));
+    assert_eq!(told(double), (kind.to_owned(), Some(EvidenceStrength::Proven)));
 }
 
 fn is_reported(double: &mut Double, kind: &str) {
-    assert_eq!(told(double), (kind.to_owned(), Some(Weight::Reported)));
+    assert_eq!(told(double), (kind.to_owned(), Some(EvidenceStrength::Reported)));
 }
 
 #[test]

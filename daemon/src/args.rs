@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::Parser;
-use messaging_daemon_engine::events::Level;
+use messaging_daemon_engine::events::DaemonLogLevel;
 use messaging_daemon_engine::identity::KeychainChoice;
 use messaging_runtime::variables::variable;
 
@@ -113,9 +113,9 @@ impl Args {
     }
 
     /// The level that `MESSAGING_LOG` asks for.
-    pub(crate) fn log_level() -> Result<Option<Level>, StartError> {
+    pub(crate) fn log_level() -> Result<Option<DaemonLogLevel>, StartError> {
         let Some(word) = variable(LOG_VARIABLE) else { return Ok(None) };
-        let level = word.to_ascii_lowercase().to_str().and_then(Level::parse);
+        let level = word.to_ascii_lowercase().to_str().and_then(DaemonLogLevel::parse);
         level.map(Some).ok_or(StartError::BadVariable(LOG_VARIABLE))
     }
 }

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use messaging_core::time::Now;
-use messaging_daemon_engine::In;
+use messaging_daemon_engine::DaemonInput;
 use messaging_runtime::clock::SystemClock;
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -21,7 +21,7 @@ pub(crate) async fn watch(clock: SystemClock, inbox: Inbox) -> Result<(), Gone> 
         look.tick().await;
         let now = clock.now();
         if jumped(seen, now) {
-            inbox.put(In::Woke).await?;
+            inbox.put(DaemonInput::Woke).await?;
         }
         seen = now;
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use messaging_core::backoff::Backoff;
 use messaging_core::input;
-use messaging_daemon_engine::Service;
+use messaging_daemon_engine::SupervisedService;
 use messaging_daemon_engine::events::LogEvent;
 use messaging_runtime::hosting::Hosting;
 use messaging_runtime::log::Logger;
@@ -35,21 +35,21 @@ pub(crate) enum Server {
     Relay,
     /// The SCP server, with this protocol.
     Scp(String),
-    Service(Service),
+    Service(SupervisedService),
 }
 
 /// The daemon's links to its running services.
 #[derive(Clone, Default)]
 pub(crate) struct Services {
     /// The process ids, by which the daemon recognizes the services' connections.
-    pids: Arc<Mutex<BTreeMap<Service, u32>>>,
+    pids: Arc<Mutex<BTreeMap<SupervisedService, u32>>>,
     /// The latest notification, as a line for the standard input of the page's server.
     pub(crate) notification: watch::Sender<String>,
 }
 
 impl Services {
     /// Returns the service that runs as this process.
-    pub(crate) fn of_process(&self, pid: u32) -> Option<Service> {
+    pub(crate) fn of_process(&self, pid: u32) -> Option<SupervisedService> {
         self.lock().iter().find(|(_, running)| **running == pid).map(|(service, _)| *service)
     }
 
@@ -73,7 +73,7 @@ impl Services {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Service, u32>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<SupervisedService, u32>> {
         self.pids.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -88,10 +88,10 @@ impl Server {
             Self::Tau => is_enabled(home).then(|| in_home(&["tau", "hub"])),
             Self::Scp(protocol) => Some(in_home(&["scp", "serve", "--protocol", protocol])),
             Self::Relay => Some(Hosting::read(home)?.arguments(home)),
-            Self::Service(Service::Page) => {
+            Self::Service(SupervisedService::Page) => {
                 home.join("web/settings.json").exists().then(|| in_home(&["web", "serve"]))
             }
-            Self::Service(Service::Offers) => {
+            Self::Service(SupervisedService::Offers) => {
                 home.join("offers.json").exists().then(|| in_home(&["offer", "serve"]))
             }
         }
@@ -166,8 +166,8 @@ async fn keep_running(
             Server::Tau => LogEvent::TauEnded { seconds },
             Server::Relay => LogEvent::HostedRelayEnded { seconds },
             Server::Scp(_) => LogEvent::ScpEnded { seconds },
-            Server::Service(Service::Offers) => LogEvent::OffersEnded { seconds },
-            Server::Service(Service::Page) => LogEvent::PageEnded { seconds },
+            Server::Service(SupervisedService::Offers) => LogEvent::OffersEnded { seconds },
+            Server::Service(SupervisedService::Page) => LogEvent::PageEnded { seconds },
         };
         log::write(log, &ended);
         sleep(pause).await;
@@ -202,7 +202,7 @@ fn start(server: &Server, arguments: &[OsString], home: &Path) -> std::io::Resul
         }
     }
     command.args(arguments).env(follow::VARIABLE, std::process::id().to_string());
-    let is_page = matches!(server, Server::Service(Service::Page));
+    let is_page = matches!(server, Server::Service(SupervisedService::Page));
     command.stdin(if is_page { Stdio::piped() } else { Stdio::null() });
     command.stdout(Stdio::null()).stderr(errors).kill_on_drop(true).spawn()
 }

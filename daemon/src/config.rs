@@ -8,7 +8,7 @@ use std::io;
 use messaging_core::code::Failure;
 use messaging_core::ids::{Hash, Label, PersonId, RelayUrl};
 use messaging_core::peer_text::one_line;
-use messaging_daemon_engine::config::{self, CONFIG_BYTES, Config, FileError};
+use messaging_daemon_engine::config::{self, CONFIG_BYTES, ConfigFileError, DaemonConfig};
 use messaging_daemon_engine::events::ConfigKey;
 use messaging_directory_client::Pins;
 use messaging_ipc::hello::Deployment;
@@ -21,9 +21,9 @@ use crate::private_file;
 /// Returns the settings (the defaults if there is no file) and the unknown keys.
 ///
 /// Errors: [`StartError::Config`], naming the key or the rule.
-pub(crate) fn load(home: &Home) -> Result<(Config, Vec<ConfigKey>), StartError> {
+pub(crate) fn load(home: &Home) -> Result<(DaemonConfig, Vec<ConfigKey>), StartError> {
     let members = read(home)?;
-    Config::read(&Value::Object(members)).map_err(StartError::Config)
+    DaemonConfig::read(&Value::Object(members)).map_err(StartError::Config)
 }
 
 /// Saves this device's team membership: the relay, the person and the device label. The file is
@@ -38,8 +38,8 @@ pub(crate) fn save_membership(
     person: &PersonId,
     label: &Label,
 ) -> Result<(), StartError> {
-    let members = Config::with_membership(&read(home)?, relay, person, label);
-    write(home, &Config::with_relay_key(members, relay_key))
+    let members = DaemonConfig::with_membership(&read(home)?, relay, person, label);
+    write(home, &DaemonConfig::with_relay_key(members, relay_key))
 }
 
 /// Saves the person's name and the device label for a personal team, keeping the file's other
@@ -47,21 +47,21 @@ pub(crate) fn save_membership(
 ///
 /// Errors: as [`save_membership`].
 pub(crate) fn save_names(home: &Home, person: &PersonId, label: &Label) -> Result<(), StartError> {
-    write(home, &Config::with_names(&read(home)?, person, label))
+    write(home, &DaemonConfig::with_names(&read(home)?, person, label))
 }
 
 /// Saves the team's id, keeping the file's other contents.
 ///
 /// Errors: as [`save_membership`].
 pub(crate) fn save_team(home: &Home, team: &Hash) -> Result<(), StartError> {
-    write(home, &Config::with_team(&read(home)?, team))
+    write(home, &DaemonConfig::with_team(&read(home)?, team))
 }
 
 /// Saves the directory realm that this home joined, keeping the file's other contents.
 ///
 /// Errors: as [`save_membership`].
 pub(crate) fn save_realm(home: &Home, realm: &Pins) -> Result<(), StartError> {
-    write(home, &Config::with_realm(&read(home)?, realm))
+    write(home, &DaemonConfig::with_realm(&read(home)?, realm))
 }
 
 /// Marks a home as run by a supervising host, and saves the host's realm if the home has none yet.
@@ -70,9 +70,9 @@ pub(crate) fn save_realm(home: &Home, realm: &Pins) -> Result<(), StartError> {
 pub(crate) fn save_host(home: &Home, realm: Option<&Pins>) -> Result<(), StartError> {
     let mut members = read(home)?;
     if let Some(realm) = realm {
-        members = Config::with_realm(&members, realm);
+        members = DaemonConfig::with_realm(&members, realm);
     }
-    write(home, &Config::with_deployment(&members, Deployment::Jelly))
+    write(home, &DaemonConfig::with_deployment(&members, Deployment::Jelly))
 }
 
 fn write(home: &Home, members: &Map<String, Value>) -> Result<(), StartError> {
@@ -98,9 +98,9 @@ fn read(home: &Home) -> Result<Map<String, Value>, StartError> {
         Err(error) => return Err(system(error.kind())),
     };
     config::parse(&bytes).map_err(|error| match error {
-        FileError::NotJson(line, column) => StartError::NotJson { line, column },
-        FileError::Duplicate(key) => StartError::DuplicateKey(one_line(&key, 100)),
-        FileError::Rule(failure) => StartError::Config(failure),
+        ConfigFileError::NotJson(line, column) => StartError::NotJson { line, column },
+        ConfigFileError::Duplicate(key) => StartError::DuplicateKey(one_line(&key, 100)),
+        ConfigFileError::Rule(failure) => StartError::Config(failure),
     })
 }
 
@@ -131,7 +131,7 @@ mod tests {
     #[test]
     fn no_file_is_the_defaults() {
         let (_base, home) = home();
-        assert_eq!(load(&home).unwrap(), (Config::default(), vec![]));
+        assert_eq!(load(&home).unwrap(), (DaemonConfig::default(), vec![]));
     }
 
     #[test]

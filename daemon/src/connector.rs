@@ -5,7 +5,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use messaging_daemon_engine::LinkFault;
+use messaging_daemon_engine::RelayLinkError;
 use messaging_egress::{Proxies, ProxyFault, Trust};
 use messaging_runtime::hosting::Hosting;
 use tokio::net::TcpStream;
@@ -27,11 +27,11 @@ impl Connector {
         host: &str,
         port: u16,
         secure: bool,
-    ) -> Result<TcpStream, LinkFault> {
+    ) -> Result<TcpStream, RelayLinkError> {
         // A host connects to its own listener, because many cannot reach their public address.
         let hosting = if secure { self.home.as_deref().and_then(Hosting::read) } else { None };
         if let Some(listener) = hosting.and_then(|hosting| hosting.shortcut(host, port)) {
-            return messaging_egress::race(&[listener]).await.map_err(|_| LinkFault::Refused);
+            return messaging_egress::race(&[listener]).await.map_err(|_| RelayLinkError::Refused);
         }
 
         // Plaintext never leaves this device, so it never uses a proxy.
@@ -39,23 +39,25 @@ impl Connector {
         match tunnel {
             Ok(Some(stream)) => Ok(stream),
             Ok(None) => direct(host, port, secure).await,
-            Err(ProxyFault::Unknown) => Err(LinkFault::ProxyUnknown),
-            Err(ProxyFault::Silent) => Err(LinkFault::ProxySilent),
-            Err(ProxyFault::Password) => Err(LinkFault::ProxyPassword),
-            Err(ProxyFault::Refused) => Err(LinkFault::ProxyRefused),
+            Err(ProxyFault::Unknown) => Err(RelayLinkError::ProxyUnknown),
+            Err(ProxyFault::Silent) => Err(RelayLinkError::ProxySilent),
+            Err(ProxyFault::Password) => Err(RelayLinkError::ProxyPassword),
+            Err(ProxyFault::Refused) => Err(RelayLinkError::ProxyRefused),
         }
     }
 }
 
-async fn direct(host: &str, port: u16, secure: bool) -> Result<TcpStream, LinkFault> {
-    let addresses: Vec<SocketAddr> =
-        tokio::net::lookup_host((host, port)).await.map_err(|_| LinkFault::Unresolved)?.collect();
+async fn direct(host: &str, port: u16, secure: bool) -> Result<TcpStream, RelayLinkError> {
+    let addresses: Vec<SocketAddr> = tokio::net::lookup_host((host, port))
+        .await
+        .map_err(|_| RelayLinkError::Unresolved)?
+        .collect();
     // Check the resolved addresses: plaintext must not leave this device, whatever `localhost`
     // resolves to.
     if !secure && !addresses.iter().all(|address| address.ip().is_loopback()) {
-        return Err(LinkFault::NotLoopback);
+        return Err(RelayLinkError::NotLoopback);
     }
-    messaging_egress::race(&addresses).await.map_err(|_| LinkFault::Refused)
+    messaging_egress::race(&addresses).await.map_err(|_| RelayLinkError::Refused)
 }
 
 #[cfg(test)]

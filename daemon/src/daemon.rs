@@ -10,10 +10,11 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use messaging_core::code::Failure;
-use messaging_daemon_engine::events::{Level, LogEvent};
-use messaging_daemon_engine::identity::OwnKeys;
+use messaging_daemon_engine::events::{DaemonLogLevel, LogEvent};
+use messaging_daemon_engine::identity::PrivateKeyScanner;
 use messaging_daemon_engine::{
-    Boot, DaemonEngine, In, LAYOUT, Service, StartError as EngineError, Tier,
+    DaemonEngine, DaemonInput, EngineStartError as EngineError, EngineStartParams, LAYOUT,
+    SocketTier, SupervisedService,
 };
 use messaging_directory_client::WebAsk;
 use messaging_ipc::hello::{Deployment, Hello, release};
@@ -52,7 +53,7 @@ pub struct Options {
     /// The supervising host that runs the daemon on the person's behalf, if any.
     pub host: Option<Supervision>,
     /// Overrides the configured log level.
-    pub log_level: Option<Level>,
+    pub log_level: Option<DaemonLogLevel>,
     /// The settings from the process's environment.
     pub environment: Environment,
 }
@@ -129,17 +130,19 @@ impl Daemon {
         };
         let pairing = keys::load_pairing(&home)?;
 
-        let mut servers = vec![Server::Tau, Server::Relay, Server::Service(Service::Offers)];
-        servers.push(Server::Service(Service::Page));
+        let mut servers =
+            vec![Server::Tau, Server::Relay, Server::Service(SupervisedService::Offers)];
+        servers.push(Server::Service(SupervisedService::Page));
         servers.extend(config.scp.clone().map(Server::Scp));
         let deployment = config.deployment;
         let notify = config.notify.clone();
         let spool = Spool { folder: home.root().join("files"), limit: config.local_file_bytes };
         let max_bytes = config.max_file_bytes;
         let refuses_secrets = config.refuse_secrets;
-        let own_keys = watch::Sender::new(identity.as_ref().map(OwnKeys::of).unwrap_or_default());
+        let own_keys =
+            watch::Sender::new(identity.as_ref().map(PrivateKeyScanner::of).unwrap_or_default());
 
-        let boot = Boot {
+        let boot = EngineStartParams {
             host,
             config,
             unknown_keys,
@@ -159,8 +162,8 @@ impl Daemon {
         let files_socket =
             bind(&local::address(&home.run(), messaging_ipc::files::SOCKET), agents)?;
         let doors = [
-            Door { listener: bind(&home.agent_socket(), agents)?, tier: Tier::Agent },
-            Door { listener: bind(&home.admin_socket(), admins)?, tier: Tier::Admin },
+            Door { listener: bind(&home.agent_socket(), agents)?, tier: SocketTier::Agent },
+            Door { listener: bind(&home.admin_socket(), admins)?, tier: SocketTier::Admin },
         ];
 
         let (inbox, arrivals) = Inbox::new();
@@ -267,8 +270,8 @@ impl Daemon {
             let reloads = match server {
                 Server::Tau => &owner.tau_reloads,
                 Server::Relay => &owner.relay_reloads,
-                Server::Service(Service::Offers) => &owner.offer_reloads,
-                Server::Service(Service::Page) => &owner.page_reloads,
+                Server::Service(SupervisedService::Offers) => &owner.offer_reloads,
+                Server::Service(SupervisedService::Page) => &owner.page_reloads,
                 Server::Scp(_) => &never,
             };
             tokio::spawn(supervise(
@@ -312,7 +315,7 @@ impl Daemon {
         tokio::select! {
             () = stop => {
                 // A full inbox must not delay the request for longer than a stop may take.
-                let _ = timeout(STOP_GRACE, inbox.put(In::Stop)).await;
+                let _ = timeout(STOP_GRACE, inbox.put(DaemonInput::Stop)).await;
             }
             () = raised(&mut stopping) => {}
         }

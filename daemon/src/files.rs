@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use messaging_core::file::FileId;
-use messaging_daemon_engine::identity::OwnKeys;
+use messaging_daemon_engine::identity::PrivateKeyScanner;
 use messaging_ipc::files::Reply;
 use messaging_runtime::local::{self, Listener};
 use tokio::sync::{Semaphore, watch};
@@ -37,7 +37,7 @@ pub(crate) struct Files {
     pub(crate) inbox: WeakInbox,
     pub(crate) max_bytes: u64,
     pub(crate) refuses_secrets: bool,
-    pub(crate) own_keys: watch::Receiver<OwnKeys>,
+    pub(crate) own_keys: watch::Receiver<PrivateKeyScanner>,
     /// The state of each upload that runs or has failed.
     pub(crate) uploads: Mutex<HashMap<FileId, watch::Receiver<Reply>>>,
 }

@@ -17,7 +17,7 @@ use std::path::PathBuf;
 
 use messaging_core::directory::DeviceKind;
 use messaging_core::ids::Label;
-use messaging_daemon_engine::Host;
+use messaging_daemon_engine::SupervisingHost;
 use messaging_directory_client::Pins;
 use messaging_runtime::access;
 
@@ -50,14 +50,14 @@ impl Supervision {
     /// engine.
     ///
     /// Errors: [`HostFault::NotInGroup`], or an invalid action key. Nothing was written.
-    pub(crate) fn introduce(&self) -> Result<Host, StartError> {
+    pub(crate) fn introduce(&self) -> Result<SupervisingHost, StartError> {
         // Root may give a socket to any group.
         let may_share = |gid| access::is_in_group(gid) || access::user_id() == 0;
         if self.socket_group.is_some_and(|gid| !may_share(gid)) {
             return Err(HostFault::NotInGroup.into());
         }
         let action_key = key::read(&self.action_key)?;
-        Ok(Host { action_key, label: self.label.clone(), kind: DeviceKind::JellyHost })
+        Ok(SupervisingHost { action_key, label: self.label.clone(), kind: DeviceKind::JellyHost })
     }
 
     /// The group that may read a snapshot.

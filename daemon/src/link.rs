@@ -15,7 +15,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
 use messaging_core::ids::Hash;
-use messaging_daemon_engine::{In, LinkFault, LinkId};
+use messaging_daemon_engine::{DaemonInput, LinkId, RelayLinkError};
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, MissedTickBehavior, interval_at, timeout};
@@ -57,7 +57,9 @@ pub(crate) async fn serve(
             .run(&url, relay_key, max_frame, &ways)
             .await?
         {
-            End::Down { close, why } => inbox.put(In::LinkDown { link, close, why }).await?,
+            End::Down { close, why } => {
+                inbox.put(DaemonInput::LinkDown { link, close, why }).await?
+            }
             End::Replaced(dial) => next = Some(dial),
         }
     }
@@ -67,14 +69,14 @@ pub(crate) async fn serve(
 enum End {
     Down {
         close: Option<u16>,
-        why: LinkFault,
+        why: RelayLinkError,
     },
     /// The engine asked for a new connection, and has already forgotten this link.
     Replaced(LinkCommand),
 }
 
-impl From<LinkFault> for End {
-    fn from(why: LinkFault) -> End {
+impl From<RelayLinkError> for End {
+    fn from(why: RelayLinkError) -> End {
         End::Down { close: None, why }
     }
 }
@@ -100,12 +102,12 @@ impl Call<'_> {
             dialled = timeout(DIAL_TIMEOUT, dial(url, relay_key, max_frame, ways)) => match dialled {
                 Ok(Ok(socket)) => socket,
                 Ok(Err(why)) => return Ok(why.into()),
-                Err(_) => return Ok(LinkFault::TimedOut.into()),
+                Err(_) => return Ok(RelayLinkError::TimedOut.into()),
             },
             end = wait_for_end(self.link, self.commands) => return end,
         };
         let tls_group = crate::tls::group(socket.get_ref());
-        self.inbox.put(In::LinkUp { link: self.link, tls_group }).await?;
+        self.inbox.put(DaemonInput::LinkUp { link: self.link, tls_group }).await?;
         self.converse(socket).await
     }
 
@@ -122,24 +124,24 @@ impl Call<'_> {
             loop {
                 backlog.room().await;
                 let message = match timeout(SILENCE, stream.next()).await {
-                    Err(_) => return Ok(End::from(LinkFault::Silent)),
-                    Ok(None) => return Ok(LinkFault::Closed.into()),
+                    Err(_) => return Ok(End::from(RelayLinkError::Silent)),
+                    Ok(None) => return Ok(RelayLinkError::Closed.into()),
                     Ok(Some(Err(error))) => return Ok(fault_of(&error).into()),
                     Ok(Some(Ok(message))) => message,
                 };
                 match message {
                     Message::Text(text) => {
                         let text = text.as_str().to_owned();
-                        inbox.put(In::LinkFrame { link, text }).await?;
+                        inbox.put(DaemonInput::LinkFrame { link, text }).await?;
                     }
                     // The library answers pings. Here they only reset the idle timeout.
                     Message::Ping(_) | Message::Pong(_) => {}
                     Message::Close(frame) => {
                         let close = frame.map(|frame| u16::from(frame.code));
-                        return Ok(End::Down { close, why: LinkFault::Closed });
+                        return Ok(End::Down { close, why: RelayLinkError::Closed });
                     }
                     Message::Binary(_) | Message::Frame(_) => {
-                        return Ok(LinkFault::Protocol.into());
+                        return Ok(RelayLinkError::Protocol.into());
                     }
                 }
             }
@@ -177,14 +179,14 @@ impl Call<'_> {
                     _ = ping.tick() => (Message::Ping(Bytes::new()), None),
                 };
                 match timeout(SILENCE, sink.send(message)).await {
-                    Err(_) => return LinkFault::Silent,
+                    Err(_) => return RelayLinkError::Silent,
                     Ok(Err(error)) => return fault_of(&error),
                     Ok(Ok(())) => bytes.into_iter().for_each(|bytes| backlog.left(bytes)),
                 }
             }
             // Send a close frame, so that the relay knows that we left on purpose.
             let _ = sink.close().await;
-            LinkFault::Closed
+            RelayLinkError::Closed
         });
 
         let heard: Result<Heard, Gone> = tokio::select! {
@@ -196,7 +198,7 @@ impl Call<'_> {
             Heard::Dial(dial) => Ok(End::Replaced(dial)),
             Heard::Close => {
                 let _ = timeout(CLOSE_TIMEOUT, write).await;
-                Ok(LinkFault::Closed.into())
+                Ok(RelayLinkError::Closed.into())
             }
         }
     }
@@ -241,24 +243,26 @@ async fn wait_for_end(
 ) -> Result<End, Gone> {
     loop {
         match commands.recv().await.ok_or(Gone)? {
-            LinkCommand::Close { link: of } if of == link => return Ok(LinkFault::Closed.into()),
+            LinkCommand::Close { link: of } if of == link => {
+                return Ok(RelayLinkError::Closed.into());
+            }
             dial @ LinkCommand::Dial { .. } => return Ok(End::Replaced(dial)),
             LinkCommand::Send { .. } | LinkCommand::Close { .. } => {}
         }
     }
 }
 
-/// Maps a library error to a `LinkFault`, because the library's messages may quote the peer.
-fn fault_of(error: &Error) -> LinkFault {
+/// Maps a library error to a `RelayLinkError`, because the library's messages may quote the peer.
+fn fault_of(error: &Error) -> RelayLinkError {
     match error {
         // The last case is a killed relay, which sends no close frame.
         Error::ConnectionClosed
         | Error::AlreadyClosed
-        | Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => LinkFault::Closed,
-        Error::Capacity(_) => LinkFault::FrameTooLarge,
-        Error::Tls(_) => LinkFault::Tls,
-        Error::Io(_) => LinkFault::Io,
-        _ => LinkFault::Protocol,
+        | Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => RelayLinkError::Closed,
+        Error::Capacity(_) => RelayLinkError::FrameTooLarge,
+        Error::Tls(_) => RelayLinkError::Tls,
+        Error::Io(_) => RelayLinkError::Io,
+        _ => RelayLinkError::Protocol,
     }
 }
 

@@ -4,13 +4,13 @@
 
 use std::io;
 
-use messaging_daemon_engine::events::{Level, LogEvent};
+use messaging_daemon_engine::events::{DaemonLogLevel, LogEvent};
 use messaging_runtime::log::{self as lines, Logger};
 
 use crate::home::Home;
 
 /// Opens the log of a home at `level`.
-pub(crate) fn open(home: &Home, level: Level) -> io::Result<Logger> {
+pub(crate) fn open(home: &Home, level: DaemonLogLevel) -> io::Result<Logger> {
     Logger::file(line_level(level), &home.logs().join("messagingd.log"))
 }
 
@@ -24,11 +24,11 @@ pub(crate) fn is_stopping(event: &LogEvent) -> bool {
     matches!(event, LogEvent::DaemonStopping { .. })
 }
 
-fn line_level(level: Level) -> lines::Level {
+fn line_level(level: DaemonLogLevel) -> lines::Level {
     match level {
-        Level::Error => lines::Level::Error,
-        Level::Warn => lines::Level::Warn,
-        Level::Info => lines::Level::Info,
-        Level::Debug => lines::Level::Debug,
+        DaemonLogLevel::Error => lines::Level::Error,
+        DaemonLogLevel::Warn => lines::Level::Warn,
+        DaemonLogLevel::Info => lines::Level::Info,
+        DaemonLogLevel::Debug => lines::Level::Debug,
     }
 }

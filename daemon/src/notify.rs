@@ -12,10 +12,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use messaging_core::peer_text::PeerText;
-use messaging_daemon_engine::Notification;
-use messaging_daemon_engine::config::Notify;
+use messaging_daemon_engine::UserNotification;
+use messaging_daemon_engine::config::NotifyConfig;
 use messaging_daemon_engine::events::LogEvent;
-use messaging_daemon_engine::wake::{WakeCommand, WakeEnd};
+use messaging_daemon_engine::wake::{WakeAttemptOutcome, WakeCommand};
 use messaging_runtime::log::Logger;
 use serde_json::json;
 use tokio::sync::{mpsc, watch};
@@ -35,7 +35,7 @@ struct Slot {
 impl Notifier {
     /// Starts a task for each destination. Must be called in a tokio runtime.
     pub(crate) fn start(
-        settings: Notify,
+        settings: NotifyConfig,
         page: watch::Sender<String>,
         places: &Arc<Places>,
         log: &Logger,
@@ -54,7 +54,7 @@ impl Notifier {
     }
 
     /// Queues a notification for every destination, without waiting.
-    pub(crate) fn send(&self, notification: &Notification) {
+    pub(crate) fn send(&self, notification: &UserNotification) {
         for slot in &self.0 {
             let mut burst = slot.waiting.lock().unwrap_or_else(PoisonError::into_inner);
             *burst = Some(Burst::merge(burst.take(), notification));
@@ -86,12 +86,12 @@ fn serve<F: Future<Output = ()> + Send>(deliver: impl Fn(Burst) -> F + Send + 's
 #[derive(Debug)]
 struct Burst {
     /// The most urgent one; among equals, the latest.
-    lead: Notification,
+    lead: UserNotification,
     count: u64,
 }
 
 impl Burst {
-    fn merge(earlier: Option<Self>, new: &Notification) -> Self {
+    fn merge(earlier: Option<Self>, new: &UserNotification) -> Self {
         match earlier {
             Some(Self { lead, count }) if lead.kind > new.kind => Self { lead, count: count + 1 },
             _ => Self { lead: new.clone(), count: earlier.map_or(0, |burst| burst.count) + 1 },
@@ -107,7 +107,7 @@ impl Burst {
 
     /// Formats the burst as one line of JSON.
     fn line(&self) -> String {
-        let Notification { kind, id, from, at, .. } = &self.lead;
+        let UserNotification { kind, id, from, at, .. } = &self.lead;
         let line = json!({"kind": kind, "id": id, "from": from, "title": self.title(),
             "text": self.text(), "count": self.count, "at": at});
         line.to_string()
@@ -141,7 +141,7 @@ impl Destination {
             Some(argv) => {
                 command::call(&WakeCommand { argv, folder: None }, line, limits, places).await
             }
-            None => Err(WakeEnd::NotStarted),
+            None => Err(WakeAttemptOutcome::NotStarted),
         };
         if let Err(end) = ended {
             log::write(log, &LogEvent::NotifyFailed { through, outcome: end.as_str() });
@@ -160,10 +160,10 @@ mod tests {
 
     use super::*;
 
-    fn notification(kind: Kind, title: &str) -> Notification {
+    fn notification(kind: Kind, title: &str) -> UserNotification {
         let id = String::new();
         let title = title.to_owned();
-        Notification { kind, id, from: None, title, text: None, at: Ms(1) }
+        UserNotification { kind, id, from: None, title, text: None, at: Ms(1) }
     }
 
     #[tokio::test(start_paused = true)]

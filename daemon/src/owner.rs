@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use messaging_core::json;
-use messaging_daemon_engine::identity::OwnKeys;
-use messaging_daemon_engine::{ConnId, DaemonEngine, In, Out, Service};
+use messaging_daemon_engine::identity::PrivateKeyScanner;
+use messaging_daemon_engine::{ConnId, DaemonEffect, DaemonEngine, DaemonInput, SupervisedService};
 use messaging_ipc::shapes::{DaemonHealth, RelayState};
 use messaging_runtime::clock::SystemClock;
 use messaging_runtime::log::Logger;
@@ -43,9 +43,9 @@ pub(crate) struct Gone;
 /// An item in the owner's inbox.
 pub(crate) enum Arrival {
     /// An input for the engine, with the inbox memory that it holds until its turn ends.
-    Input { input: In, room: Option<OwnedSemaphorePermit> },
+    Input { input: DaemonInput, room: Option<OwnedSemaphorePermit> },
     /// A new connection, with its output queue.
-    Opened { input: In, conn: ConnId, lines: LineQueue },
+    Opened { input: DaemonInput, conn: ConnId, lines: LineQueue },
 }
 
 /// The sending end of the owner's inbox, which is limited in both items and memory.
@@ -69,7 +69,7 @@ impl Inbox {
     }
 
     /// Waits for space, then queues one input.
-    pub(crate) async fn put(&self, input: In) -> Result<(), Gone> {
+    pub(crate) async fn put(&self, input: DaemonInput) -> Result<(), Gone> {
         let units = units_of(&input);
         let room = match units {
             0 => None,
@@ -79,7 +79,12 @@ impl Inbox {
     }
 
     /// Waits for space, then queues a new connection.
-    pub(crate) async fn open(&self, input: In, conn: ConnId, lines: LineQueue) -> Result<(), Gone> {
+    pub(crate) async fn open(
+        &self,
+        input: DaemonInput,
+        conn: ConnId,
+        lines: LineQueue,
+    ) -> Result<(), Gone> {
         self.door.send(Arrival::Opened { input, conn, lines }).await.map_err(|_| Gone)
     }
 }
@@ -100,11 +105,13 @@ impl WeakInbox {
 
 /// Returns the memory units that an input uses. An input larger than the whole budget uses all of
 /// it.
-fn units_of(input: &In) -> u32 {
+fn units_of(input: &DaemonInput) -> u32 {
     let bytes = match input {
-        In::LinkFrame { text, .. } => text.len(),
-        In::IpcRequest { request, .. } => request.params.as_ref().map_or(0, json::weight),
-        In::Answered { answer, .. } => answer.as_ref().map_or(0, |answer| answer.body.len()),
+        DaemonInput::LinkFrame { text, .. } => text.len(),
+        DaemonInput::IpcRequest { request, .. } => request.params.as_ref().map_or(0, json::weight),
+        DaemonInput::Answered { answer, .. } => {
+            answer.as_ref().map_or(0, |answer| answer.body.len())
+        }
         _ => 0,
     };
     u32::try_from(bytes.div_ceil(UNIT)).unwrap_or(UNITS).min(UNITS)
@@ -114,7 +121,7 @@ fn units_of(input: &In) -> u32 {
 pub(crate) struct Owner {
     pub(crate) engine: Loop<DaemonEngine>,
     /// The engine's outputs from startup.
-    pub(crate) first: Option<Released<Out>>,
+    pub(crate) first: Option<Released<DaemonEffect>>,
     pub(crate) arrivals: mpsc::Receiver<Arrival>,
     pub(crate) link: mpsc::UnboundedSender<LinkCommand>,
     pub(crate) stopping: watch::Sender<bool>,
@@ -122,7 +129,7 @@ pub(crate) struct Owner {
     pub(crate) home: Home,
     pub(crate) identity_store: keys::IdentityStore,
     /// Tells file transfers which keys they must not send.
-    pub(crate) own_keys: watch::Sender<OwnKeys>,
+    pub(crate) own_keys: watch::Sender<PrivateKeyScanner>,
     pub(crate) log: Logger,
     pub(crate) waker: Waker,
     pub(crate) notifier: Notifier,
@@ -159,11 +166,11 @@ impl Owner {
         }
 
         loop {
-            let mut inputs: Vec<In> = own.drain(..).collect();
+            let mut inputs: Vec<DaemonInput> = own.drain(..).collect();
             if inputs.is_empty() {
                 match self.wait(&mut arrived).await {
                     Waited::Arrived => {}
-                    Waited::Deadline => inputs.push(In::Tick),
+                    Waited::Deadline => inputs.push(DaemonInput::Tick),
                     Waited::Gone => {
                         self.snapshots.end();
                         break;
@@ -174,7 +181,7 @@ impl Owner {
                 match arrival {
                     Arrival::Input { input, room } => {
                         rooms.extend(room);
-                        if let In::IpcClosed { conn } = &input {
+                        if let DaemonInput::IpcClosed { conn } = &input {
                             connections.remove(conn);
                         }
                         inputs.push(input);
@@ -190,7 +197,7 @@ impl Owner {
             self.publish_health();
             self.lend_file_access();
             for out in released {
-                if let Out::Exit = out {
+                if let DaemonEffect::Exit = out {
                     self.finish(connections, link).await;
                     return;
                 }
@@ -258,82 +265,82 @@ impl Owner {
 
     fn carry_out(
         &mut self,
-        out: Out,
+        out: DaemonEffect,
         connections: &mut BTreeMap<ConnId, LineQueue>,
-        own: &mut VecDeque<In>,
+        own: &mut VecDeque<DaemonInput>,
     ) {
         match out {
-            Out::IpcSend { conn, line, answers } => {
+            DaemonEffect::IpcSend { conn, line, answers } => {
                 // Disconnect a client that does not read. It resubscribes when it reconnects.
                 if connections.get(&conn).is_some_and(|lines| !lines.push(line, answers)) {
                     connections.remove(&conn);
                 }
             }
-            Out::IpcClose { conn } => {
+            DaemonEffect::IpcClose { conn } => {
                 if let Some(lines) = connections.get(&conn) {
                     lines.end();
                 }
             }
-            Out::Dial { link, url, relay_key, max_frame } => {
+            DaemonEffect::Dial { link, url, relay_key, max_frame } => {
                 let url = url.as_str().to_owned();
                 self.to_link(LinkCommand::Dial { link, url, relay_key, max_frame });
             }
-            Out::LinkSend { link, text } => self.to_link(LinkCommand::Send { link, text }),
-            Out::LinkClose { link } => self.to_link(LinkCommand::Close { link }),
-            Out::SaveIdentity { token, identity } => {
+            DaemonEffect::LinkSend { link, text } => self.to_link(LinkCommand::Send { link, text }),
+            DaemonEffect::LinkClose { link } => self.to_link(LinkCommand::Close { link }),
+            DaemonEffect::SaveIdentity { token, identity } => {
                 let ok = self.identity_store.save(&identity).is_ok();
                 if ok {
-                    self.own_keys.send_replace(OwnKeys::of(&identity));
+                    self.own_keys.send_replace(PrivateKeyScanner::of(&identity));
                 }
-                own.push_back(In::Saved { token, ok });
+                own.push_back(DaemonInput::Saved { token, ok });
             }
-            Out::SavePairing { token, pairing } => {
+            DaemonEffect::SavePairing { token, pairing } => {
                 let ok = keys::save_pairing(&self.home, &pairing).is_ok();
-                own.push_back(In::Saved { token, ok });
+                own.push_back(DaemonInput::Saved { token, ok });
             }
-            Out::ErasePairing { token } => {
+            DaemonEffect::ErasePairing { token } => {
                 let ok = keys::erase_pairing(&self.home).is_ok();
-                own.push_back(In::Saved { token, ok });
+                own.push_back(DaemonInput::Saved { token, ok });
             }
-            Out::SaveConfig { token, relay, relay_key, person, label } => {
+            DaemonEffect::SaveConfig { token, relay, relay_key, person, label } => {
                 let ok =
                     config::save_membership(&self.home, &relay, relay_key, &person, &label).is_ok();
-                own.push_back(In::Saved { token, ok });
+                own.push_back(DaemonInput::Saved { token, ok });
             }
-            Out::SaveNames { token, person, label } => {
+            DaemonEffect::SaveNames { token, person, label } => {
                 let ok = config::save_names(&self.home, &person, &label).is_ok();
-                own.push_back(In::Saved { token, ok });
+                own.push_back(DaemonInput::Saved { token, ok });
             }
-            Out::SaveTeam { team } => drop(config::save_team(&self.home, &team)),
-            Out::SaveRealm { token, realm } => {
+            DaemonEffect::SaveTeam { team } => drop(config::save_team(&self.home, &team)),
+            DaemonEffect::SaveRealm { token, realm } => {
                 let ok = config::save_realm(&self.home, &realm).is_ok();
-                own.push_back(In::Saved { token, ok });
+                own.push_back(DaemonInput::Saved { token, ok });
             }
-            Out::Wake { call, host, ids } => self.waker.begin(call, host, ids),
-            Out::ReloadTau => self.tau_reloads.send_replace(()),
-            Out::ReloadRelay => self.relay_reloads.send_replace(()),
-            Out::Reload(Service::Offers) => self.offer_reloads.send_replace(()),
-            Out::Reload(Service::Page) => self.page_reloads.send_replace(()),
-            Out::StayAwake(on) => self.inhibitor = on.then(Inhibitor::start).flatten(),
-            Out::Notify(notification) => self.notifier.send(&notification),
-            Out::Judge { call, argv, timeout_seconds, question } => {
+            DaemonEffect::Wake { call, host, ids } => self.waker.begin(call, host, ids),
+            DaemonEffect::ReloadTau => self.tau_reloads.send_replace(()),
+            DaemonEffect::ReloadRelay => self.relay_reloads.send_replace(()),
+            DaemonEffect::Reload(SupervisedService::Offers) => self.offer_reloads.send_replace(()),
+            DaemonEffect::Reload(SupervisedService::Page) => self.page_reloads.send_replace(()),
+            DaemonEffect::StayAwake(on) => self.inhibitor = on.then(Inhibitor::start).flatten(),
+            DaemonEffect::Notify(notification) => self.notifier.send(&notification),
+            DaemonEffect::Judge { call, argv, timeout_seconds, question } => {
                 self.waker.judge(call, argv, timeout_seconds, question);
             }
-            Out::CheckKeeper { task, keeper, command } => {
+            DaemonEffect::CheckKeeper { task, keeper, command } => {
                 if keepers::is_lost(keeper, command) {
-                    own.push_back(In::KeeperLost { task });
+                    own.push_back(DaemonInput::KeeperLost { task });
                 }
             }
-            Out::Web { id, ask } => self.web.begin(id, ask),
-            Out::TakeSnapshot { token, at } => self.snapshots.take(token, at),
-            Out::DropSnapshot { token } => self.snapshots.discard(token),
-            Out::Log(event) => {
+            DaemonEffect::Web { id, ask } => self.web.begin(id, ask),
+            DaemonEffect::TakeSnapshot { token, at } => self.snapshots.take(token, at),
+            DaemonEffect::DropSnapshot { token } => self.snapshots.discard(token),
+            DaemonEffect::Log(event) => {
                 log::write(&self.log, &event);
                 if log::is_stopping(&event) {
                     self.stopping.send_replace(true);
                 }
             }
-            Out::Exit => {}
+            DaemonEffect::Exit => {}
         }
     }
 
@@ -397,8 +404,8 @@ mod tests {
 
     use super::*;
 
-    fn frame(bytes: usize) -> In {
-        In::LinkFrame { link: LinkId(1), text: "x".repeat(bytes) }
+    fn frame(bytes: usize) -> DaemonInput {
+        DaemonInput::LinkFrame { link: LinkId(1), text: "x".repeat(bytes) }
     }
 
     #[tokio::test]
@@ -410,7 +417,7 @@ mod tests {
         }
         assert!(inbox.put(frame(1)).now_or_never().is_none(), "64 MiB wait");
         // An input without a payload needs no memory budget.
-        assert!(inbox.put(In::Stop).now_or_never().is_some());
+        assert!(inbox.put(DaemonInput::Stop).now_or_never().is_some());
         drop(arrivals.recv().await);
         assert!(inbox.put(frame(4 * mib)).now_or_never().is_some());
         assert!(inbox.put(frame(1)).now_or_never().is_none());
@@ -428,8 +435,8 @@ mod tests {
     #[test]
     fn an_answer_of_the_account_service_is_weighed_by_its_body() {
         let answer = WebAnswer { status: 200, retry_after_ms: None, body: vec![0; 262_144] };
-        assert_eq!(units_of(&In::Answered { id: WebId(1), answer: Some(answer) }), 256);
-        assert_eq!(units_of(&In::Answered { id: WebId(1), answer: None }), 0);
+        assert_eq!(units_of(&DaemonInput::Answered { id: WebId(1), answer: Some(answer) }), 256);
+        assert_eq!(units_of(&DaemonInput::Answered { id: WebId(1), answer: None }), 0);
     }
 
     #[test]
@@ -439,7 +446,7 @@ mod tests {
             "0,".repeat(99_999)
         );
         let request = messaging_ipc::request::Request::parse(line.as_bytes()).unwrap();
-        let input = In::IpcRequest { conn: ConnId(1), request };
+        let input = DaemonInput::IpcRequest { conn: ConnId(1), request };
         assert!(units_of(&input) as usize * UNIT > 10 * line.len());
     }
 }

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 
 use messaging_core::time::Ms;
-use messaging_daemon_engine::{Copied, In, LAYOUT, SNAPSHOT_EDITS, SaveToken};
+use messaging_daemon_engine::{CompletedSnapshot, DaemonInput, LAYOUT, SNAPSHOT_EDITS, SaveToken};
 use messaging_ipc::results::daemon::SnapshotFile;
 use messaging_runtime::access;
 use messaging_runtime::files as disk;
@@ -60,9 +60,9 @@ impl Snapshots {
                     // If this fails too, the next start deletes the leftovers.
                     let _ = clear(&home);
                 }
-                In::Snapshotted { token, copied }
+                DaemonInput::Snapshotted { token, copied }
             },
-            move || In::Snapshotted { token, copied: None },
+            move || DaemonInput::Snapshotted { token, copied: None },
         );
     }
 
@@ -71,8 +71,8 @@ impl Snapshots {
         self.give_up();
         let home = self.home.clone();
         self.act(
-            move |_| In::Saved { token, ok: clear(&home).is_ok() },
-            move || In::Saved { token, ok: false },
+            move |_| DaemonInput::Saved { token, ok: clear(&home).is_ok() },
+            move || DaemonInput::Saved { token, ok: false },
         );
     }
 
@@ -94,8 +94,8 @@ impl Snapshots {
 
     fn act(
         &mut self,
-        work: impl FnOnce(&Arc<AtomicBool>) -> In + Send + 'static,
-        failed: impl FnOnce() -> In,
+        work: impl FnOnce(&Arc<AtomicBool>) -> DaemonInput + Send + 'static,
+        failed: impl FnOnce() -> DaemonInput,
     ) {
         let before = self.last.take();
         let gives_up = Arc::new(AtomicBool::new(false));
@@ -126,7 +126,7 @@ impl Snapshots {
     }
 }
 
-fn tell(runtime: &Handle, door: &WeakInbox, outcome: In) {
+fn tell(runtime: &Handle, door: &WeakInbox, outcome: DaemonInput) {
     if let Some(door) = door.upgrade() {
         // Ignore the error if the owner has already ended.
         let _ = runtime.block_on(door.put(outcome));
@@ -145,7 +145,7 @@ fn copy(
     at: Ms,
     readers: Option<u32>,
     gives_up: &Arc<AtomicBool>,
-) -> io::Result<Copied> {
+) -> io::Result<CompletedSnapshot> {
     clear(home)?;
     let (staged, folder) = places(home);
     disk::create_private_folder(&staged)?;
@@ -175,7 +175,7 @@ fn copy(
     }
     disk::rename(&staged, &folder)?;
     disk::sync(&home.run())?;
-    Ok(Copied { folder: folder.to_string_lossy().into_owned(), files })
+    Ok(CompletedSnapshot { folder: folder.to_string_lossy().into_owned(), files })
 }
 
 fn listed(name: &str, path: &Path, gives_up: &AtomicBool) -> io::Result<SnapshotFile> {

@@ -2,16 +2,16 @@
 //!
 //! Spec: §7 "TLS"; decision 0024
 
-use messaging_daemon_engine::LinkFault;
+use messaging_daemon_engine::RelayLinkError;
 use messaging_egress::{CertificateFault, NoTrust, Trust};
 use tokio_tungstenite::{Connector, MaybeTlsStream};
 
 /// Returns the connector for `wss://`.
-pub(crate) async fn connector(trust: &Trust) -> Result<Connector, LinkFault> {
+pub(crate) async fn connector(trust: &Trust) -> Result<Connector, RelayLinkError> {
     match trust.config().await {
         Ok(config) => Ok(Connector::Rustls(config)),
-        Err(NoTrust::NoRoots) => Err(LinkFault::NoRoots),
-        Err(NoTrust::Tls) => Err(LinkFault::Tls),
+        Err(NoTrust::NoRoots) => Err(RelayLinkError::NoRoots),
+        Err(NoTrust::Tls) => Err(RelayLinkError::Tls),
     }
 }
 
@@ -27,15 +27,15 @@ pub(crate) fn group<S>(stream: &MaybeTlsStream<S>) -> Option<&'static str> {
     connection.negotiated_key_exchange_group()?.name().as_str()
 }
 
-/// Maps a failed TLS handshake to a `LinkFault`, naming the certificate problem if there is one.
-pub(crate) fn fault_of(error: &std::io::Error) -> LinkFault {
+/// Maps a failed TLS handshake to a `RelayLinkError`, naming the certificate problem if there is one.
+pub(crate) fn fault_of(error: &std::io::Error) -> RelayLinkError {
     match CertificateFault::of(error) {
-        None => LinkFault::Tls,
-        Some(CertificateFault::CaAsServer) => LinkFault::CaAsServer,
-        Some(CertificateFault::UnknownIssuer) => LinkFault::UnknownIssuer,
-        Some(CertificateFault::WrongName) => LinkFault::OtherName,
-        Some(CertificateFault::Expired) => LinkFault::Expired,
-        Some(CertificateFault::NotYetValid) => LinkFault::NotAtThisTime,
-        Some(CertificateFault::Invalid) => LinkFault::BadCertificate,
+        None => RelayLinkError::Tls,
+        Some(CertificateFault::CaAsServer) => RelayLinkError::CaAsServer,
+        Some(CertificateFault::UnknownIssuer) => RelayLinkError::UnknownIssuer,
+        Some(CertificateFault::WrongName) => RelayLinkError::OtherName,
+        Some(CertificateFault::Expired) => RelayLinkError::Expired,
+        Some(CertificateFault::NotYetValid) => RelayLinkError::NotAtThisTime,
+        Some(CertificateFault::Invalid) => RelayLinkError::BadCertificate,
     }
 }

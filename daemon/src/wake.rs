@@ -18,7 +18,7 @@ use std::time::Duration;
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
 use messaging_daemon_engine::wake::{WakeHost, WakeId};
-use messaging_daemon_engine::{In, JudgeId};
+use messaging_daemon_engine::{DaemonInput, JudgeId};
 use tokio::runtime::Handle;
 
 use crate::environment::Environment;
@@ -53,7 +53,7 @@ impl Waker {
         &self.places
     }
 
-    /// Starts an attempt. Its outcome arrives as [`In::Woken`].
+    /// Starts an attempt. Its outcome arrives as [`DaemonInput::Woken`].
     pub(crate) fn begin(&self, call: WakeId, host: WakeHost, ids: Vec<Ulid>) {
         let inbox = self.inbox.clone();
         let places = Arc::clone(&self.places);
@@ -68,18 +68,18 @@ impl Waker {
                 }
             };
             // Ignore the error if the daemon has stopped.
-            let _ = inbox.put(In::Woken { call, end }).await;
+            let _ = inbox.put(DaemonInput::Woken { call, end }).await;
         });
     }
 
-    /// Starts the judge's command. Its outcome arrives as [`In::Judged`].
+    /// Starts the judge's command. Its outcome arrives as [`DaemonInput::Judged`].
     pub(crate) fn judge(&self, call: JudgeId, argv: Vec<String>, seconds: u16, question: PeerText) {
         let inbox = self.inbox.clone();
         let places = Arc::clone(&self.places);
         self.runtime.spawn(async move {
             let output = judge::ask(argv, seconds, question, &places).await;
             // If the daemon has stopped, the next one runs the judge again.
-            let _ = inbox.put(In::Judged { call, output }).await;
+            let _ = inbox.put(DaemonInput::Judged { call, output }).await;
         });
     }
 }

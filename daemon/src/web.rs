@@ -6,7 +6,7 @@
 //! Requests use the same proxies and certificates as the relay link. Requests and responses are
 //! never logged, because both may contain credentials.
 
-use messaging_daemon_engine::In;
+use messaging_daemon_engine::DaemonInput;
 use messaging_directory_client::{WebAnswer, WebAsk, WebId};
 use messaging_egress::{Request, Unanswered, WAIT};
 use tokio::runtime::Handle;
@@ -26,14 +26,14 @@ impl Web {
         Self { runtime, inbox, ways }
     }
 
-    /// Starts a request. Its result arrives as [`In::Answered`].
+    /// Starts a request. Its result arrives as [`DaemonInput::Answered`].
     pub(crate) fn begin(&self, id: WebId, ask: WebAsk) {
         let inbox = self.inbox.clone();
         let ways = self.ways.clone();
         self.runtime.spawn(async move {
             let answer = answer(&ask, &ways).await;
             // Ignore the error if the daemon has stopped.
-            let _ = inbox.put(In::Answered { id, answer }).await;
+            let _ = inbox.put(DaemonInput::Answered { id, answer }).await;
         });
     }
 }

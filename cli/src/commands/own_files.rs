@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use messaging_core::file::FileId;
 use messaging_core::ids::Ulid;
-use messaging_daemon_engine::config::Config;
+use messaging_daemon_engine::config::DaemonConfig;
 use messaging_harness::folder;
 use messaging_ipc::scalars::SessionKey;
 use serde::de::IgnoredAny;
@@ -243,7 +243,7 @@ fn has_only_settings(path: &Path) -> bool {
         }
         let home = path.parent()?;
         let stored = ConfigFile::read(home).ok()?.get(&[]).ok()??;
-        Config::read(&stored).ok()
+        DaemonConfig::read(&stored).ok()
     };
     read().is_some_and(|(_, unknown)| unknown.is_empty())
 }

@@ -10,7 +10,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::one_line;
 use messaging_core::{input, url};
-use messaging_daemon_engine::config::Config;
+use messaging_daemon_engine::config::DaemonConfig;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::web::OneBrowser;
@@ -343,7 +343,7 @@ async fn serve(context: &CliContext, home: PathBuf) -> Result<CliOutput, CliErro
         ));
     }
     let stored = super::config::ConfigFile::read(&home)?.get(&[])?.unwrap_or_default();
-    let push_local = Config::read(&stored).is_ok_and(|(config, _)| config.push_local);
+    let push_local = DaemonConfig::read(&stored).is_ok_and(|(config, _)| config.push_local);
     let mailbox = CliMailbox::of(context, None)?;
     let mailbox = CliMailbox::registration(mailbox.key()?, mailbox.name)?;
     messaging_web::serve(Options { home, place: context.place()?, mailbox, push_local }).await?;

@@ -14,9 +14,11 @@ use messaging_core::roster::{Member, Role, Roster, sign_genesis};
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_core::{jcs, random};
-use messaging_daemon_engine::config::Config;
+use messaging_daemon_engine::config::DaemonConfig;
 use messaging_daemon_engine::identity::IdentityFile;
-use messaging_daemon_engine::{Boot, ConnId, DaemonEngine, In, LAYOUT, Out, Tier};
+use messaging_daemon_engine::{
+    ConnId, DaemonEffect, DaemonEngine, DaemonInput, EngineStartParams, LAYOUT, SocketTier,
+};
 use messaging_ipc::request::{Request, RequestId};
 use messaging_store::{Loop, Store};
 use rusqlite::{Connection, params};
@@ -78,11 +80,13 @@ fn cost(daemon: &mut Loop<DaemonEngine>, method: &str, params: &Value) -> f64 {
                 grant: None,
             };
             let before = cpu();
-            let out: Vec<Out> =
-                daemon.turn(START, [In::IpcRequest { conn: CONN, request }]).into_iter().collect();
+            let out: Vec<DaemonEffect> = daemon
+                .turn(START, [DaemonInput::IpcRequest { conn: CONN, request }])
+                .into_iter()
+                .collect();
             let ms = cpu() - before;
-            let answered = |out: &Out| match out {
-                Out::IpcSend { line, answers: true, .. } => {
+            let answered = |out: &DaemonEffect| match out {
+                DaemonEffect::IpcSend { line, answers: true, .. } => {
                     !String::from_utf8_lossy(line).contains("\"error\"")
                 }
                 _ => false,
@@ -138,8 +142,8 @@ fn daemon(path: &Path, lines: u64) -> Loop<DaemonEngine> {
     fill.execute("INSERT INTO lines_found (lines_found) VALUES ('rebuild')", ()).unwrap();
     fill.commit().unwrap();
     drop(conn);
-    let boot = Boot {
-        config: Config::default(),
+    let boot = EngineStartParams {
+        config: DaemonConfig::default(),
         unknown_keys: Vec::new(),
         identity: Some(keys),
         pairing: None,
@@ -152,10 +156,10 @@ fn daemon(path: &Path, lines: u64) -> Loop<DaemonEngine> {
     let (mut daemon, _) = DaemonEngine::start(store, boot, START, SeededRandom::new(1)).unwrap();
     let _ = daemon.turn(
         START,
-        [In::IpcOpened {
+        [DaemonInput::IpcOpened {
             conn: CONN,
-            tier: Tier::Admin,
-            lineage: messaging_daemon_engine::Lineage::default(),
+            tier: SocketTier::Admin,
+            lineage: messaging_daemon_engine::ClientProcessAncestry::default(),
         }],
     );
     daemon

@@ -23,14 +23,14 @@ use messaging_directory_client::Pins;
 use messaging_ipc::hello::Deployment;
 use serde_json::{Map, Value, json};
 
-use crate::events::{ConfigKey, Level};
+use crate::events::{ConfigKey, DaemonLogLevel};
 use crate::identity::KeychainChoice;
-use reader::Reader;
+use reader::ConfigReader;
 
-pub use file::{FileError, parse};
-pub use judge::Judge;
-pub use notify::Notify;
-pub use settings::{SETTINGS, Setting, Values};
+pub use file::{ConfigFileError, parse};
+pub use judge::JudgeConfig;
+pub use notify::NotifyConfig;
+pub use settings::{AllowedSettingValues, SETTINGS, SettingSpec};
 pub use wake_commands::WakeCommand;
 
 /// The maximum size of `config.json`, in bytes.
@@ -47,7 +47,7 @@ pub fn broken_at(text: &[u8]) -> Option<(usize, usize)> {
 
 /// All settings, with the defaults of §8.5 for absent keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Config {
+pub struct DaemonConfig {
     /// The team's relay; written on joining.
     pub relay: Option<RelayUrl>,
     /// `relayKey`: the only key to accept from that relay.
@@ -64,9 +64,9 @@ pub struct Config {
     /// The host that runs the daemon on the person's behalf. Requires a directory realm.
     pub deployment: Option<Deployment>,
     /// The inbox quota for each sending device.
-    pub quota: Quota,
+    pub quota: InboxQuota,
     /// The session details that presence shares with others.
-    pub share: Share,
+    pub share: PresenceSharing,
     /// Whether an idle client may be woken through the OpenCode service that hosts it.
     pub wake_bridge: bool,
     /// The commands that the person configured to wake clients, by session name.
@@ -81,7 +81,7 @@ pub struct Config {
     /// `approvals.waitSeconds`: how long an agent without a terminal waits for an answer to a permission prompt.
     pub approval_wait_seconds: u64,
     /// `collisions`: what happens before an agent changes another agent's uncommitted work.
-    pub collisions: Collisions,
+    pub collisions: CollisionPolicy,
     /// Whether hooks enforce guarded turns.
     pub enforces_guard: bool,
     /// `files.maxBytes`: the maximum size of a file to send.
@@ -90,9 +90,9 @@ pub struct Config {
     pub local_file_bytes: u64,
     /// The settings of the judge, which reviews mail to and from other persons. `None` turns it
     /// off.
-    pub judge: Option<Judge>,
+    pub judge: Option<JudgeConfig>,
     /// How the person is notified.
-    pub notify: Notify,
+    pub notify: NotifyConfig,
     /// Whether the phone page sends pushes to loopback addresses.
     pub push_local: bool,
     /// `scp.serve`: the protocol of the SCP server that the daemon runs.
@@ -100,7 +100,7 @@ pub struct Config {
     /// The limits on mail between this daemon's own sessions.
     pub local: LocalLimits,
     /// The retention periods for finished records.
-    pub retention: Retention,
+    pub retention: RetentionConfig,
     /// Days between encryption-key rotations; `None` turns them off.
     pub rotate_enc_days: Option<u16>,
     /// The keychain for a new identity's private keys; `None` keeps them in `identity.json`.
@@ -108,12 +108,12 @@ pub struct Config {
     /// The group whose members may open the agent socket.
     pub agent_group: Option<u32>,
     /// The log level.
-    pub log_level: Level,
+    pub log_level: DaemonLogLevel,
 }
 
 /// What happens before an agent changes another agent's uncommitted work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Collisions {
+pub enum CollisionPolicy {
     /// The call is refused once.
     Stop,
     /// The call runs, and both agents are notified.
@@ -124,14 +124,14 @@ pub enum Collisions {
 
 /// The limits on inbox items and bytes stored from one sending device. `None` means no limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Quota {
+pub struct InboxQuota {
     /// The maximum number of items.
     pub items: Option<u64>,
     /// The maximum bytes of decrypted payload.
     pub bytes: Option<u64>,
 }
 
-impl Quota {
+impl InboxQuota {
     /// Whether one more message of `size` bytes would exceed the quota, given the count and total
     /// size of the stored messages.
     pub(crate) fn is_exceeded(self, (items, bytes): (u64, u64), size: u64) -> bool {
@@ -151,13 +151,13 @@ pub struct LocalLimits {
 
 impl Default for LocalLimits {
     fn default() -> Self {
-        Config::default().local
+        DaemonConfig::default().local
     }
 }
 
 /// The session details that presence includes. All are off by default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Share {
+pub struct PresenceSharing {
     /// The repository's name.
     pub repo: bool,
     /// The branch's name.
@@ -168,7 +168,7 @@ pub struct Share {
 
 /// Days before the sweep deletes finished rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Retention {
+pub struct RetentionConfig {
     /// Days for read inbox items and acknowledged notifications.
     pub read_days: u16,
     /// Days for unread items whose session has ended.
@@ -183,19 +183,19 @@ pub struct Retention {
     pub transcript_days: u16,
 }
 
-impl Default for Config {
+impl Default for DaemonConfig {
     fn default() -> Self {
-        Reader::new(&json!({})).config()
+        ConfigReader::new(&json!({})).config()
     }
 }
 
-impl Config {
+impl DaemonConfig {
     /// Reads the settings from a parsed `config.json`, and also returns the unknown keys.
     ///
     /// Errors: `invalid_request`, naming the key.
-    pub fn read(value: &Value) -> Result<(Config, Vec<ConfigKey>), Failure> {
+    pub fn read(value: &Value) -> Result<(DaemonConfig, Vec<ConfigKey>), Failure> {
         let members = value.as_object().ok_or(Failure::invalid("not an object"))?;
-        let reader = Reader::new(value);
+        let reader = ConfigReader::new(value);
         let config = reader.config();
         reader.finish().map(|()| (config, keys::unknown(members)))
     }

@@ -13,95 +13,95 @@ use messaging_store::{
     Batch, Effects, Loop, Machine, Outcome, Released, Settled, Store, StoreError, Turn, View,
 };
 
-use crate::agents::news::waiters::Waiters;
-use crate::agents::presence::Presence;
-use crate::agents::wake::{self, Wakes};
-use crate::agents::workers::{self, Workers};
-use crate::clients::activity::Activities;
-use crate::clients::approvals::Approvals;
-use crate::clients::changes::{Changes, Volatile};
-use crate::clients::collisions::Warnings;
-use crate::clients::ipc::{self, Ipc};
-use crate::clients::turns::Turns;
-use crate::config::Config;
+use crate::agents::news::waiters::NewsWaiters;
+use crate::agents::presence::PresenceSchedule;
+use crate::agents::wake::{self, WakeScheduler};
+use crate::agents::workers::{self, WorkerTracker};
+use crate::clients::activity::ActivityTracker;
+use crate::clients::approvals::PermissionPrompts;
+use crate::clients::changes::{ChangeWatchers, VolatileState};
+use crate::clients::collisions::CollisionWarnings;
+use crate::clients::ipc::{self, IpcConnections};
+use crate::clients::turns::RecentAgentTurns;
+use crate::config::DaemonConfig;
 use crate::events::LogEvent;
 use crate::handlers;
-use crate::identity::OwnKeys;
-use crate::inbound::Inbound;
-use crate::judging::{self, Judging};
-use crate::membership::appends::Appends;
-use crate::membership::flows::{self, Flows};
-use crate::membership::key_directory::{self, KeyDirectory};
-use crate::membership::rotation::{self, Rotation};
-use crate::people::approvers::Approvers;
-use crate::people::browsers::Page;
-use crate::people::chats::Pace;
-use crate::people::consent::Consent;
-use crate::people::notices::{self, Alert};
-use crate::process::lifecycle::{self, Lifecycle};
-use crate::process::snapshot::{self, Snapshot};
+use crate::identity::PrivateKeyScanner;
+use crate::inbound::InboundState;
+use crate::judging::{self, JudgeRunState};
+use crate::membership::appends::RosterAppendQueue;
+use crate::membership::flows::{self, MembershipFlows};
+use crate::membership::key_directory::{self, DirectoryFlows};
+use crate::membership::rotation::{self, KeyRotationState};
+use crate::people::approvers::SharedPromptState;
+use crate::people::browsers::PhonePageState;
+use crate::people::chats::ChatRateLimits;
+use crate::people::consent::ConsentState;
+use crate::people::notices::{self, NewAlert};
+use crate::process::lifecycle::{self, DaemonLifecycle};
+use crate::process::snapshot::{self, HomeSnapshotState};
 use crate::process::status::{self, HealthCache};
-use crate::process::timers::{self, Timers};
-use crate::realm::Realm;
-use crate::realm::home::Home;
-use crate::realm::host::Supervisor;
+use crate::process::timers::{self, SweepTimers};
+use crate::realm::RealmState;
+use crate::realm::home::HomeIdentity;
+use crate::realm::host::SupervisingHostState;
 use crate::store::kv;
-use crate::transport::budgets::Budgets;
-use crate::transport::link::{self, Link};
-use crate::transport::outbox::Outbox;
-use crate::turn::calls::Calls;
-use crate::turn::clock::Clock;
-use crate::turn::ctx::Ctx;
-use crate::turn::input::{ConnId, In, Out, SaveTokens};
+use crate::transport::budgets::InboundRateLimits;
+use crate::transport::link::{self, RelayLink};
+use crate::transport::outbox::OutboxSendState;
+use crate::turn::calls::OpenCallRegistry;
+use crate::turn::clock::WallClockMonitor;
+use crate::turn::ctx::TurnContext;
+use crate::turn::input::{ConnId, DaemonEffect, DaemonInput, SaveTokens};
 use crate::turn::store_health::StoreHealth;
-pub use boot::{Boot, StartError};
+pub use boot::{EngineStartError, EngineStartParams};
 use parts::PARTS;
 
 /// The daemon's state machine. It owns the in-memory copy of the stored state, and performs no
 /// external I/O.
 pub struct DaemonEngine {
-    pub(crate) facts: Facts,
-    pub(crate) supervisor: Option<Supervisor>,
-    pub(crate) config: Config,
-    pub(crate) home: Home,
-    pub(crate) realm: Realm,
-    pub(crate) link: Link,
-    pub(crate) clock: Clock,
-    pub(crate) outbox: Outbox,
-    pub(crate) inbound: Inbound,
-    pub(crate) judging: Judging,
-    pub(crate) budgets: Budgets,
+    pub(crate) facts: DaemonProcessInfo,
+    pub(crate) supervisor: Option<SupervisingHostState>,
+    pub(crate) config: DaemonConfig,
+    pub(crate) home: HomeIdentity,
+    pub(crate) realm: RealmState,
+    pub(crate) link: RelayLink,
+    pub(crate) clock: WallClockMonitor,
+    pub(crate) outbox: OutboxSendState,
+    pub(crate) inbound: InboundState,
+    pub(crate) judging: JudgeRunState,
+    pub(crate) budgets: InboundRateLimits,
     pub(crate) loop_guard: LoopGuard,
-    pub(crate) pace: Pace,
-    pub(crate) presence: Presence,
-    pub(crate) consent: Consent,
-    pub(crate) appends: Appends,
-    pub(crate) ipc: Ipc,
-    pub(crate) changes: Changes,
-    pub(crate) turns: Turns,
-    pub(crate) calls: Calls,
+    pub(crate) pace: ChatRateLimits,
+    pub(crate) presence: PresenceSchedule,
+    pub(crate) consent: ConsentState,
+    pub(crate) appends: RosterAppendQueue,
+    pub(crate) ipc: IpcConnections,
+    pub(crate) changes: ChangeWatchers,
+    pub(crate) turns: RecentAgentTurns,
+    pub(crate) calls: OpenCallRegistry,
     pub(crate) save_tokens: SaveTokens,
-    pub(crate) flows: Flows,
-    pub(crate) key_directory: KeyDirectory,
-    pub(crate) rotation: Rotation,
-    pub(crate) snapshot: Snapshot,
-    pub(crate) lifecycle: Lifecycle,
-    pub(crate) timers: Timers,
+    pub(crate) flows: MembershipFlows,
+    pub(crate) key_directory: DirectoryFlows,
+    pub(crate) rotation: KeyRotationState,
+    pub(crate) snapshot: HomeSnapshotState,
+    pub(crate) lifecycle: DaemonLifecycle,
+    pub(crate) timers: SweepTimers,
     pub(crate) health_cache: HealthCache,
-    pub(crate) wakes: Wakes,
-    pub(crate) waiters: Waiters,
-    pub(crate) workers: Workers,
-    pub(crate) activities: Activities,
-    pub(crate) approvals: Approvals,
-    pub(crate) approvers: Approvers,
-    pub(crate) page: Page,
-    pub(crate) warnings: Warnings,
+    pub(crate) wakes: WakeScheduler,
+    pub(crate) waiters: NewsWaiters,
+    pub(crate) workers: WorkerTracker,
+    pub(crate) activities: ActivityTracker,
+    pub(crate) approvals: PermissionPrompts,
+    pub(crate) approvers: SharedPromptState,
+    pub(crate) page: PhonePageState,
+    pub(crate) warnings: CollisionWarnings,
     store_health: StoreHealth,
 }
 
 /// Values that are constant for the life of the process.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Facts {
+pub(crate) struct DaemonProcessInfo {
     pub(crate) pid: u32,
     pub(crate) version: &'static str,
     pub(crate) started: Now,
@@ -111,23 +111,27 @@ impl DaemonEngine {
     /// Loads the engine from an open store and starts it.
     ///
     /// Drive the loop with [`Loop::turn`], after first carrying out the effects returned here.
-    /// Errors: [`StartError`].
+    /// Errors: [`EngineStartError`].
     pub fn start(
         store: Store,
-        boot: Boot,
+        boot: EngineStartParams,
         now: Now,
         rng: impl Random + Send + 'static,
-    ) -> Result<(Loop<Self>, Released<Out>), StartError> {
+    ) -> Result<(Loop<Self>, Released<DaemonEffect>), EngineStartError> {
         // Deleted private text is overwritten in the file. Spec: §8.5
         store.view().row("PRAGMA secure_delete = ON", (), |_| Ok(()))?;
         let engine = Self::load(store.view(), boot, now)?;
         let mut running = Loop::new(store, engine, rng);
-        let first = running.turn(now, [In::Start]);
+        let first = running.turn(now, [DaemonInput::Start]);
         Ok((running, first))
     }
 
     /// Loads the engine's state from the database.
-    pub(crate) fn load(view: View<'_>, boot: Boot, now: Now) -> Result<Self, StartError> {
+    pub(crate) fn load(
+        view: View<'_>,
+        boot: EngineStartParams,
+        now: Now,
+    ) -> Result<Self, EngineStartError> {
         let machine = kv::machine(&view)?;
         // A roster without a stored device id comes from an unfinished create or join. `Start`
         // drops it.
@@ -136,63 +140,63 @@ impl DaemonEngine {
                 if kv::get(&view, kv::REALM_ID)?
                     .is_some_and(|id| id != pins.realm.realm.as_str()) =>
             {
-                return Err(StartError::OtherRealm);
+                return Err(EngineStartError::OtherRealm);
             }
-            Some(pins) => Realm::of_directory(&view, pins.clone(), now.wall)?,
-            None if machine.is_some() => Realm::load(&view)?,
-            None => Realm::default(),
+            Some(pins) => RealmState::of_directory(&view, pins.clone(), now.wall)?,
+            None if machine.is_some() => RealmState::load(&view)?,
+            None => RealmState::default(),
         };
 
         if let (Some(machine), Some(keys)) = (&machine, &boot.identity)
             && machine != keys.machine()
             && !realm.awaits_keys()
         {
-            return Err(StartError::OtherMachine);
+            return Err(EngineStartError::OtherMachine);
         }
 
-        let rotation = Rotation::new(boot.identity.as_ref());
+        let rotation = KeyRotationState::new(boot.identity.as_ref());
         Ok(Self {
-            supervisor: boot.host.map(Supervisor::new),
-            facts: Facts { pid: boot.pid, version: boot.version, started: now },
+            supervisor: boot.host.map(SupervisingHostState::new),
+            facts: DaemonProcessInfo { pid: boot.pid, version: boot.version, started: now },
             config: boot.config,
-            home: Home {
-                own_keys: boot.identity.as_ref().map(OwnKeys::of).unwrap_or_default(),
+            home: HomeIdentity {
+                own_keys: boot.identity.as_ref().map(PrivateKeyScanner::of).unwrap_or_default(),
                 keys: boot.identity,
                 machine,
                 pairing: boot.pairing,
             },
             realm,
-            link: Link::default(),
-            clock: Clock::new(now),
-            outbox: Outbox::new(),
-            inbound: Inbound::default(),
-            judging: Judging::new(),
-            budgets: Budgets::default(),
+            link: RelayLink::default(),
+            clock: WallClockMonitor::new(now),
+            outbox: OutboxSendState::new(),
+            inbound: InboundState::default(),
+            judging: JudgeRunState::new(),
+            budgets: InboundRateLimits::default(),
             loop_guard: LoopGuard::new(),
-            pace: Pace::default(),
-            presence: Presence::default(),
-            consent: Consent::default(),
-            appends: Appends::default(),
-            ipc: Ipc::default(),
-            changes: Changes::default(),
-            turns: Turns::default(),
-            calls: Calls::default(),
+            pace: ChatRateLimits::default(),
+            presence: PresenceSchedule::default(),
+            consent: ConsentState::default(),
+            appends: RosterAppendQueue::default(),
+            ipc: IpcConnections::default(),
+            changes: ChangeWatchers::default(),
+            turns: RecentAgentTurns::default(),
+            calls: OpenCallRegistry::default(),
             save_tokens: SaveTokens::default(),
-            flows: Flows::default(),
-            key_directory: KeyDirectory::default(),
+            flows: MembershipFlows::default(),
+            key_directory: DirectoryFlows::default(),
             rotation,
-            snapshot: Snapshot::default(),
-            lifecycle: Lifecycle::new(boot.unknown_keys, boot.offers),
-            timers: Timers::new(now.mono),
+            snapshot: HomeSnapshotState::default(),
+            lifecycle: DaemonLifecycle::new(boot.unknown_keys, boot.offers),
+            timers: SweepTimers::new(now.mono),
             health_cache: HealthCache::default(),
-            wakes: Wakes::default(),
-            waiters: Waiters::default(),
-            workers: Workers::new(now.mono),
-            activities: Activities::default(),
-            approvals: Approvals::default(),
-            approvers: Approvers::default(),
-            page: Page::default(),
-            warnings: Warnings::default(),
+            wakes: WakeScheduler::default(),
+            waiters: NewsWaiters::default(),
+            workers: WorkerTracker::new(now.mono),
+            activities: ActivityTracker::default(),
+            approvals: PermissionPrompts::default(),
+            approvers: SharedPromptState::default(),
+            page: PhonePageState::default(),
+            warnings: CollisionWarnings::default(),
             store_health: StoreHealth::default(),
         })
     }
@@ -244,50 +248,54 @@ impl DaemonEngine {
         if self.home.machine.is_some() || self.config.realm.is_some() {
             self.realm.reload(view, now)?;
         } else {
-            self.realm = Realm::default();
+            self.realm = RealmState::default();
         }
         Ok(())
     }
 
-    fn dispatch(&mut self, cx: &mut Ctx<'_, '_>, input: In) -> Result<(), StoreError> {
+    fn dispatch(
+        &mut self,
+        cx: &mut TurnContext<'_, '_>,
+        input: DaemonInput,
+    ) -> Result<(), StoreError> {
         match input {
-            In::Start | In::Tick => Ok(()),
-            In::Answered { id, answer } => key_directory::answered(self, cx, id, answer),
-            In::IpcOpened { conn, tier, lineage } => {
+            DaemonInput::Start | DaemonInput::Tick => Ok(()),
+            DaemonInput::Answered { id, answer } => key_directory::answered(self, cx, id, answer),
+            DaemonInput::IpcOpened { conn, tier, lineage } => {
                 ipc::opened(&mut self.ipc, cx, conn, tier, lineage);
                 Ok(())
             }
-            In::IpcRequest { conn, request } => handlers::request(self, cx, conn, request),
-            In::IpcClosed { conn } => {
+            DaemonInput::IpcRequest { conn, request } => handlers::request(self, cx, conn, request),
+            DaemonInput::IpcClosed { conn } => {
                 self.changes.closed(conn);
                 ipc::closed(self, cx, conn)
             }
-            In::LinkUp { link, tls_group } => {
+            DaemonInput::LinkUp { link, tls_group } => {
                 link::up(self, cx, link, tls_group);
                 Ok(())
             }
-            In::LinkFrame { link, text } => link::frame(self, cx, link, &text),
-            In::LinkDown { link, close, why } => link::down(self, cx, link, close, why),
-            In::Saved { token, ok } => {
+            DaemonInput::LinkFrame { link, text } => link::frame(self, cx, link, &text),
+            DaemonInput::LinkDown { link, close, why } => link::down(self, cx, link, close, why),
+            DaemonInput::Saved { token, ok } => {
                 rotation::saved(self, cx, token, ok);
                 snapshot::saved(&mut self.snapshot, cx, token, ok);
                 key_directory::saved(self, cx, token, ok)?;
                 flows::saved(self, cx, token, ok)
             }
-            In::Woken { call, end } => {
+            DaemonInput::Woken { call, end } => {
                 wake::ended(&mut self.wakes, cx, call, end);
                 Ok(())
             }
-            In::Judged { call, output } => judging::answered(self, cx, call, output),
-            In::KeeperLost { task } => workers::lost(self, cx, &task),
-            In::UploadFailed { id, why } => {
+            DaemonInput::Judged { call, output } => judging::answered(self, cx, call, output),
+            DaemonInput::KeeperLost { task } => workers::lost(self, cx, &task),
+            DaemonInput::UploadFailed { id, why } => {
                 let text = format!(
                     "A file that you or your agent sent could not be uploaded, so its recipient cannot save it: {why}."
                 );
                 notices::alert(
                     self,
                     cx,
-                    Alert {
+                    NewAlert {
                         source: format!("file_{id}"),
                         person: None,
                         device: None,
@@ -296,21 +304,21 @@ impl DaemonEngine {
                     },
                 )
             }
-            In::Woke => {
+            DaemonInput::Woke => {
                 cx.log(LogEvent::DaemonWoke {});
                 lifecycle::woke(self, cx);
                 Ok(())
             }
-            In::Snapshotted { token, copied } => {
+            DaemonInput::Snapshotted { token, copied } => {
                 snapshot::taken(&mut self.snapshot, cx, token, copied);
                 Ok(())
             }
-            In::Stop => lifecycle::stop(self, cx),
+            DaemonInput::Stop => lifecycle::stop(self, cx),
         }
     }
 
     /// Does everything that is due.
-    fn run_due(&mut self, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    fn run_due(&mut self, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
         if self.lifecycle.run_due(cx, self.outbox.in_flight()) {
             lifecycle::finish(self, cx);
             return Ok(());
@@ -323,10 +331,10 @@ impl DaemonEngine {
 }
 
 /// Whether an input is a status query or a stop request. Neither needs the database.
-fn is_about_the_process(input: &In) -> bool {
+fn is_about_the_process(input: &DaemonInput) -> bool {
     match input {
-        In::Stop => true,
-        In::IpcRequest { request, .. } => {
+        DaemonInput::Stop => true,
+        DaemonInput::IpcRequest { request, .. } => {
             matches!(&*request.method, "daemon.status" | "daemon.health" | "daemon.stop")
         }
         _ => false,
@@ -335,7 +343,7 @@ fn is_about_the_process(input: &In) -> bool {
 
 /// Identifies who must be told if an input's database writes fail.
 #[derive(Debug)]
-pub enum Ticket {
+pub enum DaemonInputOrigin {
     /// A request, which is answered `internal`.
     Call(ConnId, RequestId),
     /// A new connection, which is closed.
@@ -345,56 +353,58 @@ pub enum Ticket {
 }
 
 impl Machine for DaemonEngine {
-    type In = In;
-    type Out = Out;
-    type Ticket = Ticket;
+    type In = DaemonInput;
+    type Out = DaemonEffect;
+    type Ticket = DaemonInputOrigin;
 
-    fn batch(input: &In) -> Batch {
+    fn batch(input: &DaemonInput) -> Batch {
         match input {
-            In::Start => Batch::Alone,
-            In::IpcOpened { .. } => Batch::Free,
-            In::IpcRequest { .. }
-            | In::IpcClosed { .. }
-            | In::LinkUp { .. }
-            | In::LinkFrame { .. }
-            | In::LinkDown { .. }
-            | In::Saved { .. }
-            | In::Woken { .. }
-            | In::Judged { .. }
-            | In::KeeperLost { .. }
-            | In::UploadFailed { .. }
-            | In::Answered { .. }
-            | In::Woke
-            | In::Snapshotted { .. }
-            | In::Tick
-            | In::Stop => Batch::Shared,
+            DaemonInput::Start => Batch::Alone,
+            DaemonInput::IpcOpened { .. } => Batch::Free,
+            DaemonInput::IpcRequest { .. }
+            | DaemonInput::IpcClosed { .. }
+            | DaemonInput::LinkUp { .. }
+            | DaemonInput::LinkFrame { .. }
+            | DaemonInput::LinkDown { .. }
+            | DaemonInput::Saved { .. }
+            | DaemonInput::Woken { .. }
+            | DaemonInput::Judged { .. }
+            | DaemonInput::KeeperLost { .. }
+            | DaemonInput::UploadFailed { .. }
+            | DaemonInput::Answered { .. }
+            | DaemonInput::Woke
+            | DaemonInput::Snapshotted { .. }
+            | DaemonInput::Tick
+            | DaemonInput::Stop => Batch::Shared,
         }
     }
 
-    fn ticket(&self, input: &In) -> Ticket {
+    fn ticket(&self, input: &DaemonInput) -> DaemonInputOrigin {
         match input {
-            In::IpcRequest { conn, request } => Ticket::Call(*conn, request.id.clone()),
-            In::IpcOpened { conn, .. } => Ticket::Opened(*conn),
-            _ => Ticket::Other,
+            DaemonInput::IpcRequest { conn, request } => {
+                DaemonInputOrigin::Call(*conn, request.id.clone())
+            }
+            DaemonInput::IpcOpened { conn, .. } => DaemonInputOrigin::Opened(*conn),
+            _ => DaemonInputOrigin::Other,
         }
     }
 
     fn handle(
         &mut self,
         turn: &mut Turn<'_>,
-        input: In,
-        out: &mut Effects<Out>,
+        input: DaemonInput,
+        out: &mut Effects<DaemonEffect>,
     ) -> Result<(), StoreError> {
         let may_write = Self::batch(&input) != Batch::Free;
-        let is_tick = matches!(input, In::Tick);
-        if let In::IpcRequest { conn, request } = &input {
+        let is_tick = matches!(input, DaemonInput::Tick);
+        if let DaemonInput::IpcRequest { conn, request } = &input {
             self.calls.open((*conn, request.id.clone()));
         }
         // With a damaged store the daemon still reports its status and can be stopped.
         let is_calm = self.store_health.is_damaged()
             && (is_about_the_process(&input) || (self.is_stopping() && is_tick));
 
-        let mut cx = Ctx::new(turn, out);
+        let mut cx = TurnContext::new(turn, out);
         if self.clock.observe(cx.now) && !self.is_stopping() {
             link::redial_now(self, &mut cx);
         }
@@ -426,17 +436,23 @@ impl Machine for DaemonEngine {
         Ok(())
     }
 
-    fn refused(&mut self, ticket: Ticket, error: StoreError, now: Now, out: &mut Effects<Out>) {
+    fn refused(
+        &mut self,
+        ticket: DaemonInputOrigin,
+        error: StoreError,
+        now: Now,
+        out: &mut Effects<DaemonEffect>,
+    ) {
         if self.store_health.failed(error, now.mono) {
-            out.push(Out::Log(LogEvent::StoreFailing { error: error.name() }));
+            out.push(DaemonEffect::Log(LogEvent::StoreFailing { error: error.name() }));
         }
         let call = match ticket {
-            Ticket::Call(conn, id) => Some((conn, id)),
-            Ticket::Opened(conn) => {
-                out.push(Out::IpcClose { conn });
+            DaemonInputOrigin::Call(conn, id) => Some((conn, id)),
+            DaemonInputOrigin::Opened(conn) => {
+                out.push(DaemonEffect::IpcClose { conn });
                 None
             }
-            Ticket::Other => None,
+            DaemonInputOrigin::Other => None,
         };
         if let Some(call) = &call {
             PARTS.iter().for_each(|part| (part.forget)(self, call));
@@ -445,7 +461,7 @@ impl Machine for DaemonEngine {
         // restart from the stored state.
         if let Some(link) = self.link.drop_for_store(self.store_health.next_try(now.mono), now.wall)
         {
-            out.push(Out::LinkClose { link });
+            out.push(DaemonEffect::LinkClose { link });
         }
         link::forget_link(self);
         self.health_cache.doubt();
@@ -460,12 +476,12 @@ impl Machine for DaemonEngine {
         }
     }
 
-    fn settle(&mut self, settled: &mut Settled<'_>, out: &mut Effects<Out>) {
+    fn settle(&mut self, settled: &mut Settled<'_>, out: &mut Effects<DaemonEffect>) {
         match settled.outcome {
             Outcome::Committed(commit) => {
                 self.calls.committed();
                 if commit.changed > 0 && self.store_health.recovered() {
-                    out.push(Out::Log(LogEvent::StoreRecovered {}));
+                    out.push(DaemonEffect::Log(LogEvent::StoreRecovered {}));
                 }
                 if self.timers.take_swept() {
                     timers::checkpoint(&mut self.timers, &settled.rows);
@@ -490,7 +506,7 @@ impl Machine for DaemonEngine {
             let activity = self.activities.version()
                 + self.approvals.version()
                 + self.approvers.remote.version();
-            let now = Volatile { health, is_damaged, waiters: self.waiters.len(), activity };
+            let now = VolatileState { health, is_damaged, waiters: self.waiters.len(), activity };
             self.changes.settle(wrote, now, out);
         }
 

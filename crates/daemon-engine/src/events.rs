@@ -11,7 +11,7 @@ use serde_json::Value;
 
 /// An event's severity. A configured level shows events of that level and all more severe ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Level {
+pub enum DaemonLogLevel {
     /// A bug in this program, or a state that it cannot recover from by itself.
     Error,
     /// Something a person may want to act on.
@@ -22,7 +22,7 @@ pub enum Level {
     Debug,
 }
 
-impl Level {
+impl DaemonLogLevel {
     /// Parses the level name `text`. Returns `None` if it is unknown.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
@@ -101,9 +101,9 @@ impl LogSafe for ConfigKey {
 
 /// A device or member id that the supervising host issued and signed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HostsId(String);
+pub struct HostIssuedId(String);
 
-impl HostsId {
+impl HostIssuedId {
     /// Accepts an id of 1 to 128 printable ASCII characters.
     pub(crate) fn of(text: &str) -> Option<Self> {
         let fits =
@@ -112,7 +112,7 @@ impl HostsId {
     }
 }
 
-impl LogSafe for HostsId {
+impl LogSafe for HostIssuedId {
     fn logged(&self) -> Value {
         Value::from(self.0.as_str())
     }
@@ -142,7 +142,7 @@ macro_rules! log_events {
 
         impl LogEvent {
             /// Every event's name with its level, in table order.
-            pub const TABLE: &'static [(&'static str, Level)] = &[$(($name, Level::$level),)*];
+            pub const TABLE: &'static [(&'static str, DaemonLogLevel)] = &[$(($name, DaemonLogLevel::$level),)*];
 
             /// The event's name, as logged.
             #[must_use]
@@ -154,9 +154,9 @@ macro_rules! log_events {
 
             /// Returns the event's severity.
             #[must_use]
-            pub const fn level(&self) -> Level {
+            pub const fn level(&self) -> DaemonLogLevel {
                 match self {
-                    $(Self::$variant { .. } => Level::$level,)*
+                    $(Self::$variant { .. } => DaemonLogLevel::$level,)*
                 }
             }
 
@@ -214,7 +214,7 @@ log_events! {
     IpcError "ipc.error" Info { method: &'static str, code: Code }
     /// A grant from the supervising host authorized a call. The grant covers either one method, or
     /// the methods that the host may call on its own behalf.
-    GrantAllowed "grant.allowed" Info { method: &'static str, scope: &'static str, dev: Option<HostsId>, mbr: Option<HostsId> }
+    GrantAllowed "grant.allowed" Info { method: &'static str, scope: &'static str, dev: Option<HostIssuedId>, mbr: Option<HostIssuedId> }
     /// A call's grant was rejected. `reason` names the rule that it violated.
     GrantRefused "grant.refused" Warn { method: &'static str, reason: &'static str }
     /// A session's ticket was rejected. `reason` names the rule that it violated.
@@ -351,7 +351,7 @@ mod tests {
     fn an_absent_field_is_left_out() {
         let event = LogEvent::RelayClosed { code: None };
         assert_eq!(event.name(), "relay.closed");
-        assert_eq!(event.level(), Level::Info);
+        assert_eq!(event.level(), DaemonLogLevel::Info);
         assert!(event.fields().is_empty());
         let event = LogEvent::RosterRefused { seq: 7, code: Code::Expired };
         assert_eq!(event.fields(), [("seq", 7.into()), ("code", "expired".into())]);
@@ -366,8 +366,8 @@ mod tests {
 
     #[test]
     fn levels_are_ordered_loudest_first() {
-        assert!(Level::Error < Level::Debug);
-        assert_eq!(Level::parse("warn"), Some(Level::Warn));
-        assert_eq!(Level::parse("WARN"), None);
+        assert!(DaemonLogLevel::Error < DaemonLogLevel::Debug);
+        assert_eq!(DaemonLogLevel::parse("warn"), Some(DaemonLogLevel::Warn));
+        assert_eq!(DaemonLogLevel::parse("WARN"), None);
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! A handler checks everything before its first write, because returning an error does not roll
 //! back earlier writes. A store failure does roll back the whole input, and the caller gets
-//! `internal`. A call that must wait returns [`Answer::Later`] and leaves its [`Reply`] with the
+//! `internal`. A call that must wait returns [`HandlerResponse::Later`] and leaves its [`ReplyHandle`] with the
 //! module that will answer.
 
 mod activity;
@@ -60,11 +60,11 @@ use messaging_ipc::error::Refusal;
 use messaging_ipc::request::Request;
 use messaging_store::StoreError;
 
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
-use crate::realm::host::Access;
+use crate::realm::host::CallAuthorization;
 use crate::store::sessions::SessionRow;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::ConnId;
 
 pub(crate) use dispatch::again;
@@ -72,16 +72,16 @@ use dispatch::dispatch;
 pub(crate) use team::one as one_member;
 
 /// The context of a call, passed to its handler.
-pub(crate) struct Call {
-    pub(crate) reply: Reply,
+pub(crate) struct IpcCallContext {
+    pub(crate) reply: ReplyHandle,
     session: Option<SessionRow>,
     /// How much of the method the supervising host's grant allows.
-    access: Access,
+    access: CallAuthorization,
     /// A credential found in the call's parameters, which must not be sent.
     credential: Option<Found>,
 }
 
-impl Call {
+impl IpcCallContext {
     /// Returns the calling connection.
     fn conn(&self) -> ConnId {
         self.reply.conn
@@ -96,7 +96,7 @@ impl Call {
 }
 
 /// A handler's answer.
-pub(crate) enum Answer<R> {
+pub(crate) enum HandlerResponse<R> {
     /// The result is ready.
     Now(R),
     /// The response is sent later, when a flow completes.
@@ -104,27 +104,27 @@ pub(crate) enum Answer<R> {
 }
 
 /// The outcome of a handler.
-pub(crate) type Handled<R> = CallResult<Answer<R>>;
+pub(crate) type HandlerResult<R> = CallResult<HandlerResponse<R>>;
 
 /// Builds the error for a parameter that is well-formed but has an invalid value.
-fn field(field: &'static str, words: &'static str) -> Halt {
-    Halt::Refused(Refusal::field(field, words))
+fn field(field: &'static str, words: &'static str) -> CallError {
+    CallError::Refused(Refusal::field(field, words))
 }
 
 /// Builds a `not_found` error.
-fn not_found(words: &'static str) -> Halt {
-    Halt::refused(Code::NotFound, words)
+fn not_found(words: &'static str) -> CallError {
+    CallError::refused(Code::NotFound, words)
 }
 
 /// Builds the error for a session key that this connection has not registered.
-fn no_session() -> Halt {
-    Halt::refused(Code::NotFound, "this connection has not registered that session key")
+fn no_session() -> CallError {
+    CallError::refused(Code::NotFound, "this connection has not registered that session key")
 }
 
 /// Handles a client's request.
 pub(crate) fn request(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     conn: ConnId,
     request: Request,
 ) -> Result<(), StoreError> {

@@ -19,7 +19,7 @@ use messaging_core::xwing::XWingSecret;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-pub use own_keys::OwnKeys;
+pub use own_keys::PrivateKeyScanner;
 
 /// The maximum size of `identity.json`, in bytes.
 pub const IDENTITY_BYTES: usize = 65_536;
@@ -161,7 +161,7 @@ impl IdentityFile {
     /// Serializes the identity, including private keys. Use only to write `identity.json`.
     #[must_use]
     pub fn to_value(&self) -> Value {
-        let stored = |secret: &EncSecret| Key {
+        let stored = |secret: &EncSecret| EncryptionKeyJson {
             enc: *secret.public(),
             enc_key: private(secret),
             xwing_key: self
@@ -169,17 +169,21 @@ impl IdentityFile {
                 .get(secret.public())
                 .map(|key| b64::encode(key.seed().as_slice())),
         };
-        let pending = self.pending.as_ref().map(|pending| Pending {
+        let pending = self.pending.as_ref().map(|pending| PendingKeyJson {
             key: stored(&pending.secret),
             at: pending.at,
             spare: false,
         });
         // With the earliest time, an older version never publishes it over an admin's rekey.
         let spare = || {
-            self.spare.as_ref().map(|spare| Pending { key: stored(spare), at: Ms(0), spare: true })
+            self.spare.as_ref().map(|spare| PendingKeyJson {
+                key: stored(spare),
+                at: Ms(0),
+                spare: true,
+            })
         };
 
-        let file = File {
+        let file = IdentityFileJson {
             v: Version::TEXT,
             machine: self.machine(),
             signing_key: b64::encode(self.identity.signing.seed().as_slice()),
@@ -187,7 +191,10 @@ impl IdentityFile {
             retained: self
                 .retained
                 .iter()
-                .map(|retained| Retained { key: stored(&retained.secret), until: retained.until })
+                .map(|retained| RetainedKeyJson {
+                    key: stored(&retained.secret),
+                    until: retained.until,
+                })
                 .collect(),
             pending: pending.or_else(spare),
         };
@@ -240,21 +247,21 @@ impl fmt::Debug for IdentityFile {
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct File<'a> {
+struct IdentityFileJson<'a> {
     v: &'static str,
     machine: &'a MachineId,
     signing_key: String,
     #[serde(flatten)]
-    key: Key,
+    key: EncryptionKeyJson,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    retained: Vec<Retained>,
+    retained: Vec<RetainedKeyJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pending: Option<Pending>,
+    pending: Option<PendingKeyJson>,
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Key {
+struct EncryptionKeyJson {
     enc: EncKey,
     enc_key: String,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -262,16 +269,16 @@ struct Key {
 }
 
 #[derive(Serialize)]
-struct Retained {
+struct RetainedKeyJson {
     #[serde(flatten)]
-    key: Key,
+    key: EncryptionKeyJson,
     until: Ms,
 }
 
 #[derive(Serialize)]
-struct Pending {
+struct PendingKeyJson {
     #[serde(flatten)]
-    key: Key,
+    key: EncryptionKeyJson,
     at: Ms,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     spare: bool,

@@ -27,31 +27,31 @@ use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::key_directory;
 use crate::people::consent;
-use crate::realm::Need;
+use crate::realm::RequiredLookup;
 use crate::store::evidence;
 use crate::transport::link;
-use crate::transport::link::Link;
-use crate::turn::ctx::Ctx;
+use crate::transport::link::RelayLink;
+use crate::turn::ctx::TurnContext;
 
 pub(crate) use judged::judged;
-use needs::Needs;
-pub(crate) use release::{Released, release};
-use verify::{Outcome, Via};
-use waiting::{Waiting, WaitingRoom};
+use needs::RecentLookups;
+pub(crate) use release::{ApprovedRequest, release};
+use verify::{EnvelopeSource, EnvelopeVerifyOutcome};
+use waiting::{DeferredEnvelope, DeferredEnvelopeQueues};
 
 /// Deliveries that wait to be verified.
 #[derive(Debug, Default)]
-pub(crate) struct Inbound {
-    room: WaitingRoom,
-    needs: Needs,
+pub(crate) struct InboundState {
+    room: DeferredEnvelopeQueues,
+    needs: RecentLookups,
 }
 
-impl Inbound {
+impl InboundState {
     /// Drops the waiting deliveries after a disconnect. The relay redelivers them on the next
     /// connection.
     pub(crate) fn unlinked(&mut self) {
         self.room.clear();
-        self.needs = Needs::default();
+        self.needs = RecentLookups::default();
     }
 
     /// Returns when a sender's budget next allows a waiting delivery.
@@ -63,14 +63,14 @@ impl Inbound {
 /// Handles an envelope from the relay.
 pub(crate) fn arrived(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     deliver: Deliver,
 ) -> Result<(), StoreError> {
     let Some(glance) = Glance::of(&deliver.env) else {
         engine.link.report(cx, "the relay delivered an envelope without an id");
         return Ok(());
     };
-    let waiting = Waiting::new(deliver.env, glance);
+    let waiting = DeferredEnvelope::new(deliver.env, glance);
     let room = &mut engine.inbound.room;
     if room.holds(&waiting) {
         // A duplicate of a delivery that is already waiting.
@@ -81,7 +81,7 @@ pub(crate) fn arrived(
         return Ok(());
     }
     if let Some(waiting) = room.queue_behind_budget(waiting) {
-        take(engine, cx, waiting, Patience::MayWait)?;
+        take(engine, cx, waiting, RosterWaitPolicy::MayWait)?;
     }
     Ok(())
 }
@@ -89,25 +89,28 @@ pub(crate) fn arrived(
 /// Verifies an envelope that this device sealed to itself, like any other but without a relay.
 pub(crate) fn local(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     checked: Checked,
 ) -> Result<(), StoreError> {
-    verify::judge(engine, cx, checked, Via::Local).map(drop)
+    verify::judge(engine, cx, checked, EnvelopeSource::Local).map(drop)
 }
 
 /// Verifies the deliveries that were waiting for new roster entries or for the relay connection.
-pub(crate) fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn resume(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     if !engine.link.is_ready() {
         return Ok(());
     }
-    take_all(engine, cx, Patience::MayWait)
+    take_all(engine, cx, RosterWaitPolicy::MayWait)
 }
 
 /// Records the outcome of a directory lookup, and verifies the deliveries that were waiting for it.
 pub(crate) fn learned(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    need: Need,
+    cx: &mut TurnContext<'_, '_>,
+    need: RequiredLookup,
     outcome: Result<(), Code>,
 ) -> Result<(), StoreError> {
     engine.inbound.needs.ended(need, outcome, cx.mono());
@@ -118,19 +121,19 @@ pub(crate) fn learned(
 /// those entries get a final decision.
 pub(crate) fn synced(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     asked: u64,
 ) -> Result<(), StoreError> {
     if !engine.link.is_ready() {
         return Ok(());
     }
-    take_all(engine, cx, Patience::EndsAt(asked))
+    take_all(engine, cx, RosterWaitPolicy::EndsAt(asked))
 }
 
 fn take_all(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    patience: Patience,
+    cx: &mut TurnContext<'_, '_>,
+    patience: RosterWaitPolicy,
 ) -> Result<(), StoreError> {
     // The new roster entries may have removed one of the person's devices. Restrictions in the
     // grants that it signed must still apply to the waiting deliveries.
@@ -149,7 +152,10 @@ fn take_all(
 }
 
 /// Verifies the deliveries whose sender's budget has refilled.
-pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn run_due(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     if !engine.link.is_ready() {
         return Ok(());
     }
@@ -162,7 +168,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
             // order.
             engine.inbound.room.wait_for_roster(waiting);
         } else {
-            take(engine, cx, waiting, Patience::MayWait)?;
+            take(engine, cx, waiting, RosterWaitPolicy::MayWait)?;
         }
     }
     Ok(())
@@ -171,7 +177,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 /// Whether an envelope whose sender has a newer roster than this device may wait for the missing
 /// entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Patience {
+enum RosterWaitPolicy {
     MayWait,
     /// The envelope has already waited for the entries up to this sequence number.
     EndsAt(u64),
@@ -180,33 +186,39 @@ enum Patience {
 /// Processes one delivery, and acknowledges it once it is stored or dropped.
 fn take(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    waiting: Waiting,
-    patience: Patience,
+    cx: &mut TurnContext<'_, '_>,
+    waiting: DeferredEnvelope,
+    patience: RosterWaitPolicy,
 ) -> Result<(), StoreError> {
-    let Waiting { env, glance, .. } = waiting;
+    let DeferredEnvelope { env, glance, .. } = waiting;
     match verify::arrived(engine, cx, env, &glance)? {
-        Outcome::Done => acknowledge(&mut engine.link, cx, &glance),
-        Outcome::Unacked => {}
+        EnvelopeVerifyOutcome::Done => acknowledge(&mut engine.link, cx, &glance),
+        EnvelopeVerifyOutcome::Unacked => {}
         // Reconnect. The relay accepts the next `hello` once this device's clock is right, and then
         // redelivers the envelope.
-        Outcome::Mistimed => link::redial_now(engine, cx),
-        Outcome::Deferred { env, budget, until } => {
+        EnvelopeVerifyOutcome::Mistimed => link::redial_now(engine, cx),
+        EnvelopeVerifyOutcome::Deferred { env, budget, until } => {
             if let Some(device) = glance.device {
                 log_deferred(cx, device, &env);
-                engine.inbound.room.wait_for_budget(Waiting::new(env, glance), budget, until);
+                engine.inbound.room.wait_for_budget(
+                    DeferredEnvelope::new(env, glance),
+                    budget,
+                    until,
+                );
             }
         }
-        Outcome::Lacks { env, need } => {
-            engine.inbound.room.wait_for_roster(Waiting::new(env, glance));
+        EnvelopeVerifyOutcome::Lacks { env, need } => {
+            engine.inbound.room.wait_for_roster(DeferredEnvelope::new(env, glance));
             key_directory::learn(engine, cx, need)?;
         }
-        Outcome::Behind { env, signer, seq } => match patience {
-            Patience::EndsAt(asked) if seq <= asked => withhold(engine, cx, &env, signer, seq)?,
+        EnvelopeVerifyOutcome::Behind { env, signer, seq } => match patience {
+            RosterWaitPolicy::EndsAt(asked) if seq <= asked => {
+                withhold(engine, cx, &env, signer, seq)?
+            }
             // The evidence is already stored. The relay will redeliver the envelope.
             _ if engine.realm.just_asked_for(&signer, cx.mono()) => {}
-            Patience::EndsAt(_) | Patience::MayWait => {
-                engine.inbound.room.wait_for_roster(Waiting::new(env, glance));
+            RosterWaitPolicy::EndsAt(_) | RosterWaitPolicy::MayWait => {
+                engine.inbound.room.wait_for_roster(DeferredEnvelope::new(env, glance));
                 link::sync_to(engine, cx, seq);
             }
         },
@@ -220,22 +232,22 @@ fn take(
 /// Spec: §5 "Roster head check" `ahead`
 fn withhold(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     env: &Value,
     signer: MachineId,
     seq: u64,
 ) -> Result<(), StoreError> {
-    evidence::keep(cx.tx, evidence::Kind::Ahead, cx.wall(), &env.to_string())?;
+    evidence::keep(cx.tx, evidence::RosterEvidenceKind::Ahead, cx.wall(), &env.to_string())?;
     engine.realm.pause_for(signer, seq, cx.mono());
     engine.link.report(cx, "the relay withholds roster entries that a member has seen");
     Ok(())
 }
 
-fn acknowledge(link: &mut Link, cx: &mut Ctx<'_, '_>, glance: &Glance) {
+fn acknowledge(link: &mut RelayLink, cx: &mut TurnContext<'_, '_>, glance: &Glance) {
     link.send(cx, text::recv_ack(&glance.id, glance.device.as_ref()));
 }
 
-fn log_deferred(cx: &mut Ctx<'_, '_>, device: MachineId, env: &Value) {
+fn log_deferred(cx: &mut TurnContext<'_, '_>, device: MachineId, env: &Value) {
     let kind = env.get("type").and_then(Value::as_str);
     cx.log(LogEvent::InboundDeferred { device, r#type: type_word(kind) });
 }

@@ -2,8 +2,8 @@
 //! Spec: §11 "Pre-filter and judge"
 //!
 //! Each question to the judge is stored as a row, so it is asked again after a restart. Running the
-//! judge's command is an effect ([`Out::Judge`]), and its answer is an input
-//! ([`In::Judged`](crate::In::Judged)). Verdicts are applied in the order of each device's
+//! judge's command is an effect ([`DaemonEffect::Judge`]), and its answer is an input
+//! ([`DaemonInput::Judged`](crate::DaemonInput::Judged)). Verdicts are applied in the order of each device's
 //! messages. Owns `judging`.
 
 mod senders;
@@ -20,15 +20,15 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::clients::views;
-use crate::config::{Config, Judge};
+use crate::config::{DaemonConfig, JudgeConfig};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::inbound;
-use crate::store::judging::{self as rows, Case, Side, Verdict};
+use crate::store::judging::{self as rows, JudgeCaseRow, JudgeDecision, JudgedMailDirection};
 use crate::transport::outbox;
-use crate::turn::ctx::Ctx;
-use crate::turn::input::{JUDGE_OUTPUT_BYTES, JudgeId, Out, WakeEnd};
-use senders::Senders;
+use crate::turn::ctx::TurnContext;
+use crate::turn::input::{DaemonEffect, JUDGE_OUTPUT_BYTES, JudgeId, WakeAttemptOutcome};
+use senders::SendsAwaitingVerdict;
 
 /// How many commands run at once.
 const AT_ONCE: usize = 4;
@@ -37,17 +37,17 @@ const REASON_UNITS: usize = 200;
 
 /// The running commands, and the calls that wait for them.
 #[derive(Debug)]
-pub(crate) struct Judging {
-    pub(crate) senders: Senders,
+pub(crate) struct JudgeRunState {
+    pub(crate) senders: SendsAwaitingVerdict,
     running: BTreeSet<i64>,
     /// Whether a stored question may be ready to be asked, or its verdict to be applied.
     due: bool,
 }
 
-impl Judging {
+impl JudgeRunState {
     /// Schedules a first check, for cases left by the previous process.
     pub(crate) fn new() -> Self {
-        Self { senders: Senders::default(), running: BTreeSet::new(), due: true }
+        Self { senders: SendsAwaitingVerdict::default(), running: BTreeSet::new(), due: true }
     }
 
     /// Asks every open question again, because a failed turn may have lost a command or its answer.
@@ -63,8 +63,8 @@ impl Judging {
 }
 
 /// A message between one of this person's agents and another person's agent.
-pub(crate) struct Letter<'a> {
-    pub(crate) side: Side,
+pub(crate) struct MailUnderReview<'a> {
+    pub(crate) side: JudgedMailDirection,
     /// The envelope id.
     pub(crate) id: Ulid,
     /// The other person's device.
@@ -77,7 +77,7 @@ pub(crate) struct Letter<'a> {
 
 /// The JSON line passed to the judge's command.
 #[derive(Serialize, Deserialize)]
-struct Question {
+struct JudgeCommandInput {
     side: String,
     from: SessionAddress,
     to: SessionAddress,
@@ -86,14 +86,14 @@ struct Question {
 }
 
 /// Returns the judge, if it reviews mail to and from this person.
-pub(crate) fn of<'e>(engine: &'e DaemonEngine, person: &PersonId) -> Option<&'e Judge> {
+pub(crate) fn of<'e>(engine: &'e DaemonEngine, person: &PersonId) -> Option<&'e JudgeConfig> {
     let judge = engine.config.judge.as_ref()?;
     engine.own().is_some_and(|(_, own)| own != *person).then_some(judge)
 }
 
 /// Whether the messages from a device that await the judge are within that device's inbox quota.
 pub(crate) fn has_room(
-    config: &Config,
+    config: &DaemonConfig,
     view: &View<'_>,
     device: &MachineId,
 ) -> Result<bool, StoreError> {
@@ -106,17 +106,21 @@ pub(crate) fn has_room(
 /// shadow mode, a message past the quota is not judged.
 pub(crate) fn ask(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    letter: Letter<'_>,
+    cx: &mut TurnContext<'_, '_>,
+    letter: MailUnderReview<'_>,
 ) -> Result<bool, StoreError> {
-    let Letter { side, id, device, from, to, message } = letter;
+    let MailUnderReview { side, id, device, from, to, message } = letter;
     let waits = engine.config.judge.as_ref().is_some_and(|judge| judge.enforces);
     if waits || has_room(&engine.config, cx.tx, &device)? {
         let text = views::readable(message);
         let flags = prefilter::flags(&text);
-        let question = Question { side: side.as_str().to_owned(), from, to, flags, text };
+        let question = JudgeCommandInput { side: side.as_str().to_owned(), from, to, flags, text };
         let question = serde_json::to_string(&question).map_err(|_| StoreError::Other)?;
-        rows::insert(cx.tx, &Case { seq: 0, id, side, device, waits, verdict: None }, &question)?;
+        rows::insert(
+            cx.tx,
+            &JudgeCaseRow { seq: 0, id, side, device, waits, verdict: None },
+            &question,
+        )?;
         engine.judging.due = true;
     }
     Ok(waits)
@@ -125,39 +129,39 @@ pub(crate) fn ask(
 /// Stores the verdict of a finished command, or the `judge.fail` fallback if it gave none.
 pub(crate) fn answered(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     JudgeId(seq): JudgeId,
-    output: Result<PeerText, WakeEnd>,
+    output: Result<PeerText, WakeAttemptOutcome>,
 ) -> Result<(), StoreError> {
     engine.judging.running.remove(&seq);
     engine.judging.due = true;
     let Some(case) = rows::get(cx.tx, seq)?.filter(|case| case.verdict.is_none()) else {
         return Ok(());
     };
-    let output = output.map_err(WakeEnd::as_str);
+    let output = output.map_err(WakeAttemptOutcome::as_str);
     let (verdict, reason) =
         output.and_then(|output| parse(&output).ok_or("malformed")).unwrap_or_else(|outcome| {
             cx.log(LogEvent::JudgeFailed { outcome });
             let holds = engine.config.judge.as_ref().is_some_and(|judge| judge.fails_closed);
             (
-                if holds { Verdict::Hold } else { Verdict::Pass },
+                if holds { JudgeDecision::Hold } else { JudgeDecision::Pass },
                 "the judge gave no verdict".to_owned(),
             )
         });
     decide(cx, &case, verdict, &reason)
 }
 
-fn parse(output: &PeerText) -> Option<(Verdict, String)> {
+fn parse(output: &PeerText) -> Option<(JudgeDecision, String)> {
     let answer = json::parse(output.as_untrusted().trim().as_bytes(), JUDGE_OUTPUT_BYTES).ok()?;
     let reason = answer["reason"].as_str().filter(|reason| !reason.trim().is_empty());
     let reason = utf16_cut(reason.unwrap_or("the judge gave no reason"), REASON_UNITS);
-    Some((Verdict::parse(answer["verdict"].as_str()?)?, reason.to_owned()))
+    Some((JudgeDecision::parse(answer["verdict"].as_str()?)?, reason.to_owned()))
 }
 
 fn decide(
-    cx: &mut Ctx<'_, '_>,
-    case: &Case,
-    verdict: Verdict,
+    cx: &mut TurnContext<'_, '_>,
+    case: &JudgeCaseRow,
+    verdict: JudgeDecision,
     reason: &str,
 ) -> Result<(), StoreError> {
     let mode = if case.waits { "enforce" } else { "shadow" };
@@ -168,7 +172,10 @@ fn decide(
 }
 
 /// Starts commands, applies verdicts, and answers the senders whose wait has timed out.
-pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn run_due(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     if std::mem::take(&mut engine.judging.due) {
         start(&engine.config, &mut engine.judging.running, cx)?;
         apply(engine, cx)?;
@@ -177,27 +184,34 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 }
 
 fn start(
-    config: &Config,
+    config: &DaemonConfig,
     running: &mut BTreeSet<i64>,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     for case in rows::all(cx.tx)?.iter().filter(|case| case.verdict.is_none()) {
         match config.judge.as_ref().filter(|judge| judge.enforces || !case.waits) {
             // The person has since turned off the judge or its enforcement.
-            None => rows::decide(cx.tx, case.seq, Verdict::Pass, "")?,
-            Some(Judge { argv: None, .. }) => {
+            None => rows::decide(cx.tx, case.seq, JudgeDecision::Pass, "")?,
+            Some(JudgeConfig { argv: None, .. }) => {
                 let question = serde_json::from_str(&rows::question(cx.tx, case.seq)?);
-                let Question { mut flags, .. } = question.map_err(|_| StoreError::Corrupt)?;
+                let JudgeCommandInput { mut flags, .. } =
+                    question.map_err(|_| StoreError::Corrupt)?;
                 flags.retain(|flag| flag.is_warning());
-                let verdict = if flags.is_empty() { Verdict::Pass } else { Verdict::Hold };
+                let verdict =
+                    if flags.is_empty() { JudgeDecision::Pass } else { JudgeDecision::Hold };
                 decide(cx, case, verdict, &format!("flagged: {}", prefilter::names(&flags)))?;
             }
-            Some(Judge { argv: Some(argv), timeout_seconds, .. }) => {
+            Some(JudgeConfig { argv: Some(argv), timeout_seconds, .. }) => {
                 if running.len() < AT_ONCE && running.insert(case.seq) {
                     let question = PeerText::new(rows::question(cx.tx, case.seq)?);
                     let call = JudgeId(case.seq);
                     let timeout_seconds = *timeout_seconds;
-                    cx.emit(Out::Judge { call, argv: argv.clone(), timeout_seconds, question });
+                    cx.emit(DaemonEffect::Judge {
+                        call,
+                        argv: argv.clone(),
+                        timeout_seconds,
+                        question,
+                    });
                 }
             }
         }
@@ -205,7 +219,7 @@ fn start(
     Ok(())
 }
 
-fn apply(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+fn apply(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     let mut undecided = Vec::new();
     for case in rows::all(cx.tx)? {
         let queue = (case.side, case.device);
@@ -221,9 +235,9 @@ fn apply(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreErr
         rows::delete(cx.tx, case.seq)?;
         match case.side {
             _ if !case.waits => {}
-            Side::In => inbound::judged(engine, cx, &case.id, verdict, reason)?,
-            Side::Out => {
-                outbox::judged(engine, cx, &case.id, verdict == Verdict::Pass)?;
+            JudgedMailDirection::In => inbound::judged(engine, cx, &case.id, verdict, reason)?,
+            JudgedMailDirection::Out => {
+                outbox::judged(engine, cx, &case.id, verdict == JudgeDecision::Pass)?;
                 engine.judging.senders.answer(cx, Some(&case.id))?;
             }
         }

@@ -7,7 +7,7 @@
 //! daemon can therefore run in a test, as a [`Loop`](messaging_store::Loop) over an in-memory
 //! store.
 //!
-//! [`DaemonEngine`] starts from a store and a [`Boot`]. [`In`] and [`Out`] list its inputs and
+//! [`DaemonEngine`] starts from a store and a [`EngineStartParams`]. [`DaemonInput`] and [`DaemonEffect`] list its inputs and
 //! effects.
 //!
 //! The modules form layers, and none uses a higher one. From the lowest: `store`, [`config`],
@@ -38,15 +38,16 @@ mod transport;
 mod turn;
 
 pub use agents::wake;
-pub use engine::{Boot, DaemonEngine, StartError, Ticket};
+pub use engine::{DaemonEngine, DaemonInputOrigin, EngineStartError, EngineStartParams};
 pub use people::notices::TURNED_OFF;
 pub use process::restore::OfferKeys;
-pub use realm::host::Host;
+pub use realm::host::SupervisingHost;
 pub use realm::repair;
 pub use store::LAYOUT;
 pub use store::kv::SNAPSHOT_EDITS;
 pub use transport::link::{Cause, TWIN, cause_of};
 pub use turn::input::{
-    ConnId, Copied, In, JUDGE_OUTPUT_BYTES, JudgeId, Lineage, LinkFault, LinkId, Notification,
-    NotificationKind, Out, ProcessId, SaveToken, Service, Tier,
+    ClientProcessAncestry, CompletedSnapshot, ConnId, DaemonEffect, DaemonInput,
+    JUDGE_OUTPUT_BYTES, JudgeId, LinkId, NotificationKind, ProcessId, RelayLinkError, SaveToken,
+    SocketTier, SupervisedService, UserNotification,
 };

@@ -19,23 +19,23 @@ use crate::identity::{IdentityFile, pair, private, secret};
 #[derive(Clone)]
 pub struct PairingFile {
     /// The purpose of the keys.
-    pub purpose: Purpose,
+    pub purpose: PairingPurpose,
     /// The keys.
     pub keys: Identity,
 }
 
 /// The purpose of pending keys. A home has only one at a time.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Purpose {
+pub enum PairingPurpose {
     /// Creating a team.
     Found,
     /// Admission by an admin.
-    Pair(Place),
+    Pair(RequestedMembership),
 }
 
 /// The membership that an admin may grant to the keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Place {
+pub struct RequestedMembership {
     /// The relay's connect URL.
     pub relay: RelayUrl,
     /// The relay's pin.
@@ -63,8 +63,8 @@ impl PairingFile {
         }
         let enc = pair(value, ["enc", "encKey"])?;
         let purpose = match value.get("purpose").and_then(Value::as_str) {
-            Some(FOUND) => Purpose::Found,
-            Some(PAIR) => Purpose::Pair(Place {
+            Some(FOUND) => PairingPurpose::Found,
+            Some(PAIR) => PairingPurpose::Pair(RequestedMembership {
                 relay: member(value, "relay")?,
                 relay_key: value.get("relayKey").map(|_| member(value, "relayKey")).transpose()?,
                 team: member(value, "team")?,
@@ -88,8 +88,8 @@ impl PairingFile {
             "encKey": private(&self.keys.enc),
         });
         let purpose = match &self.purpose {
-            Purpose::Found => json!({"purpose": FOUND}),
-            Purpose::Pair(Place { relay, team, person, label, .. }) => json!({
+            PairingPurpose::Found => json!({"purpose": FOUND}),
+            PairingPurpose::Pair(RequestedMembership { relay, team, person, label, .. }) => json!({
                 "purpose": PAIR, "relay": relay, "team": team, "person": person, "label": label,
             }),
         };
@@ -113,10 +113,10 @@ impl PairingFile {
     }
 
     /// Returns the requested membership, if the keys are for admission by an admin.
-    pub(crate) fn place(&self) -> Option<&Place> {
+    pub(crate) fn place(&self) -> Option<&RequestedMembership> {
         match &self.purpose {
-            Purpose::Pair(place) => Some(place),
-            Purpose::Found => None,
+            PairingPurpose::Pair(place) => Some(place),
+            PairingPurpose::Found => None,
         }
     }
 }
@@ -146,14 +146,14 @@ mod tests {
     use super::*;
 
     fn both() -> [PairingFile; 2] {
-        let place = Place {
+        let place = RequestedMembership {
             relay_key: Some(Hash::from_bytes(&[7; 32])),
             relay: "wss://relay.example/v1/connect".parse().unwrap(),
             team: Hash::from_bytes(&[1; 32]),
             person: "bob".parse().unwrap(),
             label: "desk".parse().unwrap(),
         };
-        [Purpose::Found, Purpose::Pair(place)].map(|purpose| PairingFile {
+        [PairingPurpose::Found, PairingPurpose::Pair(place)].map(|purpose| PairingFile {
             purpose,
             keys: Identity::generate(&mut SeededRandom::new(3)),
         })

@@ -1,8 +1,8 @@
 //! Layer 1: the verified devices and persons of the realm, and this home's own identity.
 //! Spec: §4, §5 "Realm and anchor", §9 `RealmView`
 //!
-//! [`Realm`] provides the queries that teams and directories have in common. Only code that changes
-//! or follows a roster uses [`Realm::team`]. Owns `realm`, `home` and `supervisor`.
+//! [`RealmState`] provides the queries that teams and directories have in common. Only code that changes
+//! or follows a roster uses [`RealmState::team`]. Owns `realm`, `home` and `supervisor`.
 
 mod directory;
 mod history;
@@ -28,18 +28,24 @@ use messaging_ipc::error::Reason;
 use messaging_ipc::shapes::OrgTie;
 use messaging_store::{StoreError, View};
 
-use crate::turn::ctx::Halt;
+use crate::turn::ctx::CallError;
 
-pub(crate) use history::{Change, DeviceSpan, Event, last_changes};
-pub(crate) use team::{CUT_OFF, Divergence, Entered, adopt, enter, raise_divergence};
+pub(crate) use history::{
+    DeviceHistoryChange, DeviceHistoryEvent, DeviceMembershipSpan, last_changes,
+};
+pub(crate) use team::{
+    CUT_OFF, DivergenceAlarm, RosterEntryOutcome, adopt, enter, raise_divergence,
+};
 
-pub(crate) use directory::{Directory, Need, ONLINE_MS, note_contact, note_presence};
-pub(crate) use recipient::Recipient;
-use team::Team;
+pub(crate) use directory::{
+    DirectoryRealmState, ONLINE_MS, RequiredLookup, note_contact, note_presence,
+};
+pub(crate) use recipient::EnvelopeRecipient;
+use team::TeamRealmState;
 
 /// A current device, as the realm has verified it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Device {
+pub(crate) struct RealmDevice {
     pub(crate) machine: MachineId,
     /// The device's public encryption key.
     pub(crate) enc: EncKey,
@@ -55,34 +61,34 @@ pub(crate) struct Device {
 
 /// The verified state of this home's team or key directory.
 #[derive(Debug, Default)]
-pub(crate) struct Realm {
-    authority: Authority,
+pub(crate) struct RealmState {
+    authority: RealmAuthority,
     /// The current devices, updated in the same step as `authority`.
-    devices: BTreeMap<MachineId, Device>,
+    devices: BTreeMap<MachineId, RealmDevice>,
 }
 
 /// The source of truth about devices.
 #[derive(Debug, Default)]
-enum Authority {
+enum RealmAuthority {
     /// This home is in no realm yet.
     #[default]
     None,
     /// A team and its roster.
-    Team(Box<Team>),
+    Team(Box<TeamRealmState>),
     /// A key directory.
-    Directory(Box<Directory>),
+    Directory(Box<DirectoryRealmState>),
 }
 
 /// A verifier's view of either kind of realm.
 #[derive(Debug)]
-pub(crate) enum AnyView<'r> {
+pub(crate) enum AnyRealmView<'r> {
     /// A team.
     Team(RosterView<'r>),
     /// A key directory.
     Directory(&'r DirectoryView),
 }
 
-impl<'r> Deref for AnyView<'r> {
+impl<'r> Deref for AnyRealmView<'r> {
     type Target = dyn RealmView + 'r;
 
     fn deref(&self) -> &Self::Target {
@@ -95,7 +101,7 @@ impl<'r> Deref for AnyView<'r> {
 
 /// A person's verified names. In a team there is only the id.
 #[derive(Debug, Default)]
-pub(crate) struct Profile {
+pub(crate) struct VerifiedProfile {
     pub(crate) name: Option<PeerText>,
     pub(crate) handle: Option<PeerText>,
     pub(crate) email: Option<PeerText>,
@@ -104,34 +110,34 @@ pub(crate) struct Profile {
 
 /// The latest replacement of a device's encryption key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Rekeyed {
+pub(crate) struct DeviceRekeyInfo {
     pub(crate) at: Ms,
     /// The device itself, or an admin.
     pub(crate) by: MachineId,
 }
 
-impl Realm {
+impl RealmState {
     /// Loads the stored realm. A roster that no longer verifies counts as database corruption.
     pub(crate) fn load(view: &View<'_>) -> Result<Self, StoreError> {
-        Ok(Team::load(view)?.map(Self::of).unwrap_or_default())
+        Ok(TeamRealmState::load(view)?.map(Self::of).unwrap_or_default())
     }
 
     /// Builds the realm of a team.
-    fn of(team: Team) -> Self {
-        Self { devices: team.devices(), authority: Authority::Team(Box::new(team)) }
+    fn of(team: TeamRealmState) -> Self {
+        Self { devices: team.devices(), authority: RealmAuthority::Team(Box::new(team)) }
     }
 
     /// Reloads the stored state after a failed write.
     pub(crate) fn reload(&mut self, view: &View<'_>, now: Ms) -> Result<(), StoreError> {
         match &mut self.authority {
-            Authority::None => *self = Self::load(view)?,
-            Authority::Team(team) => {
+            RealmAuthority::None => *self = Self::load(view)?,
+            RealmAuthority::Team(team) => {
                 if team.reload(view)? {
                     self.devices = team.devices();
                 }
             }
             // Without unsaved changes, memory equals the store and need not be verified again.
-            Authority::Directory(directory) if directory.unsaved => {
+            RealmAuthority::Directory(directory) if directory.unsaved => {
                 let pins = directory.client.pins().clone();
                 *self = Self::of_directory(view, pins, now)?;
                 // The rows may come from a transaction that is still open.
@@ -139,7 +145,7 @@ impl Realm {
                     directory.unsaved = true;
                 }
             }
-            Authority::Directory(_) => {}
+            RealmAuthority::Directory(_) => {}
         }
         Ok(())
     }
@@ -147,51 +153,56 @@ impl Realm {
     /// Returns the kind of realm, or `None` if this home is in none.
     pub(crate) fn kind(&self) -> Option<RealmKind> {
         match &self.authority {
-            Authority::None => None,
-            Authority::Team(_) => Some(RealmKind::Roster),
-            Authority::Directory(_) => Some(RealmKind::Directory),
+            RealmAuthority::None => None,
+            RealmAuthority::Team(_) => Some(RealmKind::Roster),
+            RealmAuthority::Directory(_) => Some(RealmKind::Directory),
         }
     }
 
     /// Returns the realm's view for a verifier.
-    pub(crate) fn view(&self) -> Option<AnyView<'_>> {
+    pub(crate) fn view(&self) -> Option<AnyRealmView<'_>> {
         match &self.authority {
-            Authority::None => None,
-            Authority::Team(team) => RosterView::new(team.roster()).map(AnyView::Team),
-            Authority::Directory(directory) => directory.client.view().map(AnyView::Directory),
+            RealmAuthority::None => None,
+            RealmAuthority::Team(team) => RosterView::new(team.roster()).map(AnyRealmView::Team),
+            RealmAuthority::Directory(directory) => {
+                directory.client.view().map(AnyRealmView::Directory)
+            }
         }
     }
 
     /// Returns the realm's id.
     pub(crate) fn id(&self) -> Option<&Hash> {
         match &self.authority {
-            Authority::None => None,
-            Authority::Team(team) => team.roster().team_id(),
-            Authority::Directory(directory) => Some(&directory.client.pins().realm.realm),
+            RealmAuthority::None => None,
+            RealmAuthority::Team(team) => team.roster().team_id(),
+            RealmAuthority::Directory(directory) => Some(&directory.client.pins().realm.realm),
         }
     }
 
     /// Returns the roster head or directory tree head that a new envelope carries as its anchor.
     pub(crate) fn anchor(&self) -> Option<Anchor> {
         match &self.authority {
-            Authority::None => None,
-            Authority::Team(team) => team.roster().head().map(Anchor::from),
-            Authority::Directory(directory) => directory.client.head().map(TreeHead::anchor),
+            RealmAuthority::None => None,
+            RealmAuthority::Team(team) => team.roster().head().map(Anchor::from),
+            RealmAuthority::Directory(directory) => directory.client.head().map(TreeHead::anchor),
         }
     }
 
     /// Returns a current device. Cost: one map lookup.
-    pub(crate) fn device(&self, machine: &MachineId) -> Option<&Device> {
+    pub(crate) fn device(&self, machine: &MachineId) -> Option<&RealmDevice> {
         self.devices.get(machine)
     }
 
     /// Returns the current devices, ordered by id.
-    pub(crate) fn devices(&self) -> impl Iterator<Item = &Device> {
+    pub(crate) fn devices(&self) -> impl Iterator<Item = &RealmDevice> {
         self.devices.values()
     }
 
     /// Returns a person's current devices. Cost: one scan of all devices.
-    pub(crate) fn devices_of<'r>(&'r self, person: &PersonId) -> impl Iterator<Item = &'r Device> {
+    pub(crate) fn devices_of<'r>(
+        &'r self,
+        person: &PersonId,
+    ) -> impl Iterator<Item = &'r RealmDevice> {
         self.devices().filter(move |device| device.person == *person)
     }
 
@@ -208,8 +219,8 @@ impl Realm {
     /// Whether a person is known here, with or without a current device.
     pub(crate) fn knows(&self, person: &PersonId) -> bool {
         match &self.authority {
-            Authority::None | Authority::Team(_) => self.has(person),
-            Authority::Directory(directory) => directory.knows(person),
+            RealmAuthority::None | RealmAuthority::Team(_) => self.has(person),
+            RealmAuthority::Directory(directory) => directory.knows(person),
         }
     }
 
@@ -217,8 +228,8 @@ impl Realm {
     /// directory.
     pub(crate) fn is_gone(&self, person: &PersonId) -> bool {
         match &self.authority {
-            Authority::None | Authority::Team(_) => !self.has(person),
-            Authority::Directory(directory) => directory.is_erased(person),
+            RealmAuthority::None | RealmAuthority::Team(_) => !self.has(person),
+            RealmAuthority::Directory(directory) => directory.is_erased(person),
         }
     }
 
@@ -226,33 +237,35 @@ impl Realm {
     /// later. Spec: §6.8
     pub(crate) fn admits(&self, person: &PersonId) -> bool {
         match &self.authority {
-            Authority::None | Authority::Team(_) => self.has(person),
-            Authority::Directory(_) => HostedPerson::parse(person.as_str()).is_ok(),
+            RealmAuthority::None | RealmAuthority::Team(_) => self.has(person),
+            RealmAuthority::Directory(_) => HostedPerson::parse(person.as_str()).is_ok(),
         }
     }
 
     /// Returns the error code for a device outside the realm. Spec: §15.9
     pub(crate) fn stranger(&self) -> Code {
         match &self.authority {
-            Authority::None | Authority::Team(_) => Code::NotMember,
-            Authority::Directory(_) => Code::UnknownDevice,
+            RealmAuthority::None | RealmAuthority::Team(_) => Code::NotMember,
+            RealmAuthority::Directory(_) => Code::UnknownDevice,
         }
     }
 
     /// Returns the realm's locally known persons, ordered by id.
     pub(crate) fn people(&self) -> BTreeSet<PersonId> {
         match &self.authority {
-            Authority::None | Authority::Team(_) => self.persons().into_iter().cloned().collect(),
-            Authority::Directory(directory) => directory.people().collect(),
+            RealmAuthority::None | RealmAuthority::Team(_) => {
+                self.persons().into_iter().cloned().collect()
+            }
+            RealmAuthority::Directory(directory) => directory.people().collect(),
         }
     }
 
     /// Whether the realm lists this home's device, as current or as removed.
     pub(crate) fn names(&self, machine: &MachineId) -> bool {
         match &self.authority {
-            Authority::None => false,
-            Authority::Team(team) => team.roster().team_id().is_some(),
-            Authority::Directory(directory) => {
+            RealmAuthority::None => false,
+            RealmAuthority::Team(team) => team.roster().team_id().is_some(),
+            RealmAuthority::Directory(directory) => {
                 self.devices.contains_key(machine) || directory.names(machine)
             }
         }
@@ -261,9 +274,9 @@ impl Realm {
     /// Whether a device was permanently removed.
     pub(crate) fn was_removed(&self, machine: &MachineId) -> bool {
         match &self.authority {
-            Authority::None => false,
-            Authority::Team(team) => team.roster().was_removed(machine),
-            Authority::Directory(directory) => directory.was_removed(machine),
+            RealmAuthority::None => false,
+            RealmAuthority::Team(team) => team.roster().was_removed(machine),
+            RealmAuthority::Directory(directory) => directory.was_removed(machine),
         }
     }
 
@@ -272,26 +285,26 @@ impl Realm {
     pub(crate) fn has_lost(&self, machine: &MachineId) -> bool {
         self.device(machine).is_none()
             && match &self.authority {
-                Authority::None | Authority::Team(_) => self.was_removed(machine),
+                RealmAuthority::None | RealmAuthority::Team(_) => self.was_removed(machine),
                 // An erased person's log no longer lists their devices.
-                Authority::Directory(_) => true,
+                RealmAuthority::Directory(_) => true,
             }
     }
 
     /// Returns the current device that replaced a removed one.
     pub(crate) fn successor(&self, machine: &MachineId) -> Option<MachineId> {
         match &self.authority {
-            Authority::None | Authority::Team(_) => None,
-            Authority::Directory(directory) => directory.successor(machine),
+            RealmAuthority::None | RealmAuthority::Team(_) => None,
+            RealmAuthority::Directory(directory) => directory.successor(machine),
         }
     }
 
     /// Whether the realm reports a device as connected.
     pub(crate) fn is_online(&self, machine: &MachineId) -> bool {
         match &self.authority {
-            Authority::None => false,
-            Authority::Team(team) => team.is_online(machine),
-            Authority::Directory(directory) => directory.is_online(machine),
+            RealmAuthority::None => false,
+            RealmAuthority::Team(team) => team.is_online(machine),
+            RealmAuthority::Directory(directory) => directory.is_online(machine),
         }
     }
 
@@ -299,9 +312,9 @@ impl Realm {
     /// seen.
     pub(crate) fn sends_paused(&self) -> bool {
         match &self.authority {
-            Authority::None => false,
-            Authority::Team(team) => team.is_behind(),
-            Authority::Directory(_) => false,
+            RealmAuthority::None => false,
+            RealmAuthority::Team(team) => team.is_behind(),
+            RealmAuthority::Directory(_) => false,
         }
     }
 
@@ -309,10 +322,10 @@ impl Realm {
     /// grant names them.
     pub(crate) fn relation(&self, own: &PersonId, person: &PersonId, granted: bool) -> Relation {
         match &self.authority {
-            Authority::None | Authority::Team(_) => {
+            RealmAuthority::None | RealmAuthority::Team(_) => {
                 consent::relation(own, person, RealmKind::Roster, false, granted)
             }
-            Authority::Directory(_) => {
+            RealmAuthority::Directory(_) => {
                 let same_org = self.org_tie(own, person) == Some(OrgTie::Same);
                 consent::relation(own, person, RealmKind::Directory, same_org, granted)
             }
@@ -321,7 +334,7 @@ impl Realm {
 
     /// Returns whether two persons belong to the same organisation. `None` in a team.
     pub(crate) fn org_tie(&self, own: &PersonId, person: &PersonId) -> Option<OrgTie> {
-        let Authority::Directory(directory) = &self.authority else { return None };
+        let RealmAuthority::Directory(directory) = &self.authority else { return None };
         Some(match (directory.org(own), directory.org(person)) {
             (Some(ours), Some(theirs)) if ours == theirs => OrgTie::Same,
             (Some(_), Some(_)) => OrgTie::Other,
@@ -330,17 +343,17 @@ impl Realm {
     }
 
     /// Returns a person's verified names.
-    pub(crate) fn profile(&self, person: &PersonId) -> Profile {
+    pub(crate) fn profile(&self, person: &PersonId) -> VerifiedProfile {
         match &self.authority {
-            Authority::None | Authority::Team(_) => Profile::default(),
-            Authority::Directory(directory) => directory.profile(person),
+            RealmAuthority::None | RealmAuthority::Team(_) => VerifiedProfile::default(),
+            RealmAuthority::Directory(directory) => directory.profile(person),
         }
     }
 
     /// Returns a person's verified name, email address or id, cleaned to one line for use in a
     /// sentence. Spec: §8.2
     pub(crate) fn who(&self, person: &PersonId) -> String {
-        let Profile { name, email, .. } = self.profile(person);
+        let VerifiedProfile { name, email, .. } = self.profile(person);
         let mut shown = [name, email].into_iter().flatten().map(|name| name.one_line(WHO_UNITS));
         // A blank name counts as none.
         let shown = shown.find(|name| !name.is_empty());
@@ -349,12 +362,12 @@ impl Realm {
 
     /// Returns when and by whom a current device's encryption key was last replaced, or `None` if
     /// it still has its first key.
-    pub(crate) fn rekeyed(&self, machine: &MachineId) -> Option<Rekeyed> {
+    pub(crate) fn rekeyed(&self, machine: &MachineId) -> Option<DeviceRekeyInfo> {
         match &self.authority {
-            Authority::None => None,
-            Authority::Team(team) => team.rekeyed(machine),
+            RealmAuthority::None => None,
+            RealmAuthority::Team(team) => team.rekeyed(machine),
             // In a directory, only the device itself replaces its key.
-            Authority::Directory(_) => None,
+            RealmAuthority::Directory(_) => None,
         }
     }
 
@@ -366,7 +379,7 @@ impl Realm {
     /// Returns when a current device's encryption key was published. If that is the device's first
     /// key, this costs as much as [`stays`](Self::stays).
     pub(crate) fn key_since(&self, machine: &MachineId) -> Option<Ms> {
-        if let Authority::Directory(directory) = &self.authority {
+        if let RealmAuthority::Directory(directory) = &self.authority {
             return directory.key_since(self.device(machine)?);
         }
         match self.rekeyed(machine) {
@@ -378,25 +391,25 @@ impl Realm {
     /// Whether `anchor` is older than a current device's present key.
     pub(crate) fn is_before_key(&self, anchor: &Anchor, machine: &MachineId) -> bool {
         match &self.authority {
-            Authority::None => false,
-            Authority::Team(team) => team.is_before_key(anchor, machine),
-            Authority::Directory(_) => false,
+            RealmAuthority::None => false,
+            RealmAuthority::Team(team) => team.is_before_key(anchor, machine),
+            RealmAuthority::Directory(_) => false,
         }
     }
 
     /// Returns every known current or former device of the realm, by id. Cost: one scan of the
     /// history.
-    pub(crate) fn stays(&self) -> BTreeMap<MachineId, DeviceSpan> {
+    pub(crate) fn stays(&self) -> BTreeMap<MachineId, DeviceMembershipSpan> {
         match &self.authority {
-            Authority::None => BTreeMap::new(),
-            Authority::Team(team) => team.stays(),
-            Authority::Directory(directory) => directory.stays(),
+            RealmAuthority::None => BTreeMap::new(),
+            RealmAuthority::Team(team) => team.stays(),
+            RealmAuthority::Directory(directory) => directory.stays(),
         }
     }
 
     /// Returns a person's current and former devices, ordered by id. Cost: that of
     /// [`stays`](Self::stays).
-    pub(crate) fn stays_of(&self, person: &PersonId) -> Vec<DeviceSpan> {
+    pub(crate) fn stays_of(&self, person: &PersonId) -> Vec<DeviceMembershipSpan> {
         self.stays().into_values().filter(|stay| stay.person == *person).collect()
     }
 
@@ -412,41 +425,41 @@ impl Realm {
     /// Returns the newest position in the device history of this home's person.
     pub(crate) fn last_place(&self) -> Option<u64> {
         match &self.authority {
-            Authority::None => None,
-            Authority::Team(team) => team.roster().head().map(|head| head.seq),
-            Authority::Directory(directory) => directory.last_place(),
+            RealmAuthority::None => None,
+            RealmAuthority::Team(team) => team.roster().head().map(|head| head.seq),
+            RealmAuthority::Directory(directory) => directory.last_place(),
         }
     }
 
     /// Returns the position in that history at which the device `own` was admitted.
     pub(crate) fn admitted(&self, own: &MachineId) -> Option<u64> {
         match &self.authority {
-            Authority::None => None,
-            Authority::Team(team) => team.admitted(own),
-            Authority::Directory(directory) => directory.admitted(own),
+            RealmAuthority::None => None,
+            RealmAuthority::Team(team) => team.admitted(own),
+            RealmAuthority::Directory(directory) => directory.admitted(own),
         }
     }
 
     /// Lists the device events after a position in that history. For the device `own` itself, only
     /// role changes are included.
-    pub(crate) fn events_after(&self, place: u64, own: &MachineId) -> Vec<Event> {
+    pub(crate) fn events_after(&self, place: u64, own: &MachineId) -> Vec<DeviceHistoryEvent> {
         match &self.authority {
-            Authority::None => Vec::new(),
-            Authority::Team(team) => team.events_after(place, own),
-            Authority::Directory(directory) => directory.events_after(place, own),
+            RealmAuthority::None => Vec::new(),
+            RealmAuthority::Team(team) => team.events_after(place, own),
+            RealmAuthority::Directory(directory) => directory.events_after(place, own),
         }
     }
 }
 
 /// Returns a hint for the error message if a person is given by name, as in a team, although this
 /// realm is a directory, where names are not unique.
-pub(crate) fn misnamed(realm: &Realm, person: &PersonId) -> Option<Reason> {
+pub(crate) fn misnamed(realm: &RealmState, person: &PersonId) -> Option<Reason> {
     (realm.directory().is_some() && !person.is_hosted()).then_some(Reason::NeedsPersonId)
 }
 
 /// Returns the refusal for an unknown person.
-pub(crate) fn nobody() -> Halt {
-    Halt::refused(Code::NotFound, "unknown person")
+pub(crate) fn nobody() -> CallError {
+    CallError::refused(Code::NotFound, "unknown person")
 }
 
 /// The maximum length of a name in a sentence, in UTF-16 units.

@@ -237,7 +237,7 @@ impl World {
         match party {
             Party::Relay => self.relay_input(messaging_relay_engine::In::Stop),
             Party::Daemon(machine) => {
-                self.daemon_input(machine, messaging_daemon_engine::In::Stop);
+                self.daemon_input(machine, messaging_daemon_engine::DaemonInput::Stop);
             }
         }
     }
@@ -349,7 +349,7 @@ impl World {
                     .get_mut(machine)
                     .is_some_and(|daemon| daemon.expects_tick(life, at));
                 if expected {
-                    self.daemon_input(machine, messaging_daemon_engine::In::Tick);
+                    self.daemon_input(machine, messaging_daemon_engine::DaemonInput::Tick);
                 }
             }
             Party::Relay => {}

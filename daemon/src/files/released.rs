@@ -6,7 +6,7 @@ mod recording;
 use messaging_core::file::Layout;
 
 use super::spool::{Spool, read_segment};
-use recording::{Recording, decrypt};
+use recording::{ReleasedDataFixture, decrypt};
 
 #[test]
 fn a_spool_of_797eb4b6_opens_whole() {
@@ -19,7 +19,7 @@ fn a_spool_of_f5648666_opens_whole() {
 }
 
 fn check_spool(name: &str) {
-    let old = Recording::of(name);
+    let old = ReleasedDataFixture::of(name);
     let spool = Spool { folder: old.copy("spool"), limit: 0 };
     assert_eq!(spool.leftovers(), [(old.file("waiting.txt").id, true)]);
     for name in ["local.txt", "waiting.txt"] {

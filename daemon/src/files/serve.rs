@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use messaging_core::code::Code;
 use messaging_core::file::{FileCipher, FileId, Hex, Layout, MAX_BYTES};
 use messaging_core::{random, secrets};
-use messaging_daemon_engine::identity::OwnKeys;
+use messaging_daemon_engine::identity::PrivateKeyScanner;
 use messaging_ipc::files::{Error, LINE_BYTES, Reply, Request};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::local::Blocking;
@@ -263,7 +263,7 @@ fn gone() -> Error {
 /// Finds this device's keys in any file, and other credentials in a text file, segment by segment.
 /// As in git, a file is text if its first 8,000 bytes contain no NUL.
 struct Scanner {
-    own_keys: OwnKeys,
+    own_keys: PrivateKeyScanner,
     /// Whether other credentials count. The first segment decides that.
     finds_others: Option<bool>,
     /// The end of the last segment.
@@ -271,7 +271,7 @@ struct Scanner {
 }
 
 impl Scanner {
-    fn new(own_keys: OwnKeys, refuses_secrets: bool) -> Self {
+    fn new(own_keys: PrivateKeyScanner, refuses_secrets: bool) -> Self {
         Self { own_keys, finds_others: (!refuses_secrets).then_some(false), tail: Vec::new() }
     }
 
@@ -299,7 +299,7 @@ mod tests {
         let text =
             format!("{} AKIA{} {}", "x".repeat(OVERLAP), "Q7".repeat(8), "y".repeat(OVERLAP));
         let finds = |text: &str, at| {
-            let mut scanner = Scanner::new(OwnKeys::default(), true);
+            let mut scanner = Scanner::new(PrivateKeyScanner::default(), true);
             let (first, second) = text.as_bytes().split_at(at);
             scanner.scan(first).or_else(|| scanner.scan(second)).is_some()
         };

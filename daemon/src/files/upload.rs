@@ -9,7 +9,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use messaging_core::backoff::Backoff;
 use messaging_core::code::Code;
 use messaging_core::file::{FileId, Layout};
-use messaging_daemon_engine::In;
+use messaging_daemon_engine::DaemonInput;
 use messaging_ipc::files::{Error, Reply};
 use tokio::sync::watch;
 
@@ -33,8 +33,9 @@ impl Files {
                 // not reported.
                 Err(error) if files.spool.open(id).is_some() => {
                     if let Some(inbox) = files.inbox.upgrade() {
-                        let _ =
-                            inbox.put(In::UploadFailed { id, why: error.message.clone() }).await;
+                        let _ = inbox
+                            .put(DaemonInput::UploadFailed { id, why: error.message.clone() })
+                            .await;
                     }
                     state.send_replace(Reply::Error(error));
                     files.discard(id).await;

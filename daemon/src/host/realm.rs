@@ -4,7 +4,7 @@
 //! Spec: §8.11 "The first start", "Every later start"
 
 use messaging_core::code::{Code, Failure};
-use messaging_daemon_engine::config::Config;
+use messaging_daemon_engine::config::DaemonConfig;
 use messaging_daemon_engine::events::ConfigKey;
 use messaging_directory_client::{Difference, Pins, WebAnswer, WebAsk};
 
@@ -27,7 +27,7 @@ pub(crate) async fn settle(
     home: &Home,
     host: Option<&Supervision>,
     ask: impl AsyncFnOnce(WebAsk) -> Option<WebAnswer>,
-) -> Result<(Config, Vec<ConfigKey>), StartError> {
+) -> Result<(DaemonConfig, Vec<ConfigKey>), StartError> {
     let wrong = |words| Err(StartError::Config(Failure::invalid(words)));
     let (config, unknown_keys) = config::load(home)?;
     let Some(host) = host else {
@@ -138,7 +138,7 @@ mod tests {
         home: &Home,
         host: &Supervision,
         answer: Option<WebAnswer>,
-    ) -> Result<(Config, Vec<ConfigKey>), StartError> {
+    ) -> Result<(DaemonConfig, Vec<ConfigKey>), StartError> {
         settle(home, Some(host), async |ask: WebAsk| {
             assert_eq!(ask.url, "https://relay.example/.well-known/messaging.json");
             answer
@@ -151,7 +151,7 @@ mod tests {
     fn later<'a>(
         home: &Home,
         host: impl Into<Option<&'a Supervision>>,
-    ) -> Result<Config, StartError> {
+    ) -> Result<DaemonConfig, StartError> {
         let host = host.into();
         let asked = async |_: WebAsk| panic!("the directory was asked");
         settle(home, host, asked).now_or_never().unwrap().map(|(config, _)| config)

@@ -7,7 +7,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use messaging_daemon_engine::{ConnId, In, Lineage, ProcessId, Tier};
+use messaging_daemon_engine::{ClientProcessAncestry, ConnId, DaemonInput, ProcessId, SocketTier};
 use messaging_ipc::error::Refusal;
 use messaging_ipc::line::{IN_FLIGHT, LINE_BYTES, Lines};
 use messaging_ipc::methods::Method;
@@ -37,7 +37,13 @@ pub(super) struct Engine {
 
 /// Serves one connection until it ends. The owner thread, which runs the engine, is notified of it
 /// only after the hello is written.
-pub(super) async fn serve(stream: Stream, conn: ConnId, tier: Tier, hello: &[u8], engine: &Engine) {
+pub(super) async fn serve(
+    stream: Stream,
+    conn: ConnId,
+    tier: SocketTier,
+    hello: &[u8],
+    engine: &Engine,
+) {
     // Look up the client's process ancestry before the hello, because the client may exit right
     // after it.
     let lineage = lineage(&stream, &engine.services);
@@ -47,7 +53,8 @@ pub(super) async fn serve(stream: Stream, conn: ConnId, tier: Tier, hello: &[u8]
         Ok(Err(_)) | Err(_) => return,
     }
     let (queue, writer, cut) = queue(write);
-    if engine.inbox.open(In::IpcOpened { conn, tier, lineage }, conn, queue).await.is_err() {
+    if engine.inbox.open(DaemonInput::IpcOpened { conn, tier, lineage }, conn, queue).await.is_err()
+    {
         return;
     }
     tokio::select! {
@@ -56,7 +63,7 @@ pub(super) async fn serve(stream: Stream, conn: ConnId, tier: Tier, hello: &[u8]
         () = talk(read, writer, conn, engine) => {}
     }
     // Ignore the error if the owner has already ended.
-    let _ = engine.inbox.put(In::IpcClosed { conn }).await;
+    let _ = engine.inbox.put(DaemonInput::IpcClosed { conn }).await;
 }
 
 async fn talk(mut read: ReadHalf, writer: Writer, conn: ConnId, engine: &Engine) {
@@ -104,15 +111,15 @@ enum Ended {
 
 /// Returns the client's process ancestry, starting from the pid that the kernel reports. A pid that
 /// was reused meanwhile gives another process's ancestry.
-fn lineage(stream: &Stream, services: &Services) -> Lineage {
+fn lineage(stream: &Stream, services: &Services) -> ClientProcessAncestry {
     let pid = local::peer(stream);
     let service = pid.and_then(|pid| services.of_process(pid));
     let family = if service.is_none() { pid.and_then(Family::of) } else { None };
     let Some(family) = family else {
-        return Lineage { service, ..Lineage::default() };
+        return ClientProcessAncestry { service, ..ClientProcessAncestry::default() };
     };
     let id = |process: Process| ProcessId { pid: process.pid, start: process.start };
-    Lineage {
+    ClientProcessAncestry {
         process: Some(id(family.me)),
         host: family.agents_host().map(id),
         is_typed: family.is_typed(),
@@ -153,7 +160,7 @@ async fn listen(
                 let health = engine.health.borrow().clone();
                 outlet.answer(result_line(&request.id, &health));
             }
-            Ok(request) => engine.inbox.put(In::IpcRequest { conn, request }).await?,
+            Ok(request) => engine.inbox.put(DaemonInput::IpcRequest { conn, request }).await?,
             Err(bad) => outlet.answer(error_line(bad.id(), bad.error())),
         }
     }
@@ -211,7 +218,7 @@ mod tests {
         let engine = Engine { inbox, health: seen, services: Services::default() };
         let (ours, theirs) = Stream::pair().unwrap();
         let serving = tokio::spawn(async move {
-            serve(theirs, ConnId(1), Tier::Agent, b"hello\n", &engine).await;
+            serve(theirs, ConnId(1), SocketTier::Agent, b"hello\n", &engine).await;
         });
         let (read, mut write) = ours.into_split();
         let mut lines = BufReader::new(read).lines();
@@ -235,8 +242,10 @@ mod tests {
         serving.await.unwrap();
         let mut methods = Vec::new();
         while let Ok(arrival) = arrivals.try_recv() {
-            if let crate::owner::Arrival::Input { input: In::IpcRequest { request, .. }, .. } =
-                arrival
+            if let crate::owner::Arrival::Input {
+                input: DaemonInput::IpcRequest { request, .. },
+                ..
+            } = arrival
             {
                 methods.push(request.method);
             }

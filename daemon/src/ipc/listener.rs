@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use messaging_daemon_engine::events::LogEvent;
-use messaging_daemon_engine::{ConnId, Tier};
+use messaging_daemon_engine::{ConnId, SocketTier};
 use messaging_ipc::line::CONNECTIONS;
 use messaging_ipc::shapes::DaemonHealth;
 use messaging_runtime::local::{Listener, Stream};
@@ -24,7 +24,7 @@ use crate::owner::Inbox;
 /// An IPC socket that is not served yet.
 pub(crate) struct Door {
     pub(crate) listener: Listener,
-    pub(crate) tier: Tier,
+    pub(crate) tier: SocketTier,
 }
 
 /// What every connection of the daemon shares.

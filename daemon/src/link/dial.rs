@@ -3,7 +3,7 @@
 //! Spec: §7 "Connecting", "TLS"
 
 use messaging_core::ids::Hash;
-use messaging_daemon_engine::LinkFault;
+use messaging_daemon_engine::RelayLinkError;
 use messaging_egress::CertificateFault;
 use tokio_tungstenite::client_async_tls_with_config;
 use tokio_tungstenite::tungstenite::Error;
@@ -22,13 +22,13 @@ pub(super) async fn dial(
     relay_key: Option<Hash>,
     max_frame: usize,
     ways: &Connector,
-) -> Result<Socket, LinkFault> {
+) -> Result<Socket, RelayLinkError> {
     let request = request(url)?;
     let secure = request.uri().scheme_str() == Some("wss");
     if relay_key.is_some() && !secure {
-        return Err(LinkFault::OtherKey);
+        return Err(RelayLinkError::OtherKey);
     }
-    let host = request.uri().host().ok_or(LinkFault::Protocol)?;
+    let host = request.uri().host().ok_or(RelayLinkError::Protocol)?;
     let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
     let port = request.uri().port_u16().unwrap_or(if secure { 443 } else { 80 });
     let stream = ways.connect(&host, port, secure).await?;
@@ -41,10 +41,12 @@ pub(super) async fn dial(
         .await
     {
         Ok((socket, _)) => Ok(socket),
-        Err(Error::Http(response)) if response.status().as_u16() == 503 => Err(LinkFault::Full),
-        Err(Error::Http(_)) => Err(LinkFault::Upgrade),
+        Err(Error::Http(response)) if response.status().as_u16() == 503 => {
+            Err(RelayLinkError::Full)
+        }
+        Err(Error::Http(_)) => Err(RelayLinkError::Upgrade),
         Err(Error::Io(error)) if relay_key.is_some() && CertificateFault::of(&error).is_some() => {
-            Err(LinkFault::OtherKey)
+            Err(RelayLinkError::OtherKey)
         }
         // rustls reports a certificate it does not accept as an I/O error of this kind.
         Err(Error::Io(error)) if error.kind() == std::io::ErrorKind::InvalidData => {
@@ -54,8 +56,8 @@ pub(super) async fn dial(
     }
 }
 
-fn request(url: &str) -> Result<Request, LinkFault> {
-    let mut request = url.into_client_request().map_err(|_| LinkFault::Protocol)?;
+fn request(url: &str) -> Result<Request, RelayLinkError> {
+    let mut request = url.into_client_request().map_err(|_| RelayLinkError::Protocol)?;
     let headers = request.headers_mut();
     headers.insert("Sec-WebSocket-Protocol", HeaderValue::from_static(SUB_PROTOCOL));
     headers.insert("User-Agent", HeaderValue::from_static(messaging_egress::USER_AGENT));

@@ -39,15 +39,15 @@ impl Authority {
 }
 
 /// Connects, and returns the link or the fault.
-async fn outcome(ways: Connector, host: &str, port: u16) -> Result<Rig, LinkFault> {
+async fn outcome(ways: Connector, host: &str, port: u16) -> Result<Rig, RelayLinkError> {
     let mut rig = Rig::with(ways).await;
     let url = format!("wss://{host}:{port}/v1/connect");
     rig.commands
         .send(LinkCommand::Dial { relay_key: None, link: LinkId(1), url, max_frame: MAX_FRAME })
         .unwrap();
     match rig.report().await {
-        In::LinkUp { link: LinkId(1), tls_group: Some("X25519") } => Ok(rig),
-        In::LinkDown { why, .. } => Err(why),
+        DaemonInput::LinkUp { link: LinkId(1), tls_group: Some("X25519") } => Ok(rig),
+        DaemonInput::LinkDown { why, .. } => Err(why),
         other => panic!("{other:?}"),
     }
 }
@@ -59,7 +59,9 @@ async fn a_proxy_is_asked_for_the_relay_by_name_and_leads_to_it() {
     let proxy = Double::new(Manner::Leads(relay)).await;
     let out = ways(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
     let mut rig = outcome(out, "relay.test", 4_443).await.expect("a link");
-    assert!(matches!(rig.report().await, In::LinkFrame { text, .. } if text == "challenge"));
+    assert!(
+        matches!(rig.report().await, DaemonInput::LinkFrame { text, .. } if text == "challenge")
+    );
     let asked = proxy.asked();
     assert_eq!(asked.len(), 1);
     let head = asked[0].to_ascii_lowercase();
@@ -80,7 +82,10 @@ async fn a_proxys_password_is_told_to_it_and_asked_for_by_name() {
     outcome(out, "relay.test", 443).await.expect("a link");
     for user in ["", "alice@", "alice:guess@"] {
         let out = ways(Some(&at(user)), &authority.file());
-        assert_eq!(outcome(out, "relay.test", 443).await.err(), Some(LinkFault::ProxyPassword));
+        assert_eq!(
+            outcome(out, "relay.test", 443).await.err(),
+            Some(RelayLinkError::ProxyPassword)
+        );
     }
 }
 
@@ -88,30 +93,30 @@ async fn a_proxys_password_is_told_to_it_and_asked_for_by_name() {
 async fn a_proxy_that_leads_nowhere_is_told_apart() {
     let authority = Authority::new();
     for (words, why) in [
-        ("HTTP/1.1 403 No\r\ncontent-length: 0\r\n\r\n", LinkFault::ProxyRefused),
-        ("HTTP/1.1 302 There\r\nlocation: http://elsewhere\r\n\r\n", LinkFault::ProxyRefused),
-        ("HTTP/1.1 200 Yes\r\n\r\nand words of its own", LinkFault::ProxyRefused),
-        ("SSH-2.0-not-a-proxy\r\n", LinkFault::ProxyRefused),
-        ("", LinkFault::ProxyRefused),
+        ("HTTP/1.1 403 No\r\ncontent-length: 0\r\n\r\n", RelayLinkError::ProxyRefused),
+        ("HTTP/1.1 302 There\r\nlocation: http://elsewhere\r\n\r\n", RelayLinkError::ProxyRefused),
+        ("HTTP/1.1 200 Yes\r\n\r\nand words of its own", RelayLinkError::ProxyRefused),
+        ("SSH-2.0-not-a-proxy\r\n", RelayLinkError::ProxyRefused),
+        ("", RelayLinkError::ProxyRefused),
     ] {
         let proxy = Double::new(Manner::Says(words)).await;
         let out = ways(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
         let end = outcome(out, "relay.test", 443).await.err().expect("no link");
         // Bytes that arrive after the proxy's response show up as a failed TLS handshake.
         assert!(
-            end == why || words.contains("its own") && end == LinkFault::Tls,
+            end == why || words.contains("its own") && end == RelayLinkError::Tls,
             "{words}: {end:?}"
         );
     }
     let nobody = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     let out = ways(Some(&format!("http://{nobody}")), &authority.file());
-    assert_eq!(outcome(out, "relay.test", 443).await.err(), Some(LinkFault::ProxySilent));
+    assert_eq!(outcome(out, "relay.test", 443).await.err(), Some(RelayLinkError::ProxySilent));
     let out = ways(Some("socks5://127.0.0.1:1"), &authority.file());
-    assert_eq!(outcome(out, "relay.test", 443).await.err(), Some(LinkFault::ProxyUnknown));
+    assert_eq!(outcome(out, "relay.test", 443).await.err(), Some(RelayLinkError::ProxyUnknown));
     let proxy = Double::new(Manner::IsSilent).await;
     let out = ways(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
     tokio::time::pause();
-    assert_eq!(outcome(out, "relay.test", 443).await.err(), Some(LinkFault::TimedOut));
+    assert_eq!(outcome(out, "relay.test", 443).await.err(), Some(RelayLinkError::TimedOut));
 }
 
 #[tokio::test]
@@ -143,13 +148,13 @@ async fn what_is_wrong_with_a_certificate_is_told_apart() {
     let good = authority.relay(&["localhost"], |_| {}).await;
     let other = Authority::new();
     let end = outcome(trusts(&other.file()), "localhost", good).await.err();
-    assert_eq!(end, Some(LinkFault::UnknownIssuer));
+    assert_eq!(end, Some(RelayLinkError::UnknownIssuer));
 
     for (relay, why) in [
-        (authority.relay(&["other.test"], |_| {}).await, LinkFault::OtherName),
-        (authority.relay(&["localhost"], expired).await, LinkFault::Expired),
-        (authority.relay(&["localhost"], ca).await, LinkFault::CaAsServer),
-        (authority.relay(&["localhost"], later).await, LinkFault::NotAtThisTime),
+        (authority.relay(&["other.test"], |_| {}).await, RelayLinkError::OtherName),
+        (authority.relay(&["localhost"], expired).await, RelayLinkError::Expired),
+        (authority.relay(&["localhost"], ca).await, RelayLinkError::CaAsServer),
+        (authority.relay(&["localhost"], later).await, RelayLinkError::NotAtThisTime),
     ] {
         let end = outcome(trusts(&authority.file()), "localhost", relay).await.err();
         assert_eq!(end, Some(why));
@@ -163,7 +168,7 @@ async fn what_is_wrong_with_a_certificate_is_told_apart() {
         let _ = stream.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n").await;
     });
     let end = outcome(trusts(&authority.file()), "localhost", port).await.err();
-    assert_eq!(end, Some(LinkFault::Tls));
+    assert_eq!(end, Some(RelayLinkError::Tls));
 }
 
 #[tokio::test]
@@ -173,7 +178,7 @@ async fn certificates_that_come_to_be_are_read_without_a_restart() {
     let file = authority.folder.path().join("later.pem");
     let out = ways(None, &file);
     let end = outcome(out.clone(), "localhost", relay).await.err();
-    assert_eq!(end, Some(LinkFault::NoRoots));
+    assert_eq!(end, Some(RelayLinkError::NoRoots));
     std::fs::copy(authority.file(), &file).unwrap();
     outcome(out, "localhost", relay).await.expect("a link");
 }

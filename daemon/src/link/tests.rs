@@ -60,7 +60,7 @@ impl Rig {
         tokio_tungstenite::accept_hdr_async(stream, choose).await.unwrap()
     }
 
-    pub(super) async fn report(&mut self) -> In {
+    pub(super) async fn report(&mut self) -> DaemonInput {
         match self.reports.recv().await.unwrap() {
             Arrival::Input { input, .. } => input,
             Arrival::Opened { .. } => panic!("a link opens no connection"),
@@ -71,14 +71,14 @@ impl Rig {
         self.dial(link);
         let server = self.accept().await;
         assert!(
-            matches!(self.report().await, In::LinkUp { link: up, tls_group: None } if up == LinkId(link))
+            matches!(self.report().await, DaemonInput::LinkUp { link: up, tls_group: None } if up == LinkId(link))
         );
         server
     }
 
-    pub(super) async fn expect_down(&mut self, link: u64, close: Option<u16>, why: LinkFault) {
+    pub(super) async fn expect_down(&mut self, link: u64, close: Option<u16>, why: RelayLinkError) {
         match self.report().await {
-            In::LinkDown { link: down, close: code, why: fault } => {
+            DaemonInput::LinkDown { link: down, close: code, why: fault } => {
                 assert_eq!((down, code, fault), (LinkId(link), close, why));
             }
             other => panic!("{other:?}"),
@@ -92,7 +92,7 @@ async fn frames_go_both_ways_and_a_close_tells_its_code() {
     let mut server = rig.up(1).await;
     server.send(Message::text("challenge")).await.unwrap();
     match rig.report().await {
-        In::LinkFrame { link: LinkId(1), text } => assert_eq!(text, "challenge"),
+        DaemonInput::LinkFrame { link: LinkId(1), text } => assert_eq!(text, "challenge"),
         other => panic!("{other:?}"),
     }
     let hello = LinkCommand::Send { link: LinkId(1), text: "hello".into() };
@@ -100,7 +100,7 @@ async fn frames_go_both_ways_and_a_close_tells_its_code() {
     assert_eq!(server.next().await.unwrap().unwrap(), Message::text("hello"));
     let frame = CloseFrame { code: CloseCode::from(4001), reason: "".into() };
     server.close(Some(frame)).await.unwrap();
-    rig.expect_down(1, Some(4001), LinkFault::Closed).await;
+    rig.expect_down(1, Some(4001), RelayLinkError::Closed).await;
 }
 
 #[tokio::test]
@@ -111,11 +111,12 @@ async fn nobody_listening_and_a_plain_answer_are_told_apart() {
     rig.commands
         .send(LinkCommand::Dial { relay_key: None, link: LinkId(1), url, max_frame: MAX_FRAME })
         .unwrap();
-    rig.expect_down(1, None, LinkFault::Refused).await;
+    rig.expect_down(1, None, RelayLinkError::Refused).await;
 
-    for (status, why) in
-        [("503 Service Unavailable", LinkFault::Full), ("404 Not Found", LinkFault::Upgrade)]
-    {
+    for (status, why) in [
+        ("503 Service Unavailable", RelayLinkError::Full),
+        ("404 Not Found", RelayLinkError::Upgrade),
+    ] {
         rig.dial(2);
         let (mut stream, _) = rig.listener.accept().await.unwrap();
         let answer = format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\n\r\n");
@@ -123,7 +124,7 @@ async fn nobody_listening_and_a_plain_answer_are_told_apart() {
         rig.expect_down(2, None, why).await;
     }
     assert!(
-        LinkFault::Full.as_str().starts_with("the relay is unavailable"),
+        RelayLinkError::Full.as_str().starts_with("the relay is unavailable"),
         "a 503 has many causes"
     );
 }
@@ -133,7 +134,7 @@ async fn plain_text_never_leaves_the_machine() {
     let ways = Connector::default();
     assert_eq!(
         dial("ws://192.0.2.1:1/v1/connect", None, 10, &ways).await.err(),
-        Some(LinkFault::NotLoopback)
+        Some(RelayLinkError::NotLoopback)
     );
 }
 
@@ -144,9 +145,9 @@ async fn the_frame_limit_is_exact() {
         let mut server = rig.up(1).await;
         server.send(Message::text("x".repeat(bytes))).await.unwrap();
         match rig.report().await {
-            In::LinkFrame { .. } => assert!(passes, "{bytes}"),
-            In::LinkDown { why, .. } => {
-                assert_eq!((passes, why), (false, LinkFault::FrameTooLarge), "{bytes}");
+            DaemonInput::LinkFrame { .. } => assert!(passes, "{bytes}"),
+            DaemonInput::LinkDown { why, .. } => {
+                assert_eq!((passes, why), (false, RelayLinkError::FrameTooLarge), "{bytes}");
             }
             other => panic!("{other:?}"),
         }
@@ -158,14 +159,14 @@ async fn a_binary_message_ends_the_link() {
     let mut rig = Rig::new().await;
     let mut server = rig.up(1).await;
     server.send(Message::binary(vec![1])).await.unwrap();
-    rig.expect_down(1, None, LinkFault::Protocol).await;
+    rig.expect_down(1, None, RelayLinkError::Protocol).await;
 }
 
 #[tokio::test]
 async fn a_relay_that_was_killed_broke_no_protocol() {
     let mut rig = Rig::new().await;
     drop(rig.up(1).await);
-    rig.expect_down(1, None, LinkFault::Closed).await;
+    rig.expect_down(1, None, RelayLinkError::Closed).await;
 }
 
 #[tokio::test]
@@ -188,12 +189,12 @@ async fn a_close_is_polite_and_ends_a_dial_as_well() {
     let mut server = rig.up(1).await;
     rig.commands.send(LinkCommand::Close { link: LinkId(1) }).unwrap();
     assert!(matches!(server.next().await, Some(Ok(Message::Close(_)))));
-    rig.expect_down(1, None, LinkFault::Closed).await;
+    rig.expect_down(1, None, RelayLinkError::Closed).await;
 
     rig.dial(2);
     let (_mute, _) = rig.listener.accept().await.unwrap();
     rig.commands.send(LinkCommand::Close { link: LinkId(2) }).unwrap();
-    rig.expect_down(2, None, LinkFault::Closed).await;
+    rig.expect_down(2, None, RelayLinkError::Closed).await;
 }
 
 #[tokio::test]
@@ -215,7 +216,7 @@ async fn a_quiet_relay_that_answers_pings_keeps_its_link_and_a_dead_one_is_found
     tokio::time::sleep(Duration::from_secs(3_600)).await;
     last_words.send(()).unwrap();
     let _held = alive.await.unwrap();
-    rig.expect_down(1, None, LinkFault::Silent).await;
+    rig.expect_down(1, None, RelayLinkError::Silent).await;
     let lasted = began.elapsed() - Duration::from_secs(3_600);
     assert!(lasted <= Duration::from_secs(60), "{lasted:?}");
 }
@@ -225,7 +226,7 @@ async fn a_relay_that_falls_silent_is_given_up() {
     let mut rig = Rig::new().await;
     let _server = rig.up(1).await;
     tokio::time::pause();
-    rig.expect_down(1, None, LinkFault::Silent).await;
+    rig.expect_down(1, None, RelayLinkError::Silent).await;
 }
 
 /// Makes the link write to a relay that never reads, until the socket is full.
@@ -244,10 +245,10 @@ async fn a_relay_that_reads_nothing_holds_neither_its_link_nor_the_next() {
     let mut clogged = clog(&mut rig).await;
     // Frames from the relay still arrive.
     clogged.send(Message::text("still here")).await.unwrap();
-    assert!(matches!(rig.report().await, In::LinkFrame { .. }));
+    assert!(matches!(rig.report().await, DaemonInput::LinkFrame { .. }));
     rig.commands.send(LinkCommand::Close { link: LinkId(1) }).unwrap();
     tokio::time::pause();
-    rig.expect_down(1, None, LinkFault::Closed).await;
+    rig.expect_down(1, None, RelayLinkError::Closed).await;
     tokio::time::resume();
     drop(clogged);
 
@@ -268,7 +269,7 @@ async fn a_relay_that_reads_nothing_is_given_up_in_the_end() {
             ping.tick().await;
         }
     });
-    rig.expect_down(1, None, LinkFault::Silent).await;
+    rig.expect_down(1, None, RelayLinkError::Silent).await;
 }
 
 #[tokio::test]
@@ -306,7 +307,7 @@ async fn a_relay_that_never_upgrades_is_given_up() {
     rig.dial(1);
     let (_mute, _) = rig.listener.accept().await.unwrap();
     tokio::time::pause();
-    rig.expect_down(1, None, LinkFault::TimedOut).await;
+    rig.expect_down(1, None, RelayLinkError::TimedOut).await;
 }
 
 #[tokio::test]

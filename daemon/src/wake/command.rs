@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use messaging_core::ids::{SessionName, Ulid};
-use messaging_daemon_engine::wake::{WakeCommand, WakeEnd};
+use messaging_daemon_engine::wake::{WakeAttemptOutcome, WakeCommand};
 use messaging_runtime::command::{Failure, Invocation};
 use serde_json::json;
 
@@ -19,11 +19,11 @@ pub(super) async fn run(
     session: &SessionName,
     ids: &[Ulid],
     places: &Places,
-) -> WakeEnd {
+) -> WakeAttemptOutcome {
     let ids: Vec<&str> = ids.iter().map(Ulid::as_str).collect();
     let line = json!({"session": session.as_str(), "envelopeIds": ids}).to_string();
     let limits = Limits { time: LIMIT, output_bytes: 0 };
-    call(command, line, limits, places).await.err().unwrap_or(WakeEnd::Done)
+    call(command, line, limits, places).await.err().unwrap_or(WakeAttemptOutcome::Done)
 }
 
 /// The resource limits of a command.
@@ -41,7 +41,7 @@ pub(crate) async fn call(
     line: String,
     limits: Limits,
     places: &Places,
-) -> Result<Vec<u8>, WakeEnd> {
+) -> Result<Vec<u8>, WakeAttemptOutcome> {
     let environment = &places.environment;
     let folder = match (&command.folder, &environment.user_home) {
         (Some(folder), _) => Path::new(folder),
@@ -63,11 +63,11 @@ pub(crate) async fn call(
         drains: false,
     };
     invocation.run().await.map_err(|failure| match failure {
-        Failure::NotStarted => WakeEnd::NotStarted,
-        Failure::Unsafe => WakeEnd::UnsafeCommand,
-        Failure::Status(Some(TRY_AGAIN)) => WakeEnd::AgainLater,
-        Failure::Status(_) => WakeEnd::Failed,
-        Failure::Killed => WakeEnd::Killed,
+        Failure::NotStarted => WakeAttemptOutcome::NotStarted,
+        Failure::Unsafe => WakeAttemptOutcome::UnsafeCommand,
+        Failure::Status(Some(TRY_AGAIN)) => WakeAttemptOutcome::AgainLater,
+        Failure::Status(_) => WakeAttemptOutcome::Failed,
+        Failure::Killed => WakeAttemptOutcome::Killed,
     })
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use messaging_core::peer_text::PeerText;
 use messaging_daemon_engine::JUDGE_OUTPUT_BYTES;
-use messaging_daemon_engine::wake::{WakeCommand, WakeEnd};
+use messaging_daemon_engine::wake::{WakeAttemptOutcome, WakeCommand};
 
 use super::Places;
 use super::command::{self, Limits};
@@ -17,7 +17,7 @@ pub(super) async fn ask(
     timeout_seconds: u16,
     question: PeerText,
     places: &Places,
-) -> Result<PeerText, WakeEnd> {
+) -> Result<PeerText, WakeAttemptOutcome> {
     let time = Duration::from_secs(timeout_seconds.into());
     let limits = Limits { time, output_bytes: JUDGE_OUTPUT_BYTES as u64 };
     let command = WakeCommand { argv, folder: None };

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::time::Ms;
-use messaging_daemon_engine::wake::{WakeCommand, WakeEnd};
+use messaging_daemon_engine::wake::{WakeAttemptOutcome, WakeCommand};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -81,7 +81,7 @@ impl Double {
         std::fs::set_permissions(self.file(), Permissions::from_mode(0o600)).unwrap();
     }
 
-    async fn called(&self) -> WakeEnd {
+    async fn called(&self) -> WakeAttemptOutcome {
         call(Some(&self.file()), std::process::id()).await
     }
 
@@ -94,14 +94,14 @@ fn id() -> Ulid {
     Ulid::from_parts(Ms(1_800_000_000_000), [7; 10])
 }
 
-async fn call(file: Option<&Path>, pid: u32) -> WakeEnd {
+async fn call(file: Option<&Path>, pid: u32) -> WakeAttemptOutcome {
     opencode::call(file, pid, "/home/bob/my shop", "ses_1", &[id()]).await
 }
 
 #[tokio::test]
 async fn the_call_is_the_one_of_the_text() {
     let double = Double::new(Manner::Says("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}")).await;
-    assert_eq!(double.called().await, WakeEnd::Done);
+    assert_eq!(double.called().await, WakeAttemptOutcome::Done);
     let asked = double.asked();
     let (head, body) = asked[0].split_once("\r\n\r\n").unwrap();
     let line = "POST /api/rpc/messaging.opencode/wake?location[directory]=%2Fhome%2Fbob%2Fmy%20shop HTTP/1.1";
@@ -115,7 +115,7 @@ async fn the_call_is_the_one_of_the_text() {
     let url = double.url();
     let pid = std::process::id();
     double.registers(&json!({"pid": pid, "url": url, "password": "pw"}));
-    assert_eq!(double.called().await, WakeEnd::Done);
+    assert_eq!(double.called().await, WakeAttemptOutcome::Done);
     let words = "authorization: basic b3blbmnvzgu6chc=";
     assert!(double.asked()[1].to_ascii_lowercase().contains(words));
 }
@@ -123,17 +123,17 @@ async fn the_call_is_the_one_of_the_text() {
 #[tokio::test]
 async fn an_answer_counts_by_its_status_and_nothing_else() {
     for (words, end) in [
-        ("HTTP/1.1 204 No Content\r\n\r\n", WakeEnd::Done),
-        ("HTTP/1.1 500 Oh\r\ncontent-length: 0\r\n\r\n", WakeEnd::ServerError),
-        ("HTTP/1.1 503 Oh\r\n\r\n", WakeEnd::ServerError),
-        ("HTTP/1.1 404 None\r\ncontent-length: 0\r\n\r\n", WakeEnd::Refused),
-        ("HTTP/1.1 401 Who\r\ncontent-length: 0\r\n\r\n", WakeEnd::Refused),
-        ("HTTP/1.1 304 Same\r\n\r\n", WakeEnd::Refused),
+        ("HTTP/1.1 204 No Content\r\n\r\n", WakeAttemptOutcome::Done),
+        ("HTTP/1.1 500 Oh\r\ncontent-length: 0\r\n\r\n", WakeAttemptOutcome::ServerError),
+        ("HTTP/1.1 503 Oh\r\n\r\n", WakeAttemptOutcome::ServerError),
+        ("HTTP/1.1 404 None\r\ncontent-length: 0\r\n\r\n", WakeAttemptOutcome::Refused),
+        ("HTTP/1.1 401 Who\r\ncontent-length: 0\r\n\r\n", WakeAttemptOutcome::Refused),
+        ("HTTP/1.1 304 Same\r\n\r\n", WakeAttemptOutcome::Refused),
         // The response is cut off in the body, in the headers, or before the headers.
-        ("HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\n{", WakeEnd::Done),
-        ("HTTP/1.1 200 OK\r\ncontent-le", WakeEnd::Unreachable),
-        ("", WakeEnd::Unreachable),
-        ("SSH-2.0-x\r\n\r\n", WakeEnd::Refused),
+        ("HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\n{", WakeAttemptOutcome::Done),
+        ("HTTP/1.1 200 OK\r\ncontent-le", WakeAttemptOutcome::Unreachable),
+        ("", WakeAttemptOutcome::Unreachable),
+        ("SSH-2.0-x\r\n\r\n", WakeAttemptOutcome::Refused),
     ] {
         let double = Double::new(Manner::Says(words)).await;
         assert_eq!(double.called().await, end, "{words}");
@@ -147,7 +147,7 @@ async fn a_redirect_is_not_followed() {
     for status in ["301 Moved", "302 Found", "307 There", "308 There"] {
         let words = format!("HTTP/1.1 {status}\r\nlocation: {}/\r\n\r\n", elsewhere.url());
         let double = Double::new(Manner::Says(words.leak())).await;
-        assert_eq!(double.called().await, WakeEnd::Refused, "{status}");
+        assert_eq!(double.called().await, WakeAttemptOutcome::Refused, "{status}");
     }
     assert!(elsewhere.asked().is_empty());
 }
@@ -156,10 +156,13 @@ async fn a_redirect_is_not_followed() {
 async fn a_huge_answer_is_not_read_and_a_huge_head_is_no_answer() {
     let body =
         Double::new(Manner::Floods("HTTP/1.1 200 OK\r\ncontent-length: 9000000000\r\n\r\n")).await;
-    assert_eq!(body.called().await, WakeEnd::Done);
+    assert_eq!(body.called().await, WakeAttemptOutcome::Done);
     let head = Double::new(Manner::Floods("HTTP/1.1 200 OK\r\nx: y\r\nx: y\r\nx: y\r\n")).await;
     let end = head.called().await;
-    assert!(matches!(end, WakeEnd::Refused | WakeEnd::Unreachable), "{end:?}");
+    assert!(
+        matches!(end, WakeAttemptOutcome::Refused | WakeAttemptOutcome::Unreachable),
+        "{end:?}"
+    );
 }
 
 #[tokio::test]
@@ -168,7 +171,7 @@ async fn a_service_that_is_slow_is_left_after_10_s() {
         let double = Double::new(Manner::Holds(words)).await;
         tokio::time::pause();
         let began = tokio::time::Instant::now();
-        assert_eq!(double.called().await, WakeEnd::TimedOut, "{words}");
+        assert_eq!(double.called().await, WakeAttemptOutcome::TimedOut, "{words}");
         assert!(began.elapsed() <= super::LIMIT + std::time::Duration::from_millis(100));
         tokio::time::resume();
     }
@@ -179,45 +182,48 @@ async fn nobody_there_is_a_connection_that_failed() {
     let double = Double::new(Manner::Says("")).await;
     let nobody = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     double.registers(&json!({"pid": std::process::id(), "url": format!("http://{nobody}")}));
-    assert_eq!(double.called().await, WakeEnd::Unreachable);
+    assert_eq!(double.called().await, WakeAttemptOutcome::Unreachable);
 }
 
 #[tokio::test]
 async fn a_registration_counts_only_as_its_live_owner_wrote_it() {
     let double = Double::new(Manner::Says("HTTP/1.1 200 OK\r\n\r\n")).await;
     let own = std::process::id();
-    assert_eq!(call(None, own).await, WakeEnd::NoRegistration);
-    assert_eq!(call(Some(Path::new("/nonexistent/x")), own).await, WakeEnd::NoRegistration);
+    assert_eq!(call(None, own).await, WakeAttemptOutcome::NoRegistration);
+    assert_eq!(
+        call(Some(Path::new("/nonexistent/x")), own).await,
+        WakeAttemptOutcome::NoRegistration
+    );
 
     for mode in [0o620, 0o602, 0o666] {
         std::fs::set_permissions(double.file(), Permissions::from_mode(mode)).unwrap();
-        assert_eq!(double.called().await, WakeEnd::NotPrivate, "{mode:o}");
+        assert_eq!(double.called().await, WakeAttemptOutcome::NotPrivate, "{mode:o}");
     }
     std::fs::set_permissions(double.file(), Permissions::from_mode(0o644)).unwrap();
-    assert_eq!(double.called().await, WakeEnd::Done, "others may read it");
+    assert_eq!(double.called().await, WakeAttemptOutcome::Done, "others may read it");
 
     let link = double.folder.path().join("link");
     symlink(double.file(), &link).unwrap();
-    assert_eq!(call(Some(&link), own).await, WakeEnd::NotPrivate);
-    assert_eq!(call(Some(double.folder.path()), own).await, WakeEnd::NotPrivate);
+    assert_eq!(call(Some(&link), own).await, WakeAttemptOutcome::NotPrivate);
+    assert_eq!(call(Some(double.folder.path()), own).await, WakeAttemptOutcome::NotPrivate);
 
     // The registration names a different process than the session's, and then one that has exited.
-    assert_eq!(call(Some(&double.file()), own + 1).await, WakeEnd::OtherProcess);
+    assert_eq!(call(Some(&double.file()), own + 1).await, WakeAttemptOutcome::OtherProcess);
     let mut gone = std::process::Command::new("true").spawn().unwrap();
     gone.wait().unwrap();
     double.registers(&json!({"pid": gone.id(), "url": double.url()}));
-    assert_eq!(call(Some(&double.file()), gone.id()).await, WakeEnd::OtherProcess);
+    assert_eq!(call(Some(&double.file()), gone.id()).await, WakeAttemptOutcome::OtherProcess);
 
     double.registers(&json!({"pid": own, "url": "http://192.0.2.1:80"}));
-    assert_eq!(double.called().await, WakeEnd::NotLoopback);
+    assert_eq!(double.called().await, WakeAttemptOutcome::NotLoopback);
     double.registers(&json!({"pid": own, "url": double.url(), "pad": "x".repeat(4_096)}));
-    assert_eq!(double.called().await, WakeEnd::Malformed);
+    assert_eq!(double.called().await, WakeAttemptOutcome::Malformed);
     assert_eq!(double.asked().len(), 1, "nobody else was called");
 
     if rustix::process::geteuid().is_root() {
         double.registers(&json!({"pid": own, "url": double.url()}));
         std::os::unix::fs::chown(double.file(), Some(65_534), None).unwrap();
-        assert_eq!(double.called().await, WakeEnd::NotPrivate);
+        assert_eq!(double.called().await, WakeAttemptOutcome::NotPrivate);
     }
 }
 
@@ -248,7 +254,7 @@ impl Script {
         self.folder.path().join("wake")
     }
 
-    async fn run(&self, more: &[&str]) -> WakeEnd {
+    async fn run(&self, more: &[&str]) -> WakeAttemptOutcome {
         let mut argv = vec![self.path().to_str().unwrap().to_owned()];
         argv.extend(more.iter().map(|word| (*word).to_owned()));
         let session = SessionName::parse("web").unwrap();
@@ -265,7 +271,10 @@ async fn a_command_is_told_what_waits_and_given_little_else() {
     let script = Script::new(
         "cat > told; env > given; printf '%s|' \"$@\" > words; pwd > where; echo noise; echo noise >&2",
     );
-    assert_eq!(script.run(&["two words", "$(touch pwned)", "; touch pwned"]).await, WakeEnd::Done);
+    assert_eq!(
+        script.run(&["two words", "$(touch pwned)", "; touch pwned"]).await,
+        WakeAttemptOutcome::Done
+    );
     let told: Value = serde_json::from_str(script.wrote("told").trim_end()).unwrap();
     assert_eq!(told, json!({"session": "web", "envelopeIds": [id().as_str()]}));
     assert_eq!(script.wrote("words"), "two words|$(touch pwned)|; touch pwned|");
@@ -286,12 +295,12 @@ async fn a_command_is_told_what_waits_and_given_little_else() {
 #[tokio::test]
 async fn a_commands_status_says_how_it_went() {
     for (text, end) in [
-        ("exit 0", WakeEnd::Done),
-        ("exit 1", WakeEnd::Failed),
-        ("exit 75", WakeEnd::AgainLater),
-        ("kill -9 $$", WakeEnd::Failed),
+        ("exit 0", WakeAttemptOutcome::Done),
+        ("exit 1", WakeAttemptOutcome::Failed),
+        ("exit 75", WakeAttemptOutcome::AgainLater),
+        ("kill -9 $$", WakeAttemptOutcome::Failed),
         // A command that ignores its input and leaves a background process running.
-        ("exec <&-; sleep 600 >/dev/null 2>&1 & exit 0", WakeEnd::Done),
+        ("exec <&-; sleep 600 >/dev/null 2>&1 & exit 0", WakeAttemptOutcome::Done),
     ] {
         assert_eq!(Script::new(text).run(&[]).await, end, "{text}");
     }
@@ -315,7 +324,7 @@ async fn a_command_that_does_not_end_is_ended_with_what_it_started() {
         }
     }
     tokio::time::pause();
-    assert_eq!(running.await, WakeEnd::Killed);
+    assert_eq!(running.await, WakeAttemptOutcome::Killed);
     assert!(began.elapsed() < super::LIMIT, "the test waited for the clock");
     let pid: u32 = script.wrote("child").trim().parse().unwrap();
     let gone =
@@ -331,18 +340,18 @@ async fn a_command_that_others_may_write_is_not_run() {
     let script = Script::new("touch ran");
     for mode in [0o720, 0o702] {
         std::fs::set_permissions(script.path(), Permissions::from_mode(mode)).unwrap();
-        assert_eq!(script.run(&[]).await, WakeEnd::UnsafeCommand, "{mode:o}");
+        assert_eq!(script.run(&[]).await, WakeAttemptOutcome::UnsafeCommand, "{mode:o}");
     }
     std::fs::set_permissions(script.path(), Permissions::from_mode(0o600)).unwrap();
-    assert_eq!(script.run(&[]).await, WakeEnd::NotStarted);
+    assert_eq!(script.run(&[]).await, WakeAttemptOutcome::NotStarted);
     if rustix::process::geteuid().is_root() {
         std::fs::set_permissions(script.path(), Permissions::from_mode(0o700)).unwrap();
         std::os::unix::fs::chown(script.path(), Some(65_534), None).unwrap();
-        assert_eq!(script.run(&[]).await, WakeEnd::UnsafeCommand);
+        assert_eq!(script.run(&[]).await, WakeAttemptOutcome::UnsafeCommand);
     }
     std::fs::remove_file(script.path()).unwrap();
-    assert_eq!(script.run(&[]).await, WakeEnd::NotStarted);
+    assert_eq!(script.run(&[]).await, WakeAttemptOutcome::NotStarted);
     std::fs::create_dir(script.path()).unwrap();
-    assert_eq!(script.run(&[]).await, WakeEnd::UnsafeCommand);
+    assert_eq!(script.run(&[]).await, WakeAttemptOutcome::UnsafeCommand);
     assert!(!script.folder.path().join("ran").exists());
 }

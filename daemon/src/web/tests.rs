@@ -73,7 +73,7 @@ async fn carried_out(ask: WebAsk, ways: Connector) -> Option<WebAnswer> {
     let (inbox, mut arrivals) = Inbox::new();
     Web::new(Handle::current(), inbox, ways).begin(WebId(7), ask);
     match arrivals.recv().await.unwrap() {
-        Arrival::Input { input: In::Answered { id: WebId(7), answer }, .. } => answer,
+        Arrival::Input { input: DaemonInput::Answered { id: WebId(7), answer }, .. } => answer,
         _ => panic!("something else arrived"),
     }
 }

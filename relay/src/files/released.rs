@@ -4,7 +4,7 @@
 mod recording;
 
 use super::{FileSettings, FileStore, Index, Objects};
-use recording::{Recording, decrypt};
+use recording::{ReleasedDataFixture, decrypt};
 
 #[tokio::test]
 async fn a_file_store_of_797eb4b6_opens_whole() {
@@ -18,7 +18,7 @@ async fn the_file_stores_of_f5648666_open_whole() {
 }
 
 async fn check_files(name: &str, folder: &str) {
-    let old = Recording::of(name);
+    let old = ReleasedDataFixture::of(name);
     let folder = old.copy(folder);
     let mut index = Index::new(&FileSettings::beside(&folder));
     let objects = Objects::open(&FileStore::Folder(folder)).unwrap().unwrap();

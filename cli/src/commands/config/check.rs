@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use messaging_core::code::Code;
 use messaging_core::peer_text::one_line;
-use messaging_daemon_engine::config::{self, CONFIG_BYTES, Config, FileError};
+use messaging_daemon_engine::config::{self, CONFIG_BYTES, ConfigFileError, DaemonConfig};
 use messaging_daemon_engine::events::LogSafe as _;
 use serde_json::{Value, json};
 
@@ -102,19 +102,19 @@ pub(in crate::commands) fn examine(path: &std::path::Path) -> Result<ConfigCheck
     }
     let value = Value::Object(config::parse(&text).map_err(|error| {
         let (message, next) = match error {
-            FileError::NotJson(line, column) => (
+            ConfigFileError::NotJson(line, column) => (
                 format!("the file is not JSON: line {line}, column {column}"),
                 "fix the syntax (JSON has no comments or trailing commas), then run `messaging config check`.",
             ),
-            FileError::Duplicate(key) => (
+            ConfigFileError::Duplicate(key) => (
                 format!("the file has the key \"{}\" twice", one_line(&key, 100)),
                 "merge the two into one, then run `messaging config check`.",
             ),
-            FileError::Rule(failure) => (failure.at.to_owned(), next),
+            ConfigFileError::Rule(failure) => (failure.at.to_owned(), next),
         };
         CliError::new(Code::InvalidRequest, message).next(next)
     })?);
-    let (config, unknown) = Config::read(&value)
+    let (config, unknown) = DaemonConfig::read(&value)
         .map_err(|failure| CliError::new(failure.code, invalid(&value, failure.at)).next(next))?;
     Ok(ConfigCheckOutcome::Valid {
         unknown: unknown

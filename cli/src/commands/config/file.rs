@@ -8,7 +8,7 @@ use std::path::Path;
 use messaging_core::code::Code;
 use messaging_core::input;
 use messaging_core::json as wire;
-use messaging_daemon_engine::config::{CONFIG_BYTES, Config};
+use messaging_daemon_engine::config::{CONFIG_BYTES, DaemonConfig};
 use messaging_harness::setup::{Refused, Trouble, edit};
 use messaging_runtime::files as disk;
 use serde_json::Value;
@@ -108,7 +108,7 @@ impl<'a> ConfigFile<'a> {
 
 /// Returns the key or rule for which the daemon would reject `text`, or `None` if it is valid.
 fn objection(text: &str) -> Option<&'static str> {
-    match wire::parse(text.as_bytes(), CONFIG_BYTES).and_then(|value| Config::read(&value)) {
+    match wire::parse(text.as_bytes(), CONFIG_BYTES).and_then(|value| DaemonConfig::read(&value)) {
         Ok(_) => None,
         Err(failure) => Some(failure.at),
     }

@@ -2,15 +2,15 @@
 //! Spec: §8.5
 
 use messaging_core::peer_text::one_line;
-use messaging_daemon_engine::config::{Config, SETTINGS, Setting, Values};
+use messaging_daemon_engine::config::{AllowedSettingValues, DaemonConfig, SETTINGS, SettingSpec};
 use serde_json::Value;
 
 use crate::fault::CliError;
 
 const HOSTS: &str = "wake.hosts";
 
-fn editable() -> impl Iterator<Item = &'static Setting> {
-    SETTINGS.iter().filter(|setting| setting.values != Values::Membership)
+fn editable() -> impl Iterator<Item = &'static SettingSpec> {
+    SETTINGS.iter().filter(|setting| setting.values != AllowedSettingValues::Membership)
 }
 
 /// A known setting, a group of them, or one agent's entry in `wake.hosts`.
@@ -21,15 +21,16 @@ impl SettingName {
     /// Parses a key. Errors: `invalid_request` for a key that this version does not know.
     pub(super) fn parse(text: &str) -> Result<Self, CliError> {
         let key = Self(text.to_owned());
-        if key.agent().is_some() || Config::KEYS.iter().any(|known| key.covers(known)) {
+        if key.agent().is_some() || DaemonConfig::KEYS.iter().any(|known| key.covers(known)) {
             return Ok(key);
         }
         let letters = |key: &str| key.to_lowercase().replace(['-', '_', '.'], "");
         let typed = letters(text);
+        let meant = DaemonConfig::KEYS
+            .iter()
+            .find(|known| typed.len() > 3 && letters(known).ends_with(&typed));
         let meant =
-            Config::KEYS.iter().find(|known| typed.len() > 3 && letters(known).ends_with(&typed));
-        let meant =
-            meant.copied().or_else(|| crate::typo::meant(text, Config::KEYS.iter().copied()));
+            meant.copied().or_else(|| crate::typo::meant(text, DaemonConfig::KEYS.iter().copied()));
         let next = match meant {
             Some(meant) => format!("did you mean {meant}?"),
             None => "run `messaging config get`, which lists every setting.".to_owned(),
@@ -59,7 +60,7 @@ impl SettingName {
 
     /// Returns every key that is a single setting, not a group.
     pub(super) fn all() -> impl Iterator<Item = Self> {
-        Config::KEYS.iter().map(|key| Self((*key).to_owned()))
+        DaemonConfig::KEYS.iter().map(|key| Self((*key).to_owned()))
     }
 
     pub(super) fn as_str(&self) -> &str {
@@ -106,7 +107,7 @@ mod tests {
 
     #[test]
     fn every_key_is_editable_unless_it_records_membership() {
-        for key in Config::KEYS {
+        for key in DaemonConfig::KEYS {
             let is_fixed = ["relay", "relayKey", "person", "label", "deployment"].contains(key)
                 || key.starts_with("realm.");
             assert_eq!(SettingName::editable(key).is_err(), is_fixed, "{key}");

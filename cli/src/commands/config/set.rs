@@ -4,7 +4,7 @@
 use messaging_core::input;
 use messaging_core::json as wire;
 use messaging_core::peer_text::one_line;
-use messaging_daemon_engine::config::{CONFIG_BYTES, Config};
+use messaging_daemon_engine::config::{CONFIG_BYTES, DaemonConfig};
 use serde_json::{Value, json};
 
 use super::file::ConfigFile;
@@ -50,7 +50,7 @@ fn read(key: &SettingName, typed: &str) -> Result<Value, CliError> {
     let is_valid = |value: &Value| {
         let alone =
             key.path().iter().rev().fold(value.clone(), |inner, name| json!({*name: inner}));
-        Config::read(&alone).is_ok_and(|(_, unknown)| unknown.is_empty())
+        DaemonConfig::read(&alone).is_ok_and(|(_, unknown)| unknown.is_empty())
     };
     let as_json = wire::parse(typed.as_bytes(), CONFIG_BYTES).ok();
     let text = input::value(typed);

@@ -12,19 +12,19 @@ use messaging_ipc::shapes::Expect;
 use messaging_store::{StoreError, View};
 
 use crate::agents::presence;
-use crate::clients::lineage::Counterpart;
+use crate::clients::lineage::MessageCounterpart;
 use crate::engine::DaemonEngine;
 use crate::people::consent::cards;
-use crate::realm::{self, Device, Realm, Recipient};
+use crate::realm::{self, EnvelopeRecipient, RealmDevice, RealmState};
 use crate::store::presence::{self as rows, PresenceRow};
 use crate::store::sessions;
 use crate::store::workers;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// A session of a current member, as its device's presence describes it.
 #[derive(Clone, Debug)]
-pub(crate) struct Known<'e> {
-    pub(crate) device: &'e Device,
+pub(crate) struct KnownSession<'e> {
+    pub(crate) device: &'e RealmDevice,
     pub(crate) session: PresenceSession,
     pub(crate) features: Vec<String>,
     /// Whether the session runs on this device.
@@ -35,14 +35,14 @@ pub(crate) struct Known<'e> {
 
 /// A resolved address.
 #[derive(Clone, Debug)]
-pub(crate) struct Found<'e> {
-    pub(crate) target: Recipient,
+pub(crate) struct ResolvedAddress<'e> {
+    pub(crate) target: EnvelopeRecipient,
     /// The session, if a presence lists it. Otherwise the target device decides whether the session
     /// exists.
-    pub(crate) known: Option<Known<'e>>,
+    pub(crate) known: Option<KnownSession<'e>>,
 }
 
-impl Known<'_> {
+impl KnownSession<'_> {
     /// Returns the session's full address.
     pub(crate) fn address(&self) -> SessionAddress {
         SessionAddress::new(&self.device.person, &self.session.agent, &self.device.label)
@@ -63,7 +63,7 @@ impl Known<'_> {
     pub(crate) fn wakes(
         &self,
         engine: &DaemonEngine,
-        cx: &Ctx<'_, '_>,
+        cx: &TurnContext<'_, '_>,
         chain: &[PersonId],
     ) -> Result<bool, StoreError> {
         let (Some((_, own)), true) = (engine.own(), self.session.wake_trusted) else {
@@ -112,7 +112,7 @@ impl DaemonEngine {
 pub(crate) fn all<'e>(
     engine: &'e DaemonEngine,
     view: &View<'_>,
-) -> Result<Vec<Known<'e>>, StoreError> {
+) -> Result<Vec<KnownSession<'e>>, StoreError> {
     let mut known = own(engine, sessions::open(view)?);
     for row in rows::all(view)? {
         known.extend(listed(engine, row));
@@ -126,7 +126,7 @@ fn named<'e>(
     view: &View<'_>,
     person: &PersonId,
     name: &SessionName,
-) -> Result<Vec<Known<'e>>, StoreError> {
+) -> Result<Vec<KnownSession<'e>>, StoreError> {
     let mut known = own(engine, sessions::by_name(view, name)?);
     known.retain(|session| session.device.person == *person);
     for row in rows::of_person(view, person)? {
@@ -146,16 +146,16 @@ pub(crate) fn own_terminals(
     for row in rows::of_person(view, &person)? {
         known.extend(listed(engine, row));
     }
-    let terminals = known.into_iter().filter(Known::is_terminal);
+    let terminals = known.into_iter().filter(KnownSession::is_terminal);
     Ok(terminals.map(|known| (known.device.machine, known.session.agent)).collect())
 }
 
 fn own(
     engine: &DaemonEngine,
     rows: impl IntoIterator<Item = sessions::SessionRow>,
-) -> Vec<Known<'_>> {
+) -> Vec<KnownSession<'_>> {
     let Ok(ready) = engine.ready() else { return Vec::new() };
-    let seen = |row: sessions::SessionRow| Known {
+    let seen = |row: sessions::SessionRow| KnownSession {
         device: ready.me,
         features: row.features.clone(),
         session: presence::published(&engine.config, &engine.waiters, row),
@@ -167,7 +167,7 @@ fn own(
 
 /// Returns the sessions in a stored presence, if its device is still a member and belongs to that
 /// person.
-fn listed(engine: &DaemonEngine, row: PresenceRow) -> Vec<Known<'_>> {
+fn listed(engine: &DaemonEngine, row: PresenceRow) -> Vec<KnownSession<'_>> {
     let Some(device) = engine.realm.device(&row.device) else { return Vec::new() };
     if device.person != row.person || engine.is_me(&row.device) {
         return Vec::new();
@@ -175,7 +175,7 @@ fn listed(engine: &DaemonEngine, row: PresenceRow) -> Vec<Known<'_>> {
     let online = engine.realm.is_online(&row.device);
     let features: Vec<String> =
         row.body.features.iter().map(|feature| feature.as_str().to_owned()).collect();
-    let seen = |session: PresenceSession| Known {
+    let seen = |session: PresenceSession| KnownSession {
         device,
         session,
         features: features.clone(),
@@ -192,7 +192,7 @@ pub(crate) fn resolve<'e>(
     engine: &'e DaemonEngine,
     view: &View<'_>,
     address: &Address,
-) -> CallResult<Found<'e>> {
+) -> CallResult<ResolvedAddress<'e>> {
     let mut matches = named(engine, view, &address.person, &address.session)?;
     matches.retain(|known| address.label.as_ref().is_none_or(|label| known.device.label == *label));
     // A name that a device lists twice counts as one session.
@@ -202,20 +202,21 @@ pub(crate) fn resolve<'e>(
             None => "the address matches agents on several devices; add @label",
             Some(_) => ONE_LABEL,
         };
-        return Err(Halt::refused(Code::AmbiguousAddress, words));
+        return Err(CallError::refused(Code::AmbiguousAddress, words));
     }
 
     if let Some(known) = matches.pop() {
-        let target = Recipient::of(known.device, Some(known.session.agent.clone()));
-        return Ok(Found { target, known: Some(known) });
+        let target = EnvelopeRecipient::of(known.device, Some(known.session.agent.clone()));
+        return Ok(ResolvedAddress { target, known: Some(known) });
     }
 
     let is_own = engine.ready().is_ok_and(|ready| ready.me.person == address.person);
     let unknown = match is_own && !workers::sessions(view, Some(&address.session))?.is_empty() {
-        true => Halt::because(Code::UnknownSession, Reason::WorkerEnded),
-        false => {
-            Halt::refused(Code::UnknownSession, "that person has no running agent with that name")
-        }
+        true => CallError::because(Code::UnknownSession, Reason::WorkerEnded),
+        false => CallError::refused(
+            Code::UnknownSession,
+            "that person has no running agent with that name",
+        ),
     };
     match &address.label {
         Some(label) => {
@@ -224,12 +225,12 @@ pub(crate) fn resolve<'e>(
             match (devices.next(), devices.next()) {
                 // In a realm that uses a key directory, two devices of one person may share a
                 // label.
-                (Some(_), Some(_)) => Err(Halt::refused(Code::AmbiguousAddress, ONE_LABEL)),
+                (Some(_), Some(_)) => Err(CallError::refused(Code::AmbiguousAddress, ONE_LABEL)),
                 // This device knows all its own sessions, so an unlisted one does not exist.
                 (Some(device), _) if engine.is_me(&device.machine) => Err(unknown),
                 (Some(device), _) => {
-                    let target = Recipient::of(device, Some(address.session.clone()));
-                    Ok(Found { target, known: None })
+                    let target = EnvelopeRecipient::of(device, Some(address.session.clone()));
+                    Ok(ResolvedAddress { target, known: None })
                 }
                 (None, _) => Err(nobody(&engine.realm, &address.person)),
             }
@@ -243,8 +244,8 @@ pub(crate) fn resolve<'e>(
 pub(crate) fn listed_at<'e>(
     engine: &'e DaemonEngine,
     view: &View<'_>,
-    to: &Recipient,
-) -> Result<Option<Known<'e>>, StoreError> {
+    to: &EnvelopeRecipient,
+) -> Result<Option<KnownSession<'e>>, StoreError> {
     let Some(name) = &to.agent else { return Ok(None) };
     let mut known = named(engine, view, &to.person, name)?;
     known.retain(|known| known.device.machine == to.device);
@@ -255,22 +256,22 @@ pub(crate) fn listed_at<'e>(
 pub(crate) fn remote(
     engine: &DaemonEngine,
     view: &View<'_>,
-    other: &Recipient,
-) -> Result<Counterpart<'static>, StoreError> {
+    other: &EnvelopeRecipient,
+) -> Result<MessageCounterpart<'static>, StoreError> {
     if engine.own().is_none_or(|(_, own)| own != other.person) {
-        return Ok(Counterpart::Other);
+        return Ok(MessageCounterpart::Other);
     }
     let is_terminal = listed_at(engine, view, other)?.is_some_and(|known| known.is_terminal());
-    Ok(if is_terminal { Counterpart::Person } else { Counterpart::Own })
+    Ok(if is_terminal { MessageCounterpart::Person } else { MessageCounterpart::Own })
 }
 
 /// The error for a label that matches several of a person's devices.
 const ONE_LABEL: &str =
     "that person has several devices with this label, and the agent could be on any of them";
 
-fn nobody(realm: &Realm, person: &PersonId) -> Halt {
+fn nobody(realm: &RealmState, person: &PersonId) -> CallError {
     match realm::misnamed(realm, person) {
-        Some(reason) => Halt::because(Code::NoRecipients, reason),
-        None => Halt::refused(Code::NoRecipients, "the address matches no active device"),
+        Some(reason) => CallError::because(Code::NoRecipients, reason),
+        None => CallError::refused(Code::NoRecipients, "the address matches no active device"),
     }
 }

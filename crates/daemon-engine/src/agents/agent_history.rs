@@ -9,7 +9,7 @@ use messaging_ipc::shapes::{ConvEntry, Direction, TaskRole};
 use messaging_store::{StoreError, View};
 
 use crate::clients::views;
-use crate::store::agent_history::{self, Entry, Part, Source};
+use crate::store::agent_history::{self, AgentHistoryRange, AgentHistoryRow, AgentHistorySource};
 use crate::store::sessions::SessionId;
 use crate::store::{inbox, sent, tasks};
 
@@ -19,14 +19,14 @@ pub(crate) fn page(
     view: &View<'_>,
     session: SessionId,
     peer: (&PersonId, &SessionName),
-    part: Part<'_>,
+    part: AgentHistoryRange<'_>,
     limit: usize,
 ) -> Result<(Vec<ConvEntry>, bool), StoreError> {
     // One extra row shows whether there is another page.
     let mut found = agent_history::entries(view, session, peer, part, limit + 1)?;
     let more = found.len() > limit;
     found.truncate(limit);
-    if !matches!(part, Part::After(..)) {
+    if !matches!(part, AgentHistoryRange::After(..)) {
         found.reverse();
     }
     let mut entries = Vec::with_capacity(found.len());
@@ -36,27 +36,29 @@ pub(crate) fn page(
     Ok((entries, more))
 }
 
-fn entry(view: &View<'_>, entry: &Entry) -> Result<Option<ConvEntry>, StoreError> {
+fn entry(view: &View<'_>, entry: &AgentHistoryRow) -> Result<Option<ConvEntry>, StoreError> {
     match entry.source {
-        Source::Inbox => Ok(inbox::by_id(view, &entry.id)?.map(|row| ConvEntry::Mail {
-            id: row.id,
-            at: row.arrived_at,
-            direction: Direction::In,
-            peer: views::peer(
-                &row.from_person,
-                row.from_device,
-                &row.from_label,
-                row.from_agent.as_ref(),
-            ),
-            preview: Some(PeerText::new(row.preview)),
-            attachments: Some(row.attachments),
-            stage: row.stage,
-            code: None,
-            message_id: PeerText::new(row.message_id),
-            context_id: PeerText::new(row.context_id),
-            reply_to: row.reply_to,
-        })),
-        Source::Sent => Ok(sent::get(view, &entry.id)?.map(|row| ConvEntry::Mail {
+        AgentHistorySource::Inbox => {
+            Ok(inbox::by_id(view, &entry.id)?.map(|row| ConvEntry::Mail {
+                id: row.id,
+                at: row.arrived_at,
+                direction: Direction::In,
+                peer: views::peer(
+                    &row.from_person,
+                    row.from_device,
+                    &row.from_label,
+                    row.from_agent.as_ref(),
+                ),
+                preview: Some(PeerText::new(row.preview)),
+                attachments: Some(row.attachments),
+                stage: row.stage,
+                code: None,
+                message_id: PeerText::new(row.message_id),
+                context_id: PeerText::new(row.context_id),
+                reply_to: row.reply_to,
+            }))
+        }
+        AgentHistorySource::Sent => Ok(sent::get(view, &entry.id)?.map(|row| ConvEntry::Mail {
             id: row.id,
             at: row.ts,
             direction: Direction::Out,
@@ -69,7 +71,7 @@ fn entry(view: &View<'_>, entry: &Entry) -> Result<Option<ConvEntry>, StoreError
             context_id: PeerText::new(row.context_id),
             reply_to: row.reply_to,
         })),
-        Source::Task(role) => {
+        AgentHistorySource::Task(role) => {
             let Some(task) = &entry.task else { return Ok(None) };
             Ok(tasks::get(view, task, role)?.map(|row| ConvEntry::Task {
                 id: row.request_id,

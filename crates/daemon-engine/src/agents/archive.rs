@@ -18,8 +18,8 @@ use serde_json::Value;
 
 use crate::agents::tasks::view;
 use crate::clients::views;
-use crate::people::chats::{self, Names};
-use crate::store::archive::{self, ALL, Cursor, Filter, MAIL, Table};
+use crate::people::chats::{self, ChannelNameCache};
+use crate::store::archive::{self, ALL, ArchiveCursor, ArchiveFilter, ArchiveTable, MAIL};
 use crate::store::{channels, inbox, lines, mail_index, sent, sent_text};
 
 /// Builds the filter of a call. `None` means that nothing can match, as for an unknown channel.
@@ -27,20 +27,24 @@ pub(crate) fn filter<'a>(
     view: &View<'_>,
     with: Option<&'a Target>,
     since: Option<Ms>,
-) -> Result<Option<Filter<'a>>, StoreError> {
+) -> Result<Option<ArchiveFilter<'a>>, StoreError> {
     let since = since.unwrap_or_default();
     Ok(Some(match with {
-        None => Filter { since, ..Filter::default() },
-        Some(Target::Person(person)) => Filter { since, person: Some(person), ..Filter::default() },
-        Some(Target::Agent(address)) => Filter {
+        None => ArchiveFilter { since, ..ArchiveFilter::default() },
+        Some(Target::Person(person)) => {
+            ArchiveFilter { since, person: Some(person), ..ArchiveFilter::default() }
+        }
+        Some(Target::Agent(address)) => ArchiveFilter {
             since,
             person: Some(&address.person),
             agent: Some(&address.session),
             label: address.label.as_ref(),
-            ..Filter::default()
+            ..ArchiveFilter::default()
         },
         Some(Target::Channel(name)) => match channels::by_local(view, name)? {
-            Some(held) => Filter { since, channel: Some(held.record.id), ..Filter::default() },
+            Some(held) => {
+                ArchiveFilter { since, channel: Some(held.record.id), ..ArchiveFilter::default() }
+            }
             None => return Ok(None),
         },
     }))
@@ -50,13 +54,13 @@ pub(crate) fn filter<'a>(
 pub(crate) fn search(
     view: &View<'_>,
     query: &str,
-    filter: &Filter<'_>,
-    mut from: Option<Cursor>,
+    filter: &ArchiveFilter<'_>,
+    mut from: Option<ArchiveCursor>,
     limit: usize,
 ) -> Result<MailHits, StoreError> {
     let words: Vec<String> = query.split_whitespace().map(str::to_lowercase).collect();
     let ids = mail_index::candidates(view, &words)?.map(|ids| Value::from(ids).to_string());
-    let filter = &Filter { ids: ids.as_deref(), ..*filter };
+    let filter = &ArchiveFilter { ids: ids.as_deref(), ..*filter };
     let mut hits = Vec::new();
     let mut looked = 0;
     let mut bytes = 0;
@@ -95,12 +99,12 @@ pub(crate) fn index(tx: &mut Tx<'_>) -> Result<bool, StoreError> {
 /// Returns the next page of all mail and chat messages, oldest first.
 pub(crate) fn page(
     view: &View<'_>,
-    filter: &Filter<'_>,
-    mut from: Option<Cursor>,
+    filter: &ArchiveFilter<'_>,
+    mut from: Option<ArchiveCursor>,
     limit: usize,
 ) -> Result<HeldPage, StoreError> {
     let places = archive::places(view, ALL, filter, false, from.as_ref(), limit)?;
-    let mut names = Names::default();
+    let mut names = ChannelNameCache::default();
     let mut full = places.len() == limit;
     let mut entries = Vec::new();
     let mut room = PAGE_BYTES;
@@ -120,8 +124,12 @@ pub(crate) fn page(
 }
 
 /// Loads the whole entry at a cursor; `None` if retention has deleted it.
-fn held(view: &View<'_>, names: &mut Names, place: &Cursor) -> Result<Option<Held>, StoreError> {
-    if place.table == Table::Lines {
+fn held(
+    view: &View<'_>,
+    names: &mut ChannelNameCache,
+    place: &ArchiveCursor,
+) -> Result<Option<Held>, StoreError> {
+    if place.table == ArchiveTable::Lines {
         let Some(row) = lines::get(view, &place.id)? else { return Ok(None) };
         let room = names.room(view, &row.room)?;
         return Ok(room.map(|room| Held::Line(chats::line(row, room))));
@@ -131,20 +139,23 @@ fn held(view: &View<'_>, names: &mut Names, place: &Cursor) -> Result<Option<Hel
 
 /// Returns an agent's message with its content. Looks in received mail first, then in sent mail.
 pub(crate) fn message(view: &View<'_>, id: Ulid) -> Result<Option<HeldMail>, StoreError> {
-    let at = |table| whole(view, &Cursor { at: Ms(0), id, table });
-    at(Table::Inbox)?.map_or_else(|| at(Table::Sent), |mail| Ok(Some(mail)))
+    let at = |table| whole(view, &ArchiveCursor { at: Ms(0), id, table });
+    at(ArchiveTable::Inbox)?.map_or_else(|| at(ArchiveTable::Sent), |mail| Ok(Some(mail)))
 }
 
-fn whole(view: &View<'_>, place: &Cursor) -> Result<Option<HeldMail>, StoreError> {
+fn whole(view: &View<'_>, place: &ArchiveCursor) -> Result<Option<HeldMail>, StoreError> {
     let Some((mut mail, message)) = load(view, place)? else { return Ok(None) };
     mail.message = message.as_ref().map(view::object).transpose()?;
     Ok(Some(mail))
 }
 
 /// Loads a message and, if stored, its content; `None` if retention has deleted it.
-fn load(view: &View<'_>, place: &Cursor) -> Result<Option<(HeldMail, Option<Value>)>, StoreError> {
+fn load(
+    view: &View<'_>,
+    place: &ArchiveCursor,
+) -> Result<Option<(HeldMail, Option<Value>)>, StoreError> {
     match place.table {
-        Table::Inbox => {
+        ArchiveTable::Inbox => {
             let Some(row) = inbox::by_id(view, &place.id)? else { return Ok(None) };
             let message = inbox::message(view, row.seq)?;
             let peer = views::peer(
@@ -172,7 +183,7 @@ fn load(view: &View<'_>, place: &Cursor) -> Result<Option<(HeldMail, Option<Valu
             };
             Ok(Some((mail, message)))
         }
-        Table::Sent => {
+        ArchiveTable::Sent => {
             let Some(row) = sent::get(view, &place.id)? else { return Ok(None) };
             let history = views::history(&row);
             let peer =
@@ -197,7 +208,7 @@ fn load(view: &View<'_>, place: &Cursor) -> Result<Option<(HeldMail, Option<Valu
             };
             Ok(Some((mail, sent_text::get(view, &place.id)?)))
         }
-        Table::Lines => Ok(None),
+        ArchiveTable::Lines => Ok(None),
     }
 }
 
@@ -218,13 +229,13 @@ fn excerpt(text: &str, words: &[String]) -> Option<String> {
 }
 
 /// Encodes a position as a cursor string for callers.
-fn cursor(place: Option<&Cursor>) -> Option<String> {
+fn cursor(place: Option<&ArchiveCursor>) -> Option<String> {
     let text = serde_json::to_vec(place?).ok()?;
     Some(b64::encode(&text))
 }
 
 /// Decodes a caller's cursor string. Returns `None` if it is invalid.
-pub(crate) fn place(cursor: &str) -> Option<Cursor> {
+pub(crate) fn place(cursor: &str) -> Option<ArchiveCursor> {
     json::decode(&json::parse(&b64::decode(cursor).ok()?, CURSOR_BYTES).ok()?).ok()
 }
 
@@ -269,8 +280,8 @@ mod tests {
     #[test]
     fn a_cursor_comes_back_and_nothing_else_is_one() {
         let id = Ulid::parse("01ARZ3NDEKTSV4RRFFQ69G5FAV").unwrap();
-        for table in [Table::Inbox, Table::Sent, Table::Lines] {
-            let at = Cursor { at: Ms(5), id, table };
+        for table in [ArchiveTable::Inbox, ArchiveTable::Sent, ArchiveTable::Lines] {
+            let at = ArchiveCursor { at: Ms(5), id, table };
             assert_eq!(place(&cursor(Some(&at)).unwrap()), Some(at));
         }
         let twice = format!(r#"{{"at":5,"at":6,"id":"{id}","table":"s"}}"#);

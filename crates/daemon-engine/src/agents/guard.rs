@@ -18,13 +18,13 @@ use crate::engine::DaemonEngine;
 use crate::store::inbox::{self, InboxRow, ItemKind};
 use crate::store::sessions::SessionId;
 use crate::store::{guard, tasks};
-use crate::turn::ctx::Ctx;
-use crate::turn::input::{Notification, NotificationKind, Out};
+use crate::turn::ctx::TurnContext;
+use crate::turn::input::{DaemonEffect, NotificationKind, UserNotification};
 
 /// Describes a session's item or task, if a guarded sender wrote its text.
 pub(crate) fn classify(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     session: SessionId,
     id: Ulid,
 ) -> Result<Option<GuardedMail>, StoreError> {
@@ -72,7 +72,7 @@ pub(crate) fn classify(
 /// Lists a sender's request again, with the call that the guard denied.
 pub(crate) fn record_denial(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     session: SessionId,
     sender: &GuardedSender,
     call: &str,
@@ -85,7 +85,7 @@ pub(crate) fn record_denial(
     if is_first {
         let title = format!("{} needs your approval to do more than answer", item.session_name);
         let id = format!("g_{}", item.id);
-        cx.emit(Out::Notify(Notification {
+        cx.emit(DaemonEffect::Notify(UserNotification {
             kind: NotificationKind::Request,
             id,
             from: None,

@@ -26,27 +26,27 @@ use crate::agents::{addresses, workers};
 use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::people::{chats, consent};
-use crate::store::inbox::{self, Audience};
-use crate::store::lines::{self, LineRow};
-use crate::store::news::{self, Kind, NewsRow};
+use crate::store::inbox::{self, UnseenItemFilter};
+use crate::store::lines::{self, ChatMessageRow};
+use crate::store::news::{self, NewsRow, NewsRowKind};
 use crate::store::rooms::RoomKey;
 use crate::store::sent::{self, SentRow};
 use crate::store::sessions::{self, SessionId};
 use crate::store::tasks::{self, TaskRow};
 use crate::store::{awaited, channels};
 use crate::transport::receipts::is_undecrypted;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Records a task state change that the session did not cause, if the agent has to act on it.
-pub(crate) fn task_changed(cx: &mut Ctx<'_, '_>, row: &TaskRow) -> Result<(), StoreError> {
+pub(crate) fn task_changed(cx: &mut TurnContext<'_, '_>, row: &TaskRow) -> Result<(), StoreError> {
     let kind = match row.role {
         TaskRole::Requester if is_under_way(row.state) => return Ok(()),
-        TaskRole::Requester => Kind::Requested,
+        TaskRole::Requester => NewsRowKind::Requested,
         TaskRole::Executor if !row.state.is_terminal() => return Ok(()),
         // If the agent has not seen the request yet, the request itself will show that the task has
         // ended.
         TaskRole::Executor if inbox::is_unseen(cx.tx, &row.request_id)? => return Ok(()),
-        TaskRole::Executor => Kind::Executed,
+        TaskRole::Executor => NewsRowKind::Executed,
     };
     // A question that replaces an unseen one takes over its wake.
     let is_unseen = news::waiting(cx.tx, row.session)?.iter().any(|waiting| waiting.id == row.id);
@@ -62,7 +62,7 @@ const fn is_under_way(state: TaskState) -> bool {
 }
 
 /// Records that a sent envelope was refused or expired.
-pub(crate) fn undelivered(cx: &mut Ctx<'_, '_>, row: &SentRow) -> Result<(), StoreError> {
+pub(crate) fn undelivered(cx: &mut TurnContext<'_, '_>, row: &SentRow) -> Result<(), StoreError> {
     let role = match row.r#type {
         SealedType::TaskStatus | SealedType::TaskArtifact => TaskRole::Executor,
         _ => TaskRole::Requester,
@@ -82,15 +82,15 @@ pub(crate) fn undelivered(cx: &mut Ctx<'_, '_>, row: &SentRow) -> Result<(), Sto
     }
     let Some(session) = row.session.or(task.map(|task| task.session)) else { return Ok(()) };
     cx.stir(session);
-    news::add(cx.tx, session, Kind::Undelivered, row.id)
+    news::add(cx.tx, session, NewsRowKind::Undelivered, row.id)
 }
 
 /// Records a new chat message as news for the sessions that have its channel, except the session
 /// that wrote it.
 pub(crate) fn line_filed(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    line: &LineRow,
+    cx: &mut TurnContext<'_, '_>,
+    line: &ChatMessageRow,
 ) -> Result<(), StoreError> {
     let RoomKey::Channel(id) = &line.room else { return Ok(()) };
     let Some(channel) = channels::local_name(cx.tx, id)? else { return Ok(()) };
@@ -101,25 +101,28 @@ pub(crate) fn line_filed(
         let may_hear =
             is_own_person || session.tree.scope.is_none_or(|scope| scope == WorkerScope::Team);
         if author != Some(&session.name) && may_hear {
-            news::add(cx.tx, session.id, Kind::Line, line.id)?;
+            news::add(cx.tx, session.id, NewsRowKind::Line, line.id)?;
         }
     }
     Ok(())
 }
 
 /// Records a refused chat message as news for the agent that wrote it.
-pub(crate) fn line_refused(cx: &mut Ctx<'_, '_>, line: &LineRow) -> Result<(), StoreError> {
+pub(crate) fn line_refused(
+    cx: &mut TurnContext<'_, '_>,
+    line: &ChatMessageRow,
+) -> Result<(), StoreError> {
     let Some(agent) = &line.agent else { return Ok(()) };
     let Some(session) = sessions::by_name(cx.tx, agent)? else { return Ok(()) };
-    news::add(cx.tx, session.id, Kind::Undelivered, line.id)
+    news::add(cx.tx, session.id, NewsRowKind::Undelivered, line.id)
 }
 
 /// Returns the first `limit` entries of a session's news, most urgent first.
 pub(crate) fn list(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     session: SessionId,
-    audience: Audience<'_>,
+    audience: UnseenItemFilter<'_>,
     limit: usize,
 ) -> Result<Vec<NewsEntry>, StoreError> {
     let mut entries = items(engine, cx.tx, session, audience, limit)?;
@@ -142,7 +145,7 @@ fn items(
     engine: &DaemonEngine,
     view: &View<'_>,
     session: SessionId,
-    audience: Audience<'_>,
+    audience: UnseenItemFilter<'_>,
     limit: usize,
 ) -> Result<Vec<NewsEntry>, StoreError> {
     // Most calls find nothing, so skip the terminal lookup.
@@ -174,11 +177,11 @@ fn peer_of(entry: &NewsEntry) -> Option<&PersonId> {
     }
 }
 
-fn is_for(audience: Audience<'_>, entry: &NewsEntry) -> bool {
+fn is_for(audience: UnseenItemFilter<'_>, entry: &NewsEntry) -> bool {
     match audience {
-        Audience::All => true,
-        Audience::Session => peer_of(entry).is_none(),
-        Audience::Peer(person) => peer_of(entry) == Some(person),
+        UnseenItemFilter::All => true,
+        UnseenItemFilter::Session => peer_of(entry).is_none(),
+        UnseenItemFilter::Peer(person) => peer_of(entry) == Some(person),
     }
 }
 
@@ -191,8 +194,8 @@ fn entry(
     now: Ms,
 ) -> Result<Option<NewsEntry>, StoreError> {
     match row.kind {
-        Kind::Item => Ok(None),
-        Kind::Requested => {
+        NewsRowKind::Item => Ok(None),
+        NewsRowKind::Requested => {
             let task = tasks::get(view, &row.id, TaskRole::Requester)?;
             let Some(task) = task.filter(|task| !is_under_way(task.state)) else { return Ok(None) };
             let consent = class_of(engine, view, &task.peer_person, now)?;
@@ -203,7 +206,7 @@ fn entry(
             let worker = worker.map(|worker| Box::new(workers::shortened(worker, 24_576)));
             Ok(Some(NewsEntry::Task { task: task_view::item(&task)?, consent, worker }))
         }
-        Kind::Executed => {
+        NewsRowKind::Executed => {
             let Some(task) = tasks::get(view, &row.id, TaskRole::Executor)? else {
                 return Ok(None);
             };
@@ -214,7 +217,7 @@ fn entry(
             let consent = consent.unwrap_or(ConsentClass::Guarded);
             Ok(Some(NewsEntry::Task { task: task_view::item(&task)?, consent, worker: None }))
         }
-        Kind::Undelivered => match sent::get(view, &row.id)? {
+        NewsRowKind::Undelivered => match sent::get(view, &row.id)? {
             Some(sent) => Ok(Some(failed_send(&sent))),
             None => Ok(line_in_room(view, row)?.map(|(line, room)| NewsEntry::Undelivered {
                 id: line.id,
@@ -226,7 +229,7 @@ fn entry(
                 code: Code::Refused,
             })),
         },
-        Kind::Line => {
+        NewsRowKind::Line => {
             let Some((line, room)) = line_in_room(view, row)? else { return Ok(None) };
             let consent = class_of(engine, view, &line.person, now)?;
             Ok(Some(NewsEntry::Line { line: chats::line(line, room), consent }))
@@ -234,9 +237,12 @@ fn entry(
     }
 }
 
-fn line_in_room(view: &View<'_>, row: &NewsRow) -> Result<Option<(LineRow, Room)>, StoreError> {
+fn line_in_room(
+    view: &View<'_>,
+    row: &NewsRow,
+) -> Result<Option<(ChatMessageRow, Room)>, StoreError> {
     let Some(line) = lines::get(view, &row.id)? else { return Ok(None) };
-    Ok(chats::Names::default().room(view, &line.room)?.map(|room| (line, room)))
+    Ok(chats::ChannelNameCache::default().room(view, &line.room)?.map(|room| (line, room)))
 }
 
 fn failed_send(row: &SentRow) -> NewsEntry {

@@ -16,18 +16,18 @@ use messaging_store::{StoreError, Tx, View};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::addresses::{self, Known};
+use super::addresses::{self, KnownSession};
 use super::tasks::executor;
 use crate::clients::{self, lineage};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::consent;
-use crate::people::notices::{self, Alert};
-use crate::realm::Recipient;
+use crate::people::notices::{self, NewAlert};
+use crate::realm::EnvelopeRecipient;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::{self, TaskRow};
 use crate::store::{kv, workers};
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// How many tasks may wait for a worker.
 const QUEUE: u64 = 20;
@@ -47,14 +47,14 @@ const DELISTED: &str = "your device may no longer use this offer";
 
 /// Who may use an offer.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Policy {
+pub(crate) struct OfferAccessPolicy {
     pub(crate) devices: Vec<MachineId>,
     pub(crate) agents: bool,
     /// How many workers run at once.
     pub(crate) max: u64,
 }
 
-impl Policy {
+impl OfferAccessPolicy {
     /// Stores an offer's policy.
     pub(crate) fn store(&self, tx: &mut Tx<'_>, name: &SessionName) -> Result<(), StoreError> {
         kv::set(tx, &Self::key(name), &json!(self).to_string())
@@ -74,7 +74,7 @@ impl Policy {
     }
 }
 
-enum Verdict {
+enum OfferTaskDecision {
     Accept,
     /// The sender's presence has not arrived yet.
     Wait,
@@ -84,10 +84,10 @@ enum Verdict {
 /// Ends the tasks that an offer does not accept, and lists the others.
 pub(crate) fn screen(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     offer: &SessionRow,
 ) -> Result<OfferTasks, StoreError> {
-    let policy = Policy::load(cx.tx, &offer.name)?;
+    let policy = OfferAccessPolicy::load(cx.tx, &offer.name)?;
     let mut open = tasks::open(cx.tx, TaskRole::Executor)?;
     open.retain(|task| task.session == offer.id);
 
@@ -111,18 +111,18 @@ pub(crate) fn screen(
             continue;
         }
         match judge(engine, cx.tx, &policy, &task, cx.wall())? {
-            Verdict::Reject(why) => end(engine, cx, task, TaskState::Rejected, why)?,
-            Verdict::Accept if free > 0 && allowance > 0 => {
+            OfferTaskDecision::Reject(why) => end(engine, cx, task, TaskState::Rejected, why)?,
+            OfferTaskDecision::Accept if free > 0 && allowance > 0 => {
                 free -= 1;
                 allowance -= 1;
                 found.ready.push(listed);
             }
             _ if found.queued >= QUEUE => end(engine, cx, task, TaskState::Rejected, FULL)?,
-            Verdict::Accept if free > 0 => {
+            OfferTaskDecision::Accept if free > 0 => {
                 found.queued += 1;
                 tell_limit(engine, cx, &offer.name)?;
             }
-            Verdict::Accept | Verdict::Wait => found.queued += 1,
+            OfferTaskDecision::Accept | OfferTaskDecision::Wait => found.queued += 1,
         }
     }
     Ok(found)
@@ -131,7 +131,7 @@ pub(crate) fn screen(
 /// Ends an offer and its tasks, and stops its workers.
 pub(crate) fn remove(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     offer: &SessionRow,
 ) -> Result<(), StoreError> {
     for task in tasks::open(cx.tx, TaskRole::Executor)? {
@@ -142,7 +142,7 @@ pub(crate) fn remove(
     super::workers::stop(&mut engine.workers, cx, offer.id)?;
 
     clients::sessions::end(cx, offer)?;
-    kv::delete(cx.tx, &Policy::key(&offer.name))?;
+    kv::delete(cx.tx, &OfferAccessPolicy::key(&offer.name))?;
     engine.ipc.release(offer);
     engine.presence.changed();
     cx.log(LogEvent::OfferSet { name: offer.name.clone(), action: "remove" });
@@ -152,18 +152,18 @@ pub(crate) fn remove(
 fn judge(
     engine: &DaemonEngine,
     view: &View<'_>,
-    policy: &Policy,
+    policy: &OfferAccessPolicy,
     task: &TaskRow,
     now: Ms,
-) -> Result<Verdict, StoreError> {
+) -> Result<OfferTaskDecision, StoreError> {
     let grants = tasks::grants(view, task)?.ok_or(StoreError::Corrupt)?;
     let grants = Vec::<DelegationGrant>::deserialize(&grants).map_err(|_| StoreError::Corrupt)?;
     // Every signer must be listed, or a listed device could pass on a stranger's request.
     if !grants.iter().all(|grant| policy.lists(engine, &grant.by)) {
-        return Ok(Verdict::Reject(UNLISTED));
+        return Ok(OfferTaskDecision::Reject(UNLISTED));
     }
     let Some(sender) = engine.realm.device(&task.peer_device) else {
-        return Ok(Verdict::Reject(UNLISTED));
+        return Ok(OfferTaskDecision::Reject(UNLISTED));
     };
     // A guarded task stays refused after the person approves it, because its text would become a
     // prompt, outside any fence.
@@ -174,24 +174,24 @@ fn judge(
         consent,
         Decision::Deliver { class: ConsentClass::Own | ConsentClass::Trusted, .. }
     ) {
-        return Ok(Verdict::Reject(UNTRUSTED));
+        return Ok(OfferTaskDecision::Reject(UNTRUSTED));
     }
-    let from = Recipient::of(sender, Some(task.peer_agent.clone()));
+    let from = EnvelopeRecipient::of(sender, Some(task.peer_agent.clone()));
     // The mailbox must be older than the request, or an agent may have had its name then.
-    let is_typed = |known: &Known<'_>| {
+    let is_typed = |known: &KnownSession<'_>| {
         known.is_terminal() && matches!(&grants[..], [only] if known.session.since <= only.ts)
     };
     Ok(match addresses::listed_at(engine, view, &from)? {
-        _ if policy.agents => Verdict::Accept,
-        Some(known) if is_typed(&known) => Verdict::Accept,
-        None if now < task.created_at.plus(PRESENCE_WAIT_MS) => Verdict::Wait,
-        _ => Verdict::Reject(NO_AGENTS),
+        _ if policy.agents => OfferTaskDecision::Accept,
+        Some(known) if is_typed(&known) => OfferTaskDecision::Accept,
+        None if now < task.created_at.plus(PRESENCE_WAIT_MS) => OfferTaskDecision::Wait,
+        _ => OfferTaskDecision::Reject(NO_AGENTS),
     })
 }
 
 fn end(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     task: TaskRow,
     state: TaskState,
     why: &str,
@@ -203,7 +203,7 @@ fn end(
 /// hour, so it is shown once.
 fn tell_limit(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     name: &SessionName,
 ) -> Result<(), StoreError> {
     let at = cx.wall();
@@ -211,7 +211,7 @@ fn tell_limit(
     let text = format!(
         "The offer {name} has started {PER_HOUR} workers in an hour, which is its limit. Further tasks wait."
     );
-    notices::alert(engine, cx, Alert { source, person: None, device: None, text, at })
+    notices::alert(engine, cx, NewAlert { source, person: None, device: None, text, at })
 }
 
 /// Whether a session is an offer's worker, or runs below one.

@@ -16,19 +16,19 @@ use messaging_ipc::shapes::WorkerScope;
 use messaging_store::StoreError;
 use messaging_wire::text;
 
-use crate::agents::news::waiters::Waiters;
+use crate::agents::news::waiters::NewsWaiters;
 use crate::agents::wake;
-use crate::config::Config;
+use crate::config::DaemonConfig;
 use crate::engine::DaemonEngine;
 use crate::people::approvers;
 use crate::realm;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{kv, presence};
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// The schedule for publishing presence.
 #[derive(Debug, Default)]
-pub(crate) struct Presence {
+pub(crate) struct PresenceSchedule {
     /// Whether a session has changed since the last presence, or the relay connection is new.
     changed: bool,
     last_sent: Option<Mono>,
@@ -37,7 +37,7 @@ pub(crate) struct Presence {
     attached: bool,
 }
 
-impl Presence {
+impl PresenceSchedule {
     /// Schedules a new presence, because its content has changed.
     pub(crate) fn changed(&mut self) {
         self.changed = true;
@@ -72,7 +72,10 @@ impl Presence {
 }
 
 /// Sends a presence when one is due.
-pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn run_due(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     if engine.presence.deadline().is_some_and(|at| at <= cx.mono()) {
         return say(engine, cx);
     }
@@ -80,7 +83,10 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 }
 
 /// Sends a presence, if sending is allowed. Stores its sequence number first.
-pub(crate) fn say(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn say(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     if !engine.link.takes_mail() || engine.realm.sends_paused() {
         return Ok(());
     }
@@ -151,7 +157,11 @@ fn features(has_host: bool) -> Features {
 type PresenceFeature = Str<1, FEATURE_CHARS>;
 
 /// Describes a session for presence.
-pub(crate) fn published(config: &Config, waiters: &Waiters, row: SessionRow) -> PresenceSession {
+pub(crate) fn published(
+    config: &DaemonConfig,
+    waiters: &NewsWaiters,
+    row: SessionRow,
+) -> PresenceSession {
     let kept = row.kept_at.is_some();
     let reach = waiters.reach(row.id);
     let wake = row.is_offer() || wake::can_wake(config, &row) || (reach.trusted && reach.guarded);
@@ -181,7 +191,7 @@ pub(crate) fn published(config: &Config, waiters: &Waiters, row: SessionRow) -> 
 /// `invalid_request` if the envelope is not a presence.
 pub(crate) fn received(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     verified: &Verified<'_>,
 ) -> Result<Result<(), Code>, StoreError> {
     let envelope = verified.envelope();
@@ -211,7 +221,7 @@ pub(crate) fn received(
 }
 
 fn store(
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     ts: Ms,
     from: &End,
     body: &PresencePayload,

@@ -17,7 +17,7 @@ use crate::people::consent::{cards, sync};
 use crate::people::{chats, notices};
 use crate::store::sent::{self, StageChange};
 use crate::transport::outbox;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Advances a sent message to a stage, unless it has already reached that stage or its delivery has
 /// ended.
@@ -26,7 +26,7 @@ use crate::turn::ctx::Ctx;
 /// envelopes (receipts, presence) are ignored.
 pub(crate) fn advance(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     id: &Ulid,
     stage: Stage,
     code: Option<Code>,
@@ -65,7 +65,10 @@ pub(crate) fn advance(
 /// Expires mail that was not delivered, or not approved, in time.
 ///
 /// After a reconnect it first gives the relay time to deliver queued receipts.
-pub(crate) fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn expire(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     if !engine.link.has_listened(cx.mono()) {
         return Ok(());
     }
@@ -80,7 +83,7 @@ pub(crate) fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
 /// Spec: §5 "Counterpart binding". Returns whether the receipt matched.
 pub(crate) fn receipt(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     from: &MachineId,
     receipt: &Receipt,
 ) -> Result<bool, StoreError> {
@@ -120,7 +123,7 @@ pub(crate) fn receipt(
 /// A follow-up that refers to its task's request does not count as a reply. Spec: §8.4
 pub(crate) fn replied(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     from: &MachineId,
     reply_to: &Ulid,
     task_id: Option<&Ulid>,

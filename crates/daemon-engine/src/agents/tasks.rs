@@ -21,8 +21,8 @@ use messaging_core::time::Ms;
 use messaging_ipc::line::LINE_BYTES;
 use serde_json::{Map, Value, json};
 
-use crate::store::tasks::{Contents, TaskRow};
-use crate::turn::ctx::Ctx;
+use crate::store::tasks::{TaskContents, TaskRow};
+use crate::turn::ctx::TurnContext;
 
 /// Builds a task title from the start of the request's text. Spec: §8.2
 pub(crate) fn title<'a>(texts: impl Iterator<Item = &'a str>) -> String {
@@ -55,7 +55,13 @@ fn status_message(id: Ulid, row: &TaskRow, parts: Value) -> Value {
 }
 
 /// Builds a status that the daemon itself reports: a state and a fixed text.
-fn own_status(cx: &mut Ctx<'_, '_>, row: &TaskRow, state: TaskState, text: &str, at: Ms) -> Value {
+fn own_status(
+    cx: &mut TurnContext<'_, '_>,
+    row: &TaskRow,
+    state: TaskState,
+    text: &str,
+    at: Ms,
+) -> Value {
     let message = status_message(cx.ulid(), row, json!([{"text": text}]));
     status(state, Some(message), at)
 }
@@ -68,7 +74,7 @@ fn next_change(row: &TaskRow, now: Ms) -> Ms {
 
 /// Returns the size of a new record. The request counts twice, because it is also the first history
 /// entry.
-pub(crate) fn weight(contents: &Contents, status: &Value) -> u64 {
+pub(crate) fn weight(contents: &TaskContents, status: &Value) -> u64 {
     let request = length(&contents.request);
     let follow_ups: u64 = contents.follow_ups.iter().map(length).sum();
     request.saturating_mul(2).saturating_add(follow_ups).saturating_add(length(status))

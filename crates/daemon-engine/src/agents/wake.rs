@@ -3,7 +3,7 @@
 //!
 //! This module decides which mail triggers a wake-up, which host (a configured command or an
 //! OpenCode service) to call, how many calls run at once, and when to retry. The call is an effect
-//! ([`Out::Wake`]), and its result is an input ([`In::Woken`](crate::In::Woken)). The state is in
+//! ([`DaemonEffect::Wake`]), and its result is an input ([`DaemonInput::Woken`](crate::DaemonInput::Woken)). The state is in
 //! memory, so after a restart mail waits for the client's next read.
 //!
 //! A command in `config.json` takes precedence over the host that the session named.
@@ -20,33 +20,33 @@ use messaging_ipc::params::session::Host;
 use messaging_store::{Effects, StoreError, View};
 use serde::Deserialize as _;
 
-use crate::config::Config;
+use crate::config::DaemonConfig;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::consent;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::sessions::{self, SessionId, SessionRow};
-use crate::turn::ctx::Ctx;
-use crate::turn::input::Out;
+use crate::turn::ctx::TurnContext;
+use crate::turn::input::DaemonEffect;
 
 pub use crate::config::WakeCommand;
-pub use crate::turn::input::{WakeEnd, WakeHost, WakeId};
-pub use opencode::{REGISTRATION_BYTES, Registration, wake_body, wake_path};
+pub use crate::turn::input::{WakeAttemptOutcome, WakeHost, WakeId};
+pub use opencode::{OpenCodeRegistration, REGISTRATION_BYTES, wake_body, wake_path};
 
 /// Pending wake-ups for clients that are not connected.
 #[derive(Debug, Default)]
-pub(crate) struct Wakes {
+pub(crate) struct WakeScheduler {
     /// Inbox items that were stored in turns that are not yet committed.
     fresh: Vec<(SessionId, Ulid)>,
-    lines: BTreeMap<SessionId, Line>,
+    lines: BTreeMap<SessionId, SessionWakeQueue>,
     last_call: u64,
 }
 
 /// The pending wake-ups of one session.
 #[derive(Debug, Default)]
-struct Line {
+struct SessionWakeQueue {
     ids: VecDeque<Ulid>,
-    call: Option<Call>,
+    call: Option<WakeAttempt>,
     /// The earliest time for this session's next call.
     rest_until: Mono,
     /// The pause after each call for this session, in ms.
@@ -54,7 +54,7 @@ struct Line {
 }
 
 #[derive(Debug)]
-struct Call {
+struct WakeAttempt {
     id: WakeId,
     ids: Vec<Ulid>,
     /// The number of attempts so far.
@@ -63,20 +63,20 @@ struct Call {
     again: Option<Mono>,
 }
 
-impl Call {
+impl WakeAttempt {
     fn is_under_way(&self) -> bool {
         self.again.is_none()
     }
 }
 
-impl Wakes {
+impl WakeScheduler {
     /// Returns when the next call is due.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         if self.under_way() >= MAX_CALLS {
             // No timer is needed: the end of a call arrives as an input.
             return None;
         }
-        self.lines.values().filter_map(Line::due).min()
+        self.lines.values().filter_map(SessionWakeQueue::due).min()
     }
 
     fn under_way(&self) -> usize {
@@ -85,7 +85,7 @@ impl Wakes {
     }
 }
 
-impl Line {
+impl SessionWakeQueue {
     fn is_on(&self, call: WakeId) -> bool {
         self.call.as_ref().is_some_and(|made| made.id == call && made.is_under_way())
     }
@@ -145,7 +145,7 @@ impl Line {
 /// connected client. Muted senders wake nobody.
 pub(crate) fn arrived(
     engine: &mut DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     row: &InboxRow,
     session: &SessionRow,
 ) -> Result<(), StoreError> {
@@ -164,7 +164,7 @@ pub(crate) fn arrived(
 /// Whether the person's chat is muted. Nothing that a muted person sends wakes an agent.
 pub(crate) fn is_muted(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     person: &PersonId,
 ) -> Result<bool, StoreError> {
     let Some((_, own)) = engine.own() else { return Ok(false) };
@@ -173,7 +173,12 @@ pub(crate) fn is_muted(
 }
 
 /// Handles the end of a wake attempt, and schedules a retry after a transient failure.
-pub(crate) fn ended(wakes: &mut Wakes, cx: &mut Ctx<'_, '_>, call: WakeId, end: WakeEnd) {
+pub(crate) fn ended(
+    wakes: &mut WakeScheduler,
+    cx: &mut TurnContext<'_, '_>,
+    call: WakeId,
+    end: WakeAttemptOutcome,
+) {
     let now = cx.mono();
     let lines = &mut wakes.lines;
     let Some(line) = lines.values_mut().find(|line| line.is_on(call)) else { return };
@@ -194,7 +199,7 @@ pub(crate) fn settle(
     rows: &View<'_>,
     now: Now,
     committed: bool,
-    out: &mut Effects<Out>,
+    out: &mut Effects<DaemonEffect>,
 ) {
     let fresh = std::mem::take(&mut engine.wakes.fresh);
     if committed {
@@ -233,8 +238,8 @@ pub(crate) fn settle(
             let id = WakeId(engine.wakes.last_call);
             line.rest_ms =
                 if matches!(host, WakeHost::Command { .. }) { COMMAND_REST_MS } else { 0 };
-            line.call = Some(Call { id, ids: ids.clone(), tries, again: None });
-            out.push(Out::Wake { call: id, host, ids });
+            line.call = Some(WakeAttempt { id, ids: ids.clone(), tries, again: None });
+            out.push(DaemonEffect::Wake { call: id, host, ids });
         }
     }
 
@@ -243,7 +248,7 @@ pub(crate) fn settle(
 
 /// Whether a sender's request to wake the session would have an effect. Presence publishes this
 /// value.
-pub(crate) fn can_wake(config: &Config, row: &SessionRow) -> bool {
+pub(crate) fn can_wake(config: &DaemonConfig, row: &SessionRow) -> bool {
     let is_push = row.tier == Tier::Push;
     match row.kept_at {
         None => is_push,
@@ -253,12 +258,12 @@ pub(crate) fn can_wake(config: &Config, row: &SessionRow) -> bool {
     }
 }
 
-fn has_command(config: &Config, row: &SessionRow) -> bool {
+fn has_command(config: &DaemonConfig, row: &SessionRow) -> bool {
     !row.is_cli() && config.wake_commands.contains_key(&row.name)
 }
 
 /// Returns the command configured for the session, else the host that the session named.
-fn host_of(config: &Config, row: &SessionRow) -> Option<WakeHost> {
+fn host_of(config: &DaemonConfig, row: &SessionRow) -> Option<WakeHost> {
     if let Some(command) = config.wake_commands.get(&row.name) {
         // Default to the session's folder, because only a client that starts there gets the
         // session's mail.

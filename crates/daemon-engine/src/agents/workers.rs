@@ -22,9 +22,9 @@ use messaging_ipc::shapes::{EndReason, Observed, Worker, WorkerResult, WorkerSco
 use messaging_store::{StoreError, View};
 use serde_json::json;
 
-use crate::agents::news::offers::{self, Selection};
+use crate::agents::news::offers::{self, PendingDeliveryFilter};
 use crate::agents::tasks::endings;
-use crate::agents::tasks::executor::{self, Artifact, DAEMON, Report};
+use crate::agents::tasks::executor::{self, DAEMON, ExecutorReport, ReportedArtifact};
 use crate::clients::{lineage, sessions};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
@@ -33,10 +33,10 @@ use crate::store::held;
 use crate::store::sessions::{self as session_rows, SessionId};
 use crate::store::workers::{self, WorkerRow};
 use crate::transport::receipts;
-use crate::turn::ctx::{Ctx, split_refusal};
-use crate::turn::input::Out;
-use rests::Rests;
-use waits::Waits;
+use crate::turn::ctx::{TurnContext, split_refusal};
+use crate::turn::input::DaemonEffect;
+use rests::IdleKeepers;
+use waits::WorkerWaitCalls;
 
 /// The time between two checks of the keepers, in ms.
 const CHECK_MS: u64 = 1_000;
@@ -49,7 +49,7 @@ const ANSWER_BYTES: usize = 1_048_576;
 
 /// A worker's last report.
 #[derive(Debug, Default)]
-pub(crate) struct Ending {
+pub(crate) struct WorkerFinalReport {
     pub(crate) output: String,
     /// Whether the start of the output is missing.
     pub(crate) cut: bool,
@@ -61,9 +61,9 @@ pub(crate) struct Ending {
 
 /// The calls that wait for workers, and the schedule for checking keepers.
 #[derive(Debug)]
-pub(crate) struct Workers {
-    pub(crate) waits: Waits,
-    pub(crate) rests: Rests,
+pub(crate) struct WorkerTracker {
+    pub(crate) waits: WorkerWaitCalls,
+    pub(crate) rests: IdleKeepers,
     /// `None` while no worker runs.
     next_check: Option<Mono>,
     /// The workers whose keeper has no known process and was not connected at `absent_since`.
@@ -71,12 +71,18 @@ pub(crate) struct Workers {
     absent_since: Mono,
 }
 
-impl Workers {
+impl WorkerTracker {
     /// Schedules a first check, for workers left by the previous daemon process.
     pub(crate) fn new(now: Mono) -> Self {
-        let waits = Waits::default();
+        let waits = WorkerWaitCalls::default();
         let absent = BTreeSet::new();
-        Self { waits, rests: Rests::default(), next_check: Some(now), absent, absent_since: now }
+        Self {
+            waits,
+            rests: IdleKeepers::default(),
+            next_check: Some(now),
+            absent,
+            absent_since: now,
+        }
     }
 
     /// Schedules checks, because a worker was added.
@@ -91,7 +97,10 @@ impl Workers {
 }
 
 /// Checks the keepers if a check is due, and answers the waits that have finished.
-pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn run_due(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     if engine.workers.next_check.is_some_and(|at| at <= cx.mono()) {
         check_keepers(engine, cx)?;
     }
@@ -99,7 +108,10 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     waits::answer(engine, cx)
 }
 
-fn check_keepers(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+fn check_keepers(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let now = cx.mono();
     let running = workers::running(cx.tx)?;
     engine.workers.next_check = (!running.is_empty()).then(|| now.plus(CHECK_MS));
@@ -107,7 +119,7 @@ fn check_keepers(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), 
     for row in &running {
         if let Some(keeper) = row.keeper {
             engine.ipc.add_host(keeper);
-            cx.emit(Out::CheckKeeper { task: row.task, keeper, command: row.command });
+            cx.emit(DaemonEffect::CheckKeeper { task: row.task, keeper, command: row.command });
         } else if row.stoppable.is_none() && !engine.workers.waits.is_watched(row.session) {
             absent.insert(row.session);
         }
@@ -129,19 +141,19 @@ fn check_keepers(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), 
 /// Ends a worker whose keeper and processes are gone, with its last stored output.
 pub(crate) fn lost(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     task: &Ulid,
 ) -> Result<(), StoreError> {
     let Some(row) = workers::by_task(cx.tx, task)? else { return Ok(()) };
     let (output, cut) = workers::tail(cx.tx, row.session)?;
-    hand_back(engine, cx, row, Ending { output, cut, ..Ending::default() })
+    hand_back(engine, cx, row, WorkerFinalReport { output, cut, ..WorkerFinalReport::default() })
 }
 
 /// Tells the keepers of a session and of its descendants to stop their commands, and ends the
 /// descendants' rests.
 pub(crate) fn stop(
-    state: &mut Workers,
-    cx: &mut Ctx<'_, '_>,
+    state: &mut WorkerTracker,
+    cx: &mut TurnContext<'_, '_>,
     session: SessionId,
 ) -> Result<(), StoreError> {
     for row in workers::running(cx.tx)?.into_iter().filter(|row| !row.stopping) {
@@ -163,9 +175,9 @@ pub(crate) fn stop(
 /// nothing.
 pub(crate) fn hand_back(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     mut row: WorkerRow,
-    Ending { output, cut, end, observed }: Ending,
+    WorkerFinalReport { output, cut, end, observed }: WorkerFinalReport,
 ) -> Result<(), StoreError> {
     let Some(session) = session_rows::get(cx.tx, row.session)? else { return Ok(()) };
     if row.result.is_some() {
@@ -173,7 +185,7 @@ pub(crate) fn hand_back(
     }
     // A message that steers the worker counts as handed over only if a hook confirmed that the
     // model got it.
-    offers::retract(cx, session.id, Selection::default())?;
+    offers::retract(cx, session.id, PendingDeliveryFilter::default())?;
 
     let stderr = end.as_ref().filter(|end| end.exit != Some(0)).map(|end| end.stderr.as_str());
     if let Some(observed) = &observed {
@@ -238,7 +250,7 @@ pub(crate) fn hand_back(
 
 fn end_task(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     task: &Ulid,
     result: &WorkerResult,
     observed: &Observed,
@@ -247,8 +259,8 @@ fn end_task(
     let stderr = Some(("stderr", &result.stderr)).filter(|(_, text)| !text.is_empty());
     for (name, text) in [("output", &result.output)].into_iter().chain(stderr) {
         let value = json!({"artifactId": name, "name": name, "parts": [{"text": text}]});
-        let artifact = Some(Artifact { value, append: false, last_chunk: None });
-        let report = Report { artifact, ..Report::default() };
+        let artifact = Some(ReportedArtifact { value, append: false, last_chunk: None });
+        let report = ExecutorReport { artifact, ..ExecutorReport::default() };
         // If the task has reached its size limit, the output is stored only in the result.
         row = split_refusal(executor::report(engine, cx, row.clone(), report, DAEMON))?
             .unwrap_or(row);

@@ -14,8 +14,8 @@ use crate::store::sessions::SessionId;
 
 /// The activity of the sessions whose hooks have run.
 #[derive(Debug, Default)]
-pub(crate) struct Activities {
-    sessions: BTreeMap<SessionId, Entry>,
+pub(crate) struct ActivityTracker {
+    sessions: BTreeMap<SessionId, SessionActivityEntry>,
     /// The task on which each session reported progress with its latest tool call.
     progress: BTreeMap<SessionId, Ulid>,
     /// The answer of each worker whose last turn left background commands running.
@@ -25,7 +25,7 @@ pub(crate) struct Activities {
 }
 
 #[derive(Debug)]
-struct Entry {
+struct SessionActivityEntry {
     is_working: bool,
     since: Ms,
     /// The tool that started last, until it ends.
@@ -55,7 +55,7 @@ impl ToolCall {
     }
 }
 
-impl Activities {
+impl ActivityTracker {
     pub(crate) const fn version(&self) -> u64 {
         self.version
     }
@@ -69,7 +69,8 @@ impl Activities {
             }
             let pane = old.and_then(|old| old.pane.take());
             self.progress.remove(&session);
-            self.sessions.insert(session, Entry { is_working, since: now, call: None, pane });
+            self.sessions
+                .insert(session, SessionActivityEntry { is_working, since: now, call: None, pane });
             self.version += 1;
         }
     }
@@ -85,7 +86,7 @@ impl Activities {
 
     pub(crate) fn tool_started(&mut self, session: SessionId, call: ToolCall, now: Ms) {
         self.progress.remove(&session);
-        let working = Entry { is_working: true, since: now, call: None, pane: None };
+        let working = SessionActivityEntry { is_working: true, since: now, call: None, pane: None };
         self.sessions.entry(session).or_insert(working).call = Some(call);
         self.version += 1;
     }
@@ -134,7 +135,7 @@ impl Activities {
     }
 
     pub(crate) fn of(&self, session: SessionId) -> Option<Activity> {
-        let Entry { is_working, since, call, .. } = self.sessions.get(&session)?;
+        let SessionActivityEntry { is_working, since, call, .. } = self.sessions.get(&session)?;
         let state = if *is_working { ActivityState::Working } else { ActivityState::Idle };
         let between_tools = Activity { state, since: *since, tool: None, detail: None };
         Some(call.as_ref().map_or(between_tools, |call| call.activity(state, *since)))

@@ -1,7 +1,7 @@
 //! Holds agents' permission prompts until they are answered, withdrawn or time out, in memory only.
 //! Spec: §11 "Activity and approvals"
 //!
-//! Only [`Approvals::answer`] can allow a prompt. A prompt that ends in any other way gets the
+//! Only [`PermissionPrompts::answer`] can allow a prompt. A prompt that ends in any other way gets the
 //! decision `none`.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -16,13 +16,13 @@ use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::{Activity, ActivityState, Sample};
 
 use super::activity::ToolCall;
-use crate::clients::ipc::Reply;
-use crate::config::Notify;
+use crate::clients::ipc::ReplyHandle;
+use crate::config::NotifyConfig;
 use crate::store::allowed_calls::AllowedCall;
 use crate::store::sessions::SessionId;
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::Ctx;
-use crate::turn::input::{ConnId, Notification, NotificationKind, Out};
+use crate::turn::ctx::TurnContext;
+use crate::turn::input::{ConnId, DaemonEffect, NotificationKind, UserNotification};
 
 /// The maximum number of open prompts per agent.
 pub(crate) const PER_AGENT: usize = 16;
@@ -33,18 +33,18 @@ pub(crate) const ENDED: usize = 256;
 
 /// The permission prompts of all agents.
 #[derive(Debug, Default)]
-pub(crate) struct Approvals {
+pub(crate) struct PermissionPrompts {
     /// Oldest first.
-    open: Vec<Prompt>,
+    open: Vec<PendingPrompt>,
     ended: VecDeque<Ulid>,
-    workers: BTreeMap<SessionId, History>,
+    workers: BTreeMap<SessionId, WorkerPromptHistory>,
     /// Incremented on each change, so that watchers are notified.
     version: u64,
 }
 
 /// A pending permission prompt.
 #[derive(Debug)]
-pub(crate) struct Prompt {
+pub(crate) struct PendingPrompt {
     pub(crate) session: SessionId,
     pub(crate) view: Approval,
     pub(crate) call: ToolCall,
@@ -54,13 +54,13 @@ pub(crate) struct Prompt {
     pub(crate) repeatable: Option<AllowedCall>,
     /// The waiting hook and its deadline. `None` if the prompt is only listed, and cannot be
     /// answered through the daemon.
-    pub(crate) waiter: Option<(Reply, Mono)>,
+    pub(crate) waiter: Option<(ReplyHandle, Mono)>,
     pub(crate) notify_at: Option<Mono>,
 }
 
 /// The prompts of one worker that were not allowed.
 #[derive(Debug, Default)]
-pub(crate) struct History {
+pub(crate) struct WorkerPromptHistory {
     pub(crate) denied: Sample,
     pub(crate) unanswered: Sample,
     /// When a prompt last timed out unanswered.
@@ -72,8 +72,8 @@ fn describe(view: &Approval) -> String {
 }
 
 /// Builds the notification about a prompt that has waited for [`NOTIFY_MS`].
-pub(crate) fn notification(view: &Approval, notify: &Notify) -> Out {
-    Out::Notify(Notification {
+pub(crate) fn notification(view: &Approval, notify: &NotifyConfig) -> DaemonEffect {
+    DaemonEffect::Notify(UserNotification {
         kind: NotificationKind::Request,
         id: view.id.to_string(),
         from: None,
@@ -108,10 +108,10 @@ pub(crate) fn check_answers(view: &Approval, allow: bool, answers: usize) -> Res
     }
 }
 
-impl Prompt {
+impl PendingPrompt {
     /// Answers the waiting hook. After that, the prompt can be listed but not answered through the
     /// daemon.
-    fn release(&mut self, cx: &mut Ctx<'_, '_>, decision: &latest::Decision) {
+    fn release(&mut self, cx: &mut TurnContext<'_, '_>, decision: &latest::Decision) {
         if let Some((reply, _)) = self.waiter.take() {
             reply.result(cx, decision);
         }
@@ -121,17 +121,17 @@ impl Prompt {
         self.view.in_terminal = true;
     }
 
-    fn is_waited_for_by(&self, is_its: impl Fn(&Reply) -> bool) -> bool {
+    fn is_waited_for_by(&self, is_its: impl Fn(&ReplyHandle) -> bool) -> bool {
         self.waiter.as_ref().is_some_and(|(reply, _)| is_its(reply))
     }
 }
 
-impl Approvals {
+impl PermissionPrompts {
     pub(crate) const fn version(&self) -> u64 {
         self.version
     }
 
-    pub(crate) fn open(&self) -> &[Prompt] {
+    pub(crate) fn open(&self) -> &[PendingPrompt] {
         &self.open
     }
 
@@ -139,7 +139,7 @@ impl Approvals {
         &self.ended
     }
 
-    pub(crate) fn history(&self, worker: SessionId) -> Option<&History> {
+    pub(crate) fn history(&self, worker: SessionId) -> Option<&WorkerPromptHistory> {
         self.workers.get(&worker)
     }
 
@@ -151,7 +151,7 @@ impl Approvals {
 
     /// Adds a prompt. If no hook waits for it and the agent shows no dialog for it, it has already
     /// been refused, and is only recorded in its worker's history.
-    pub(crate) fn add(&mut self, prompt: Prompt) {
+    pub(crate) fn add(&mut self, prompt: PendingPrompt) {
         if prompt.waiter.is_some() || prompt.dialog != Dialog::Never {
             self.open.push(prompt);
             self.version += 1;
@@ -165,7 +165,12 @@ impl Approvals {
     }
 
     /// Gives a prompt's hook the person's decision.
-    pub(crate) fn answer(&mut self, cx: &mut Ctx<'_, '_>, id: Ulid, decision: &latest::Decision) {
+    pub(crate) fn answer(
+        &mut self,
+        cx: &mut TurnContext<'_, '_>,
+        id: Ulid,
+        decision: &latest::Decision,
+    ) {
         for mut prompt in self.take(|prompt| prompt.view.id == id) {
             prompt.release(cx, decision);
             if prompt.is_workers && decision.released != Decision::Allow {
@@ -181,11 +186,11 @@ impl Approvals {
     /// Withdraws the prompt of a tool that has ended. Returns whether there was one.
     pub(crate) fn tool_ended(
         &mut self,
-        cx: &mut Ctx<'_, '_>,
+        cx: &mut TurnContext<'_, '_>,
         session: SessionId,
         digest: &Digest,
     ) -> bool {
-        let is_its = |prompt: &&Prompt| {
+        let is_its = |prompt: &&PendingPrompt| {
             prompt.session == session
                 && prompt.call.digest.as_ref().map_or(prompt.waiter.is_none(), |own| own == digest)
         };
@@ -195,25 +200,33 @@ impl Approvals {
     }
 
     /// Ends prompts without an answer.
-    pub(crate) fn withdraw(&mut self, cx: &mut Ctx<'_, '_>, is_over: impl Fn(&Prompt) -> bool) {
+    pub(crate) fn withdraw(
+        &mut self,
+        cx: &mut TurnContext<'_, '_>,
+        is_over: impl Fn(&PendingPrompt) -> bool,
+    ) {
         for mut prompt in self.take(is_over) {
             prompt.release(cx, &Decision::None.into());
         }
     }
 
     /// Withdraws the prompts of an agent that has ended, and returns their history.
-    pub(crate) fn end(&mut self, cx: &mut Ctx<'_, '_>, session: SessionId) -> History {
+    pub(crate) fn end(
+        &mut self,
+        cx: &mut TurnContext<'_, '_>,
+        session: SessionId,
+    ) -> WorkerPromptHistory {
         self.withdraw(cx, |prompt| prompt.session == session);
         self.workers.remove(&session).unwrap_or_default()
     }
 
     /// Releases the hooks that waited only because the person was away.
-    pub(crate) fn returned(&mut self, cx: &mut Ctx<'_, '_>) {
+    pub(crate) fn returned(&mut self, cx: &mut TurnContext<'_, '_>) {
         self.give_up(cx, |prompt| !prompt.is_workers && prompt.dialog != Dialog::Meanwhile);
     }
 
     /// Ends the waits that have timed out, and notifies the person once about each long wait.
-    pub(crate) fn run_due(&mut self, cx: &mut Ctx<'_, '_>, notify: &Notify) {
+    pub(crate) fn run_due(&mut self, cx: &mut TurnContext<'_, '_>, notify: &NotifyConfig) {
         let now = cx.mono();
         self.give_up(cx, |prompt| prompt.waiter.as_ref().is_some_and(|(_, until)| *until <= now));
         for prompt in &mut self.open {
@@ -224,7 +237,7 @@ impl Approvals {
     }
 
     /// Stops waiting for the matching prompts. Prompts shown in a terminal stay listed.
-    fn give_up(&mut self, cx: &mut Ctx<'_, '_>, is_late: impl Fn(&Prompt) -> bool) {
+    fn give_up(&mut self, cx: &mut TurnContext<'_, '_>, is_late: impl Fn(&PendingPrompt) -> bool) {
         for prompt in
             self.open.iter_mut().filter(|prompt| prompt.waiter.is_some() && is_late(prompt))
         {
@@ -258,7 +271,7 @@ impl Approvals {
         times.flatten().min()
     }
 
-    fn take(&mut self, is_over: impl Fn(&Prompt) -> bool) -> Vec<Prompt> {
+    fn take(&mut self, is_over: impl Fn(&PendingPrompt) -> bool) -> Vec<PendingPrompt> {
         let taken = Vec::from_iter(self.open.extract_if(.., |prompt| is_over(prompt)));
         self.ended.extend(taken.iter().map(|prompt| prompt.view.id));
         self.ended.drain(..self.ended.len().saturating_sub(ENDED));

@@ -15,15 +15,15 @@ use messaging_ipc::shapes::TaskRole;
 use messaging_store::{StoreError, View};
 use serde_json::Value;
 
-use crate::config::Config;
+use crate::config::DaemonConfig;
 use crate::events::LogEvent;
-use crate::realm::Recipient;
-use crate::store::causal_budget::{self, NewTrace, Run, Trace};
+use crate::realm::EnvelopeRecipient;
+use crate::store::causal_budget::{self, MessageChainRecord, NewMessageChainRecord, UnattendedRun};
 use crate::store::inbox::InboxRow;
 use crate::store::sent;
 use crate::store::sessions::{self, SessionId, SessionRow};
 use crate::store::tasks::{self, TaskRow};
-use crate::turn::ctx::{CallResult, Ctx};
+use crate::turn::ctx::{CallResult, TurnContext};
 
 /// The links from an outgoing message to earlier ones.
 #[derive(Clone, Copy, Debug, Default)]
@@ -43,7 +43,7 @@ pub(crate) struct CausalPosition {
     root: Option<Ulid>,
     /// The sending session and its state since a person last acted. Present only if this message
     /// sets the root for the messages that the session sends on its own initiative.
-    opens: Option<(SessionId, Run)>,
+    opens: Option<(SessionId, UnattendedRun)>,
     /// Whether the sender is an agent rather than a person at a terminal.
     counts: bool,
 }
@@ -52,10 +52,10 @@ pub(crate) struct CausalPosition {
 ///
 /// Errors: `loop_guard`, naming the root.
 pub(crate) fn place(
-    config: &Config,
-    cx: &mut Ctx<'_, '_>,
+    config: &DaemonConfig,
+    cx: &mut TurnContext<'_, '_>,
     session: &SessionRow,
-    to: &Recipient,
+    to: &EnvelopeRecipient,
     ties: &CausalLinks<'_>,
 ) -> CallResult<CausalPosition> {
     if session.is_cli() || session.is_guest {
@@ -77,7 +77,7 @@ pub(crate) fn place(
                 causal_budget::last_shown(cx.tx, session.id, run.since)?.map(|trace| trace.root)
             }
         };
-        let opens = run.root.is_none().then_some((session.id, Run { root, ..run }));
+        let opens = run.root.is_none().then_some((session.id, UnattendedRun { root, ..run }));
         CausalPosition { root, opens, counts: true }
     } else {
         CausalPosition { root: known.map(|trace| trace.root), opens: None, counts: true }
@@ -90,7 +90,7 @@ impl CausalPosition {
     /// Errors: `loop_guard` if `count` more messages would take the chain past `limit`.
     pub(crate) fn check_room(
         &self,
-        cx: &mut Ctx<'_, '_>,
+        cx: &mut TurnContext<'_, '_>,
         limit: Option<u64>,
         session: &SessionRow,
         count: u64,
@@ -109,16 +109,19 @@ impl CausalPosition {
     /// Records the message under envelope `id`.
     pub(crate) fn write(
         &self,
-        cx: &mut Ctx<'_, '_>,
+        cx: &mut TurnContext<'_, '_>,
         id: &Ulid,
         context: &str,
     ) -> Result<(), StoreError> {
         let root = self.root.as_ref().unwrap_or(id);
         let at = cx.wall();
         let context = daemon_named(context);
-        causal_budget::insert(cx.tx, &NewTrace { id, root, context, counts: self.counts, at })?;
+        causal_budget::insert(
+            cx.tx,
+            &NewMessageChainRecord { id, root, context, counts: self.counts, at },
+        )?;
         if let Some((session, run)) = &self.opens {
-            causal_budget::set_run(cx.tx, *session, &Run { root: Some(*root), ..*run })?;
+            causal_budget::set_run(cx.tx, *session, &UnattendedRun { root: Some(*root), ..*run })?;
         }
         Ok(())
     }
@@ -127,7 +130,7 @@ impl CausalPosition {
 /// Records a delivered item. One that a person wrote at a terminal starts a new chain for its
 /// session.
 pub(crate) fn arrived(
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     item: &InboxRow,
     grants: Option<&Value>,
     is_person: bool,
@@ -139,7 +142,7 @@ pub(crate) fn arrived(
     let root = known.map_or(item.id, |trace| trace.root);
     causal_budget::insert(
         cx.tx,
-        &NewTrace {
+        &NewMessageChainRecord {
             id: &item.id,
             root: &root,
             context: daemon_named(&item.context_id),
@@ -154,25 +157,25 @@ pub(crate) fn arrived(
 }
 
 /// Starts a new causal budget for a session, because a person acted on it.
-pub(crate) fn acted(cx: &mut Ctx<'_, '_>, session: SessionId) -> Result<(), StoreError> {
-    let run = Run { since: cx.wall(), root: None };
+pub(crate) fn acted(cx: &mut TurnContext<'_, '_>, session: SessionId) -> Result<(), StoreError> {
+    let run = UnattendedRun { since: cx.wall(), root: None };
     causal_budget::set_run(cx.tx, session, &run)
 }
 
 /// Makes a worker's messages count against the chain of the request that started it.
 pub(crate) fn inherit(
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     worker: SessionId,
     request: &Ulid,
 ) -> Result<(), StoreError> {
     let root = causal_budget::get(cx.tx, request)?.map(|trace| trace.root);
     let run = causal_budget::run(cx.tx, worker)?;
-    causal_budget::set_run(cx.tx, worker, &Run { root, ..run })
+    causal_budget::set_run(cx.tx, worker, &UnattendedRun { root, ..run })
 }
 
 /// Makes a session that runs under a worker share that worker's causal budget.
 pub(crate) fn share(
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     session: SessionId,
     worker: SessionId,
 ) -> Result<(), StoreError> {
@@ -182,7 +185,7 @@ pub(crate) fn share(
 
 /// Starts a new causal budget for every local agent, because the person wrote in their own
 /// conversation.
-pub(crate) fn person_spoke(cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn person_spoke(cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     for row in sessions::open(cx.tx)?.into_iter().filter(|row| !row.is_cli()) {
         acted(cx, row.id)?;
     }
@@ -191,7 +194,10 @@ pub(crate) fn person_spoke(cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
 
 /// Returns the chain record of the earlier message that an outgoing message refers to: by task,
 /// else by reply, else by context.
-fn named(view: &View<'_>, ties: &CausalLinks<'_>) -> Result<Option<Trace>, StoreError> {
+fn named(
+    view: &View<'_>,
+    ties: &CausalLinks<'_>,
+) -> Result<Option<MessageChainRecord>, StoreError> {
     if let Some(task) = ties.task
         && let Some(trace) = causal_budget::get(view, &task.request_id)?
     {
@@ -209,7 +215,7 @@ fn named(view: &View<'_>, ties: &CausalLinks<'_>) -> Result<Option<Trace>, Store
 }
 
 /// Whether a message to `to` forwards a chain that another sender started here.
-fn forwards(view: &View<'_>, root: &Ulid, to: &Recipient) -> Result<bool, StoreError> {
+fn forwards(view: &View<'_>, root: &Ulid, to: &EnvelopeRecipient) -> Result<bool, StoreError> {
     let same = |(device, agent): (MachineId, Option<SessionName>)| {
         device == to.device && agent == to.agent
     };
@@ -222,7 +228,7 @@ fn behind(
     view: &View<'_>,
     item: &InboxRow,
     grants: Option<&Value>,
-) -> Result<Option<Trace>, StoreError> {
+) -> Result<Option<MessageChainRecord>, StoreError> {
     if let Some(id) = &item.reply_to
         && sent::get(view, id)?.is_some_and(|row| row.to_device == item.from_device)
         && let Some(trace) = causal_budget::get(view, id)?

@@ -10,19 +10,19 @@ use messaging_ipc::event::Event;
 use messaging_ipc::shapes::DaemonHealth;
 use messaging_store::Effects;
 
-use crate::turn::input::{ConnId, Out};
+use crate::turn::input::{ConnId, DaemonEffect};
 
 /// The connections that wait for a change.
 #[derive(Debug, Default)]
-pub(crate) struct Changes {
+pub(crate) struct ChangeWatchers {
     watchers: BTreeSet<ConnId>,
     /// The state that the watchers last saw.
-    seen: Option<Volatile>,
+    seen: Option<VolatileState>,
 }
 
 /// The visible state that is not in the database.
 #[derive(Debug, PartialEq)]
-pub(crate) struct Volatile {
+pub(crate) struct VolatileState {
     pub(crate) health: DaemonHealth,
     pub(crate) is_damaged: bool,
     /// How many agents can be woken.
@@ -31,7 +31,7 @@ pub(crate) struct Volatile {
     pub(crate) activity: u64,
 }
 
-impl Changes {
+impl ChangeWatchers {
     /// Adds a watcher.
     pub(crate) fn watch(&mut self, conn: ConnId) {
         self.watchers.insert(conn);
@@ -48,12 +48,21 @@ impl Changes {
     }
 
     /// Notifies every watcher if the turn wrote rows or `now` differs from the state they last saw.
-    pub(crate) fn settle(&mut self, wrote: bool, now: Volatile, out: &mut Effects<Out>) {
+    pub(crate) fn settle(
+        &mut self,
+        wrote: bool,
+        now: VolatileState,
+        out: &mut Effects<DaemonEffect>,
+    ) {
         // `seen` is `None` for the first watcher. That watcher reads the state after this turn, so
         // it sees `now` without being notified.
         if wrote || self.seen.as_ref().is_some_and(|seen| *seen != now) {
             for conn in std::mem::take(&mut self.watchers) {
-                out.push(Out::IpcSend { conn, line: Event::Changed {}.line(), answers: false });
+                out.push(DaemonEffect::IpcSend {
+                    conn,
+                    line: Event::Changed {}.line(),
+                    answers: false,
+                });
             }
         }
         self.seen = self.is_watched().then_some(now);

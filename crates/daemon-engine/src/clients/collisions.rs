@@ -16,10 +16,10 @@ pub(crate) const MOST_TOLD: usize = 16;
 
 /// The warnings of each running agent.
 #[derive(Debug, Default)]
-pub(crate) struct Warnings(BTreeMap<SessionId, Warned>);
+pub(crate) struct CollisionWarnings(BTreeMap<SessionId, AgentCollisionState>);
 
 #[derive(Debug, Default)]
-struct Warned {
+struct AgentCollisionState {
     /// The changes in its own worktree that the agent was warned about, and until when each may be
     /// repeated.
     passes: BTreeMap<Change, Mono>,
@@ -28,7 +28,7 @@ struct Warned {
     untold: Vec<Collision>,
 }
 
-impl Warnings {
+impl CollisionWarnings {
     /// Whether a session must be warned that a change collides with an edit.
     pub(crate) fn is_due(
         &self,

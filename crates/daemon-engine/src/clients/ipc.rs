@@ -20,14 +20,16 @@ use crate::clients::sessions;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::store::sessions::{self as rows, SessionId, SessionRow};
-use crate::turn::calls::{CallKey, Calls, Duty};
-use crate::turn::ctx::Ctx;
-use crate::turn::input::{ConnId, Lineage, Out, ProcessId, Service, Tier};
+use crate::turn::calls::{CallKey, OpenCallRegistry, ReplyObligation};
+use crate::turn::ctx::TurnContext;
+use crate::turn::input::{
+    ClientProcessAncestry, ConnId, DaemonEffect, ProcessId, SocketTier, SupervisedService,
+};
 
 /// The open IPC connections.
 #[derive(Debug, Default)]
-pub(crate) struct Ipc {
-    connections: BTreeMap<ConnId, Connection>,
+pub(crate) struct IpcConnections {
+    connections: BTreeMap<ConnId, IpcConnectionState>,
     /// The harness processes: the parents of clients that hold an agent's session. An entry
     /// outlives its client, because the agent's shell does too. Stale entries are harmless, because
     /// a dead process is never the ancestor of a client.
@@ -38,13 +40,13 @@ pub(crate) struct Ipc {
 const HOSTS: usize = 1_024;
 
 #[derive(Debug)]
-struct Connection {
-    tier: Tier,
-    lineage: Lineage,
+struct IpcConnectionState {
+    tier: SocketTier,
+    lineage: ClientProcessAncestry,
     /// The sessions that the connection holds, by key hash.
-    held: BTreeMap<String, Held>,
+    held: BTreeMap<String, SessionBinding>,
     /// The subscription to notifications, if any.
-    notices: Option<Following>,
+    notices: Option<NoticeSubscription>,
     /// Whether the connection subscribes to conversation changes.
     conv: bool,
     /// Whether the connection subscribes to the traffic of the person's agents.
@@ -54,18 +56,18 @@ struct Connection {
 }
 
 /// Whether a subscriber also gets the start of each chat message.
-type Lines = bool;
+type WantsChatPreviews = bool;
 
 /// A connection's subscription to notifications.
 #[derive(Clone, Copy, Debug)]
-struct Following {
-    lines: Lines,
+struct NoticeSubscription {
+    lines: WantsChatPreviews,
     /// When the supervising host's permission for this subscription expires.
     until: Option<Now>,
 }
 
 #[derive(Debug)]
-struct Held {
+struct SessionBinding {
     key: SessionKey,
     session: SessionId,
     subscribed: bool,
@@ -77,16 +79,20 @@ struct Held {
 /// The destination of a response. A call that is answered later keeps this value until then. A
 /// response to a closed connection is dropped.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Reply {
+pub(crate) struct ReplyHandle {
     pub(crate) conn: ConnId,
     pub(crate) id: RequestId,
     /// The method's name, for the log.
     pub(crate) method: &'static str,
-    _duty: Duty,
+    _duty: ReplyObligation,
 }
 
-impl Reply {
-    pub(crate) fn new(calls: &mut Calls, (conn, id): CallKey, method: &'static str) -> Self {
+impl ReplyHandle {
+    pub(crate) fn new(
+        calls: &mut OpenCallRegistry,
+        (conn, id): CallKey,
+        method: &'static str,
+    ) -> Self {
         Self { _duty: calls.open((conn, id.clone())), conn, id, method }
     }
 
@@ -96,12 +102,12 @@ impl Reply {
     }
 
     /// Answers with a result.
-    pub(crate) fn result(&self, cx: &mut Ctx<'_, '_>, result: &impl Serialize) {
+    pub(crate) fn result(&self, cx: &mut TurnContext<'_, '_>, result: &impl Serialize) {
         self.send(cx, result_line(&self.id, result));
     }
 
     /// Answers with a refusal.
-    pub(crate) fn refuse(&self, cx: &mut Ctx<'_, '_>, refusal: Refusal) {
+    pub(crate) fn refuse(&self, cx: &mut TurnContext<'_, '_>, refusal: Refusal) {
         cx.log(LogEvent::IpcError { method: self.method, code: refusal.as_code() });
         let mut error = RpcError::from(refusal);
         if error.as_code() == Code::RelayUnavailable
@@ -112,14 +118,14 @@ impl Reply {
         self.send(cx, error_line(Some(&self.id), error));
     }
 
-    fn send(&self, cx: &mut Ctx<'_, '_>, line: Vec<u8>) {
+    fn send(&self, cx: &mut TurnContext<'_, '_>, line: Vec<u8>) {
         cx.answer((self.conn, self.id.clone()), line);
     }
 }
 
-impl Ipc {
+impl IpcConnections {
     /// Returns the tier of the socket that a connection uses, or `None` if it has closed.
-    pub(crate) fn tier(&self, conn: ConnId) -> Option<Tier> {
+    pub(crate) fn tier(&self, conn: ConnId) -> Option<SocketTier> {
         self.connections.get(&conn).map(|connection| connection.tier)
     }
 
@@ -129,12 +135,12 @@ impl Ipc {
     }
 
     /// Returns a client's process and its ancestors.
-    pub(crate) fn lineage(&self, conn: ConnId) -> Lineage {
+    pub(crate) fn lineage(&self, conn: ConnId) -> ClientProcessAncestry {
         self.connections.get(&conn).map(|connection| connection.lineage.clone()).unwrap_or_default()
     }
 
     /// Whether the client is this service of the daemon.
-    pub(crate) fn is_service(&self, conn: ConnId, service: Service) -> bool {
+    pub(crate) fn is_service(&self, conn: ConnId, service: SupervisedService) -> bool {
         self.connections
             .get(&conn)
             .is_some_and(|connection| connection.lineage.service == Some(service))
@@ -170,12 +176,12 @@ impl Ipc {
         let agent = self
             .connections
             .get(&conn)
-            .filter(|connection| connection.tier == Tier::Agent && !row.is_cli());
+            .filter(|connection| connection.tier == SocketTier::Agent && !row.is_cli());
         if let Some(host) = agent.and_then(|connection| connection.lineage.host) {
             self.add_host(host);
         }
         if let Some(connection) = self.connections.get_mut(&conn) {
-            let held = connection.held.entry(row.key_hash.clone()).or_insert(Held {
+            let held = connection.held.entry(row.key_hash.clone()).or_insert(SessionBinding {
                 key,
                 session: row.id,
                 subscribed: false,
@@ -225,7 +231,7 @@ impl Ipc {
     /// Whether the client is a command in an agent's shell. Such commands use the admin socket,
     /// while the agent's own server and hooks use the agent socket.
     pub(crate) fn is_agents_command(&self, conn: ConnId) -> bool {
-        self.tier(conn) == Some(Tier::Admin) && self.is_in_agents_shell(conn)
+        self.tier(conn) == Some(SocketTier::Admin) && self.is_in_agents_shell(conn)
     }
 
     /// Whether a process runs an agent.
@@ -235,9 +241,11 @@ impl Ipc {
 
     /// Returns where the person types, if the client was identified as the person.
     pub(crate) fn typed_in(&self, conn: ConnId) -> Option<TypedIn> {
-        let connection =
-            self.connections.get(&conn).filter(|connection| connection.tier == Tier::Admin)?;
-        if connection.lineage.service == Some(Service::Page) {
+        let connection = self
+            .connections
+            .get(&conn)
+            .filter(|connection| connection.tier == SocketTier::Admin)?;
+        if connection.lineage.service == Some(SupervisedService::Page) {
             return Some(TypedIn::Browser);
         }
         (connection.lineage.is_typed && !self.is_in_agents_shell(conn)).then_some(TypedIn::Terminal)
@@ -246,11 +254,13 @@ impl Ipc {
     /// Whether the client uses the admin socket, was not started by an agent, and has a terminal or
     /// a visible parent process. The page's server counts too.
     pub(crate) fn is_positively_person(&self, conn: ConnId) -> bool {
-        let is_seen = |lineage: &Lineage| {
-            lineage.has_terminal || lineage.host.is_some() || lineage.service == Some(Service::Page)
+        let is_seen = |lineage: &ClientProcessAncestry| {
+            lineage.has_terminal
+                || lineage.host.is_some()
+                || lineage.service == Some(SupervisedService::Page)
         };
         self.connections.get(&conn).is_some_and(|connection| {
-            connection.tier == Tier::Admin && is_seen(&connection.lineage)
+            connection.tier == SocketTier::Admin && is_seen(&connection.lineage)
         }) && !self.is_in_agents_shell(conn)
     }
 
@@ -281,14 +291,22 @@ impl Ipc {
     }
 
     /// Subscribes `conn` to notifications, until `until` if given.
-    pub(crate) fn follow_notices(&mut self, conn: ConnId, lines: Lines, until: Option<Now>) {
+    pub(crate) fn follow_notices(
+        &mut self,
+        conn: ConnId,
+        lines: WantsChatPreviews,
+        until: Option<Now>,
+    ) {
         if let Some(connection) = self.connections.get_mut(&conn) {
-            connection.notices = Some(Following { lines, until });
+            connection.notices = Some(NoticeSubscription { lines, until });
         }
     }
 
     /// Lists the subscribers to notifications, and whether each wants chat text.
-    pub(crate) fn notice_followers(&self, now: Now) -> impl Iterator<Item = (ConnId, Lines)> {
+    pub(crate) fn notice_followers(
+        &self,
+        now: Now,
+    ) -> impl Iterator<Item = (ConnId, WantsChatPreviews)> {
         self.connections.iter().filter_map(move |(conn, connection)| {
             let following = connection.notices?;
             let goes_on = |until: Now| now.wall < until.wall && now.mono < until.mono;
@@ -322,7 +340,7 @@ impl Ipc {
 
     /// Lists the connections with any subscription.
     pub(crate) fn followers(&self) -> impl Iterator<Item = ConnId> {
-        let asked = |connection: &Connection| {
+        let asked = |connection: &IpcConnectionState| {
             let is_told = connection.conv || connection.agents || connection.notices.is_some();
             is_told || connection.held.values().any(|held| held.subscribed)
         };
@@ -338,8 +356,9 @@ impl Ipc {
         session: SessionId,
     ) -> impl Iterator<Item = (ConnId, &SessionKey)> {
         self.connections.iter().flat_map(move |(conn, connection)| {
-            let subscribed =
-                move |held: &&Held| held.session == session && held.subscribed && !held.has_lapsed;
+            let subscribed = move |held: &&SessionBinding| {
+                held.session == session && held.subscribed && !held.has_lapsed
+            };
             connection.held.values().filter(subscribed).map(|held| (*conn, &held.key))
         })
     }
@@ -347,13 +366,13 @@ impl Ipc {
 
 /// Records a new connection.
 pub(crate) fn opened(
-    ipc: &mut Ipc,
-    cx: &mut Ctx<'_, '_>,
+    ipc: &mut IpcConnections,
+    cx: &mut TurnContext<'_, '_>,
     conn: ConnId,
-    tier: Tier,
-    lineage: Lineage,
+    tier: SocketTier,
+    lineage: ClientProcessAncestry,
 ) {
-    let connection = Connection {
+    let connection = IpcConnectionState {
         tier,
         lineage,
         held: BTreeMap::new(),
@@ -370,7 +389,7 @@ pub(crate) fn opened(
 /// day; see [`sessions::keep`].
 pub(crate) fn closed(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     conn: ConnId,
 ) -> Result<(), StoreError> {
     engine.calls.closed(conn);
@@ -403,7 +422,7 @@ pub(crate) fn closed(
 
 /// Builds the `internal` response for a request whose write failed, and which therefore had no
 /// effect.
-pub(crate) fn internal(conn: ConnId, id: &RequestId) -> Out {
+pub(crate) fn internal(conn: ConnId, id: &RequestId) -> DaemonEffect {
     let line = error_line(Some(id), Refusal::code(Code::Internal).into());
-    Out::IpcSend { conn, line, answers: true }
+    DaemonEffect::IpcSend { conn, line, answers: true }
 }

@@ -10,11 +10,11 @@ use messaging_store::{StoreError, View};
 
 use crate::store::allowed;
 use crate::store::sessions::{self, SessionId, SessionRow};
-use crate::turn::ctx::Halt;
+use crate::turn::ctx::CallError;
 
 /// The other end of a message.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Counterpart<'a> {
+pub(crate) enum MessageCounterpart<'a> {
     /// The session's own person: one of their terminals, or their own conversation.
     Person,
     /// An agent on this device.
@@ -67,19 +67,27 @@ pub(crate) fn kinship(
 pub(crate) fn excluding(
     view: &View<'_>,
     session: &SessionRow,
-    other: Counterpart<'_>,
+    other: MessageCounterpart<'_>,
 ) -> Result<Option<WorkerScope>, StoreError> {
     let Some(scope) = session.tree.scope else { return Ok(None) };
     let root = |id| ancestors(view, id).map(|all| all.last().copied().unwrap_or(id));
     let needed = match other {
-        Counterpart::Person => WorkerScope::None,
-        Counterpart::Local(other) if other.is_guest => WorkerScope::Team,
-        Counterpart::Local(other) if allowed::has(view, session.id, other.id)? => WorkerScope::None,
-        Counterpart::Local(other) if session.tree.parent == Some(other.id) => WorkerScope::Parent,
-        Counterpart::Local(other) if descends(view, other.id, session.id)? => WorkerScope::Parent,
-        Counterpart::Local(other) if root(other.id)? == root(session.id)? => WorkerScope::Tree,
-        Counterpart::Local(_) | Counterpart::Own => WorkerScope::Own,
-        Counterpart::Other => WorkerScope::Team,
+        MessageCounterpart::Person => WorkerScope::None,
+        MessageCounterpart::Local(other) if other.is_guest => WorkerScope::Team,
+        MessageCounterpart::Local(other) if allowed::has(view, session.id, other.id)? => {
+            WorkerScope::None
+        }
+        MessageCounterpart::Local(other) if session.tree.parent == Some(other.id) => {
+            WorkerScope::Parent
+        }
+        MessageCounterpart::Local(other) if descends(view, other.id, session.id)? => {
+            WorkerScope::Parent
+        }
+        MessageCounterpart::Local(other) if root(other.id)? == root(session.id)? => {
+            WorkerScope::Tree
+        }
+        MessageCounterpart::Local(_) | MessageCounterpart::Own => WorkerScope::Own,
+        MessageCounterpart::Other => WorkerScope::Team,
     };
     Ok((scope < needed).then_some(scope))
 }
@@ -92,13 +100,13 @@ pub(crate) fn excluding(
 pub(crate) fn check_send(
     view: &View<'_>,
     from: &SessionRow,
-    to: Counterpart<'_>,
-) -> Result<(), Halt> {
-    if let Counterpart::Local(to) = to {
+    to: MessageCounterpart<'_>,
+) -> Result<(), CallError> {
+    if let MessageCounterpart::Local(to) = to {
         if from.is_cli() || (to.tree.parent.is_some() && descends(view, to.id, from.id)?) {
             return Ok(());
         }
-        check_end(view, to, Counterpart::Local(from))?;
+        check_end(view, to, MessageCounterpart::Local(from))?;
     }
     check_end(view, from, to)
 }
@@ -107,8 +115,8 @@ pub(crate) fn check_send(
 pub(crate) fn check_end(
     view: &View<'_>,
     session: &SessionRow,
-    other: Counterpart<'_>,
-) -> Result<(), Halt> {
+    other: MessageCounterpart<'_>,
+) -> Result<(), CallError> {
     let Some(scope) = excluding(view, session, other)? else { return Ok(()) };
     let words = format!(
         "worker {} has the scope \"{}\", which does not allow this message",

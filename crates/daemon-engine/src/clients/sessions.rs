@@ -22,19 +22,19 @@ use messaging_ipc::shapes::WorkerScope;
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use crate::agents::news::offers::{self, Selection};
+use crate::agents::news::offers::{self, PendingDeliveryFilter};
 use crate::clients::causal_budget;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::realm::host;
-use crate::store::sessions::{self, SessionId, SessionRow, Tenure, Tree};
+use crate::store::sessions::{self, SessionId, SessionLease, SessionRow, WorkerTreePosition};
 use crate::store::{groups, inbox, news, notes};
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use names::{free_name, make_room, name_for};
 
 /// The properties that a client requests for a session.
 #[derive(Clone, Debug)]
-pub(crate) struct Wish {
+pub(crate) struct NewSessionOptions {
     pub(crate) key_hash: String,
     pub(crate) agent: ClientKind,
     pub(crate) name: SessionName,
@@ -47,7 +47,7 @@ pub(crate) struct Wish {
     pub(crate) host: Option<Value>,
     /// The session's owner under a supervising host. The name then comes from the ticket and gets
     /// no suffix.
-    pub(crate) tenure: Option<Tenure>,
+    pub(crate) tenure: Option<SessionLease>,
     /// The working folder. If `None`, a known key keeps its folder.
     pub(crate) folder: Option<String>,
     /// The session's channels. If `None`, a known key keeps its channels.
@@ -55,10 +55,10 @@ pub(crate) struct Wish {
     /// Whether the session has hooks. If `None`, an open session keeps its setting.
     pub(crate) hooks: Option<bool>,
     /// A new session's position in the worker tree, if its client runs under a worker.
-    pub(crate) tree: Tree,
+    pub(crate) tree: WorkerTreePosition,
 }
 
-impl Wish {
+impl NewSessionOptions {
     /// Creates the request for an idle session with no optional properties.
     fn bare(key_hash: String, agent: ClientKind, name: SessionName) -> Self {
         Self {
@@ -76,14 +76,14 @@ impl Wish {
             folder: None,
             channels: None,
             hooks: None,
-            tree: Tree::default(),
+            tree: WorkerTreePosition::default(),
         }
     }
 }
 
 /// The result of a registration.
 #[derive(Debug)]
-pub(crate) struct Registered {
+pub(crate) struct RegisteredSession {
     pub(crate) row: SessionRow,
     /// Whether the session took over a kept session's name and inbox.
     pub(crate) taken_over: bool,
@@ -100,7 +100,10 @@ pub(crate) fn key_hash(key: &SessionKey) -> CallResult<String> {
 ///
 /// Errors: `rate_limited` past 200 sessions or when every suffix is in use; under a host, the
 /// ticket's errors.
-pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Registered> {
+pub(crate) fn register(
+    cx: &mut TurnContext<'_, '_>,
+    mut wish: NewSessionOptions,
+) -> CallResult<RegisteredSession> {
     let now = cx.wall();
     let known = sessions::by_key(cx.tx, &wish.key_hash)?;
     if let Some(tenure) = &wish.tenure {
@@ -109,11 +112,11 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
 
     if let Some(known) = &known {
         if known.is_guest {
-            return Err(Halt::refused(Code::Forbidden, "this key belongs to a guest"));
+            return Err(CallError::refused(Code::Forbidden, "this key belongs to a guest"));
         }
         if known.tree.is_worker {
             if known.closed_at.is_some() {
-                return Err(Halt::refused(Code::UnknownSession, "this worker has ended"));
+                return Err(CallError::refused(Code::UnknownSession, "this worker has ended"));
             }
             wish.agent = known.agent.clone();
         }
@@ -143,7 +146,7 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
         }
         // A change to the lifetime alone does not count, because presence does not include it.
         let changed = SessionRow { tenure: open.tenure.clone(), ..row.clone() } != *open;
-        return Ok(Registered { row, taken_over: false, changed });
+        return Ok(RegisteredSession { row, taken_over: false, changed });
     }
 
     let (name, predecessor) = match &wish.tenure {
@@ -186,12 +189,12 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
         }
         None => cx.log(LogEvent::SessionRegistered { name, agent }),
     }
-    Ok(Registered { row, taken_over: predecessor.is_some(), changed: true })
+    Ok(RegisteredSession { row, taken_over: predecessor.is_some(), changed: true })
 }
 
 /// Copies a session's groups and title to the session that takes it over. The status and the peek
 /// setting belong to one conversation, and end with it.
-fn inherit(cx: &mut Ctx<'_, '_>, from: SessionId, to: SessionId) -> Result<(), StoreError> {
+fn inherit(cx: &mut TurnContext<'_, '_>, from: SessionId, to: SessionId) -> Result<(), StoreError> {
     for group in groups::of(cx.tx, from)? {
         groups::add(cx.tx, &group, to)?;
     }
@@ -200,7 +203,7 @@ fn inherit(cx: &mut Ctx<'_, '_>, from: SessionId, to: SessionId) -> Result<(), S
 }
 
 /// Deletes an ended session's news, groups, allow list and note.
-fn clear(cx: &mut Ctx<'_, '_>, session: SessionId) -> Result<(), StoreError> {
+fn clear(cx: &mut TurnContext<'_, '_>, session: SessionId) -> Result<(), StoreError> {
     news::clear(cx.tx, session)?;
     groups::remove(cx.tx, None, session)?;
     crate::store::allowed::forget(cx.tx, session)?;
@@ -220,14 +223,14 @@ pub(crate) struct NewWorker {
 /// Adds a worker's session under exactly its name: no suffix, and no takeover.
 ///
 /// Errors: `invalid_state` for a name or key in use; `rate_limited` past 200 sessions.
-pub(crate) fn add_worker(cx: &mut Ctx<'_, '_>, new: NewWorker) -> CallResult<SessionRow> {
+pub(crate) fn add_worker(cx: &mut TurnContext<'_, '_>, new: NewWorker) -> CallResult<SessionRow> {
     let NewWorker { key_hash, name, agent, parent, scope, title } = new;
     claim(cx, &name, &key_hash)?;
-    let wish = Wish {
+    let wish = NewSessionOptions {
         state: Activity::Busy,
         features: vec![TASKS.to_owned()],
-        tree: Tree { parent: Some(parent), scope: Some(scope), is_worker: true },
-        ..Wish::bare(key_hash, agent, name.clone())
+        tree: WorkerTreePosition { parent: Some(parent), scope: Some(scope), is_worker: true },
+        ..NewSessionOptions::bare(key_hash, agent, name.clone())
     };
     let row = SessionRow { title: Some(title), ..row_of(wish, name, cx.wall()) };
     Ok(SessionRow { id: sessions::insert(cx.tx, &row)?, ..row })
@@ -237,7 +240,7 @@ pub(crate) fn add_worker(cx: &mut Ctx<'_, '_>, new: NewWorker) -> CallResult<Ses
 ///
 /// Errors: `invalid_state` for a name or key in use; `rate_limited` past 200 sessions.
 pub(crate) fn add_offer(
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     key_hash: String,
     name: SessionName,
 ) -> CallResult<()> {
@@ -247,17 +250,17 @@ pub(crate) fn add_offer(
         return Ok(sessions::set_key(cx.tx, offer.id, &key_hash)?);
     }
     claim(cx, &name, &key_hash)?;
-    let wish = Wish {
+    let wish = NewSessionOptions {
         tier: Tier::Push,
         features: vec![TASKS.to_owned()],
-        ..Wish::bare(key_hash, ClientKind::parse(OFFER_CLIENT)?, name.clone())
+        ..NewSessionOptions::bare(key_hash, ClientKind::parse(OFFER_CLIENT)?, name.clone())
     };
     sessions::insert(cx.tx, &row_of(wish, name, cx.now.wall))?;
     Ok(())
 }
 
 /// Makes room for a session with exactly this name and key.
-fn claim(cx: &mut Ctx<'_, '_>, name: &SessionName, key_hash: &str) -> CallResult<()> {
+fn claim(cx: &mut TurnContext<'_, '_>, name: &SessionName, key_hash: &str) -> CallResult<()> {
     if let Some(ended) = sessions::finished(cx.tx)?.iter().find(|row| row.name == *name) {
         expire(cx, ended)?;
     }
@@ -273,13 +276,13 @@ fn claim(cx: &mut Ctx<'_, '_>, name: &SessionName, key_hash: &str) -> CallResult
 /// Errors: `forbidden` for the key of a session that is not a guest; `rate_limited` past 1,000
 /// guests.
 pub(crate) fn register_guest(
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     key_hash: String,
     name: SessionName,
 ) -> CallResult<SessionRow> {
     let ended = match sessions::by_key(cx.tx, &key_hash)? {
         Some(known) if !known.is_guest => {
-            return Err(Halt::refused(
+            return Err(CallError::refused(
                 Code::Forbidden,
                 "this key belongs to a session that is not a guest",
             ));
@@ -288,13 +291,17 @@ pub(crate) fn register_guest(
         ended => ended,
     };
     if sessions::count_open(cx.tx, true)? >= MAX_GUESTS {
-        return Err(Halt::refused(
+        return Err(CallError::refused(
             Code::RateLimited,
             "this device has the maximum of 1,000 guests",
         ));
     }
     let free = free_name(cx, &name)?;
-    let row = row_of(Wish::bare(key_hash, ClientKind::parse(GUEST_CLIENT)?, name), free, cx.wall());
+    let row = row_of(
+        NewSessionOptions::bare(key_hash, ClientKind::parse(GUEST_CLIENT)?, name),
+        free,
+        cx.wall(),
+    );
     let mut row = SessionRow { is_guest: true, ..row };
     match ended {
         Some(ended) => {
@@ -306,7 +313,7 @@ pub(crate) fn register_guest(
     Ok(row)
 }
 
-fn row_of(wish: Wish, name: SessionName, now: Ms) -> SessionRow {
+fn row_of(wish: NewSessionOptions, name: SessionName, now: Ms) -> SessionRow {
     SessionRow {
         id: SessionId(0),
         key_hash: wish.key_hash,
@@ -336,7 +343,7 @@ fn row_of(wish: Wish, name: SessionName, now: Ms) -> SessionRow {
 /// Keeps a session addressable for a day after its last connection closes. A terminal's, a worker's,
 /// an offer's or a guest's session needs no connection and stays live. Returns whether this call
 /// marked the session as kept.
-pub(crate) fn keep(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<bool, StoreError> {
+pub(crate) fn keep(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result<bool, StoreError> {
     if row.is_cli()
         || row.is_offer()
         || row.tree.is_worker
@@ -363,14 +370,14 @@ pub(crate) fn keep(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<bool, Store
 
 /// Puts entries back into the session's news if the agent's conversation may have missed them, or
 /// was only told that they exist.
-fn forget_conversation(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
-    offers::retract(cx, row.id, Selection::default())?;
+fn forget_conversation(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
+    offers::retract(cx, row.id, PendingDeliveryFilter::default())?;
     inbox::forget_pointers(cx.tx, row.id)
 }
 
 /// Unregisters a session. An agent's session stays addressable; a terminal's or a guest's session
 /// ends.
-pub(crate) fn unregister(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
+pub(crate) fn unregister(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     if !row.is_cli() && !row.is_guest {
         return keep(cx, row).map(drop);
     }
@@ -378,7 +385,7 @@ pub(crate) fn unregister(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), S
 }
 
 /// Ends a kept session that no successor has taken over.
-fn expire(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
+fn expire(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     forget_conversation(cx, row)?;
     close(cx, row)?;
     clear(cx, row.id)?;
@@ -387,7 +394,7 @@ fn expire(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
 }
 
 /// Ends a session and drops its news.
-pub(crate) fn end(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
+pub(crate) fn end(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     close(cx, row)?;
     cx.stir(row.id);
     clear(cx, row.id)?;
@@ -396,20 +403,23 @@ pub(crate) fn end(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreErr
 
 /// Ends a session. Its name becomes free, the host that could wake it is forgotten, and its unread
 /// mail has no owner.
-fn close(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
+fn close(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     let ended = SessionRow { closed_at: Some(cx.wall()), host: None, ..row.clone() };
     sessions::update(cx.tx, &ended)
 }
 
 /// Marks every live session as kept at startup, because no connection holds a key yet.
-pub(crate) fn keep_all(cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn keep_all(cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     sessions::keep_live(cx.tx, cx.now.wall)?;
     Ok(())
 }
 
 /// Ends sessions that have been kept for a day. Marks a live session as kept if its tickets have
 /// expired, or if no connection holds it because its disconnect could not be stored.
-pub(crate) fn sweep(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn sweep(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let now = cx.wall();
     let mut changed = false;
     crate::store::edits::sweep(cx.tx)?;

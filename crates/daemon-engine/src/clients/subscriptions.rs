@@ -10,7 +10,7 @@ use messaging_store::StoreError;
 
 use crate::agents::news;
 use crate::agents::tasks::view;
-use crate::clients::ipc::Ipc;
+use crate::clients::ipc::IpcConnections;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::people::notices;
@@ -18,11 +18,15 @@ use crate::store::inbox::InboxRow;
 use crate::store::sent::SentRow;
 use crate::store::sessions::{self, SessionId};
 use crate::store::tasks::TaskRow;
-use crate::turn::ctx::Ctx;
-use crate::turn::input::Out;
+use crate::turn::ctx::TurnContext;
+use crate::turn::input::DaemonEffect;
 
 /// Notifies subscribers of a new item in a session's inbox.
-pub(crate) fn inbox(ipc: &Ipc, cx: &mut Ctx<'_, '_>, row: &InboxRow) -> Result<(), StoreError> {
+pub(crate) fn inbox(
+    ipc: &IpcConnections,
+    cx: &mut TurnContext<'_, '_>,
+    row: &InboxRow,
+) -> Result<(), StoreError> {
     agent(ipc, cx, &row.session_name);
     let item = views::item(row);
     tell(ipc, cx, row.session, |key| Event::Inbox { key, item: item.clone() });
@@ -30,7 +34,11 @@ pub(crate) fn inbox(ipc: &Ipc, cx: &mut Ctx<'_, '_>, row: &InboxRow) -> Result<(
 }
 
 /// Notifies subscribers that a session's sent message reached a new stage.
-pub(crate) fn delivery(ipc: &Ipc, cx: &mut Ctx<'_, '_>, row: &SentRow) -> Result<(), StoreError> {
+pub(crate) fn delivery(
+    ipc: &IpcConnections,
+    cx: &mut TurnContext<'_, '_>,
+    row: &SentRow,
+) -> Result<(), StoreError> {
     let Some(session) = row.session else { return Ok(()) };
     let at = row.history.last().map_or(Ms(0), |step| step.at);
     tell(ipc, cx, session, |key| Event::Delivery {
@@ -47,7 +55,7 @@ pub(crate) fn delivery(ipc: &Ipc, cx: &mut Ctx<'_, '_>, row: &SentRow) -> Result
 /// caused it.
 pub(crate) fn task(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     row: &TaskRow,
     update: Option<TaskChange>,
     caller: Option<SessionId>,
@@ -60,7 +68,7 @@ pub(crate) fn task(
             notices::question(engine, cx, row)?;
         }
         if let Some(notification) = notices::of_task_end(engine, cx.tx, row, cx.wall())? {
-            cx.emit(Out::Notify(notification));
+            cx.emit(DaemonEffect::Notify(notification));
         }
     }
     agent(&engine.ipc, cx, &row.session_name);
@@ -78,23 +86,28 @@ pub(crate) fn task(
 }
 
 /// Notifies the subscribers to agents' traffic that an agent sent or received something.
-pub(crate) fn agent(ipc: &Ipc, cx: &mut Ctx<'_, '_>, agent: &SessionName) {
+pub(crate) fn agent(ipc: &IpcConnections, cx: &mut TurnContext<'_, '_>, agent: &SessionName) {
     for conn in ipc.agent_followers() {
         let line = Event::Agent { agent: agent.clone() }.line();
-        cx.emit(Out::IpcSend { conn, line, answers: false });
+        cx.emit(DaemonEffect::IpcSend { conn, line, answers: false });
     }
 }
 
 /// Notifies subscribers of a change in one of the person's conversations.
-pub(crate) fn conv(ipc: &Ipc, cx: &mut Ctx<'_, '_>, event: &Event) {
+pub(crate) fn conv(ipc: &IpcConnections, cx: &mut TurnContext<'_, '_>, event: &Event) {
     for conn in ipc.conv_followers() {
-        cx.emit(Out::IpcSend { conn, line: event.line(), answers: false });
+        cx.emit(DaemonEffect::IpcSend { conn, line: event.line(), answers: false });
     }
 }
 
-fn tell(ipc: &Ipc, cx: &mut Ctx<'_, '_>, session: SessionId, event: impl Fn(SessionKey) -> Event) {
+fn tell(
+    ipc: &IpcConnections,
+    cx: &mut TurnContext<'_, '_>,
+    session: SessionId,
+    event: impl Fn(SessionKey) -> Event,
+) {
     for (conn, key) in ipc.subscribers(session) {
         let line = event(key.clone()).line();
-        cx.emit(Out::IpcSend { conn, line, answers: false });
+        cx.emit(DaemonEffect::IpcSend { conn, line, answers: false });
     }
 }

@@ -11,17 +11,17 @@ use messaging_store::{StoreError, View};
 use crate::clients::views;
 use crate::store::sessions::SessionId;
 use crate::store::{inbox, notes};
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// The recorded turns of each session, oldest first.
 #[derive(Debug, Default)]
-pub(crate) struct Turns(BTreeMap<SessionId, VecDeque<AgentTurn>>);
+pub(crate) struct RecentAgentTurns(BTreeMap<SessionId, VecDeque<AgentTurn>>);
 
-impl Turns {
+impl RecentAgentTurns {
     /// Turns a session's peek on or off. A change deletes its turns.
     pub(crate) fn switch(
         &mut self,
-        cx: &mut Ctx<'_, '_>,
+        cx: &mut TurnContext<'_, '_>,
         session: SessionId,
         on: bool,
     ) -> Result<(), StoreError> {
@@ -35,7 +35,7 @@ impl Turns {
     /// Cleans and records a turn, if the session has peek on.
     pub(crate) fn record(
         &mut self,
-        cx: &Ctx<'_, '_>,
+        cx: &TurnContext<'_, '_>,
         session: SessionId,
         role: TurnRole,
         text: &str,

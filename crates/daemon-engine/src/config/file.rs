@@ -13,7 +13,7 @@ use super::{CONFIG_BYTES, broken_at};
 
 /// Why the bytes of a settings file cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum FileError {
+pub enum ConfigFileError {
     /// A syntax error at this line and column, both from 1.
     NotJson(usize, usize),
     /// This key, as a dotted path, occurs twice. The key's text comes from the person's own file.
@@ -23,8 +23,8 @@ pub enum FileError {
 }
 
 /// Parses a settings file in UTF-8 or UTF-16, with or without a byte-order mark.
-pub fn parse(bytes: &[u8]) -> Result<Map<String, Value>, FileError> {
-    let rule = |words| FileError::Rule(Failure::invalid(words));
+pub fn parse(bytes: &[u8]) -> Result<Map<String, Value>, ConfigFileError> {
+    let rule = |words| ConfigFileError::Rule(Failure::invalid(words));
     if bytes.len() > CONFIG_BYTES {
         return Err(rule("the file is larger than 64 KiB"));
     }
@@ -36,17 +36,17 @@ pub fn parse(bytes: &[u8]) -> Result<Map<String, Value>, FileError> {
         Ok(Value::Object(members)) => Ok(members),
         Ok(_) => Err(rule("the file is not a JSON object")),
         Err(_) => Err(match (broken_at(text.as_bytes()), serde_json::from_str(&text)) {
-            (Some((line, column)), _) => FileError::NotJson(line, column),
-            (None, Ok(Duplicate(Some(key)))) => FileError::Duplicate(key),
+            (Some((line, column)), _) => ConfigFileError::NotJson(line, column),
+            (None, Ok(DuplicateJsonKey(Some(key)))) => ConfigFileError::Duplicate(key),
             (None, _) => rule("a number is too large, or objects are nested too deeply"),
         }),
     }
 }
 
 /// The path of the first key that occurs twice in a JSON value.
-struct Duplicate(Option<String>);
+struct DuplicateJsonKey(Option<String>);
 
-impl<'de> Deserialize<'de> for Duplicate {
+impl<'de> Deserialize<'de> for DuplicateJsonKey {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         from.deserialize_any(Self(None))
     }
@@ -59,7 +59,7 @@ macro_rules! scalars {
     };
 }
 
-impl<'de> Visitor<'de> for Duplicate {
+impl<'de> Visitor<'de> for DuplicateJsonKey {
     type Value = Self;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -99,7 +99,7 @@ mod tests {
     #[test]
     fn a_duplicate_key_is_named_by_its_path() {
         let text = br#"{"a": [1, null, {"b": 1.5}], "log": {"level": "info", "level": "warn"}}"#;
-        assert_eq!(parse(text), Err(FileError::Duplicate("log.level".into())));
+        assert_eq!(parse(text), Err(ConfigFileError::Duplicate("log.level".into())));
     }
 
     #[test]

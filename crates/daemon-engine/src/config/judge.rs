@@ -3,7 +3,7 @@
 
 /// The judge's settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Judge {
+pub struct JudgeConfig {
     /// The program, an absolute path, and its arguments. Without it, the pre-filter decides.
     pub argv: Option<Vec<String>>,
     /// Whether verdicts are applied, and not only logged.
@@ -20,13 +20,15 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::config::Config;
+    use crate::config::DaemonConfig;
 
     #[test]
     fn the_judge_is_off_unless_it_is_named_and_a_bad_value_names_its_key() {
-        let read = |judge| Config::read(&json!({"judge": judge})).map(|(config, _)| config.judge);
-        assert_eq!(Config::default().judge, None);
-        let plain = Judge { argv: None, enforces: false, fails_closed: false, timeout_seconds: 12 };
+        let read =
+            |judge| DaemonConfig::read(&json!({"judge": judge})).map(|(config, _)| config.judge);
+        assert_eq!(DaemonConfig::default().judge, None);
+        let plain =
+            JudgeConfig { argv: None, enforces: false, fails_closed: false, timeout_seconds: 12 };
         assert_eq!(read(json!({})), Ok(Some(plain)));
         let strict = read(json!({"mode": "Enforce", "fail": "closed"})).unwrap().unwrap();
         assert!(strict.enforces && strict.fails_closed);

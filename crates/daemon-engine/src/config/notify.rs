@@ -6,7 +6,7 @@ use serde::Deserialize;
 /// The notification settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
-pub struct Notify {
+pub struct NotifyConfig {
     /// Whether to show desktop notifications.
     pub desktop: bool,
     /// A program's absolute path and its arguments, run for each notification.
@@ -15,7 +15,7 @@ pub struct Notify {
     pub preview: bool,
 }
 
-impl Notify {
+impl NotifyConfig {
     /// Whether any notification method is enabled.
     pub(crate) fn is_on(&self) -> bool {
         self.desktop || self.command.is_some()
@@ -26,11 +26,11 @@ impl Notify {
 mod tests {
     use serde_json::json;
 
-    use crate::config::Config;
+    use crate::config::DaemonConfig;
 
     #[test]
     fn notifications_are_off_by_default_and_a_bad_value_names_its_key() {
-        assert!(!Config::default().notify.is_on());
+        assert!(!DaemonConfig::default().notify.is_on());
         for (key, value) in [
             ("command", json!([])),
             ("command", json!(["notify"])),
@@ -38,7 +38,7 @@ mod tests {
             ("desktop", json!("yes")),
             ("preview", json!(1)),
         ] {
-            let refused = Config::read(&json!({"notify": {key: value}})).unwrap_err();
+            let refused = DaemonConfig::read(&json!({"notify": {key: value}})).unwrap_err();
             assert_eq!(refused.at, format!("notify.{key}"));
         }
     }

@@ -11,19 +11,22 @@ use messaging_ipc::hello::Deployment;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-use super::settings::{self as key, Setting, Values};
+use super::settings::{self as key, AllowedSettingValues, SettingSpec};
 use super::wake_commands::{self, is_command};
-use super::{Collisions, Config, Judge, LocalLimits, Notify, Quota, Retention, Share, keys};
-use crate::events::Level;
+use super::{
+    CollisionPolicy, DaemonConfig, InboxQuota, JudgeConfig, LocalLimits, NotifyConfig,
+    PresenceSharing, RetentionConfig, keys,
+};
+use crate::events::DaemonLogLevel;
 use crate::identity::KeychainChoice;
 
 /// A reader of one file. It records the first fault and goes on with a placeholder, so that reading a setting is one expression.
-pub(super) struct Reader<'a> {
+pub(super) struct ConfigReader<'a> {
     file: &'a Value,
     fault: OnceCell<Failure>,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> ConfigReader<'a> {
     pub(super) fn new(file: &'a Value) -> Self {
         Self { file, fault: OnceCell::new() }
     }
@@ -34,13 +37,13 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns the settings, with defaults for absent keys. They are valid only if [`Self::finish`] succeeds.
-    pub(super) fn config(&self) -> Config {
+    pub(super) fn config(&self) -> DaemonConfig {
         self.check_combinations();
         let relay = self.get(key::RELAY);
         let hosts: Option<Map<String, Value>> = self.get(key::WAKE_HOSTS);
         let relay_key = self.get(key::RELAY_KEY);
 
-        Config {
+        DaemonConfig {
             relay_key: if relay.is_some() { relay_key } else { None },
             relay,
             person: self.get(key::PERSON),
@@ -48,7 +51,7 @@ impl<'a> Reader<'a> {
             team_id: self.get(key::TEAM_ID),
             realm: self.realm(),
             deployment: self.get(key::DEPLOYMENT),
-            quota: Quota {
+            quota: InboxQuota {
                 items: self.limit(key::QUOTA_ITEMS),
                 bytes: self.limit(key::QUOTA_BYTES),
             },
@@ -60,21 +63,21 @@ impl<'a> Reader<'a> {
             max_workers: self.number(key::MAX_WORKERS),
             approval_wait_seconds: self.number(key::APPROVAL_WAIT),
             collisions: match self.word(key::COLLISIONS).as_str() {
-                "tell" => Collisions::Tell,
-                "off" => Collisions::Off,
-                _ => Collisions::Stop,
+                "tell" => CollisionPolicy::Tell,
+                "off" => CollisionPolicy::Off,
+                _ => CollisionPolicy::Stop,
             },
             enforces_guard: self.word(key::GUARD_MODE) != "advise",
             max_file_bytes: self.limit(key::MAX_FILE_BYTES).unwrap_or(file::MAX_BYTES),
             local_file_bytes: self.limit(key::LOCAL_FILE_BYTES).unwrap_or(u64::MAX),
-            judge: self.find("judge").map(|_| Judge {
+            judge: self.find("judge").map(|_| JudgeConfig {
                 argv: self.command(key::JUDGE_ARGV),
                 enforces: self.word(key::JUDGE_MODE) == "enforce",
                 fails_closed: self.word(key::JUDGE_FAIL) == "closed",
                 timeout_seconds: self.number(key::JUDGE_TIMEOUT),
             }),
             push_local: self.switch(key::WEB_PUSH_LOCAL),
-            notify: Notify {
+            notify: NotifyConfig {
                 desktop: self.switch(key::NOTIFY_DESKTOP),
                 command: self.command(key::NOTIFY_COMMAND),
                 preview: self.switch(key::NOTIFY_PREVIEW),
@@ -84,7 +87,7 @@ impl<'a> Reader<'a> {
                 per_minute: self.limit(key::PER_MINUTE),
                 per_pair: self.limit(key::PAIR_LIMIT),
             },
-            retention: Retention {
+            retention: RetentionConfig {
                 read_days: self.number(key::READ_DAYS),
                 orphaned_days: self.number(key::ORPHANED_DAYS),
                 sent_days: self.number(key::SENT_DAYS),
@@ -97,14 +100,14 @@ impl<'a> Reader<'a> {
                 .record(self.keychain(cfg!(any(target_os = "macos", target_os = "linux"))))
                 .flatten(),
             agent_group: self.get(key::AGENT_GROUP),
-            log_level: Level::parse(&self.word(key::LOG_LEVEL).replace("warning", "warn"))
+            log_level: DaemonLogLevel::parse(&self.word(key::LOG_LEVEL).replace("warning", "warn"))
                 .or_else(|| self.refuse(key::LOG_LEVEL.key))
-                .unwrap_or(Level::Info),
+                .unwrap_or(DaemonLogLevel::Info),
         }
     }
 
     fn check_combinations(&self) {
-        let has = |setting: Setting| self.find(setting.key).is_some();
+        let has = |setting: SettingSpec| self.find(setting.key).is_some();
         let has_realm = self.find("realm").is_some();
         let is_hosted = self.get::<Deployment>(key::DEPLOYMENT).is_some();
         let rules = [
@@ -138,11 +141,11 @@ impl<'a> Reader<'a> {
         self.record(Pins::read(realm).map_err(key_of))
     }
 
-    fn share(&self) -> Share {
+    fn share(&self) -> PresenceSharing {
         let typed: Vec<String> = self.get(key::SHARE).unwrap_or_default();
         let mut words: BTreeSet<String> = typed.iter().map(|word| normalize(word)).collect();
         let has_repeats = words.len() < typed.len();
-        let share = Share {
+        let share = PresenceSharing {
             repo: words.remove("repo"),
             branch: words.remove("branch"),
             doing: words.remove("doing"),
@@ -170,13 +173,13 @@ impl<'a> Reader<'a> {
         Err(Failure::invalid(rule))
     }
 
-    fn switch(&self, setting: Setting) -> bool {
+    fn switch(&self, setting: SettingSpec) -> bool {
         self.get(setting).unwrap_or_default()
     }
 
-    fn number<T: TryFrom<u64> + Default>(&self, setting: Setting) -> T {
+    fn number<T: TryFrom<u64> + Default>(&self, setting: SettingSpec) -> T {
         let is_valid = |number: &u64| match setting.values {
-            Values::Number { min, max, zero, .. } => {
+            AllowedSettingValues::Number { min, max, zero, .. } => {
                 (min..=max).contains(number) || (*number == 0 && zero.is_some())
             }
             _ => false,
@@ -186,25 +189,26 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a limit. A value of 0 means no limit, and is returned as `None`.
-    fn limit(&self, setting: Setting) -> Option<u64> {
+    fn limit(&self, setting: SettingSpec) -> Option<u64> {
         Some(self.number(setting)).filter(|limit| *limit > 0)
     }
 
-    fn word(&self, setting: Setting) -> String {
+    fn word(&self, setting: SettingSpec) -> String {
         let word = normalize(&self.get::<String>(setting).unwrap_or_default());
-        if matches!(setting.values, Values::Words(words) if !words.contains(&word.as_str())) {
+        if matches!(setting.values, AllowedSettingValues::Words(words) if !words.contains(&word.as_str()))
+        {
             self.refuse::<()>(setting.key);
         }
         word
     }
 
-    fn command(&self, setting: Setting) -> Option<Vec<String>> {
+    fn command(&self, setting: SettingSpec) -> Option<Vec<String>> {
         let argv: Vec<String> = self.get(setting)?;
         if is_command(&argv) { Some(argv) } else { self.refuse(setting.key) }
     }
 
     /// Returns a setting's value in the file, or else its default, if it has one.
-    fn get<T: DeserializeOwned>(&self, setting: Setting) -> Option<T> {
+    fn get<T: DeserializeOwned>(&self, setting: SettingSpec) -> Option<T> {
         match self.find(setting.key) {
             Some(value) => json::decode(value).ok().or_else(|| self.refuse(setting.key)),
             None => serde_json::from_str(setting.default).ok(),
@@ -240,7 +244,7 @@ mod tests {
     #[test]
     fn the_keychain_is_chosen_only_where_there_is_one() {
         let read = |value: Value, has_keychain| {
-            Reader::new(&json!({"identity": value}))
+            ConfigReader::new(&json!({"identity": value}))
                 .keychain(has_keychain)
                 .map_err(|failure| failure.at)
         };

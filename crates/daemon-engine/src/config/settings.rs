@@ -1,19 +1,19 @@
 //! The table of settings. The daemon's reader, `messaging config` and `docs/reference/settings.md` all follow from it.
 //! Spec: §8.5
 
-use Values::{Membership, Number, Other, Switch, Words};
+use AllowedSettingValues::{Membership, Number, Other, Switch, Words};
 use messaging_core::file;
 
 /// One key of `config.json`.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
-pub struct Setting {
+pub struct SettingSpec {
     /// The key, as a dotted path.
     pub key: &'static str,
     /// The value that applies while the file has none, as JSON; `null` if there is none.
     pub default: &'static str,
     /// The valid values.
-    pub values: Values,
+    pub values: AllowedSettingValues,
     /// What the setting does, as Markdown for the manual.
     pub meaning: &'static str,
 }
@@ -21,7 +21,7 @@ pub struct Setting {
 /// The valid values of a setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Values {
+pub enum AllowedSettingValues {
     /// Written when the device joins. `messaging config set` refuses it.
     Membership,
     /// `true` or `false`.
@@ -43,7 +43,7 @@ pub enum Values {
     Other(&'static str),
 }
 
-impl Values {
+impl AllowedSettingValues {
     /// Describes the valid values, as a phrase that follows "expected" in an error message.
     #[must_use]
     pub fn describe(self) -> String {
@@ -66,26 +66,26 @@ impl Values {
     }
 }
 
-const fn range(unit: &'static str, min: u64, max: u64) -> Values {
+const fn range(unit: &'static str, min: u64, max: u64) -> AllowedSettingValues {
     Number { unit, min, max, zero: None }
 }
 
-const fn limit(unit: &'static str, max: u64) -> Values {
+const fn limit(unit: &'static str, max: u64) -> AllowedSettingValues {
     Number { unit, min: 0, max, zero: Some("for no limit") }
 }
 
-const fn days(min: u64) -> Values {
+const fn days(min: u64) -> AllowedSettingValues {
     range(" of days", min, 365)
 }
 
 /// Declares a constant for each row, and the lists of all rows and keys. A row's comment is its text in the manual.
 macro_rules! settings {
     ($($(#[doc = $meaning:literal])+ $name:ident = $key:literal, $default:literal, $values:expr;)*) => {
-        $(pub(super) const $name: Setting =
-            Setting { key: $key, default: $default, values: $values, meaning: concat!($($meaning),+) };)*
+        $(pub(super) const $name: SettingSpec =
+            SettingSpec { key: $key, default: $default, values: $values, meaning: concat!($($meaning),+) };)*
 
         /// Every setting that this version reads.
-        pub const SETTINGS: &[Setting] = &[$($name),*];
+        pub const SETTINGS: &[SettingSpec] = &[$($name),*];
         pub(super) const KEYS: &[&str] = &[$($key),*];
     };
 }

@@ -5,20 +5,22 @@ use serde_json::json;
 
 use super::*;
 
-fn read(value: Value) -> Result<(Config, Vec<String>), Failure> {
-    Config::read(&value)
+fn read(value: Value) -> Result<(DaemonConfig, Vec<String>), Failure> {
+    DaemonConfig::read(&value)
         .map(|(config, unknown)| (config, unknown.into_iter().map(|key| key.0).collect()))
 }
 
 #[test]
 fn an_empty_file_is_every_default() {
-    assert_eq!(read(json!({})).unwrap(), (Config::default(), vec![]));
+    assert_eq!(read(json!({})).unwrap(), (DaemonConfig::default(), vec![]));
 }
 
 #[test]
 fn the_reader_checks_every_editable_setting_and_accepts_its_default() {
     let file = |key: &str, value| key.rsplit('.').fold(value, |inner, name| json!({name: inner}));
-    for setting in SETTINGS.iter().filter(|setting| setting.values != Values::Membership) {
+    for setting in
+        SETTINGS.iter().filter(|setting| setting.values != AllowedSettingValues::Membership)
+    {
         let key = setting.key;
         for wrong in [json!(-1.5), Value::Null] {
             assert_eq!(read(file(key, wrong)).unwrap_err().at, key);
@@ -27,10 +29,10 @@ fn the_reader_checks_every_editable_setting_and_accepts_its_default() {
         if !default.is_null() {
             // Any key of the judge turns it on.
             let (config, _) = read(file(key, default)).unwrap();
-            assert_eq!(Config { judge: None, ..config }, Config::default(), "{key}");
+            assert_eq!(DaemonConfig { judge: None, ..config }, DaemonConfig::default(), "{key}");
         }
     }
-    assert_eq!(Config::default().max_file_bytes, messaging_core::file::DEFAULT_MAX_BYTES);
+    assert_eq!(DaemonConfig::default().max_file_bytes, messaging_core::file::DEFAULT_MAX_BYTES);
 }
 
 #[test]
@@ -62,8 +64,8 @@ fn every_key_is_read() {
 
     assert_eq!(unknown, Vec::<String>::new());
     assert_eq!(config.person.unwrap().as_str(), "alice");
-    assert_eq!(config.quota, Quota { items: None, bytes: Some(1024) });
-    assert_eq!(config.share, Share { repo: true, branch: false, doing: true });
+    assert_eq!(config.quota, InboxQuota { items: None, bytes: Some(1024) });
+    assert_eq!(config.share, PresenceSharing { repo: true, branch: false, doing: true });
     assert!(!config.wake_bridge && !config.refuse_secrets);
     let command =
         WakeCommand { argv: vec!["/bin/true".into(), "-x".into()], folder: Some("/tmp".into()) };
@@ -76,7 +78,7 @@ fn every_key_is_read() {
     assert_eq!((config.retention.sent_days, config.retention.sent_text), (8, false));
     assert_eq!(config.rotate_enc_days, None);
     assert_eq!(config.agent_group, Some(1000));
-    assert_eq!(config.log_level, Level::Debug);
+    assert_eq!(config.log_level, DaemonLogLevel::Debug);
 }
 
 #[test]
@@ -95,7 +97,7 @@ fn a_path_written_as_one_name_is_no_key() {
         "retention.sentDays": 8, "inbound.quota": {"items": 5}, "inbound": {"quota.items": 5},
     }))
     .unwrap();
-    assert_eq!(config, Config::default());
+    assert_eq!(config, DaemonConfig::default());
     assert_eq!(unknown, ["inbound.quota.items", "inbound.quota", "retention.sentDays"]);
 }
 
@@ -217,7 +219,7 @@ fn what_this_build_has_not_is_said() {
 #[test]
 fn writing_the_membership_keeps_everything_else() {
     let file = json!({"later": {"x": 1}, "relay": "wss://old.example/v1/connect"});
-    let written = Config::with_membership(
+    let written = DaemonConfig::with_membership(
         file.as_object().unwrap(),
         &RelayUrl::parse("wss://relay.example/v1/connect").unwrap(),
         &PersonId::parse("bob").unwrap(),
@@ -234,8 +236,8 @@ fn writing_the_membership_keeps_everything_else() {
 fn writing_the_realm_and_its_host_keeps_everything_else() {
     let file = json!({"later": {"x": 1}, "wake": {"bridge": false}});
     let pins = Pins::read(&realm()).unwrap();
-    let pinned = Config::with_realm(file.as_object().unwrap(), &pins);
-    let hosted = Config::with_deployment(&pinned, Deployment::Jelly);
+    let pinned = DaemonConfig::with_realm(file.as_object().unwrap(), &pins);
+    let hosted = DaemonConfig::with_deployment(&pinned, Deployment::Jelly);
     let expected = json!({
         "later": {"x": 1}, "wake": {"bridge": false}, "realm": realm(), "deployment": "jelly",
     });

@@ -21,7 +21,7 @@ pub(super) fn read(
     for (name, host) in hosts {
         let name = SessionName::parse(name)
             .map_err(|_| Failure::invalid("wake.hosts: each key must be a session name"))?;
-        let raw: RawHost = json::decode(host)
+        let raw: RawWakeHost = json::decode(host)
             .map_err(|_| Failure::invalid("wake.hosts: only kind, argv and folder are allowed"))?;
         if raw.kind != "command" {
             return Err(Failure::invalid("wake.hosts: kind must be command"));
@@ -57,7 +57,7 @@ fn fits(word: &str) -> bool {
 /// change what is run.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct RawHost {
+struct RawWakeHost {
     kind: String,
     argv: Vec<String>,
     folder: Option<String>,
@@ -85,11 +85,11 @@ pub struct WakeCommand {
 mod tests {
     use serde_json::json;
 
-    use crate::config::Config;
+    use crate::config::DaemonConfig;
 
     #[test]
     fn a_host_is_a_command_with_an_absolute_program() {
-        let read = |host| Config::read(&json!({"wake": {"hosts": {"api": host}}}));
+        let read = |host| DaemonConfig::read(&json!({"wake": {"hosts": {"api": host}}}));
         let good = json!({"kind": "command", "argv": ["/bin/true"]});
         assert_eq!(read(good).unwrap().0.wake_commands.len(), 1);
         for bad in [
@@ -112,7 +112,7 @@ mod tests {
         }
         for name in ["", "A", "a/b", ".x"] {
             let host = json!({"kind": "command", "argv": ["/bin/true"]});
-            Config::read(&json!({"wake": {"hosts": {name: host}}})).unwrap_err();
+            DaemonConfig::read(&json!({"wake": {"hosts": {name: host}}})).unwrap_err();
         }
     }
 }

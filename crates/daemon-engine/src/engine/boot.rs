@@ -3,17 +3,17 @@
 
 use messaging_store::StoreError;
 
-use crate::config::Config;
+use crate::config::DaemonConfig;
 use crate::events::ConfigKey;
 use crate::identity::IdentityFile;
 use crate::pairing::PairingFile;
 use crate::process::restore::OfferKeys;
-use crate::realm::host::Host;
+use crate::realm::host::SupervisingHost;
 
 /// The values that the daemon's I/O layer passes to the engine at startup.
-pub struct Boot {
+pub struct EngineStartParams {
     /// The configuration.
-    pub config: Config,
+    pub config: DaemonConfig,
     /// Configuration keys that this version does not know.
     pub unknown_keys: Vec<ConfigKey>,
     /// The private keys, if `identity.json` exists.
@@ -23,7 +23,7 @@ pub struct Boot {
     /// The offers in `offers.json`, or `None` if that file is unreadable.
     pub offers: Option<OfferKeys>,
     /// The host that runs the daemon on the person's behalf, if any.
-    pub host: Option<Host>,
+    pub host: Option<SupervisingHost>,
     /// The process id.
     pub pid: u32,
     /// The program's version.
@@ -32,7 +32,7 @@ pub struct Boot {
 
 /// Why the engine does not start. Nothing was changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StartError {
+pub enum EngineStartError {
     /// The store cannot be read, or holds a roster that does not verify.
     Store(StoreError),
     /// The keys in `identity.json` belong to a different device than the database does.
@@ -41,7 +41,7 @@ pub enum StartError {
     OtherRealm,
 }
 
-impl std::fmt::Display for StartError {
+impl std::fmt::Display for EngineStartError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Store(error) => error.fmt(f),
@@ -53,9 +53,9 @@ impl std::fmt::Display for StartError {
     }
 }
 
-impl std::error::Error for StartError {}
+impl std::error::Error for EngineStartError {}
 
-impl From<StoreError> for StartError {
+impl From<StoreError> for EngineStartError {
     fn from(error: StoreError) -> Self {
         Self::Store(error)
     }

@@ -13,12 +13,12 @@ use crate::people::{approvers, consent};
 use crate::process::{snapshot, timers};
 use crate::transport::{link, outbox};
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 use crate::{inbound, judging};
 
-pub(super) struct Part {
+pub(super) struct EngineComponent {
     /// Does the work that is due. It runs after each input, in the order of [`PARTS`].
-    pub(super) run_due: fn(&mut DaemonEngine, &mut Ctx<'_, '_>) -> Result<(), StoreError>,
+    pub(super) run_due: fn(&mut DaemonEngine, &mut TurnContext<'_, '_>) -> Result<(), StoreError>,
     /// Returns when work is next due.
     pub(super) deadline: fn(&DaemonEngine) -> Option<Mono>,
     /// Drops a call's pending work and its `Reply`, after the input that carried the call has
@@ -28,14 +28,14 @@ pub(super) struct Part {
     pub(super) store_failed: fn(&mut DaemonEngine),
 }
 
-pub(super) const PARTS: &[Part] = &[
-    Part {
+pub(super) const PARTS: &[EngineComponent] = &[
+    EngineComponent {
         run_due: timers::run_due,
         deadline: |engine| engine.timers.deadline(),
         forget: holds_no_reply,
         store_failed: keeps_its_state,
     },
-    Part {
+    EngineComponent {
         run_due: |engine, cx| {
             snapshot::run_due(engine, cx);
             Ok(())
@@ -44,55 +44,55 @@ pub(super) const PARTS: &[Part] = &[
         forget: |engine, call| engine.snapshot.forget(call),
         store_failed: keeps_its_state,
     },
-    Part {
+    EngineComponent {
         run_due: flows::run_due,
         deadline: |engine| engine.flows.deadline(),
         forget: |engine, call| engine.flows.forget(call),
         store_failed: flows::store_failed,
     },
-    Part {
+    EngineComponent {
         run_due: key_directory::run_due,
         deadline: key_directory::deadline,
         forget: |engine, call| engine.key_directory.forget(call),
         store_failed: |engine| engine.key_directory.store_failed(),
     },
-    Part {
+    EngineComponent {
         run_due: link::run_due,
         deadline: |engine| engine.link.deadline(),
         forget: holds_no_reply,
         store_failed: keeps_its_state,
     },
-    Part {
+    EngineComponent {
         run_due: inbound::run_due,
         deadline: |engine| engine.inbound.deadline(),
         forget: holds_no_reply,
         store_failed: keeps_its_state,
     },
-    Part {
+    EngineComponent {
         run_due: rotation::run_due,
         deadline: |engine| engine.rotation.deadline(),
         forget: |engine, call| engine.rotation.forget(call),
         store_failed: |engine| engine.rotation.store_failed(),
     },
-    Part {
+    EngineComponent {
         run_due: appends::run_due,
         deadline: |engine| engine.appends.deadline(),
         forget: holds_no_reply,
         store_failed: keeps_its_state,
     },
-    Part {
+    EngineComponent {
         run_due: consent::signers::run_due,
         deadline: |_| None,
         forget: holds_no_reply,
         store_failed: keeps_its_state,
     },
-    Part {
+    EngineComponent {
         run_due: judging::run_due,
         deadline: |engine| engine.judging.deadline(),
         forget: |engine, call| engine.judging.senders.forget(call),
         store_failed: |engine| engine.judging.store_failed(),
     },
-    Part {
+    EngineComponent {
         run_due: workers::run_due,
         deadline: |engine| engine.workers.deadline(),
         forget: |engine, call| {
@@ -101,7 +101,7 @@ pub(super) const PARTS: &[Part] = &[
         },
         store_failed: keeps_its_state,
     },
-    Part {
+    EngineComponent {
         run_due: |engine, cx| {
             engine.approvals.run_due(cx, &engine.config.notify);
             Ok(())
@@ -110,32 +110,32 @@ pub(super) const PARTS: &[Part] = &[
         forget: |engine, call| engine.approvals.forget(call),
         store_failed: keeps_its_state,
     },
-    Part {
+    EngineComponent {
         run_due: approvers::run_due,
         deadline: |engine| engine.approvers.remote.deadline(),
         forget: |engine, call| engine.approvers.remote.forget(call),
         store_failed: keeps_its_state,
     },
-    Part {
+    EngineComponent {
         run_due: outbox::flush,
         deadline: |engine| if is_sending(engine) { engine.outbox.deadline() } else { None },
         forget: holds_no_reply,
         store_failed: keeps_its_state,
     },
-    Part {
+    EngineComponent {
         run_due: waiters::run_due,
         deadline: |engine| engine.waiters.deadline(),
         forget: |engine, call| engine.waiters.forget(call),
         store_failed: keeps_its_state,
     },
-    Part {
+    EngineComponent {
         run_due: presence::run_due,
         deadline: |engine| if is_sending(engine) { engine.presence.deadline() } else { None },
         forget: holds_no_reply,
         store_failed: keeps_its_state,
     },
     // Wakes start in `settle`, after the commit.
-    Part {
+    EngineComponent {
         run_due: |_, _| Ok(()),
         deadline: |engine| engine.wakes.deadline(),
         forget: holds_no_reply,

@@ -10,18 +10,18 @@ use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::Activity;
 use messaging_store::View;
 
-use super::worker::{Reach, refuse_under_host};
-use super::{Answer, Call, Handled, collision, not_found};
+use super::worker::{WorkerControlScope, refuse_under_host};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, collision, not_found};
 use crate::agents::wake;
 use crate::agents::workers::{shortened, view};
 use crate::clients::activity::ToolCall;
 use crate::clients::{sessions, views};
-use crate::config::Collisions;
+use crate::config::CollisionPolicy;
 use crate::engine::DaemonEngine;
-use crate::store::outbox::Among;
+use crate::store::outbox::OutboxFilter;
 use crate::store::sessions::{self as rows, SessionId, SessionRow};
 use crate::store::{edits, reminders, stalled, workers};
-use crate::turn::ctx::{CallResult, Ctx};
+use crate::turn::ctx::{CallResult, TurnContext};
 
 /// Finds the running agent that a hook belongs to.
 ///
@@ -41,12 +41,12 @@ pub(super) fn agent_of(
 /// edits that a tool may overwrite.
 pub(super) fn report(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: ReportActivity,
-) -> Handled<Reported> {
+) -> HandlerResult<Reported> {
     let SessionRow { id: session, key_hash, .. } = agent_of(engine, cx.tx, &params.key)?;
-    let tracks_edits = engine.config.collisions != Collisions::Off;
+    let tracks_edits = engine.config.collisions != CollisionPolicy::Off;
 
     let mut reported = Reported::default();
     match params.event {
@@ -81,7 +81,7 @@ pub(super) fn report(
     if params.take_collisions {
         reported.collisions = engine.warnings.take(session);
     }
-    Ok(Answer::Now(reported))
+    Ok(HandlerResponse::Now(reported))
 }
 
 pub(super) fn activity(engine: &DaemonEngine, session: SessionId) -> Option<Activity> {
@@ -91,11 +91,11 @@ pub(super) fn activity(engine: &DaemonEngine, session: SessionId) -> Option<Acti
 /// Lists the activity of the caller's descendants, or of every agent if the caller is the person.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     _: KeyOnly,
-) -> Handled<Activities> {
-    let reach = Reach::of(engine, call)?;
+) -> HandlerResult<Activities> {
+    let reach = WorkerControlScope::of(engine, call)?;
     let mut found = Activities::default();
     for row in rows::open(cx.tx)? {
         if let Some(activity) = activity(engine, row.id)
@@ -107,17 +107,17 @@ pub(super) fn list(
             found.activities.insert(row.name, activity);
         }
     }
-    Ok(Answer::Now(found))
+    Ok(HandlerResponse::Now(found))
 }
 
 /// Lists the details that a console shows with the agents: activity, panes, turns, overlaps,
 /// questions and workers.
 pub(super) fn attention(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     _: Nothing,
-) -> Handled<Attention> {
+) -> HandlerResult<Attention> {
     refuse_under_host(engine)?;
     let mut found = Attention::default();
     engine.turns.prune(cx.tx)?;
@@ -146,10 +146,10 @@ pub(super) fn attention(
     }
     found.stuck = stalled::stuck_mail(cx.tx, cx.wall())?;
     for mail in &mut found.stuck {
-        mail.delay = engine.outbox.delays.worst(cx.tx, Among::To(&mail.to))?;
+        mail.delay = engine.outbox.delays.worst(cx.tx, OutboxFilter::To(&mail.to))?;
     }
     for row in workers::running_or_with_branch(cx.tx)? {
         found.workers.push(shortened(view(engine, cx.tx, row)?, 0));
     }
-    Ok(Answer::Now(found))
+    Ok(HandlerResponse::Now(found))
 }

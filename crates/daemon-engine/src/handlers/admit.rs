@@ -11,19 +11,19 @@ use messaging_ipc::params::team::{Add, OneMachine, Pair, WithKey};
 use messaging_ipc::results::team::{Claimed, OneMember, PairCancelled, Paired, Prepared};
 
 use super::team::{admin, admit_nobody_while_restored, member, roster};
-use super::{Answer, Call, Handled, field};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
 use crate::engine::DaemonEngine;
 use crate::membership::flows::{self, AppendPurpose};
-use crate::pairing::Place;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::pairing::RequestedMembership;
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Generates the keys for creating a team, or returns the pending ones.
 pub(super) fn prepare(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     _: Nothing,
-) -> Handled<Prepared> {
+) -> HandlerResult<Prepared> {
     Ok(now_or_later(flows::prepare(engine, cx, call.reply.clone())?))
 }
 
@@ -31,59 +31,59 @@ pub(super) fn prepare(
 /// person and label.
 pub(super) fn pair(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Pair,
-) -> Handled<Paired> {
+) -> HandlerResult<Paired> {
     let Pair { relay, team, person, label } = params;
-    let place = Place { relay, relay_key: None, team, person, label };
+    let place = RequestedMembership { relay, relay_key: None, team, person, label };
     Ok(now_or_later(flows::pair(engine, cx, call.reply.clone(), place)?))
 }
 
 /// Like `pair`, for a relay with a pinned key.
 pub(super) fn pair_pinned(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     WithKey { relay_key, params }: WithKey<Pair>,
-) -> Handled<Paired> {
+) -> HandlerResult<Paired> {
     let Pair { relay, team, person, label } = params;
-    let place = Place { relay, relay_key: Some(relay_key), team, person, label };
+    let place = RequestedMembership { relay, relay_key: Some(relay_key), team, person, label };
     Ok(now_or_later(flows::pair(engine, cx, call.reply.clone(), place)?))
 }
 
 /// Completes the join with the pending keys, once an admin has admitted them.
 pub(super) fn claim(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Wait,
-) -> Handled<Claimed> {
+) -> HandlerResult<Claimed> {
     flows::claim(engine, cx, call.reply.clone(), params.wait_ms.value())?;
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 /// Discards the pending keys.
 pub(super) fn pair_cancel(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     _: Nothing,
-) -> Handled<PairCancelled> {
+) -> HandlerResult<PairCancelled> {
     Ok(now_or_later(flows::cancel(engine, cx, call.reply.clone())?))
 }
 
-fn now_or_later<R>(done: Option<R>) -> Answer<R> {
-    done.map_or(Answer::Later, Answer::Now)
+fn now_or_later<R>(done: Option<R>) -> HandlerResponse<R> {
+    done.map_or(HandlerResponse::Later, HandlerResponse::Now)
 }
 
 /// Admits exactly these keys, as a member.
 pub(super) fn add(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Add,
-) -> Handled<OneMember> {
+) -> HandlerResult<OneMember> {
     admit_nobody_while_restored(engine)?;
     admin(engine)?;
     let Add { machine, enc, person, label } = params;
@@ -91,7 +91,7 @@ pub(super) fn add(
     check_new(roster(&engine.realm)?, &member)?;
     let errand = AppendPurpose::Add { reply: call.reply.clone(), machine };
     flows::append(engine, cx, Op::MemberAdd { member }, errand);
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 /// Checks that the roster would accept the new member, so that the admin gets a readable error.
@@ -102,21 +102,21 @@ fn check_new(roster: &Roster, new: &RosterMember) -> CallResult<()> {
     } else if roster.member(&new.machine).is_some() {
         "that device is already in the team"
     } else if roster.members().any(is_taken) {
-        return Err(Halt::because(Code::Forbidden, Reason::LabelTaken));
+        return Err(CallError::because(Code::Forbidden, Reason::LabelTaken));
     } else {
         return Ok(());
     };
-    Err(Halt::refused(Code::Forbidden, words))
+    Err(CallError::refused(Code::Forbidden, words))
 }
 
 /// Replaces a device's encryption key with one whose private half is discarded, until that device
 /// publishes its own.
 pub(super) fn rekey(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: OneMachine,
-) -> Handled<Prepared> {
+) -> HandlerResult<Prepared> {
     let machine = params.machine;
     if engine.is_me(&machine) {
         return Err(field(
@@ -131,5 +131,5 @@ pub(super) fn rekey(
     let errand =
         AppendPurpose::Rekey { reply: call.reply.clone(), result: Prepared { machine, enc } };
     flows::append(engine, cx, Op::MemberRekey { machine, enc }, errand);
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }

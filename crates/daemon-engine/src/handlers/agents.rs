@@ -15,21 +15,21 @@ use messaging_ipc::results::people::{AgentConversation, AgentRead, AgentState, A
 use messaging_ipc::scalars::{Conversation, True};
 use messaging_store::{StoreError, View};
 
-use super::{Answer, Call, Handled, field};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
 use crate::agents::{agent_history, archive};
 use crate::engine::DaemonEngine;
-use crate::store::agent_history::{self as rows, Part};
+use crate::store::agent_history::{self as rows, AgentHistoryRange};
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{groups, inbox, notes, workers};
-use crate::turn::ctx::{Ctx, Halt};
+use crate::turn::ctx::{CallError, TurnContext};
 
 /// Lists this device's sessions except guests, most recently active first.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: latest::ListAgents,
-) -> Handled<Agents> {
+) -> HandlerResult<Agents> {
     let mut found = Agents::default();
     let rows = match params.omit_finished {
         true => sessions::unfinished(cx.tx)?,
@@ -47,7 +47,7 @@ pub(super) fn list(
         found.agents.push(agent);
     }
     found.agents.sort_by_cached_key(|entry| (Reverse(entry.last_at), entry.agent.clone()));
-    Ok(Answer::Now(found))
+    Ok(HandlerResponse::Now(found))
 }
 
 fn view(view: &View<'_>, row: &SessionRow, wakes: bool) -> Result<AgentView, StoreError> {
@@ -82,11 +82,11 @@ fn view(view: &View<'_>, row: &SessionRow, wakes: bool) -> Result<AgentView, Sto
 /// Lists an agent's conversations, or returns a page of one of them.
 pub(super) fn read(
     _: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: ReadAgent,
-) -> Handled<AgentRead> {
-    let unknown = || Halt::refused(Code::NotFound, "this device has no such agent");
+) -> HandlerResult<AgentRead> {
+    let unknown = || CallError::refused(Code::NotFound, "this device has no such agent");
     let session = sessions::by_name(cx.tx, &params.agent)?.ok_or_else(unknown)?.id;
     let Some(conversation) = params.conversation else {
         if params.before.is_some() {
@@ -100,38 +100,38 @@ pub(super) fn read(
                 last_at: peer.last_at,
             })
             .collect();
-        return Ok(Answer::Now(AgentRead::Conversations { conversations }));
+        return Ok(HandlerResponse::Now(AgentRead::Conversations { conversations }));
     };
     let Conversation::Agent { person, agent } = &conversation else {
         return Err(field("conversation", "agent:<person>/<agent>"));
     };
     let part = match &params.before {
-        None => Part::Latest,
-        Some(place) => Part::Before(place.at, &place.id),
+        None => AgentHistoryRange::Latest,
+        Some(place) => AgentHistoryRange::Before(place.at, &place.id),
     };
     let limit = params.limit.as_usize();
     let (entries, more) = agent_history::page(cx.tx, session, (person, agent), part, limit)?;
-    Ok(Answer::Now(AgentRead::Entries { conversation, entries, more }))
+    Ok(HandlerResponse::Now(AgentRead::Entries { conversation, entries, more }))
 }
 
 /// Returns one of an agent's messages in full, without changing its stage.
 pub(super) fn message(
     _: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: OneMessage,
-) -> Handled<HeldMail> {
-    let unknown = || Halt::refused(Code::NotFound, "this device has no such message");
-    archive::message(cx.tx, params.id)?.map(Answer::Now).ok_or_else(unknown)
+) -> HandlerResult<HeldMail> {
+    let unknown = || CallError::refused(Code::NotFound, "this device has no such message");
+    archive::message(cx.tx, params.id)?.map(HandlerResponse::Now).ok_or_else(unknown)
 }
 
 /// Sends this connection an `agent` event whenever a session sends or receives something.
 pub(super) fn subscribe(
     engine: &mut DaemonEngine,
-    _: &mut Ctx<'_, '_>,
-    call: &Call,
+    _: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     _: Nothing,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     engine.ipc.follow_agents(call.conn());
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }

@@ -13,17 +13,17 @@ use serde_json::Value;
 
 use super::activity::agent_of;
 use super::worker::refuse_under_host;
-use super::{Answer, Call, Handled};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::agents::guard;
 use crate::clients::activity::ToolCall;
-use crate::clients::approvals::{self, NOTIFY_MS, PER_AGENT, Prompt};
+use crate::clients::approvals::{self, NOTIFY_MS, PER_AGENT, PendingPrompt};
 use crate::engine::DaemonEngine;
 use crate::people::approvers::answering;
 use crate::store::allowed_calls::{self, AllowedCall};
 use crate::store::sessions::SessionId;
 use crate::store::{kv, workers};
-use crate::turn::ctx::{Ctx, Halt};
-use crate::turn::input::Out;
+use crate::turn::ctx::{CallError, TurnContext};
+use crate::turn::input::DaemonEffect;
 
 /// The maximum total size of the prompts in one list, in bytes, so that the list fits an IPC line.
 const LISTED_BYTES: usize = 2 << 20;
@@ -31,21 +31,21 @@ const LISTED_BYTES: usize = 2 << 20;
 /// Registers a permission prompt, and responds when the person answers or the wait times out.
 pub(super) fn ask(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: AskApproval,
-) -> Handled<latest::Decision> {
+) -> HandlerResult<latest::Decision> {
     let agent = agent_of(engine, cx.tx, &params.key)?;
     if let Some(sender) = &params.denied_for {
         let denied =
             format!("{} {}", params.tool.as_str(), params.detail.as_deref().unwrap_or_default());
         guard::record_denial(engine, cx, agent.id, sender, denied.trim_end())?;
-        return Ok(Answer::Now(Decision::None.into()));
+        return Ok(HandlerResponse::Now(Decision::None.into()));
     }
     if engine.approvals.open().iter().filter(|prompt| prompt.session == agent.id).count()
         >= PER_AGENT
     {
-        return Ok(Answer::Now(Decision::None.into()));
+        return Ok(HandlerResponse::Now(Decision::None.into()));
     }
     let is_workers = agent.tree.is_worker;
     let dialog = if is_workers { Dialog::Never } else { params.dialog };
@@ -91,11 +91,11 @@ pub(super) fn ask(
     if let Some(repeated) = &repeatable
         && allowed_calls::all(cx.tx)?.contains(repeated)
     {
-        return Ok(Answer::Now(Decision::Allow.into()));
+        return Ok(HandlerResponse::Now(Decision::Allow.into()));
     }
     view.can_always = view.can_allow && repeatable.is_some();
 
-    engine.approvals.add(Prompt {
+    engine.approvals.add(PendingPrompt {
         session: agent.id,
         view,
         call: tool_call,
@@ -105,13 +105,13 @@ pub(super) fn ask(
         waiter: waits.then(|| (call.reply.clone(), cx.mono().plus(wait_ms))),
         notify_at: Some(cx.mono().plus(NOTIFY_MS)),
     });
-    Ok(if waits { Answer::Later } else { Answer::Now(Decision::None.into()) })
+    Ok(if waits { HandlerResponse::Later } else { HandlerResponse::Now(Decision::None.into()) })
 }
 
 /// Whether a worker's permission prompts may wait for an answer. After one times out they may not,
 /// until the worker is next steered.
 fn worker_may_wait(
-    approvals: &approvals::Approvals,
+    approvals: &approvals::PermissionPrompts,
     view: &View<'_>,
     worker: SessionId,
 ) -> Result<bool, StoreError> {
@@ -126,10 +126,10 @@ fn is_away(view: &View<'_>) -> Result<bool, StoreError> {
 /// Lists the pending prompts.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     _: Nothing,
-) -> Handled<Approvals> {
+) -> HandlerResult<Approvals> {
     let mut found = Approvals::default();
     let mut bytes = 0;
     let fits = |view: &Approval| {
@@ -143,32 +143,35 @@ pub(super) fn list(
         engine.approvals.ended().iter().copied().chain(remote.ended().map(|(id, _)| id)).collect();
     found.reasons = remote.ended().map(|(id, reason)| (id, reason.to_owned())).collect();
     found.away = is_away(cx.tx)?;
-    Ok(Answer::Now(found))
+    Ok(HandlerResponse::Now(found))
 }
 
 /// Passes the person's answer to the hook that waits.
 pub(super) fn answer(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: AnswerApproval,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     refuse_under_host(engine)?;
     let AnswerApproval { id, allow, .. } = params;
     if allow && !engine.ipc.is_positively_person(call.conn()) {
         let words =
             "allowing runs a command, so the caller needs a terminal or visible parent processes";
-        return Err(Halt::refused(Code::Forbidden, words));
+        return Err(CallError::refused(Code::Forbidden, words));
     }
     if params.always && !engine.approvals.ended().contains(&id) {
         return allow_always(engine, cx, call, &params);
     }
-    let refuse = |words| Err(Halt::refused(Code::InvalidState, words));
+    let refuse = |words| Err(CallError::refused(Code::InvalidState, words));
     let session = match engine.approvals.open().iter().find(|prompt| prompt.view.id == id) {
         None if engine.approvals.ended().contains(&id) => {
             return refuse(messaging_ipc::error::ALREADY_ANSWERED);
         }
-        None => return answering::answer(engine, cx, &call.reply, params).map(|()| Answer::Later),
+        None => {
+            return answering::answer(engine, cx, &call.reply, params)
+                .map(|()| HandlerResponse::Later);
+        }
         Some(prompt) if !prompt.view.can_deny => {
             return refuse("only the agent's own terminal can answer this prompt");
         }
@@ -184,24 +187,27 @@ pub(super) fn answer(
     };
     engine.approvals.answer(cx, id, &approvals::decision(allow, params.reason, &params.answers));
     engine.activities.resumed(session, cx.wall());
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 /// Allows a worker's call, the identical ones that wait, and all later ones.
 fn allow_always(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: &AnswerApproval,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     if engine.ipc.typed_in(call.conn()).is_none() {
-        return Err(Halt::refused(Code::Forbidden, "always needs a terminal or the phone page"));
+        return Err(CallError::refused(
+            Code::Forbidden,
+            "always needs a terminal or the phone page",
+        ));
     }
     let open = engine.approvals.open();
     let prompt = open.iter().find(|prompt| prompt.view.id == params.id && prompt.view.can_always);
     let prompt = if params.allow && params.answers.is_empty() { prompt } else { None };
-    let Some(Prompt { session, repeatable: Some(allowed), .. }) = prompt else {
-        return Err(Halt::refused(
+    let Some(PendingPrompt { session, repeatable: Some(allowed), .. }) = prompt else {
+        return Err(CallError::refused(
             Code::InvalidRequest,
             "always can only allow a tool call of a worker on this device",
         ));
@@ -213,16 +219,16 @@ fn allow_always(
     for id in Vec::from_iter(identical.map(|prompt| prompt.view.id)) {
         engine.approvals.answer(cx, id, &Decision::Allow.into());
     }
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 /// Stores whether the person is away.
 pub(super) fn away(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: SetAway,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     refuse_under_host(engine)?;
     if params.away {
         kv::set(cx.tx, kv::AWAY, "true")?;
@@ -230,6 +236,6 @@ pub(super) fn away(
         kv::delete(cx.tx, kv::AWAY)?;
         engine.approvals.returned(cx);
     }
-    cx.emit(Out::StayAwake(params.away));
-    Ok(Answer::Now(Done::OK))
+    cx.emit(DaemonEffect::StayAwake(params.away));
+    Ok(HandlerResponse::Now(Done::OK))
 }

@@ -7,20 +7,20 @@ use messaging_ipc::params::activity::SetApprover;
 use messaging_ipc::results::activity::{Approver, Approvers};
 
 use super::worker::refuse_under_host;
-use super::{Answer, Call, Handled, not_found};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::approvers::{self, MAX_APPROVERS};
-use crate::process::restore::Access;
-use crate::turn::ctx::{Ctx, Halt};
+use crate::process::restore::RestoredAccess;
+use crate::turn::ctx::{CallError, TurnContext};
 
 /// Lists the approver devices.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     _: Nothing,
-) -> Handled<Approvers> {
+) -> HandlerResult<Approvers> {
     let mut found = Approvers::default();
     for device in approvers::listed(engine, cx.tx)? {
         found.approvers.push(Approver {
@@ -30,16 +30,16 @@ pub(super) fn list(
             label: device.label,
         });
     }
-    Ok(Answer::Now(found))
+    Ok(HandlerResponse::Now(found))
 }
 
 /// Adds or removes an approver device.
 pub(super) fn set(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     SetApprover { device, listed }: SetApprover,
-) -> Handled<Approvers> {
+) -> HandlerResult<Approvers> {
     refuse_under_host(engine)?;
     let current = approvers::listed(engine, cx.tx)?;
     let mut ids =
@@ -47,16 +47,16 @@ pub(super) fn set(
     if listed {
         if !engine.ipc.is_positively_person(call.conn()) {
             let words = "an approver can run commands here, so the caller needs a terminal or visible parent processes";
-            return Err(Halt::refused(Code::Forbidden, words));
+            return Err(CallError::refused(Code::Forbidden, words));
         }
         if approvers::sibling(engine, &device).is_none() {
             return Err(not_found("none of your other devices has that id"));
         }
         if ids.len() >= MAX_APPROVERS {
-            return Err(Halt::refused(Code::TooLarge, "a device has at most 16 approvers"));
+            return Err(CallError::refused(Code::TooLarge, "a device has at most 16 approvers"));
         }
         ids.push(device);
-        Access::Approver(&device).clear_alert(cx.tx)?;
+        RestoredAccess::Approver(&device).clear_alert(cx.tx)?;
     }
     approvers::store(cx.tx, &ids)?;
     cx.log(LogEvent::ApproverSet { device, action: if listed { "add" } else { "remove" } });

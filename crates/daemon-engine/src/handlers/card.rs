@@ -4,20 +4,20 @@
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::results::people::CardAsked;
 
-use super::{Answer, Call, Handled, field};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::consent::cards;
 use crate::realm::nobody;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Asks a person's devices for their card, at most once a day.
 pub(super) fn get(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: OnePerson,
-) -> Handled<CardAsked> {
+) -> HandlerResult<CardAsked> {
     let (_, own) = engine.own().ok_or_else(|| super::not_found("this device is not set up"))?;
     if own == params.person {
         return Err(field("person", "you cannot request your own card"));
@@ -27,5 +27,5 @@ pub(super) fn get(
         return Err(nobody());
     }
     let sent = cards::ask(engine, cx, &params.person)?;
-    Ok(Answer::Now(CardAsked { sent }))
+    Ok(HandlerResponse::Now(CardAsked { sent }))
 }

@@ -9,20 +9,20 @@ use messaging_ipc::results::conv::ChannelChanged;
 use messaging_ipc::scalars::Room;
 use messaging_store::StoreError;
 
-use super::{Answer, Call, Handled};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::chats;
 use crate::store::rooms::RoomKey;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Creates a channel.
 pub(super) fn create(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: Create,
-) -> Handled<ChannelChanged> {
+) -> HandlerResult<ChannelChanged> {
     key_directory::check(engine, cx, &params.persons)?;
     let room = chats::create(engine, cx, params.name, &params.persons)?;
     changed(cx, &room)
@@ -31,10 +31,10 @@ pub(super) fn create(
 /// Invites persons.
 pub(super) fn invite(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: Members,
-) -> Handled<ChannelChanged> {
+) -> HandlerResult<ChannelChanged> {
     check(engine, cx, params.name.clone(), &params.persons)?;
     let room = chats::invite(engine, cx, &params.name, &params.persons)?;
     changed(cx, &room)
@@ -43,10 +43,10 @@ pub(super) fn invite(
 /// Removes persons.
 pub(super) fn remove(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: Members,
-) -> Handled<ChannelChanged> {
+) -> HandlerResult<ChannelChanged> {
     check(engine, cx, params.name.clone(), &[])?;
     let room = chats::remove(engine, cx, &params.name, &params.persons)?;
     changed(cx, &room)
@@ -55,20 +55,20 @@ pub(super) fn remove(
 /// Leaves a channel.
 pub(super) fn leave(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: OneChannel,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     check(engine, cx, params.name.clone(), &[])?;
     chats::leave(engine, cx, &params.name)?;
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 /// Checks that the cached keys of a channel's members, and of `others`, are fresh enough to send to
 /// them.
 fn check(
     engine: &mut DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     name: ChannelName,
     others: &[PersonId],
 ) -> CallResult<()> {
@@ -76,7 +76,7 @@ fn check(
     key_directory::check(engine, cx, members.iter().chain(others))
 }
 
-fn changed(cx: &Ctx<'_, '_>, room: &RoomKey) -> Handled<ChannelChanged> {
-    let channel = chats::conversation(cx.tx, room)?.ok_or(Halt::Store(StoreError::Other))?;
-    Ok(Answer::Now(ChannelChanged { channel }))
+fn changed(cx: &TurnContext<'_, '_>, room: &RoomKey) -> HandlerResult<ChannelChanged> {
+    let channel = chats::conversation(cx.tx, room)?.ok_or(CallError::Store(StoreError::Other))?;
+    Ok(HandlerResponse::Now(ChannelChanged { channel }))
 }

@@ -12,18 +12,18 @@ use messaging_store::StoreError;
 
 use super::activity::agent_of;
 use super::worker::refuse_under_host;
-use super::{Answer, Call, Handled, not_found};
-use crate::clients::collisions::{MOST_TOLD, Warnings};
-use crate::config::Collisions;
+use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
+use crate::clients::collisions::{CollisionWarnings, MOST_TOLD};
+use crate::config::CollisionPolicy;
 use crate::engine::DaemonEngine;
 use crate::store::edits;
 use crate::store::sessions::{self, SessionId};
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Lists the edits that a change may collide with, and that the session has not been warned about.
 fn unwarned(
-    warnings: &Warnings,
-    cx: &Ctx<'_, '_>,
+    warnings: &CollisionWarnings,
+    cx: &TurnContext<'_, '_>,
     session: SessionId,
     change: &Change,
 ) -> Result<Vec<Edit>, StoreError> {
@@ -34,8 +34,8 @@ fn unwarned(
 
 /// Lists the overlapping changes that must be checked against git.
 pub(super) fn overlaps(
-    warnings: &Warnings,
-    cx: &Ctx<'_, '_>,
+    warnings: &CollisionWarnings,
+    cx: &TurnContext<'_, '_>,
     session: SessionId,
     changes: Vec<Change>,
 ) -> Result<Vec<Overlap>, StoreError> {
@@ -58,10 +58,10 @@ pub(super) fn overlaps(
 /// others.
 pub(super) fn confirm(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: ConfirmCollisions,
-) -> Handled<Refusals> {
+) -> HandlerResult<Refusals> {
     let caller = agent_of(engine, cx.tx, &params.key)?;
     for id in params.ended.into_vec() {
         edits::delete(cx.tx, id)?;
@@ -86,7 +86,7 @@ pub(super) fn confirm(
                 change: change.clone(),
                 edits,
                 total: met.len() as u64,
-                is_refused: is_here && engine.config.collisions == Collisions::Stop,
+                is_refused: is_here && engine.config.collisions == CollisionPolicy::Stop,
                 is_for_owner: false,
             };
             if is_here && let Some(owner) = sessions::by_name(cx.tx, &owner)? {
@@ -102,7 +102,7 @@ pub(super) fn confirm(
     }
 
     refusals.collisions.truncate(MOST_TOLD);
-    Ok(Answer::Now(refusals))
+    Ok(HandlerResponse::Now(refusals))
 }
 
 /// Lists the recorded edits of running agents.
@@ -110,15 +110,15 @@ pub(super) fn confirm(
 /// Errors: `not_found` for an unknown agent; `forbidden` under a supervising host.
 pub(super) fn files(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: ListEdits,
-) -> Handled<Edits> {
+) -> HandlerResult<Edits> {
     refuse_under_host(engine)?;
     if let Some(agent) = &params.agent {
         sessions::by_name(cx.tx, agent)?.ok_or_else(|| not_found("no agent has that name"))?;
     }
     let mut found = Edits::default();
     found.edits = edits::latest(cx.tx, params.agent.as_ref().map(SessionName::as_str))?;
-    Ok(Answer::Now(found))
+    Ok(HandlerResponse::Now(found))
 }

@@ -8,22 +8,22 @@ use messaging_ipc::params::people::{ContactPreview, ContactRequest};
 use messaging_ipc::results::people::{ContactFound, ContactRequested};
 use messaging_ipc::scalars::{Email, Room};
 
-use super::{Answer, Call, Handled, field, not_found};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, field, not_found};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::consent::requests;
 use crate::people::notices;
 use crate::store::suggestions;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Sends a contact request to the person with exactly this email address. Also resolves the agent's
 /// suggestion, if one is given.
 pub(super) fn request(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: ContactRequest,
-) -> Handled<ContactRequested> {
+) -> HandlerResult<ContactRequested> {
     check(engine, &params.email)?;
     if let Some(id) = &params.suggestion
         && suggestions::get(cx.tx, id)?.is_none()
@@ -35,7 +35,7 @@ pub(super) fn request(
     let mut found = reachable(engine, &params.email)?;
     let Some(person) = found.pop() else { return Err(not_found(NOBODY)) };
     if !found.is_empty() {
-        return Err(Halt::refused(
+        return Err(CallError::refused(
             Code::AmbiguousAddress,
             "several people have that email address",
         ));
@@ -46,19 +46,23 @@ pub(super) fn request(
         suggestions::delete(cx.tx, suggestion)?;
         notices::answered(cx, suggestion)?;
     }
-    Ok(Answer::Now(ContactRequested { id, conversation: Room::Dm(person.clone()), person }))
+    Ok(HandlerResponse::Now(ContactRequested {
+        id,
+        conversation: Room::Dm(person.clone()),
+        person,
+    }))
 }
 
 /// Returns whether the request would find exactly one person. Only the directory sees the lookup.
 pub(super) fn request_preview(
     engine: &mut DaemonEngine,
-    _: &mut Ctx<'_, '_>,
-    _: &Call,
+    _: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: ContactPreview,
-) -> Handled<ContactFound> {
+) -> HandlerResult<ContactFound> {
     check(engine, &params.email)?;
     let found = reachable(engine, &params.email)?.len() == 1;
-    Ok(Answer::Now(ContactFound { found }))
+    Ok(HandlerResponse::Now(ContactFound { found }))
 }
 
 /// Errors: `invalid_request` in a team, and for one's own address.
@@ -66,7 +70,7 @@ fn check(engine: &DaemonEngine, email: &Email) -> CallResult<()> {
     let own = &engine.ready()?.me.person;
     if engine.realm.directory().is_none() {
         let words = "team members can already write to each other";
-        return Err(Halt::refused(Code::InvalidRequest, words));
+        return Err(CallError::refused(Code::InvalidRequest, words));
     }
     let address = engine.realm.profile(own).email;
     if address.is_some_and(|address| address.as_untrusted() == email.as_str()) {
@@ -87,7 +91,7 @@ fn reachable(engine: &DaemonEngine, email: &Email) -> CallResult<Vec<PersonId>> 
     Ok(found)
 }
 
-fn own_address() -> Halt {
+fn own_address() -> CallError {
     field("email", "that is your own address")
 }
 

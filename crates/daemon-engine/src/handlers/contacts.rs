@@ -15,24 +15,24 @@ use messaging_ipc::scalars::True;
 use messaging_ipc::shapes::{DirectoryEntry, Reach, ReachSource, SessionState, SessionTier};
 use messaging_store::{StoreError, View};
 
-use super::{Answer, Call, Handled};
-use crate::agents::addresses::{self, Known};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
+use crate::agents::addresses::{self, KnownSession};
 use crate::engine::DaemonEngine;
 use crate::people::chats;
 use crate::people::consent::cards;
-use crate::realm::Realm;
-use crate::realm::{Profile, last_changes};
+use crate::realm::RealmState;
+use crate::realm::{VerifiedProfile, last_changes};
 use crate::store::sessions;
-use crate::turn::ctx::{CallResult, Ctx};
-use crate::turn::input::Tier as Socket;
+use crate::turn::ctx::{CallResult, TurnContext};
+use crate::turn::input::SocketTier as Socket;
 
 /// Lists the known agent sessions, and what each other person accepts.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     _: Nothing,
-) -> Handled<Contacts> {
+) -> HandlerResult<Contacts> {
     let ready = engine.ready()?;
     let mut known = addresses::all(engine, cx.tx)?;
     known.sort_by_cached_key(|session| (!session.own, session.address()));
@@ -68,7 +68,7 @@ pub(super) fn list(
         add_folders(cx.tx, &mut entries)?;
     }
     let entries = fitting(entries.into_iter());
-    Ok(Answer::Now(Contacts { entries, conversations, reach }))
+    Ok(HandlerResponse::Now(Contacts { entries, conversations, reach }))
 }
 
 /// Returns as many leading entries as fit in one IPC line, so that data published by others cannot
@@ -98,9 +98,9 @@ fn add_folders(view: &View<'_>, entries: &mut [DirectoryEntry]) -> Result<(), St
     Ok(())
 }
 
-fn entry(realm: &Realm, known: &Known<'_>, wakes: bool) -> DirectoryEntry {
+fn entry(realm: &RealmState, known: &KnownSession<'_>, wakes: bool) -> DirectoryEntry {
     let session = &known.session;
-    let Profile { name, handle, .. } = realm.profile(&known.device.person);
+    let VerifiedProfile { name, handle, .. } = realm.profile(&known.device.person);
     let shown =
         |text: &Option<PresenceText>| text.as_ref().map(|text| PeerText::new(text.as_str()));
     DirectoryEntry {
@@ -139,7 +139,7 @@ fn entry(realm: &Realm, known: &Known<'_>, wakes: bool) -> DirectoryEntry {
 /// are not known here, so everyone outside their organisation counts as a stranger.
 pub(super) fn reach(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     person: &PersonId,
     changes: &BTreeMap<&PersonId, Ms>,
 ) -> CallResult<Reach> {

@@ -12,25 +12,25 @@ use messaging_ipc::scalars::{Conversation, Room};
 use messaging_ipc::shapes::{ChatLine, ConversationView};
 use messaging_store::StoreError;
 
-use super::{Answer, Call, Handled, field};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
 use crate::agents::agent_history;
 use crate::engine::DaemonEngine;
-use crate::people::chats::{self, Names};
-use crate::realm::host::Access;
-use crate::store::agent_history::Part;
+use crate::people::chats::{self, ChannelNameCache};
+use crate::realm::host::CallAuthorization;
+use crate::store::agent_history::AgentHistoryRange;
 use crate::store::kv;
-use crate::store::lines::{self, Paging};
+use crate::store::lines::{self, ChatPageStart};
 use crate::store::rooms::{self, RoomKey};
-use crate::turn::ctx::{CallResult, Ctx, Halt};
-use crate::turn::input::Out;
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use crate::turn::input::DaemonEffect;
 
 /// Returns one page of a conversation, oldest first. Marks nothing as read and sends no receipt.
 pub(super) fn read(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Read,
-) -> Handled<ConvPage> {
+) -> HandlerResult<ConvPage> {
     match &params.conversation {
         Conversation::Agent { person, agent } => with_agent(cx, call, &params, (person, agent)),
         Conversation::Room(room) => lines_of(engine, cx, room, &params),
@@ -40,53 +40,53 @@ pub(super) fn read(
 /// Returns one chat message by its id.
 pub(super) fn line(
     _: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: OneLine,
-) -> Handled<ChatLine> {
+) -> HandlerResult<ChatLine> {
     let missing = || super::not_found("no such chat message");
     let row = lines::get(cx.tx, &params.id)?.ok_or_else(missing)?;
-    let room = Names::default().room(cx.tx, &row.room)?.ok_or_else(missing)?;
-    Ok(Answer::Now(chats::line(row, room)))
+    let room = ChannelNameCache::default().room(cx.tx, &row.room)?.ok_or_else(missing)?;
+    Ok(HandlerResponse::Now(chats::line(row, room)))
 }
 
 /// Returns a page of the session's exchange with another agent.
 fn with_agent(
-    cx: &Ctx<'_, '_>,
-    call: &Call,
+    cx: &TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: &Read,
     peer: (&PersonId, &SessionName),
-) -> Handled<ConvPage> {
+) -> HandlerResult<ConvPage> {
     let session = call.session()?.id;
     let part = match (&params.before, &params.after) {
-        (Some(PageCursor::Entry(place)), _) => Part::Before(place.at, &place.id),
-        (None, Some(PageCursor::Entry(place))) => Part::After(place.at, &place.id),
-        (None, None) => Part::Latest,
+        (Some(PageCursor::Entry(place)), _) => AgentHistoryRange::Before(place.at, &place.id),
+        (None, Some(PageCursor::Entry(place))) => AgentHistoryRange::After(place.at, &place.id),
+        (None, None) => AgentHistoryRange::Latest,
         // Parameter validation has already rejected these cases.
         _ => return Err(field("before", "an entry's time and id")),
     };
     let limit = params.limit.map_or(ENTRIES, |limit| limit.as_usize());
     let (entries, more) = agent_history::page(cx.tx, session, peer, part, limit)?;
     let conversation = params.conversation.clone();
-    Ok(Answer::Now(ConvPage::Agent { conversation, entries, more }))
+    Ok(HandlerResponse::Now(ConvPage::Agent { conversation, entries, more }))
 }
 
 /// Returns a page of a direct conversation or a channel.
 fn lines_of(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     room: &Room,
     params: &Read,
-) -> Handled<ConvPage> {
+) -> HandlerResult<ConvPage> {
     let key = chats::known(&engine.realm, cx.tx, room)?;
     let thread = match &params.thread {
         Some(line) => Some(lines::thread_of(cx.tx, &key, line)?.ok_or_else(no_thread)?),
         None => None,
     };
     let paging = match (&params.before, &params.after) {
-        (_, Some(PageCursor::Line(seq))) => Paging::After(*seq),
-        (Some(PageCursor::Line(seq)), _) => Paging::Before(*seq),
-        _ => Paging::Before(u64::MAX),
+        (_, Some(PageCursor::Line(seq))) => ChatPageStart::After(*seq),
+        (Some(PageCursor::Line(seq)), _) => ChatPageStart::Before(*seq),
+        _ => ChatPageStart::Before(u64::MAX),
     };
     let limit = params.limit.map_or(LINES, |limit| limit.as_usize());
     // One extra row shows whether there is another page.
@@ -96,15 +96,15 @@ fn lines_of(
     shown.iter_mut().try_for_each(|line| chats::explain(cx, line))?;
     let mut shown = shown.into_iter();
     let (lines, more) = match paging {
-        Paging::After(_) => fitting(shown.by_ref(), limit),
+        ChatPageStart::After(_) => fitting(shown.by_ref(), limit),
         // Keep the messages nearest to the cursor.
-        Paging::Before(_) => {
+        ChatPageStart::Before(_) => {
             let (mut lines, more) = fitting(shown.by_ref().rev(), limit);
             lines.reverse();
             (lines, more)
         }
     };
-    Ok(Answer::Now(ConvPage::Lines { conversation: room.clone(), lines, more }))
+    Ok(HandlerResponse::Now(ConvPage::Lines { conversation: room.clone(), lines, more }))
 }
 
 /// Returns the first `limit` messages, or fewer if they do not fit one response, and whether any
@@ -126,22 +126,22 @@ pub(super) fn fitting(
     (taken, false)
 }
 
-fn no_thread() -> Halt {
+fn no_thread() -> CallError {
     super::not_found("this conversation has no such thread")
 }
 
 /// Lists the conversations, newest first.
 pub(super) fn list(
     _: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: ListConversations,
-) -> Handled<Conversations> {
+) -> HandlerResult<Conversations> {
     let mut conversations = chats::conversations(cx.tx, params.limit.as_usize())?;
-    if let Access::Host { .. } = call.access {
+    if let CallAuthorization::Host { .. } = call.access {
         conversations = conversations.into_iter().map(counts).collect();
     }
-    Ok(Answer::Now(Conversations { conversations }))
+    Ok(HandlerResponse::Now(Conversations { conversations }))
 }
 
 /// Reduces a conversation to the fields that the supervising host itself may see. Spec: §8.11
@@ -165,10 +165,10 @@ fn counts(view: ConversationView) -> ConversationView {
 /// Advances a conversation's read cursor, at most to the newest local sequence number.
 pub(super) fn mark_read(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: MarkRead,
-) -> Handled<ReadState> {
+) -> HandlerResult<ReadState> {
     let key = chats::known(&engine.realm, cx.tx, &params.conversation)?;
     let newest = kv::number(cx.tx, kv::CHAT_SEQ)?;
     let up_to = params.up_to.min(newest);
@@ -177,16 +177,16 @@ pub(super) fn mark_read(
     }
     let read_up_to = rooms::read_up_to(cx.tx, &key)?;
     let unread = rooms::unread(cx.tx, &key, read_up_to)?;
-    Ok(Answer::Now(ReadState { read_up_to, unread }))
+    Ok(HandlerResponse::Now(ReadState { read_up_to, unread }))
 }
 
 /// Replays the changes since a sequence number to this connection, then sends every new change.
 pub(super) fn subscribe(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Subscribe,
-) -> Handled<ConvSubscribed> {
+) -> HandlerResult<ConvSubscribed> {
     let seq = kv::number(cx.tx, kv::CHAT_SEQ)?;
     let missed = match params.since {
         Some(since) => missed(cx, since, seq)?,
@@ -194,14 +194,18 @@ pub(super) fn subscribe(
     };
     let gap = missed.is_none();
     for event in missed.unwrap_or_default() {
-        cx.emit(Out::IpcSend { conn: call.conn(), line: event.line(), answers: false });
+        cx.emit(DaemonEffect::IpcSend { conn: call.conn(), line: event.line(), answers: false });
     }
     engine.ipc.follow_conv(call.conn());
-    Ok(Answer::Now(ConvSubscribed { seq, gap }))
+    Ok(HandlerResponse::Now(ConvSubscribed { seq, gap }))
 }
 
 /// Returns the events after a sequence number, or `None` if they cannot all be replayed.
-fn missed(cx: &Ctx<'_, '_>, since: u64, newest: u64) -> Result<Option<Vec<Event>>, StoreError> {
+fn missed(
+    cx: &TurnContext<'_, '_>,
+    since: u64,
+    newest: u64,
+) -> Result<Option<Vec<Event>>, StoreError> {
     if since > newest || since < kv::number(cx.tx, kv::CHAT_DELETED_SEQ)? {
         return Ok(None);
     }
@@ -209,7 +213,7 @@ fn missed(cx: &Ctx<'_, '_>, since: u64, newest: u64) -> Result<Option<Vec<Event>
     if changed.len() > REPLAYED as usize {
         return Ok(None);
     }
-    let mut names = Names::default();
+    let mut names = ChannelNameCache::default();
     let mut events = Vec::new();
     for row in &changed {
         events.extend(chats::event(&mut names, cx, row)?);
@@ -221,7 +225,7 @@ fn missed(cx: &Ctx<'_, '_>, since: u64, newest: u64) -> Result<Option<Vec<Event>
 ///
 /// Errors: `not_found`.
 pub(super) fn thread(
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     room: &RoomKey,
     line: Option<&Ulid>,
 ) -> CallResult<Option<Ulid>> {

@@ -9,21 +9,21 @@ use messaging_ipc::results::daemon::{Snapshotted, Stopping};
 use messaging_ipc::scalars::True;
 use messaging_ipc::shapes::DaemonHealth;
 
-use super::{Answer, Call, Handled};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::process::{lifecycle, snapshot as copies, status};
-use crate::realm::Realm;
-use crate::store::outbox::Among;
-use crate::turn::ctx::Ctx;
+use crate::realm::RealmState;
+use crate::store::outbox::OutboxFilter;
+use crate::turn::ctx::TurnContext;
 
 /// Returns the daemon's status.
 pub(super) fn status(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     _: Nothing,
-) -> Handled<DaemonStatus> {
+) -> HandlerResult<DaemonStatus> {
     let mut status = DaemonStatus::from(status::daemon(engine, cx.wall()));
     status.twin_since = engine.link.twin_since(cx.mono());
     status.key_revoked = engine.is_cut_off().then_some(True);
@@ -33,15 +33,15 @@ pub(super) fn status(
         status.relay.last_error.as_deref().and_then(crate::transport::link::cause_of);
     if engine.link.is_ready() || engine.link.refusal().is_some() {
         // The status is given even if the database is damaged.
-        status.delay = engine.outbox.delays.worst(cx.tx, Among::All).unwrap_or_default();
+        status.delay = engine.outbox.delays.worst(cx.tx, OutboxFilter::All).unwrap_or_default();
     }
     if engine.realm.team().is_some() && !engine.is_personal() {
         status.encryption = Some(encryption(&engine.realm));
     }
-    Ok(Answer::Now(status))
+    Ok(HandlerResponse::Now(status))
 }
 
-fn encryption(realm: &Realm) -> Encryption {
+fn encryption(realm: &RealmState) -> Encryption {
     let mut encryption = Encryption::default();
     for device in realm.devices() {
         let name = format!("{}@{}", device.person, device.label);
@@ -60,50 +60,50 @@ fn encryption(realm: &Realm) -> Encryption {
 /// Returns a short status, without reading the database.
 pub(super) fn health(
     engine: &mut DaemonEngine,
-    _: &mut Ctx<'_, '_>,
-    _: &Call,
+    _: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     _: Nothing,
-) -> Handled<DaemonHealth> {
-    Ok(Answer::Now(status::health(engine)))
+) -> HandlerResult<DaemonHealth> {
+    Ok(HandlerResponse::Now(status::health(engine)))
 }
 
 /// Answers, then stops.
 pub(super) fn stop(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     _: Nothing,
-) -> Handled<Stopping> {
+) -> HandlerResult<Stopping> {
     let pid = engine.facts.pid;
     lifecycle::stop(engine, cx)?;
-    Ok(Answer::Now(Stopping { ok: True, pid }))
+    Ok(HandlerResponse::Now(Stopping { ok: True, pid }))
 }
 
 /// Takes a snapshot of the home, or releases it.
 pub(super) fn snapshot(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Snapshot,
-) -> Handled<Snapshotted> {
+) -> HandlerResult<Snapshotted> {
     let reply = call.reply.clone();
     match params.done {
         None => copies::take(engine, cx, reply)?,
         Some(True) if copies::done(engine, cx, reply)? => {}
-        Some(True) => return Ok(Answer::Now(Snapshotted::Released { released: false })),
+        Some(True) => return Ok(HandlerResponse::Now(Snapshotted::Released { released: false })),
     }
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 /// Handles a resume from sleep: runs the work that was waiting on timers, and disarms the wake
 /// ticket.
 pub(super) fn woke(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     _: Nothing,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     lifecycle::woke(engine, cx);
     key_directory::disarm(engine, cx)?;
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }

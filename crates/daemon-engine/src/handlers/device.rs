@@ -12,13 +12,13 @@ use messaging_ipc::results::device::{Bound, Devices};
 use messaging_ipc::scalars::True;
 use messaging_ipc::shapes::{DeviceKind, DeviceStatus, DeviceView};
 
-use super::{Answer, Call, Handled};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;
-use crate::membership::key_directory::{self, Act, Purpose};
+use crate::membership::key_directory::{self, Act, DirectoryJobPurpose};
 use crate::process::status;
-use crate::realm::{DeviceSpan, ONLINE_MS};
+use crate::realm::{DeviceMembershipSpan, ONLINE_MS};
 use crate::store::presence;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 pub(super) use link::{approve, approve_preview, link};
 pub(super) use login::{login, login_cancel, login_status};
@@ -27,36 +27,36 @@ pub(super) use remove::{remove, remove_preview};
 /// Returns this device's status in its realm.
 pub(super) fn status(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     _: Nothing,
-) -> Handled<DeviceStatus> {
-    Ok(Answer::Now(status::device(engine, cx.wall())))
+) -> HandlerResult<DeviceStatus> {
+    Ok(HandlerResponse::Now(status::device(engine, cx.wall())))
 }
 
 /// Binds this device to an account with a token from the account service, or has the service vouch
 /// for the device again.
 pub(super) fn bind(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Bind,
-) -> Handled<Bound> {
+) -> HandlerResult<Bound> {
     key_directory::keys::check(engine)?;
     let token = params.token.expose().to_owned();
     let (label, kind) = engine.named(params.label, params.kind);
     let act = Act::Bind { token, label, kind };
-    key_directory::begin(engine, cx, act, Purpose::Bind(call.reply.clone()))??;
-    Ok(Answer::Later)
+    key_directory::begin(engine, cx, act, DirectoryJobPurpose::Bind(call.reply.clone()))??;
+    Ok(HandlerResponse::Later)
 }
 
 /// Lists this person's devices: current ones first, then removed ones, newest first.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     _: Nothing,
-) -> Handled<Devices> {
+) -> HandlerResult<Devices> {
     let ready = engine.ready()?;
     let mut stays = ready.realm.stays_of(&ready.me.person);
     stays.sort_by_key(|stay| match &stay.removed {
@@ -69,11 +69,11 @@ pub(super) fn list(
         let away = presence::is_away(cx.tx, &stay.machine, since)?;
         devices.push(DeviceView { away: away.then_some(True), ..view(engine, stay) });
     }
-    Ok(Answer::Now(Devices { devices }))
+    Ok(HandlerResponse::Now(Devices { devices }))
 }
 
 /// Converts a device to the view that its person sees.
-pub(super) fn view(engine: &DaemonEngine, stay: &DeviceSpan) -> DeviceView {
+pub(super) fn view(engine: &DaemonEngine, stay: &DeviceMembershipSpan) -> DeviceView {
     let own = engine.is_me(&stay.machine);
     let current = stay.removed.is_none();
     DeviceView {
@@ -95,7 +95,7 @@ pub(super) fn view(engine: &DaemonEngine, stay: &DeviceSpan) -> DeviceView {
 /// Refuses a manual device operation if a supervising host runs this device.
 fn refuse_host(engine: &DaemonEngine) -> CallResult<()> {
     if engine.has_host() {
-        return Err(Halt::refused(Code::InvalidState, "only this device's host can bind it"));
+        return Err(CallError::refused(Code::InvalidState, "only this device's host can bind it"));
     }
     Ok(())
 }

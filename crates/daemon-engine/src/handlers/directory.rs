@@ -6,31 +6,31 @@ mod erase;
 use messaging_ipc::params::directory::{Find, Join};
 use messaging_ipc::results::directory::Directory;
 
-use super::{Answer, Call, Handled};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 pub(super) use erase::{erase, erase_preview};
 
 /// Shows the directory that a relay serves. Nothing is written.
 pub(super) fn find(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Find,
-) -> Handled<Directory> {
+) -> HandlerResult<Directory> {
     key_directory::joining::ask(engine, cx, call.reply.clone(), params.url, None)?;
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 /// Pins the directory that was shown, which puts this home in that realm.
 pub(super) fn join(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Join,
-) -> Handled<Directory> {
+) -> HandlerResult<Directory> {
     key_directory::joining::ask(engine, cx, call.reply.clone(), params.url, Some(params.realm))?;
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }

@@ -13,21 +13,21 @@ use messaging_store::StoreError;
 use serde_json::Value;
 
 use super::{
-    Answer, Call, Handled, activity, agents, approval, approver, card, channel, collision, contact,
-    contacts, conv, daemon, device, directory, events, grant, group, identity, inbox, item, mail,
-    msg, news, no_session, notice, offer, peek, people, person, reminders, request, scope, screen,
-    search, sent, session, task, tau, team, wake, web, worker,
+    HandlerResponse, HandlerResult, IpcCallContext, activity, agents, approval, approver, card,
+    channel, collision, contact, contacts, conv, daemon, device, directory, events, grant, group,
+    identity, inbox, item, mail, msg, news, no_session, notice, offer, peek, people, person,
+    reminders, request, scope, screen, search, sent, session, task, tau, team, wake, web, worker,
 };
-use crate::clients::ipc::{Ipc, Reply};
+use crate::clients::ipc::{IpcConnections, ReplyHandle};
 use crate::clients::sessions;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory::{self, ParkedCall};
 use crate::membership::rotation;
 use crate::realm::home::MemberStatus;
-use crate::realm::host::{Access, LAPSED};
+use crate::realm::host::{CallAuthorization, LAPSED};
 use crate::store::sessions::{self as rows, SessionRow};
-use crate::turn::ctx::{CallResult, Ctx, Halt, split_refusal};
-use crate::turn::input::{ConnId, Tier};
+use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
+use crate::turn::input::{ConnId, SocketTier};
 
 /// Answers one request, now or later. The supervising host's grant (step 5) is checked after the
 /// socket's tier and before the parameters.
@@ -35,14 +35,14 @@ use crate::turn::input::{ConnId, Tier};
 /// Errors: a failed database read or write, which undoes all the call's changes.
 pub(crate) fn dispatch(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     conn: ConnId,
-    tier: Tier,
+    tier: SocketTier,
     request: Request,
 ) -> Result<(), StoreError> {
     let Request { id, method: name, params, grant } = request;
     let method = Method::parse(&name);
-    let reply = Reply::new(&mut engine.calls, (conn, id), method.map_or("?", Method::name));
+    let reply = ReplyHandle::new(&mut engine.calls, (conn, id), method.map_or("?", Method::name));
     let method = match admit(engine, conn, tier, method) {
         Ok(method) => method,
         Err(refusal) => {
@@ -51,7 +51,7 @@ pub(crate) fn dispatch(
         }
     };
     let access = match &mut engine.supervisor {
-        None => Ok(Access::Whole),
+        None => Ok(CallAuthorization::Whole),
         Some(host) => split_refusal(host.admit(cx, conn, method, params.as_ref(), grant.as_ref()))?,
     };
     match access {
@@ -66,7 +66,7 @@ pub(crate) fn dispatch(
 /// Retries a call that was parked while a person was looked up in the directory.
 pub(crate) fn again(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     call: ParkedCall,
 ) -> Result<(), StoreError> {
     let ParkedCall { reply, method, access, params } = call;
@@ -80,10 +80,10 @@ pub(crate) fn again(
 fn admit(
     engine: &DaemonEngine,
     conn: ConnId,
-    tier: Tier,
+    tier: SocketTier,
     method: Option<Method>,
 ) -> Result<Method, Refusal> {
-    if tier == Tier::Agent && !method.is_some_and(Method::is_agent) {
+    if tier == SocketTier::Agent && !method.is_some_and(Method::is_agent) {
         return Err(Refusal::new(Code::Forbidden, AGENT_METHODS_ONLY));
     }
     let method = method.ok_or(Refusal::UnknownMethod)?;
@@ -103,10 +103,10 @@ macro_rules! routes {
         $params:ty => $result:ty, $module:ident :: $handler:ident, $spec:literal;)*) => {
         fn route(
             engine: &mut DaemonEngine,
-            cx: &mut Ctx<'_, '_>,
+            cx: &mut TurnContext<'_, '_>,
             method: Method,
-            reply: Reply,
-            access: Access,
+            reply: ReplyHandle,
+            access: CallAuthorization,
             params: Option<&Value>,
         ) -> Result<(), StoreError> {
             match method {
@@ -132,20 +132,20 @@ const GUEST_METHODS: [Method; 8] = [
 ];
 
 /// A method's handler.
-type Handler<C> = fn(
+type IpcHandler<C> = fn(
     &mut DaemonEngine,
-    &mut Ctx<'_, '_>,
-    &Call,
+    &mut TurnContext<'_, '_>,
+    &IpcCallContext,
     <C as Typed>::Params,
-) -> Handled<<C as Typed>::Result>;
+) -> HandlerResult<<C as Typed>::Result>;
 
 fn run<C: Typed>(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    reply: Reply,
-    access: Access,
+    cx: &mut TurnContext<'_, '_>,
+    reply: ReplyHandle,
+    access: CallAuthorization,
     params: Option<&Value>,
-    handler: Handler<C>,
+    handler: IpcHandler<C>,
 ) -> Result<(), StoreError> {
     let masked = screen::masked(&engine.home.own_keys, C::METHOD, params);
     let params = masked.as_ref().or(params);
@@ -154,7 +154,7 @@ fn run<C: Typed>(
             let refuse_secrets = engine.config.refuse_secrets;
             match screen::screen(&engine.home.own_keys, refuse_secrets, C::METHOD, params) {
                 Ok(credential) => {
-                    let call = Call { reply: reply.clone(), session, access, credential };
+                    let call = IpcCallContext { reply: reply.clone(), session, access, credential };
                     handler(engine, cx, &call, typed)
                 }
                 Err(failure) => Err(failure.into()),
@@ -165,19 +165,19 @@ fn run<C: Typed>(
 
     let aside = |reply| ParkedCall { reply, method: C::METHOD, access, params: params.cloned() };
     match handled {
-        Ok(Answer::Now(result)) => reply.result(cx, &result),
-        Ok(Answer::Later) => {}
-        Err(Halt::Refused(refusal)) => reply.refuse(cx, refusal),
-        Err(Halt::NeedsLookup(persons, bound)) => {
+        Ok(HandlerResponse::Now(result)) => reply.result(cx, &result),
+        Ok(HandlerResponse::Later) => {}
+        Err(CallError::Refused(refusal)) => reply.refuse(cx, refusal),
+        Err(CallError::NeedsLookup(persons, bound)) => {
             return key_directory::park(engine, cx, aside(reply), (persons, bound));
         }
-        Err(Halt::NeedsSearch(query)) => {
+        Err(CallError::NeedsSearch(query)) => {
             return key_directory::park_to_find(engine, cx, aside(reply), query);
         }
-        Err(Halt::NeedsKeys) => {
+        Err(CallError::NeedsKeys) => {
             key_directory::keys::park(&mut engine.key_directory, aside(reply));
         }
-        Err(Halt::Store(error)) => return Err(error),
+        Err(CallError::Store(error)) => return Err(error),
     }
     Ok(())
 }
@@ -185,7 +185,7 @@ fn run<C: Typed>(
 /// Runs steps 6 to 10: the checks of parameters, realm, key and identity.
 fn prepare<C: Typed>(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     conn: ConnId,
     params: Option<&Value>,
 ) -> CallResult<(C::Params, Option<SessionRow>)> {
@@ -195,11 +195,14 @@ fn prepare<C: Typed>(
     let in_directory = engine.realm.directory().is_some();
     match row.realm {
         RealmRule::Directory if !in_directory => {
-            return Err(Halt::refused(Code::InvalidState, "this home is not in a key directory"));
+            return Err(CallError::refused(
+                Code::InvalidState,
+                "this home is not in a key directory",
+            ));
         }
         RealmRule::Roster if in_directory => {
             let words = "this home is in a key directory, which has no team";
-            return Err(Halt::refused(Code::InvalidState, words));
+            return Err(CallError::refused(Code::InvalidState, words));
         }
         _ => {}
     }
@@ -214,7 +217,7 @@ fn prepare<C: Typed>(
     if session.as_ref().is_some_and(|session| session.is_guest)
         && !GUEST_METHODS.contains(&C::METHOD)
     {
-        return Err(Halt::refused(Code::Forbidden, "a guest can only send and receive mail"));
+        return Err(CallError::refused(Code::Forbidden, "a guest can only send and receive mail"));
     }
 
     if C::METHOD == Method::IdentityRotateEnc {
@@ -233,12 +236,17 @@ fn prepare<C: Typed>(
 }
 
 /// Returns the open session whose key this connection registered.
-fn held(ipc: &Ipc, cx: &Ctx<'_, '_>, conn: ConnId, key: &SessionKey) -> CallResult<SessionRow> {
+fn held(
+    ipc: &IpcConnections,
+    cx: &TurnContext<'_, '_>,
+    conn: ConnId,
+    key: &SessionKey,
+) -> CallResult<SessionRow> {
     let hash = sessions::key_hash(key)?;
     let id = ipc.session(conn, &hash).ok_or_else(no_session)?;
     let row = rows::get(cx.tx, id)?.filter(|row| row.key_hash == hash);
     if row.as_ref().is_some_and(|row| row.has_lapsed(cx.wall())) {
-        return Err(Halt::refused(Code::TicketInvalid, LAPSED));
+        return Err(CallError::refused(Code::TicketInvalid, LAPSED));
     }
     row.filter(|row| row.closed_at.is_none()).ok_or_else(no_session)
 }

@@ -4,28 +4,28 @@
 use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_ipc::results::Done;
 
-use super::{Answer, Call, Handled};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Sends the session's events to this connection from now on. Nothing is replayed.
 pub(super) fn subscribe(
     engine: &mut DaemonEngine,
-    _: &mut Ctx<'_, '_>,
-    call: &Call,
+    _: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     _: KeyOnly,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     engine.ipc.subscribe(call.conn(), call.session()?);
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 /// Sends this connection one `changed` event after the next change.
 pub(super) fn watch_changes(
     engine: &mut DaemonEngine,
-    _: &mut Ctx<'_, '_>,
-    call: &Call,
+    _: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     _: Nothing,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     engine.changes.watch(call.conn());
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }

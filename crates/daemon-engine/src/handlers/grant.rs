@@ -9,20 +9,20 @@ use messaging_ipc::params::consent::{ListGrants, SetGrant, Subject as Named};
 use messaging_ipc::results::request::{GrantPreview, GrantSet, Grants};
 use messaging_store::View;
 
-use super::{Answer, Call, Handled, field};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::consent::{grants, views};
 use crate::store::{channels, grants as rows};
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Lists the grants, newest first, and the lapsed ones that need review.
 pub(super) fn list(
     _: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: ListGrants,
-) -> Handled<Grants> {
+) -> HandlerResult<Grants> {
     let only = params.subject.map(|named| subject(cx.tx, named)).transpose()?;
     let wanted = |subject: &Subject| only.as_ref().is_none_or(|only| only == subject);
     let mut grants = Vec::new();
@@ -33,40 +33,40 @@ pub(super) fn list(
     for lapsed in rows::reviews(cx.tx)?.iter().filter(|lapsed| wanted(&lapsed.subject)) {
         review.push(views::lapsed(cx.tx, lapsed, cx.wall())?);
     }
-    Ok(Answer::Now(Grants { grants, review }))
+    Ok(HandlerResponse::Now(Grants { grants, review }))
 }
 
 /// Signs a complete grant for a subject. An omitted level gets its default, and omitting all levels
 /// clears the grant.
 pub(super) fn set(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: SetGrant,
-) -> Handled<GrantSet> {
+) -> HandlerResult<GrantSet> {
     let (subject, levels) = said(engine, cx, params)?;
     let grant = grants::prepare(engine, cx, &subject, levels)?;
     grants::keep(engine, cx, &grant)?;
-    Ok(Answer::Now(GrantSet { grant: views::grant(cx.tx, &grant)? }))
+    Ok(HandlerResponse::Now(GrantSet { grant: views::grant(cx.tx, &grant)? }))
 }
 
 /// Runs the same checks as `set`, and describes its effect in one sentence.
 pub(super) fn set_preview(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: SetGrant,
-) -> Handled<GrantPreview> {
+) -> HandlerResult<GrantPreview> {
     let (subject, levels) = said(engine, cx, params)?;
     let grant = grants::prepare(engine, cx, &subject, levels)?;
     let sentence = views::sentence(&engine.realm, cx.tx, &grant, cx.wall())?;
-    Ok(Answer::Now(GrantPreview { sentence }))
+    Ok(HandlerResponse::Now(GrantPreview { sentence }))
 }
 
 /// Reads the subject and levels from a call, converting trust to its expiry time.
 fn said(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     params: SetGrant,
 ) -> CallResult<(Subject, Levels)> {
     let trusted_until = until(&params, cx.wall())?;
@@ -130,7 +130,7 @@ fn subject(view: &View<'_>, named: Named) -> CallResult<Subject> {
     match (named.person, named.channel) {
         (Some(person), _) => Ok(Subject::Person(person)),
         (None, Some(name)) => {
-            let unknown = || Halt::refused(Code::NotFound, "unknown channel");
+            let unknown = || CallError::refused(Code::NotFound, "unknown channel");
             channels::by_local(view, &name)?
                 .map(|row| Subject::Channel(row.record.id))
                 .ok_or_else(unknown)

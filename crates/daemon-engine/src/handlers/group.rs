@@ -11,20 +11,20 @@ use messaging_ipc::results::group::{Group, Groups, Recipients};
 use messaging_ipc::scalars::Broadcast;
 use messaging_store::{StoreError, View};
 
-use super::worker::{Reach, refuse_under_host};
-use super::{Answer, Call, Handled, field};
+use super::worker::{WorkerControlScope, refuse_under_host};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
 use crate::engine::DaemonEngine;
 use crate::store::{groups, sessions};
-use crate::turn::ctx::{CallResult, Ctx};
+use crate::turn::ctx::{CallResult, TurnContext};
 
 /// Atomically adds or removes members, and lists the groups.
 pub(super) fn change(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: ChangeGroup,
-) -> Handled<Groups> {
-    let reach = Reach::of(engine, call)?;
+) -> HandlerResult<Groups> {
+    let reach = WorkerControlScope::of(engine, call)?;
     let caller = call.session()?.id;
     let ChangeGroup { action, group, agents, .. } = params;
     check_name(&group, "group")?;
@@ -54,7 +54,7 @@ pub(super) fn change(
             GroupAction::Remove => groups::remove(cx.tx, Some(&group), id)?,
         }
     }
-    Ok(Answer::Now(all(cx.tx)?))
+    Ok(HandlerResponse::Now(all(cx.tx)?))
 }
 
 /// Errors: `invalid_request` for the reserved name `all`.
@@ -68,12 +68,12 @@ pub(super) fn check_name(group: &GroupName, parameter: &'static str) -> CallResu
 /// Lists the groups.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     _: KeyOnly,
-) -> Handled<Groups> {
+) -> HandlerResult<Groups> {
     refuse_under_host(engine)?;
-    Ok(Answer::Now(all(cx.tx)?))
+    Ok(HandlerResponse::Now(all(cx.tx)?))
 }
 
 fn all(view: &View<'_>) -> Result<Groups, StoreError> {
@@ -90,10 +90,10 @@ fn all(view: &View<'_>) -> Result<Groups, StoreError> {
 /// Lists the recipients of the caller's broadcast.
 pub(super) fn resolve(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Resolve,
-) -> Handled<Recipients> {
+) -> HandlerResult<Recipients> {
     refuse_under_host(engine)?;
     let me = engine.ready()?.me;
     let sender = call.session()?.id;
@@ -114,7 +114,7 @@ pub(super) fn resolve(
     members.sort_by(|a, b| a.session().cmp(b.session()));
     let (code, words) = match members.len() {
         0 => (Code::NoRecipients, format!("{to} has no agent to send to")),
-        1..=Broadcast::MAX_RECIPIENTS => return Ok(Answer::Now(Recipients { members })),
+        1..=Broadcast::MAX_RECIPIENTS => return Ok(HandlerResponse::Now(Recipients { members })),
         count => {
             let most = Broadcast::MAX_RECIPIENTS;
             (Code::TooLarge, format!("{to} has {count} agents; a broadcast reaches at most {most}"))

@@ -6,20 +6,20 @@ mod replace;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::results::identity::Rotated;
 
-use super::{Answer, Call, Handled};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;
 use crate::membership::rotation;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 pub(super) use replace::{replace, replace_preview};
 
 /// Rotates this device's encryption key now.
 pub(super) fn rotate_enc(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     _: Nothing,
-) -> Handled<Rotated> {
+) -> HandlerResult<Rotated> {
     rotation::ask(engine, call.reply.clone(), cx.mono())?;
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }

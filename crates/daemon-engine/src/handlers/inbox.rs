@@ -10,21 +10,21 @@ use messaging_ipc::shapes::A2aObject;
 use messaging_store::{StoreError, View};
 use serde_json::Value;
 
-use super::{Answer, Call, Handled};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::sessions::SessionRow;
 use crate::transport::receipts;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Returns one page of the inbox, newest first.
 pub(super) fn list(
     _: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: ListItems,
-) -> Handled<InboxPage> {
+) -> HandlerResult<InboxPage> {
     let session = call.session()?.id;
     let limit = params.limit.as_usize();
     let before = params.before.as_ref().map(|cursor| (cursor.at, &cursor.id));
@@ -32,7 +32,7 @@ pub(super) fn list(
     let mut rows = inbox::page(cx.tx, session, params.unread_only, before, limit + 1)?;
     let more = rows.len() > limit;
     rows.truncate(limit);
-    Ok(Answer::Now(InboxPage {
+    Ok(HandlerResponse::Now(InboxPage {
         items: rows.iter().map(views::item).collect(),
         unread: inbox::unread(cx.tx, session)?,
         more,
@@ -42,23 +42,23 @@ pub(super) fn list(
 /// Returns an item without changing its stage or sending a receipt.
 pub(super) fn get(
     _: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: GetItem,
-) -> Handled<InboxEntry> {
+) -> HandlerResult<InboxEntry> {
     let row = own(cx.tx, call.session()?, &params.id)?.ok_or_else(unknown)?;
     let message = if params.message { Some(message(cx.tx, &row)?) } else { None };
-    Ok(Answer::Now(InboxEntry { item: views::item(&row), message }))
+    Ok(HandlerResponse::Now(InboxEntry { item: views::item(&row), message }))
 }
 
 /// Advances items to a stage. If any id is unknown, nothing changes. Items that have already
 /// reached the stage are skipped.
 pub(super) fn ack(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Ack,
-) -> Handled<Acked> {
+) -> HandlerResult<Acked> {
     let session = call.session()?;
     let mut rows = Vec::new();
     for id in params.ids.iter() {
@@ -76,7 +76,7 @@ pub(super) fn ack(
             acked.push(row.id);
         }
     }
-    Ok(Answer::Now(Acked { acked }))
+    Ok(HandlerResponse::Now(Acked { acked }))
 }
 
 /// Loads an item if it is in this session's inbox.
@@ -96,6 +96,6 @@ pub(super) fn message(view: &View<'_>, row: &InboxRow) -> CallResult<A2aObject> 
     }
 }
 
-fn unknown() -> Halt {
-    Halt::refused(Code::NotFound, "no such item in this session's inbox")
+fn unknown() -> CallError {
+    CallError::refused(Code::NotFound, "no such item in this session's inbox")
 }

@@ -7,32 +7,32 @@ use messaging_core::receipt::ReceiptStage;
 use messaging_ipc::params::inbox::ReadItem;
 use messaging_ipc::results::inbox::ItemRead;
 
-use super::{Answer, Call, Handled, inbox};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, inbox};
 use crate::agents::tasks::view;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::store::{sent, sent_text};
 use crate::transport::{outbox, receipts};
-use crate::turn::ctx::{Ctx, Halt};
+use crate::turn::ctx::{CallError, TurnContext};
 
 /// Reads one item. A received item is marked as read, and a sent one is returned with its delivery
 /// stage.
 pub(super) fn read(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: ReadItem,
-) -> Handled<ItemRead> {
+) -> HandlerResult<ItemRead> {
     let session = call.session()?;
     if let Some(row) = inbox::own(cx.tx, session, &params.id)? {
         let message = inbox::message(cx.tx, &row)?;
         receipts::advance(engine, cx, session, &row, ReceiptStage::Read)?;
         let row = inbox::own(cx.tx, session, &params.id)?.unwrap_or(row);
-        return Ok(Answer::Now(ItemRead::Received { item: views::item(&row), message }));
+        return Ok(HandlerResponse::Now(ItemRead::Received { item: views::item(&row), message }));
     }
     let row = sent::get(cx.tx, &params.id)?.filter(|row| row.session == Some(session.id));
     match row.as_ref().and_then(|row| Some((row, row.to_agent.as_ref()?))) {
-        Some((row, agent)) => Ok(Answer::Now(ItemRead::Sent {
+        Some((row, agent)) => Ok(HandlerResponse::Now(ItemRead::Sent {
             envelope_id: row.id,
             to: SessionAddress::new(&row.to_person, agent, &row.to_label).to_string(),
             stage: row.stage,
@@ -44,8 +44,9 @@ pub(super) fn read(
                 None => None,
             },
         })),
-        None => {
-            Err(Halt::refused(Code::NotFound, "no such item in this session's inbox or outbox"))
-        }
+        None => Err(CallError::refused(
+            Code::NotFound,
+            "no such item in this session's inbox or outbox",
+        )),
     }
 }

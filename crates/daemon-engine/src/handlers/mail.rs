@@ -5,19 +5,19 @@
 use messaging_ipc::params::archive::{ExportMail, SearchMail};
 use messaging_ipc::results::archive::{HeldPage, MailHits};
 
-use super::{Answer, Call, Handled, field};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
 use crate::agents::archive;
 use crate::engine::DaemonEngine;
-use crate::store::archive::Cursor;
-use crate::turn::ctx::{CallResult, Ctx};
+use crate::store::archive::ArchiveCursor;
+use crate::turn::ctx::{CallResult, TurnContext};
 
 /// Finds mail that this device's agents received or sent.
 pub(super) fn search(
     _: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: SearchMail,
-) -> Handled<MailHits> {
+) -> HandlerResult<MailHits> {
     let from = from(params.cursor.as_ref().map(|cursor| cursor.as_str()))?;
     if params.query.as_str().trim().is_empty() {
         return Err(field("query", "expected at least one word"));
@@ -25,29 +25,29 @@ pub(super) fn search(
     // A channel contains only chat messages, which `search` finds.
     let filter = archive::filter(cx.tx, params.with.as_ref(), params.since)?;
     let Some(filter) = filter.filter(|filter| filter.channel.is_none()) else {
-        return Ok(Answer::Now(MailHits { hits: Vec::new(), cursor: None }));
+        return Ok(HandlerResponse::Now(MailHits { hits: Vec::new(), cursor: None }));
     };
     let limit = params.limit.as_usize();
     let hits = archive::search(cx.tx, params.query.as_str(), &filter, from, limit)?;
-    Ok(Answer::Now(hits))
+    Ok(HandlerResponse::Now(hits))
 }
 
 /// Exports all mail and chat messages, page by page.
 pub(super) fn export(
     _: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: ExportMail,
-) -> Handled<HeldPage> {
+) -> HandlerResult<HeldPage> {
     let from = from(params.cursor.as_ref().map(|cursor| cursor.as_str()))?;
     let Some(filter) = archive::filter(cx.tx, params.with.as_ref(), params.since)? else {
-        return Ok(Answer::Now(HeldPage { entries: Vec::new(), cursor: None }));
+        return Ok(HandlerResponse::Now(HeldPage { entries: Vec::new(), cursor: None }));
     };
     let page = archive::page(cx.tx, &filter, from, params.limit.as_usize())?;
-    Ok(Answer::Now(page))
+    Ok(HandlerResponse::Now(page))
 }
 
-fn from(cursor: Option<&str>) -> CallResult<Option<Cursor>> {
+fn from(cursor: Option<&str>) -> CallResult<Option<ArchiveCursor>> {
     let wrong = || field("cursor", "invalid cursor for a mail search");
     cursor.map(|cursor| archive::place(cursor).ok_or_else(wrong)).transpose()
 }

@@ -24,29 +24,29 @@ use messaging_ipc::shapes::{
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
-use super::repeat::Repeat;
-use super::{Answer, Call, Handled, field};
-use crate::agents::addresses::{self, Found, Known};
+use super::repeat::IdempotentCall;
+use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
+use crate::agents::addresses::{self, KnownSession, ResolvedAddress};
 use crate::agents::offers;
 use crate::agents::tasks::{executor, follow_ups, requester};
 use crate::clients::causal_budget::{self, CausalLinks};
-use crate::clients::lineage::{self, Counterpart};
+use crate::clients::lineage::{self, MessageCounterpart};
 use crate::clients::sessions::mailbox;
 use crate::engine::DaemonEngine;
-use crate::judging::{self, Letter};
+use crate::judging::{self, MailUnderReview};
 use crate::membership::key_directory;
 use crate::people::{approvers, browsers};
-use crate::realm::Recipient;
-use crate::store::judging::Side;
+use crate::realm::EnvelopeRecipient;
+use crate::store::judging::JudgedMailDirection;
 use crate::store::news;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::TaskRow;
 use crate::store::{awaited, guard, inbox, reminders};
 use crate::transport::outbound;
 use crate::turn::ctx::split_refusal;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
-use answered::Answered;
-use draft::Draft;
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use answered::RepliedToMessage;
+use draft::MailDraft;
 
 pub(super) use check::check;
 pub(super) use file_route::route_files;
@@ -55,10 +55,10 @@ pub(super) use line::check_size;
 /// Sends one message.
 pub(super) fn send(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: latest::Send,
-) -> Handled<Sent> {
+) -> HandlerResult<Sent> {
     let is_guarded = params.guarded;
     let params = Send::from(params);
     let session = call.session()?;
@@ -90,26 +90,27 @@ pub(super) fn send(
     }
     let kind = params.kind.unwrap_or(TaskOrMessage::Message);
     let about = about(cx, session, &params, kind)?;
-    let answered = Answered::find(cx, session, params.reply_to.as_ref())?;
+    let answered = RepliedToMessage::find(cx, session, params.reply_to.as_ref())?;
     // A guest's mail never leaves this device, so it is not scanned for secrets.
     if !session.is_guest {
         call.refuse_secrets(cx)?;
     }
     let key = params.idempotency_key.as_ref();
-    let repeat = Repeat::new(&session.key_hash, key, "idempotencyKey", &asked(&params, kind))?;
+    let repeat =
+        IdempotentCall::new(&session.key_hash, key, "idempotencyKey", &asked(&params, kind))?;
     if let Some(first) = repeat.first(cx)? {
-        return Ok(Answer::Now(first));
+        return Ok(HandlerResponse::Now(first));
     }
     // Checked after idempotency: the task may have ended since the first call, whose response was
     // lost.
     about.check_open()?;
     if let Some(sent) = super::worker::follow_up::of_message(engine, cx, call, address, &params)? {
-        return Ok(Answer::Now(sent));
+        return Ok(HandlerResponse::Now(sent));
     }
 
     let addressee = match &about {
-        About::Task(task) => &task.peer_person,
-        About::Nothing | About::NewTask { .. } => &address.person,
+        MessageTaskRelation::Task(task) => &task.peer_person,
+        MessageTaskRelation::Nothing | MessageTaskRelation::NewTask { .. } => &address.person,
     };
     key_directory::check(engine, cx, [addressee])?;
     let typed_in = if session.is_cli() { engine.ipc.typed_in(call.conn()) } else { None };
@@ -121,7 +122,7 @@ pub(super) fn send(
         resolve_recipient(engine, cx, (address, pinned), &about, params.wake.unwrap_or(true))?;
     check_offer(engine, cx, session, &to, &about)?;
     if session.is_guest && !engine.is_me(&to.device) {
-        return Err(Halt::refused(Code::UnknownSession, LOCAL_ONLY));
+        return Err(CallError::refused(Code::UnknownSession, LOCAL_ONLY));
     }
     if !answered.as_ref().is_some_and(|answered| answered.was_received_from(&to)) {
         check_scope(engine, cx, session, &to)?;
@@ -129,23 +130,23 @@ pub(super) fn send(
     let answered = answered.map(|answered| answered.context);
     let ties = ties(&params, &about);
     let place = causal_budget::place(&engine.config, cx, session, &to, &ties)?;
-    let mut letter = Draft::new(cx, session, &to, &params, &about, answered, place);
+    let mut letter = MailDraft::new(cx, session, &to, &params, &about, answered, place);
     if is_typed && let Some(device) = approvers::sibling(engine, &to.device) {
         letter.marks_typed = approvers::is_supported(cx.tx, device)?;
     }
     let row = match about {
-        About::Nothing => {
+        MessageTaskRelation::Nothing => {
             let prepared = outbound::prepare(engine, cx, &letter.mail(&letter.payload()))?;
             outbound::send(engine, cx, prepared)?
         }
-        About::Task(task) => {
+        MessageTaskRelation::Task(task) => {
             let message = letter.message();
-            let room = follow_ups::Sent::prepare(cx, task, &message)?;
+            let room = follow_ups::OutgoingFollowUp::prepare(cx, task, &message)?;
             let prepared = outbound::prepare(engine, cx, &letter.mail(&letter.payload()))?;
             room.write(cx)?;
             outbound::send(engine, cx, prepared)?
         }
-        About::NewTask { parent } => {
+        MessageTaskRelation::NewTask { parent } => {
             let row = request::send(engine, cx, &letter, parent.as_ref())?;
             if let (Some(browser), Some(task)) = (&browser, row.task_id) {
                 browsers::add_task(cx, browser, task)?;
@@ -198,9 +199,9 @@ pub(super) fn send(
     repeat.remember(cx, &result)?;
     if waits {
         engine.judging.senders.add(call.reply.clone(), result, cx.mono());
-        return Ok(Answer::Later);
+        return Ok(HandlerResponse::Later);
     }
-    Ok(Answer::Now(result))
+    Ok(HandlerResponse::Now(result))
 }
 
 /// Prepares a recipient on this device. Creates `me/cli` before its first use. If the person typed
@@ -208,7 +209,7 @@ pub(super) fn send(
 /// only agents can form one.
 fn prepare_own(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     address: &Address,
     is_typed: bool,
 ) -> CallResult<()> {
@@ -238,20 +239,21 @@ const LOCAL_ONLY: &str = "a guest can write only to sessions of this device";
 fn check_guest(engine: &DaemonEngine, params: &Send) -> CallResult<()> {
     match &params.to {
         Target::Agent(address) if address.person != engine.ready()?.me.person => {
-            Err(Halt::refused(Code::UnknownSession, LOCAL_ONLY))
+            Err(CallError::refused(Code::UnknownSession, LOCAL_ONLY))
         }
         Target::Agent(_) if params.kind != Some(TaskOrMessage::Task) => Ok(()),
-        _ => {
-            Err(Halt::refused(Code::Forbidden, "a guest can send neither chat messages nor tasks"))
-        }
+        _ => Err(CallError::refused(
+            Code::Forbidden,
+            "a guest can send neither chat messages nor tasks",
+        )),
     }
 }
 
 /// Asks the judge about mail to another person. Returns whether the mail waits for the verdict.
 fn ask_judge(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    draft: &Draft<'_>,
+    cx: &mut TurnContext<'_, '_>,
+    draft: &MailDraft<'_>,
     id: Ulid,
     to: &SessionAddress,
 ) -> CallResult<bool> {
@@ -263,20 +265,24 @@ fn ask_judge(
     let device = draft.to.device;
     let to = to.clone();
     let message = &draft.message();
-    Ok(judging::ask(engine, cx, Letter { side: Side::Out, id, device, from, to, message })?)
+    Ok(judging::ask(
+        engine,
+        cx,
+        MailUnderReview { side: JudgedMailDirection::Out, id, device, from, to, message },
+    )?)
 }
 
 /// Errors: `forbidden` if the scope of the sender, or of a local recipient, excludes the other.
 fn check_scope(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     from: &SessionRow,
-    to: &Recipient,
+    to: &EnvelopeRecipient,
 ) -> CallResult<()> {
     let name = if engine.is_me(&to.device) { to.agent.as_ref() } else { None };
     match name.map(|name| sessions::by_name(cx.tx, name)).transpose()? {
         Some(Some(local)) if !local.is_cli() => {
-            lineage::check_send(cx.tx, from, Counterpart::Local(&local))
+            lineage::check_send(cx.tx, from, MessageCounterpart::Local(&local))
         }
         // The recipient is the person's own terminal, or a session that has ended. In the second
         // case, delivery rejects the message later.
@@ -289,27 +295,27 @@ fn check_scope(
 /// Refuses plain mail to an offer, and a task that could make two offers feed each other.
 fn check_offer(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     from: &SessionRow,
-    to: &Recipient,
-    about: &About,
+    to: &EnvelopeRecipient,
+    about: &MessageTaskRelation,
 ) -> CallResult<()> {
     let known = addresses::listed_at(engine, cx.tx, to)?;
-    let is_offer = known.as_ref().is_some_and(Known::is_offer);
+    let is_offer = known.as_ref().is_some_and(KnownSession::is_offer);
     // An address that no presence lists yet may be an offer.
-    let may_start_one = known.is_none() && matches!(about, About::NewTask { .. });
+    let may_start_one = known.is_none() && matches!(about, MessageTaskRelation::NewTask { .. });
     if (is_offer || may_start_one) && offers::is_below_offer(cx.tx, from)? {
         let words = "a worker of an offer cannot write to an offer, or give a task to an unlisted address; put what you have to say in your last output";
-        return Err(Halt::refused(Code::Forbidden, words));
+        return Err(CallError::refused(Code::Forbidden, words));
     }
-    if is_offer && matches!(about, About::Nothing) {
-        return Err(Halt::because(Code::Refused, Reason::OnlyTasks));
+    if is_offer && matches!(about, MessageTaskRelation::Nothing) {
+        return Err(CallError::because(Code::Refused, Reason::OnlyTasks));
     }
     Ok(())
 }
 
 /// A message's relation to a task.
-enum About {
+enum MessageTaskRelation {
     /// Plain mail.
     Nothing,
     /// A follow-up to a task that the session requested.
@@ -319,7 +325,7 @@ enum About {
     NewTask { parent: Option<TaskRow> },
 }
 
-impl About {
+impl MessageTaskRelation {
     /// Errors: `invalid_state` if the followed-up task or the parent task has ended.
     fn check_open(&self) -> CallResult<()> {
         let (task, words) = match self {
@@ -328,7 +334,7 @@ impl About {
             Self::NewTask { parent: Some(parent) } => (parent, "the onBehalfOf task has ended"),
         };
         if task.state.is_terminal() {
-            return Err(Halt::refused(Code::InvalidState, words));
+            return Err(CallError::refused(Code::InvalidState, words));
         }
         Ok(())
     }
@@ -336,11 +342,11 @@ impl About {
 
 /// Validates the combination of `kind`, `taskId` and `onBehalfOf`, and classifies the message.
 fn about(
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     session: &SessionRow,
     params: &Send,
     kind: TaskOrMessage,
-) -> CallResult<About> {
+) -> CallResult<MessageTaskRelation> {
     match (kind, &params.on_behalf_of, &params.task_id) {
         (TaskOrMessage::Message, Some(_), _) => {
             Err(field("onBehalfOf", "applies only to kind task"))
@@ -348,31 +354,31 @@ fn about(
         (TaskOrMessage::Task, _, Some(_)) => {
             Err(field("taskId", "the daemon assigns the id of a new task"))
         }
-        (TaskOrMessage::Message, None, None) => Ok(About::Nothing),
+        (TaskOrMessage::Message, None, None) => Ok(MessageTaskRelation::Nothing),
         (TaskOrMessage::Message, None, Some(task)) => {
-            requester::owned(cx, session, task).map(About::Task)
+            requester::owned(cx, session, task).map(MessageTaskRelation::Task)
         }
-        (TaskOrMessage::Task, None, None) => Ok(About::NewTask { parent: None }),
+        (TaskOrMessage::Task, None, None) => Ok(MessageTaskRelation::NewTask { parent: None }),
         (TaskOrMessage::Task, Some(parent), None) => {
             let executed = executor::of(cx, &parent.task_id)?;
             let parent = executed.filter(|row| row.session == session.id).ok_or_else(|| {
-                Halt::refused(
+                CallError::refused(
                     Code::NotFound,
                     "onBehalfOf is not a task that this session is running",
                 )
             })?;
-            Ok(About::NewTask { parent: Some(parent) })
+            Ok(MessageTaskRelation::NewTask { parent: Some(parent) })
         }
     }
 }
 
 /// Returns the message's links to earlier messages.
-fn ties<'a>(params: &'a Send, about: &'a About) -> CausalLinks<'a> {
+fn ties<'a>(params: &'a Send, about: &'a MessageTaskRelation) -> CausalLinks<'a> {
     CausalLinks {
         task: match about {
-            About::Nothing => None,
-            About::Task(row) => Some(row),
-            About::NewTask { parent } => parent.as_ref(),
+            MessageTaskRelation::Nothing => None,
+            MessageTaskRelation::Task(row) => Some(row),
+            MessageTaskRelation::NewTask { parent } => parent.as_ref(),
         },
         reply_to: params.reply_to.as_ref(),
         context: params.context_id.as_ref().map(|id| id.as_str()),
@@ -383,30 +389,34 @@ fn ties<'a>(params: &'a Send, about: &'a About) -> CausalLinks<'a> {
 /// its task's executor, whether or not a presence lists it.
 fn resolve_recipient(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
-    (address, pinned): (&Address, Option<Recipient>),
-    about: &About,
+    cx: &TurnContext<'_, '_>,
+    (address, pinned): (&Address, Option<EnvelopeRecipient>),
+    about: &MessageTaskRelation,
     hint: bool,
-) -> CallResult<(Recipient, Option<Expect>)> {
+) -> CallResult<(EnvelopeRecipient, Option<Expect>)> {
     let chain = match about {
-        About::NewTask { parent: Some(parent) } => chain_persons(parent),
+        MessageTaskRelation::NewTask { parent: Some(parent) } => chain_persons(parent),
         _ => Vec::new(),
     };
-    let expect = |known: Option<&Known<'_>>| -> CallResult<Option<Expect>> {
+    let expect = |known: Option<&KnownSession<'_>>| -> CallResult<Option<Expect>> {
         let Some(known) = known else { return Ok(None) };
         Ok(Some(known.expect(hint && known.wakes(engine, cx, &chain)?)))
     };
 
-    let About::Task(task) = about else {
+    let MessageTaskRelation::Task(task) = about else {
         let found = match pinned {
-            Some(target) => Found { known: addresses::listed_at(engine, cx.tx, &target)?, target },
+            Some(target) => {
+                ResolvedAddress { known: addresses::listed_at(engine, cx.tx, &target)?, target }
+            }
             None => addresses::resolve(engine, cx.tx, address)?,
         };
         let known = found.known.as_ref();
         // Refuse now. The recipient's device would refuse the task too, but by then the sender
         // would have been told that it was sent.
-        if matches!(about, About::NewTask { .. }) && known.is_some_and(Known::is_terminal) {
-            return Err(Halt::because(Code::Refused, Reason::NoTasks));
+        if matches!(about, MessageTaskRelation::NewTask { .. })
+            && known.is_some_and(KnownSession::is_terminal)
+        {
+            return Err(CallError::because(Code::Refused, Reason::NoTasks));
         }
         let expect = expect(known)?;
         return Ok((found.target, expect));
@@ -419,7 +429,7 @@ fn resolve_recipient(
         return Err(field("to", "another agent is running the task"));
     }
 
-    let to = Recipient {
+    let to = EnvelopeRecipient {
         person: task.peer_person.clone(),
         device: task.peer_device,
         label: task.peer_label.clone(),

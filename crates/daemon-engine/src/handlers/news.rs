@@ -10,25 +10,25 @@ use messaging_ipc::results::news::{NewsEntry, NewsMark, NewsPage, Waited};
 use messaging_ipc::scalars::List;
 
 use super::inbox::own;
-use super::{Answer, Call, Handled};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::agents::guard;
 use crate::agents::news::{self, offers};
 use crate::clients::{sessions, views};
 use crate::engine::DaemonEngine;
-use crate::store::inbox::{self, Audience};
+use crate::store::inbox::{self, UnseenItemFilter};
 use crate::store::{news as rows, sessions as session_rows};
 use crate::transport::receipts;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Lists the session's news, and changes nothing.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: latest::ListNews,
-) -> Handled<latest::NewsPage> {
+) -> HandlerResult<latest::NewsPage> {
     let session = call.session()?.id;
-    let audience = Audience::of(params.peer.as_ref(), params.peer_turns);
+    let audience = UnseenItemFilter::of(params.peer.as_ref(), params.peer_turns);
     let unanswered = if params.at_stop {
         inbox::unanswered(cx.tx, session, engine.home.machine.as_ref(), cx.wall())?
     } else {
@@ -49,16 +49,16 @@ pub(super) fn list(
             page.guarded.extend(guard::classify(engine, cx, session, id)?);
         }
     }
-    Ok(Answer::Now(page))
+    Ok(HandlerResponse::Now(page))
 }
 
 /// Removes entries from the news.
 pub(super) fn ack(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: AckNews,
-) -> Handled<NewsMark> {
+) -> HandlerResult<NewsMark> {
     let session = call.session()?;
     let has =
         |list: &Option<List<Ulid, 0, 100>>, id| list.as_ref().is_some_and(|ids| ids.contains(id));
@@ -76,48 +76,49 @@ pub(super) fn ack(
         }
     }
     offers::entries(engine, cx, session, &params.ids, params.as_of)?;
-    Ok(Answer::Now(NewsMark { mark: rows::mark(cx.tx)? }))
+    Ok(HandlerResponse::Now(NewsMark { mark: rows::mark(cx.tx)? }))
 }
 
 /// Confirms that offered news entries reached the model, or puts them back into the news.
 pub(super) fn settle(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: SettleNews,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     let session = call.session()?.id;
-    let selection = offers::Selection { up_to: params.up_to, peer: params.peer.as_ref() };
+    let selection =
+        offers::PendingDeliveryFilter { up_to: params.up_to, peer: params.peer.as_ref() };
     if params.sent {
         offers::confirm(engine, cx, session, selection)?;
     } else {
         offers::retract(cx, session, selection)?;
     }
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 /// Responds when the session should be woken. Any caller that knows the session's key is
 /// authorized.
 pub(super) fn wait(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: WaitForNews,
-) -> Handled<Waited> {
+) -> HandlerResult<Waited> {
     let Some(session) = session_rows::by_key(cx.tx, &sessions::key_hash(&params.key)?)? else {
-        return Ok(Answer::Now(Waited::Gone));
+        return Ok(HandlerResponse::Now(Waited::Gone));
     };
     engine.waiters.add(cx, session.id, call.reply.clone(), params.peer_turns);
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 /// Ends the session's waiter. Any caller that knows the session's key is authorized.
 pub(super) fn dismiss(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: Dismiss,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     let session = session_rows::by_key(cx.tx, &sessions::key_hash(&params.key)?)?;
     if let Some(session) = session {
         if engine.waiters.dismiss(cx, session.id) && params.waking {
@@ -125,5 +126,5 @@ pub(super) fn dismiss(
         }
         engine.presence.changed();
     }
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }

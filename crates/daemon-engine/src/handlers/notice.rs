@@ -6,21 +6,21 @@ use messaging_ipc::latest::{Notice, Notices};
 use messaging_ipc::params::notice::{AckNotices, ListNotices, Subscribe};
 use messaging_ipc::results::notice::{NoticeSubscribed, NoticesAcked};
 
-use super::{Answer, Call, Handled};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;
 use crate::people::notices;
-use crate::realm::host::Access;
+use crate::realm::host::CallAuthorization;
 use crate::store::notices as rows;
-use crate::turn::ctx::Ctx;
-use crate::turn::input::Out;
+use crate::turn::ctx::TurnContext;
+use crate::turn::input::DaemonEffect;
 
 /// Sends this connection the unseen notifications, then each new one.
 pub(super) fn subscribe(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Subscribe,
-) -> Handled<NoticeSubscribed> {
+) -> HandlerResult<NoticeSubscribed> {
     // An unknown id belongs to a deleted notification, so every stored one may be new to the
     // caller.
     let after = match &params.after {
@@ -32,23 +32,23 @@ pub(super) fn subscribe(
     for row in waiting {
         let notice = notices::view(engine, cx.tx, row, params.lines)?;
         let line = Event::Notice { notice }.line();
-        cx.emit(Out::IpcSend { conn: call.conn(), line, answers: false });
+        cx.emit(DaemonEffect::IpcSend { conn: call.conn(), line, answers: false });
     }
     let until = match call.access {
-        Access::Whole => None,
-        Access::Host { until } => Some(until),
+        CallAuthorization::Whole => None,
+        CallAuthorization::Host { until } => Some(until),
     };
     engine.ipc.follow_notices(call.conn(), params.lines, until);
-    Ok(Answer::Now(NoticeSubscribed { replayed }))
+    Ok(HandlerResponse::Now(NoticeSubscribed { replayed }))
 }
 
 /// Returns the unseen notifications and the counts.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: ListNotices,
-) -> Handled<Notices> {
+) -> HandlerResult<Notices> {
     let limit = u32::try_from(params.limit.value()).unwrap_or(u32::MAX);
     let rows = rows::newest(cx.tx, limit)?;
     let mut found = Notices::default();
@@ -58,16 +58,16 @@ pub(super) fn list(
         found.notices.push(notice);
     }
     found.counts = notices::counts(cx.tx, cx.wall())?;
-    Ok(Answer::Now(found))
+    Ok(HandlerResponse::Now(found))
 }
 
 /// Marks notifications as seen. Any request that they refer to stays pending.
 pub(super) fn ack(
     _: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: AckNotices,
-) -> Handled<NoticesAcked> {
+) -> HandlerResult<NoticesAcked> {
     let at = cx.wall();
     let mut acked = 0;
     for id in params.ids.iter() {
@@ -75,7 +75,7 @@ pub(super) fn ack(
             acked += 1;
         }
     }
-    Ok(Answer::Now(NoticesAcked { acked }))
+    Ok(HandlerResponse::Now(NoticesAcked { acked }))
 }
 
 /// The maximum number of notifications replayed to a new subscription.

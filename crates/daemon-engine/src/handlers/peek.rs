@@ -10,21 +10,21 @@ use messaging_ipc::results::Done;
 use messaging_ipc::results::peek::{Note, Peeked};
 use messaging_store::{StoreError, View};
 
-use super::worker::{Reach, refuse_under_host};
-use super::{Answer, Call, Handled, field};
+use super::worker::{WorkerControlScope, refuse_under_host};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::store::sessions::{self, SessionId};
 use crate::store::{notes, workers};
-use crate::turn::ctx::{CallResult, Ctx, Halt, split_refusal};
+use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 
 /// Sets the caller's title and status, and returns them.
 pub(super) fn note(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: SetNote,
-) -> Handled<Note> {
+) -> HandlerResult<Note> {
     refuse_under_host(engine)?;
     let session = call.session()?.id;
     call.refuse_secrets(cx)?;
@@ -35,7 +35,7 @@ pub(super) fn note(
         now: changed("now", params.now.as_deref(), old.now)?,
     };
     notes::set(cx.tx, session, &note)?;
-    Ok(Answer::Now(note))
+    Ok(HandlerResponse::Now(note))
 }
 
 fn changed(
@@ -56,23 +56,23 @@ fn changed(
 /// Records one of the caller's turns, if the caller lets others read them (the peek setting).
 pub(super) fn turn(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: PostTurn,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     refuse_under_host(engine)?;
     engine.turns.record(cx, call.session()?.id, params.role, &params.text)?;
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 /// Returns an agent's note, output and turns, and logs the caller.
 pub(super) fn peek(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Peek,
-) -> Handled<Peeked> {
-    let reach = Reach::of(engine, call)?;
+) -> HandlerResult<Peeked> {
+    let reach = WorkerControlScope::of(engine, call)?;
     let caller = call.session()?;
     let open = sessions::by_name(cx.tx, &params.agent)?.map(|row| row.id);
     let session = match open {
@@ -85,11 +85,11 @@ pub(super) fn peek(
 
     if params.set == Some(true) {
         if open != Some(session) {
-            return Err(Halt::refused(Code::InvalidState, "the worker has ended"));
+            return Err(CallError::refused(Code::InvalidState, "the worker has ended"));
         }
-        if session != caller.id && !matches!(reach, Reach::Everything) {
+        if session != caller.id && !matches!(reach, WorkerControlScope::Everything) {
             let words = "only the agent itself or its person can turn peek on";
-            return Err(Halt::refused(Code::Forbidden, words));
+            return Err(CallError::refused(Code::Forbidden, words));
         }
     }
     if let Some(on) = params.set {
@@ -109,7 +109,7 @@ pub(super) fn peek(
     cx.log(LogEvent::AgentPeeked { name, by, turns: turns.len() as u64 });
 
     let note = notes::get(cx.tx, session)?;
-    Ok(Answer::Now(Peeked {
+    Ok(HandlerResponse::Now(Peeked {
         agent: params.agent,
         status: note.status(),
         title: note.title,

@@ -16,38 +16,38 @@ use messaging_ipc::shapes::{
 };
 use messaging_store::StoreError;
 
-use super::{Answer, Call, Handled, contacts, device};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, contacts, device};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::consent::{counts, policy, views};
-use crate::realm::Realm;
-use crate::realm::{DeviceSpan, Profile, last_changes, nobody};
+use crate::realm::RealmState;
+use crate::realm::{DeviceMembershipSpan, VerifiedProfile, last_changes, nobody};
 use crate::store::{grants, presence};
-use crate::turn::ctx::{CallResult, Ctx, Query};
+use crate::turn::ctx::{CallResult, DirectorySearchQuery, TurnContext};
 
 /// Finds persons by name prefix. In a directory it also matches handles and email addresses.
 /// Outside the caller's organisation, only a full address matches.
 pub(super) fn search(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: Search,
-) -> Handled<People> {
+) -> HandlerResult<People> {
     let limit = params.limit.as_usize();
     let mut people = matching(engine, cx, &params.query, (!params.local).then_some(limit))?;
     people.more |= people.persons.len() > limit;
     people.persons.truncate(limit);
-    Ok(Answer::Now(people))
+    Ok(HandlerResponse::Now(people))
 }
 
 /// Searches contacts on behalf of an agent. Never returns a stranger, and never looks up an email
 /// address in the directory. Spec: §11
 pub(super) fn find_contacts(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: FindContacts,
-) -> Handled<FoundContacts> {
+) -> HandlerResult<FoundContacts> {
     let limit = params.limit.as_usize();
     let asks = !params.local && matches!(params.query, PeopleQuery::Name(_));
     let People { mut persons, more } = matching(engine, cx, &params.query, asks.then_some(limit))?;
@@ -60,14 +60,14 @@ pub(super) fn find_contacts(
     let reach = others
         .map(|one| contacts::reach(engine, cx, &one.person, &changes))
         .collect::<CallResult<_>>()?;
-    Ok(Answer::Now(FoundContacts { persons, reach, more }))
+    Ok(HandlerResponse::Now(FoundContacts { persons, reach, more }))
 }
 
 /// Returns all persons who match a query, best match first. Asks the directory for up to `ask_for`
 /// persons, or not at all if that is `None`.
 fn matching(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     query: &PeopleQuery,
     ask_for: Option<usize>,
 ) -> CallResult<People> {
@@ -98,7 +98,7 @@ fn matching(
 
 /// Finds a team's persons by name prefix. Team names are lowercase, and team members have no email
 /// address.
-fn named(realm: &Realm, query: &PeopleQuery) -> BTreeSet<PersonId> {
+fn named(realm: &RealmState, query: &PeopleQuery) -> BTreeSet<PersonId> {
     let PeopleQuery::Name(start) = query else { return BTreeSet::new() };
     let start = start.as_str().to_lowercase();
     let mut persons = realm.people();
@@ -121,7 +121,7 @@ fn found(
         }
         (PeopleQuery::Name(start), Some(limit)) => {
             let most = limit.saturating_add(1).min(DIR_SEARCH_RESULTS);
-            let asked = Query::Start(start.clone(), most as u64);
+            let asked = DirectorySearchQuery::Start(start.clone(), most as u64);
             (key_directory::find(engine, asked)?, start.as_str())
         }
     };
@@ -150,8 +150,8 @@ fn found(
 
 /// Whether a person's handle, name, any word of the name, or email address starts with
 /// `start`. Spec: §15.10 "Resolution"
-fn begins(profile: &Profile, start: &str) -> bool {
-    let Profile { name, handle, email, org: _ } = profile;
+fn begins(profile: &VerifiedProfile, start: &str) -> bool {
+    let VerifiedProfile { name, handle, email, org: _ } = profile;
     let begins = |text: &PeerText| text.as_untrusted().to_lowercase().starts_with(start);
     let word = |text: &PeerText| {
         let text = text.as_untrusted().to_lowercase();
@@ -163,10 +163,10 @@ fn begins(profile: &Profile, start: &str) -> bool {
 /// Returns one person, fetching them from the directory first if they are unknown.
 pub(super) fn get(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: OnePerson,
-) -> Handled<PersonDetail> {
+) -> HandlerResult<PersonDetail> {
     let own = engine.ready()?.me.person.clone();
     let found = params.person;
     key_directory::meet(engine, &found)?;
@@ -198,13 +198,13 @@ pub(super) fn get(
         grant: granted(&engine.realm, cx, &own, &found)?,
         device_changes: (!is_own).then(|| changes(&stays, now)),
     };
-    Ok(Answer::Now(detail))
+    Ok(HandlerResponse::Now(detail))
 }
 
 /// Returns the grant in effect for a person.
 fn granted(
-    realm: &Realm,
-    cx: &Ctx<'_, '_>,
+    realm: &RealmState,
+    cx: &TurnContext<'_, '_>,
     own: &PersonId,
     person: &PersonId,
 ) -> Result<Option<GrantView>, StoreError> {
@@ -215,12 +215,12 @@ fn granted(
 
 fn person(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     own: &PersonId,
     found: &PersonId,
 ) -> Result<Person, StoreError> {
     let online = engine.realm.devices_of(found).any(|device| engine.is_online(&device.machine));
-    let Profile { name, handle, email, org } = engine.realm.profile(found);
+    let VerifiedProfile { name, handle, email, org } = engine.realm.profile(found);
     Ok(Person {
         person: found.clone(),
         name,
@@ -238,8 +238,8 @@ fn person(
 }
 
 /// Lists a person's recent device changes from the realm's history, newest first.
-fn changes(stays: &[DeviceSpan], now: Ms) -> Vec<DeviceChangeView> {
-    let view = |stay: &DeviceSpan, change, at| DeviceChangeView {
+fn changes(stays: &[DeviceMembershipSpan], now: Ms) -> Vec<DeviceChangeView> {
+    let view = |stay: &DeviceMembershipSpan, change, at| DeviceChangeView {
         change,
         device: stay.machine,
         label: stay.label.clone(),

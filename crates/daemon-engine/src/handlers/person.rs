@@ -10,21 +10,21 @@ use messaging_ipc::shapes::Part;
 use serde_json::json;
 
 use super::msg::check_size;
-use super::repeat::Repeat;
-use super::{Answer, Call, Handled, conv, field};
+use super::repeat::IdempotentCall;
+use super::{HandlerResponse, HandlerResult, IpcCallContext, conv, field};
 use crate::clients::causal_budget;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
-use crate::people::chats::{self, Draft};
-use crate::turn::ctx::Ctx;
+use crate::people::chats::{self, ChatMessageDraft};
+use crate::turn::ctx::TurnContext;
 
 /// Sends a chat message written by the person.
 pub(super) fn send(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: PersonSend,
-) -> Handled<LineSent> {
+) -> HandlerResult<LineSent> {
     key_directory::check(engine, cx, &chats::addressees(cx.tx, &params.conversation)?)?;
     let key = chats::find(&engine.realm, cx.tx, &params.conversation)?;
     let thread = conv::thread(cx, &key, params.thread.as_ref())?;
@@ -38,11 +38,11 @@ pub(super) fn send(
     {
         return Err(field("files", "a plain file name, and a media type of 1 to 127 characters"));
     }
-    let draft = Draft { room: &key, text, files, thread, agent: None, asks: false };
+    let draft = ChatMessageDraft { room: &key, text, files, thread, agent: None, asks: false };
     let asked = json!({ "room": params.conversation, "thread": thread, "text": draft.content() });
-    let repeat = Repeat::new("person", params.client_id.as_ref(), "clientId", &asked)?;
+    let repeat = IdempotentCall::new("person", params.client_id.as_ref(), "clientId", &asked)?;
     if let Some(first) = repeat.first(cx)? {
-        return Ok(Answer::Now(first));
+        return Ok(HandlerResponse::Now(first));
     }
     let row = chats::write(engine, cx, &draft)?;
     let own = engine.own().map(|(_, person)| Room::Dm(person));
@@ -52,18 +52,18 @@ pub(super) fn send(
     let conversation = params.conversation.clone();
     let result = LineSent { id: row.id, conversation, seq: row.seq, at: row.at };
     repeat.remember(cx, &result)?;
-    Ok(Answer::Now(result))
+    Ok(HandlerResponse::Now(result))
 }
 
 /// Records whether the person has a visible window. Has no effect without a supervising host.
 pub(super) fn attached(
     engine: &mut DaemonEngine,
-    _: &mut Ctx<'_, '_>,
-    _: &Call,
+    _: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: Attached,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     if engine.has_host() {
         engine.presence.attach(params.attached);
     }
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }

@@ -12,19 +12,19 @@ use messaging_store::StoreError;
 use serde_json::{Value, json};
 
 use super::msg::automatic;
-use super::{Answer, Call, Handled};
-use crate::agents::tasks::executor::{self, DAEMON, Report};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
+use crate::agents::tasks::executor::{self, DAEMON, ExecutorReport};
 use crate::clients::views;
 use crate::engine::DaemonEngine;
-use crate::store::inbox::{Audience, InboxRow};
-use crate::store::reminders::{self, Delay, Record};
+use crate::store::inbox::{InboxRow, UnseenItemFilter};
+use crate::store::reminders::{self, AnswerDelayReason, ReminderRecord};
 use crate::store::sessions::SessionRow;
 use crate::store::{awaited, kv, stalled, workers};
-use crate::turn::ctx::{Ctx, split_refusal};
-use crate::turn::input::{Notification, NotificationKind, Out};
+use crate::turn::ctx::{TurnContext, split_refusal};
+use crate::turn::input::{DaemonEffect, NotificationKind, UserNotification};
 
 /// How a turn ended.
-struct Ending<'a> {
+struct AgentTurnEnd<'a> {
     session: &'a SessionRow,
     /// The model's last text, or the error.
     said: String,
@@ -32,11 +32,11 @@ struct Ending<'a> {
 
 /// What the end of a turn means for an item that is owed an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
+enum ReminderAction {
     /// The agent is still at it.
     Wait,
     /// The answer will be late, and the sender is told once.
-    Late(Delay),
+    Late(AnswerDelayReason),
     /// The model's last text is the reply.
     Reply,
     /// The item needs nothing more.
@@ -49,15 +49,15 @@ enum Step {
 /// Lists the items that are due a reminder, and answers for the agent where it has not.
 pub(super) fn end_turn(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: EndTurn,
-) -> Handled<TurnEnded> {
+) -> HandlerResult<TurnEnded> {
     let session = call.session()?;
     let said = params.error.as_deref().or(params.text.as_deref()).unwrap_or_default();
     let said = secrets::redact(output::clean(said).trim());
-    let ending = Ending { session, said };
-    let audience = Audience::of(params.peer.as_ref(), params.peer_turns);
+    let ending = AgentTurnEnd { session, said };
+    let audience = UnseenItemFilter::of(params.peer.as_ref(), params.peer_turns);
 
     let mut ended = TurnEnded::default();
     let mut answered = Vec::new();
@@ -67,14 +67,16 @@ pub(super) fn end_turn(
         let record = reminders::record(cx.tx, &row.id)?;
         let sender = (row.from_device, row.from_agent.clone());
         let step = match step(engine, cx, &params, &ending, row, &record)? {
-            Step::Reply if row.require_reply.is_none() && answered.contains(&sender) => Step::Close,
+            ReminderAction::Reply if row.require_reply.is_none() && answered.contains(&sender) => {
+                ReminderAction::Close
+            }
             step => step,
         };
         match step {
-            Step::Remind => ended.remind.insert(0, views::item(row)),
-            Step::Reply => answered.push(sender),
+            ReminderAction::Remind => ended.remind.insert(0, views::item(row)),
+            ReminderAction::Reply => answered.push(sender),
             // What the agent asked its person came before the reminder.
-            Step::GiveUp => last_words = joined(&record.said, &ending.said),
+            ReminderAction::GiveUp => last_words = joined(&record.said, &ending.said),
             _ => {}
         }
         if !params.dry_run {
@@ -99,17 +101,17 @@ pub(super) fn end_turn(
             notify(engine, cx, session, words);
         }
     }
-    Ok(Answer::Now(ended))
+    Ok(HandlerResponse::Now(ended))
 }
 
 fn step(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     params: &EndTurn,
-    ending: &Ending<'_>,
+    ending: &AgentTurnEnd<'_>,
     row: &InboxRow,
-    record: &Record,
-) -> Result<Step, StoreError> {
+    record: &ReminderRecord,
+) -> Result<ReminderAction, StoreError> {
     let session = ending.session;
     let is_question = row.require_reply.is_some();
     let is_mail = row.task_id.is_none() || session.tree.is_worker;
@@ -120,36 +122,42 @@ fn step(
 
     Ok(match () {
         // A worker's last text is its result.
-        () if is_remark && session.tree.is_worker => Step::Close,
-        () if params.error.is_some() => Step::Late(Delay::Failure),
-        () if params.background_since >= Some(row.arrived_at) => Step::Late(Delay::Background),
-        () if !is_remark && reminders::waits(cx.tx, session.id, row.arrived_at)? => Step::Wait,
-        () if is_mail && record.is_typed && !ending.said.is_empty() => Step::Reply,
-        () if is_remark => Step::Close,
+        () if is_remark && session.tree.is_worker => ReminderAction::Close,
+        () if params.error.is_some() => ReminderAction::Late(AnswerDelayReason::Failure),
+        () if params.background_since >= Some(row.arrived_at) => {
+            ReminderAction::Late(AnswerDelayReason::Background)
+        }
+        () if !is_remark && reminders::waits(cx.tx, session.id, row.arrived_at)? => {
+            ReminderAction::Wait
+        }
+        () if is_mail && record.is_typed && !ending.said.is_empty() => ReminderAction::Reply,
+        () if is_remark => ReminderAction::Close,
         // The agent's person is shown its last text. Nobody would see a stalled task of their own.
-        () if has_just_reported && !is_own(row) => Step::Wait,
-        () if has_just_reported => Step::GiveUp,
-        () if record.reminders < if is_required { REQUIRED_REMINDERS } else { 1 } => Step::Remind,
-        () => Step::GiveUp,
+        () if has_just_reported && !is_own(row) => ReminderAction::Wait,
+        () if has_just_reported => ReminderAction::GiveUp,
+        () if record.reminders < if is_required { REQUIRED_REMINDERS } else { 1 } => {
+            ReminderAction::Remind
+        }
+        () => ReminderAction::GiveUp,
     })
 }
 
 fn take(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    step: Step,
-    ending: &Ending<'_>,
+    cx: &mut TurnContext<'_, '_>,
+    step: ReminderAction,
+    ending: &AgentTurnEnd<'_>,
     row: &InboxRow,
-    record: &Record,
+    record: &ReminderRecord,
 ) -> Result<(), StoreError> {
     let all_said = joined(&record.said, &ending.said);
     let (said, so_far) =
         if is_own(row) { (ending.said.as_str(), all_said.as_str()) } else { ("", "") };
-    let delay = if let Step::Late(delay) = step { Some(delay) } else { None };
+    let delay = if let ReminderAction::Late(delay) = step { Some(delay) } else { None };
     reminders::set_told(cx.tx, &row.id, delay)?;
     if let Some(task) = &row.task_id {
         let [had_failed, has_failed] =
-            [record.told, delay].map(|delay| delay == Some(Delay::Failure));
+            [record.told, delay].map(|delay| delay == Some(AnswerDelayReason::Failure));
         match (had_failed, has_failed) {
             (false, true) => awaited::expect_retry(cx.tx, ending.session.id, task)?,
             (true, false) => _ = awaited::take_question(cx.tx, ending.session.id, task)?,
@@ -158,21 +166,27 @@ fn take(
     }
 
     let (state, parts) = match step {
-        Step::Wait => return Ok(()),
-        Step::Late(_) if record.told == delay => return Ok(()),
-        Step::Remind => return reminders::add(cx.tx, &row.id, &all_said),
-        Step::Close => return reminders::set_reported(cx.tx, &row.id),
-        Step::Late(Delay::Failure) => (TaskState::InputRequired, parts(FAILED, "The error", said)),
-        Step::Late(Delay::Background) => (TaskState::Working, parts(BACKGROUND, "It said", said)),
+        ReminderAction::Wait => return Ok(()),
+        ReminderAction::Late(_) if record.told == delay => return Ok(()),
+        ReminderAction::Remind => return reminders::add(cx.tx, &row.id, &all_said),
+        ReminderAction::Close => return reminders::set_reported(cx.tx, &row.id),
+        ReminderAction::Late(AnswerDelayReason::Failure) => {
+            (TaskState::InputRequired, parts(FAILED, "The error", said))
+        }
+        ReminderAction::Late(AnswerDelayReason::Background) => {
+            (TaskState::Working, parts(BACKGROUND, "It said", said))
+        }
         // `messaging ask` takes a second part for the agent's own text.
-        Step::Reply if row.require_reply.is_some() => {
+        ReminderAction::Reply if row.require_reply.is_some() => {
             (TaskState::InputRequired, parts("[automatic]", "It said", said))
         }
-        Step::Reply => (TaskState::InputRequired, json!([{"text": format!("[automatic] {said}")}])),
-        Step::GiveUp if row.task_id.is_some() && !ending.session.tree.is_worker => {
+        ReminderAction::Reply => {
+            (TaskState::InputRequired, json!([{"text": format!("[automatic] {said}")}]))
+        }
+        ReminderAction::GiveUp if row.task_id.is_some() && !ending.session.tree.is_worker => {
             (TaskState::InputRequired, parts(UNREPORTED, "It said", so_far))
         }
-        Step::GiveUp => (TaskState::InputRequired, parts(UNANSWERED, "It said", so_far)),
+        ReminderAction::GiveUp => (TaskState::InputRequired, parts(UNANSWERED, "It said", so_far)),
     };
     if delay.is_none() {
         reminders::set_reported(cx.tx, &row.id)?;
@@ -190,8 +204,8 @@ fn is_own(row: &InboxRow) -> bool {
 /// nothing confirms that the work was done. A refusal is ignored: then there is nobody to tell.
 fn tell(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    ending: &Ending<'_>,
+    cx: &mut TurnContext<'_, '_>,
+    ending: &AgentTurnEnd<'_>,
     row: &InboxRow,
     state: TaskState,
     parts: Value,
@@ -208,14 +222,19 @@ fn tell(
     // A task that is already `input_required` can re-enter that state only through `working`.
     let resumed = (!task.state.may_become(state)).then_some((TaskState::Working, None));
     for state in resumed.into_iter().chain([(state, Some(parts))]) {
-        let report = Report { state: Some(state), ..Report::default() };
+        let report = ExecutorReport { state: Some(state), ..ExecutorReport::default() };
         let reported = split_refusal(executor::report(engine, cx, task.clone(), report, DAEMON))?;
         task = reported.unwrap_or(task);
     }
     Ok(())
 }
 
-fn notify(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>, session: &SessionRow, words: LastWords) {
+fn notify(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    session: &SessionRow,
+    words: LastWords,
+) {
     let name = &session.name;
     let title = match words.has_failed {
         true => format!("The turn of {name} failed"),
@@ -224,7 +243,14 @@ fn notify(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>, session: &SessionRow, wor
     let text = engine.config.notify.preview.then(|| words.text.one_line(140).into());
     let id = format!("w_{name}");
     let kind = NotificationKind::Agent;
-    cx.emit(Out::Notify(Notification { kind, id, from: None, title, text, at: words.at }));
+    cx.emit(DaemonEffect::Notify(UserNotification {
+        kind,
+        id,
+        from: None,
+        title,
+        text,
+        at: words.at,
+    }));
 }
 
 /// Returns the fixed notice, and the agent's text if there is any.

@@ -10,11 +10,11 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::field;
-use crate::store::idempotency::{self, Used};
-use crate::turn::ctx::{CallResult, Ctx};
+use crate::store::idempotency::{self, IdempotencyRecord};
+use crate::turn::ctx::{CallResult, TurnContext};
 
 /// A call and its optional idempotency key.
-pub(super) struct Repeat<'a> {
+pub(super) struct IdempotentCall<'a> {
     /// The key's namespace: a session's or the person's.
     pub(super) scope: &'a str,
     /// The idempotency key. The next field names the parameter that carried it.
@@ -23,7 +23,7 @@ pub(super) struct Repeat<'a> {
     hash: String,
 }
 
-impl<'a> Repeat<'a> {
+impl<'a> IdempotentCall<'a> {
     /// `asked` holds the parameters that a retry must match.
     pub(super) fn new(
         scope: &'a str,
@@ -38,7 +38,10 @@ impl<'a> Repeat<'a> {
     /// Returns the result of the first call with this key, if any.
     ///
     /// Errors: `invalid_request` if the first call had different parameters.
-    pub(super) fn first<T: DeserializeOwned>(&self, cx: &Ctx<'_, '_>) -> CallResult<Option<T>> {
+    pub(super) fn first<T: DeserializeOwned>(
+        &self,
+        cx: &TurnContext<'_, '_>,
+    ) -> CallResult<Option<T>> {
         let Some(key) = self.key else { return Ok(None) };
         match idempotency::get(cx.tx, self.scope, key.as_str(), cx.wall())? {
             None => Ok(None),
@@ -53,13 +56,13 @@ impl<'a> Repeat<'a> {
     /// Stores the result for retries.
     pub(super) fn remember(
         self,
-        cx: &mut Ctx<'_, '_>,
+        cx: &mut TurnContext<'_, '_>,
         result: &impl Serialize,
     ) -> Result<(), StoreError> {
         let Some(key) = self.key else { return Ok(()) };
         let result = serde_json::to_string(result).map_err(|_| StoreError::Other)?;
         let until = cx.wall().plus(TTL_MS);
-        let used = Used { hash: self.hash, result };
+        let used = IdempotencyRecord { hash: self.hash, result };
         idempotency::put(cx.tx, self.scope, key.as_str(), &used, until)
     }
 }

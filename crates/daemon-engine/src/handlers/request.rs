@@ -8,23 +8,23 @@ use messaging_ipc::params::consent::{AnswerRequest, GetRequest};
 use messaging_ipc::results::request::{AnswerPreview, Answered, RequestText, Requests};
 use messaging_ipc::shapes::Approved;
 
-use super::{Answer, Call, Handled};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::agents::guard::as_request;
-use crate::agents::tasks::executor::{self, DAEMON, Report};
+use crate::agents::tasks::executor::{self, DAEMON, ExecutorReport};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::consent::{answers, views};
 use crate::store::{contacts, guard, held, inbox, suggestions};
-use crate::turn::ctx::{Ctx, Halt, split_refusal};
+use crate::turn::ctx::{CallError, TurnContext, split_refusal};
 
 /// Lists what awaits the person's answer: held messages and tasks (oldest first), then contact
 /// requests, then suggestions.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: latest::ListRequests,
-) -> Handled<Requests> {
+) -> HandlerResult<Requests> {
     let mut requests = Vec::new();
     for row in held::open(cx.tx, None, cx.wall())? {
         let device = row.device;
@@ -47,16 +47,16 @@ pub(super) fn list(
         }
     }
     requests.extend(suggestions::all(cx.tx)?.into_iter().map(views::suggestion));
-    Ok(Answer::Now(Requests { requests }))
+    Ok(HandlerResponse::Now(Requests { requests }))
 }
 
 /// Returns the full text of a message or task that awaits approval.
 pub(super) fn get(
     _: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: GetRequest,
-) -> Handled<RequestText> {
+) -> HandlerResult<RequestText> {
     let row = held::by_id(cx.tx, &params.id)?
         .filter(|row| row.exp > cx.wall() && row.judged_in.is_none());
     let contents = row.map(|row| held::contents(cx.tx, &row)).transpose()?.flatten();
@@ -67,20 +67,20 @@ pub(super) fn get(
     };
     let message = message
         .ok_or_else(|| super::not_found("no message or task with that id waits for approval"))?;
-    Ok(Answer::Now(RequestText { text: crate::clients::views::readable(&message).into() }))
+    Ok(HandlerResponse::Now(RequestText { text: crate::clients::views::readable(&message).into() }))
 }
 
 /// Applies the person's answer.
 pub(super) fn answer(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: latest::AnswerRequest,
-) -> Handled<Answered> {
+) -> HandlerResult<Answered> {
     let latest::AnswerRequest { id, answer, all, act, .. } = params;
     if act && engine.ipc.typed_in(call.conn()).is_none() {
         let words = "this gives the agent your instruction, so it must be typed in a terminal or a paired browser";
-        return Err(Halt::refused(Code::Forbidden, words));
+        return Err(CallError::refused(Code::Forbidden, words));
     }
 
     let approved = if act { Approved::Act } else { Approved::Answer };
@@ -94,20 +94,23 @@ pub(super) fn answer(
     {
         let text =
             serde_json::json!([{"text": "[automatic] The agent's person declined the work."}]);
-        let report = Report { state: Some((TaskState::Failed, Some(text))), ..Report::default() };
+        let report = ExecutorReport {
+            state: Some((TaskState::Failed, Some(text))),
+            ..ExecutorReport::default()
+        };
         split_refusal(executor::report(engine, cx, task, report, DAEMON)).map(drop)?;
     }
-    Ok(Answer::Now(Answered { answered }))
+    Ok(HandlerResponse::Now(Answered { answered }))
 }
 
 /// Describes the effect of an answer in one sentence, without applying it.
 pub(super) fn answer_preview(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: AnswerRequest,
-) -> Handled<AnswerPreview> {
+) -> HandlerResult<AnswerPreview> {
     let AnswerRequest { id, answer, all } = params;
     let about = answers::find(cx.tx, &id, answer, all, Approved::Answer, cx.wall())?;
-    Ok(Answer::Now(views::preview(engine, &id, about, answer)?))
+    Ok(HandlerResponse::Now(views::preview(engine, &id, about, answer)?))
 }

@@ -11,25 +11,33 @@ use messaging_ipc::results::scope::{AgentScope, Scopes};
 use messaging_ipc::shapes::WorkerScope;
 use messaging_store::{StoreError, Tx, View};
 
-use super::worker::{Reach, refuse_under_host};
-use super::{Answer, Call, Handled, field};
-use crate::clients::lineage::{self, Counterpart};
+use super::worker::{WorkerControlScope, refuse_under_host};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
+use crate::clients::lineage::{self, MessageCounterpart};
 use crate::engine::DaemonEngine;
 use crate::store::allowed;
 use crate::store::sessions::{self, SessionId, SessionRow};
-use crate::turn::ctx::{CallResult, Ctx, split_refusal};
+use crate::turn::ctx::{CallResult, TurnContext, split_refusal};
 
 /// Lists the scopes of the caller and of the sessions that it controls.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     _: KeyOnly,
-) -> Handled<Scopes> {
-    Ok(Answer::Now(scopes(cx.tx, Reach::of(engine, call)?, call.session()?.id)?))
+) -> HandlerResult<Scopes> {
+    Ok(HandlerResponse::Now(scopes(
+        cx.tx,
+        WorkerControlScope::of(engine, call)?,
+        call.session()?.id,
+    )?))
 }
 
-fn scopes(view: &View<'_>, reach: Reach, caller: SessionId) -> Result<Scopes, StoreError> {
+fn scopes(
+    view: &View<'_>,
+    reach: WorkerControlScope,
+    caller: SessionId,
+) -> Result<Scopes, StoreError> {
     let mut scopes = Vec::new();
     for row in sessions::open(view)? {
         if let Some(scope) = row.tree.scope
@@ -44,11 +52,11 @@ fn scopes(view: &View<'_>, reach: Reach, caller: SessionId) -> Result<Scopes, St
 /// Changes allow lists atomically.
 pub(super) fn allow(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Allow,
-) -> Handled<Scopes> {
-    let reach = Reach::of(engine, call)?;
+) -> HandlerResult<Scopes> {
+    let reach = WorkerControlScope::of(engine, call)?;
     let caller = call.session()?;
     let agent = find(cx.tx, &params.agent)?;
     if !reach.covers(cx.tx, agent.id)? {
@@ -64,14 +72,16 @@ pub(super) fn allow(
     for other in &others {
         // Check this for a removal too. Otherwise the removal would reveal that the other agent
         // exists, and the caller could not undo it.
-        if split_refusal(lineage::check_send(cx.tx, caller, Counterpart::Local(other)))?.is_err() {
+        if split_refusal(lineage::check_send(cx.tx, caller, MessageCounterpart::Local(other)))?
+            .is_err()
+        {
             return Err(unknown(&other.name).into());
         }
         entries.push((&agent, other));
         if params.mutual && reach.covers(cx.tx, other.id)? {
             entries.push((other, &agent));
         } else if params.mutual && !params.remove {
-            lineage::check_end(cx.tx, other, Counterpart::Local(&agent))?;
+            lineage::check_end(cx.tx, other, MessageCounterpart::Local(&agent))?;
         }
     }
     if params.remove {
@@ -79,7 +89,7 @@ pub(super) fn allow(
     } else {
         add(cx.tx, entries)?;
     }
-    Ok(Answer::Now(scopes(cx.tx, reach, caller.id)?))
+    Ok(HandlerResponse::Now(scopes(cx.tx, reach, caller.id)?))
 }
 
 /// Adds the second session of each pair to the allow list of the first, unless the first's scope
@@ -87,7 +97,7 @@ pub(super) fn allow(
 fn add(tx: &mut Tx<'_>, entries: Vec<(&SessionRow, &SessionRow)>) -> CallResult<()> {
     let mut new = Vec::new();
     for (session, other) in entries {
-        if lineage::excluding(tx, session, Counterpart::Local(other))?.is_none() {
+        if lineage::excluding(tx, session, MessageCounterpart::Local(other))?.is_none() {
             continue;
         }
         let pending = new.iter().filter(|(id, _)| *id == session.id).count();
@@ -120,15 +130,15 @@ fn remove(tx: &mut Tx<'_>, entries: &[(&SessionRow, &SessionRow)]) -> Result<(),
 /// Changes any agent's scope.
 pub(super) fn set(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: SetAgentScope,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     refuse_under_host(engine)?;
     let agent = find(cx.tx, &params.agent)?;
     change(cx.tx, agent.id, params.scope)?;
     engine.presence.changed();
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 /// Sets a session's scope, and narrows any descendant's wider scope to match. Unless the scope is

@@ -8,10 +8,10 @@ use messaging_ipc::error::Refusal;
 use messaging_ipc::methods::Method;
 use serde_json::Value;
 
-use super::Call;
+use super::IpcCallContext;
 use crate::events::LogEvent;
-use crate::identity::OwnKeys;
-use crate::turn::ctx::{CallResult, Ctx};
+use crate::identity::PrivateKeyScanner;
+use crate::turn::ctx::{CallResult, TurnContext};
 
 /// The methods that send what their caller wrote.
 const SENDING: [Method; 8] = [
@@ -42,7 +42,7 @@ const REPORTING: [Method; 7] = [
 /// Errors: `invalid_request` for a bytes value that cannot be decoded. Parameter validation rejects
 /// those earlier.
 pub(super) fn screen(
-    own_keys: &OwnKeys,
+    own_keys: &PrivateKeyScanner,
     refuse_secrets: bool,
     method: Method,
     params: Option<&Value>,
@@ -60,19 +60,23 @@ pub(super) fn screen(
 }
 
 /// Returns a report's parameters with this device's keys masked, if they contain any.
-pub(super) fn masked(own_keys: &OwnKeys, method: Method, params: Option<&Value>) -> Option<Value> {
+pub(super) fn masked(
+    own_keys: &PrivateKeyScanner,
+    method: Method,
+    params: Option<&Value>,
+) -> Option<Value> {
     let mut params =
         params.filter(|params| REPORTING.contains(&method) && own_keys.is_in_json(params))?.clone();
     own_keys.mask(&mut params);
     Some(params)
 }
 
-impl Call {
+impl IpcCallContext {
     /// Refuses a call that would send a credential. Handlers call this after authorization, and
     /// before any lookup or permanent write.
     ///
     /// Errors: `secret_refused`.
-    pub(super) fn refuse_secrets(&self, cx: &mut Ctx<'_, '_>) -> CallResult<()> {
+    pub(super) fn refuse_secrets(&self, cx: &mut TurnContext<'_, '_>) -> CallResult<()> {
         let Some(found) = &self.credential else { return Ok(()) };
         let kind = found.kind.as_str();
         cx.log(LogEvent::SecretRefused { method: self.reply.method, kind });

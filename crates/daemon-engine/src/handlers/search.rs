@@ -5,30 +5,30 @@ use messaging_ipc::params::conv::Search;
 use messaging_ipc::results::conv::Hits;
 
 use super::conv::fitting;
-use super::{Answer, Call, Handled};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;
-use crate::people::chats::{self, Names};
-use crate::store::lines::{self, Looks, Terms};
-use crate::turn::ctx::Ctx;
+use crate::people::chats::{self, ChannelNameCache};
+use crate::store::lines::{self, ChatScanBudget, ChatSearchTerms};
+use crate::turn::ctx::TurnContext;
 
 /// Finds chat messages, newest first.
 pub(super) fn search(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: Search,
-) -> Handled<Hits> {
+) -> HandlerResult<Hits> {
     let room = match &params.conversation {
         Some(room) => Some(chats::known(&engine.realm, cx.tx, room)?),
         None => None,
     };
-    let Some(terms) = Terms::of(&chats::fold(params.query.as_str())) else {
-        return Ok(Answer::Now(Hits { hits: Vec::new(), more: false }));
+    let Some(terms) = ChatSearchTerms::of(&chats::fold(params.query.as_str())) else {
+        return Ok(HandlerResponse::Now(Hits { hits: Vec::new(), more: false }));
     };
     let limit = params.limit.as_usize();
     let most = limit.saturating_add(1);
-    let (rows, left) = lines::find(cx.tx, &terms, room.as_ref(), most, Looks::ONE_CALL)?;
-    let mut names = Names::default();
+    let (rows, left) = lines::find(cx.tx, &terms, room.as_ref(), most, ChatScanBudget::ONE_CALL)?;
+    let mut names = ChannelNameCache::default();
     let mut found = Vec::new();
     for row in rows {
         if let Some(conversation) = names.room(cx.tx, &row.room)? {
@@ -36,5 +36,5 @@ pub(super) fn search(
         }
     }
     let (hits, more) = fitting(found.into_iter(), limit);
-    Ok(Answer::Now(Hits { hits, more: more || left }))
+    Ok(HandlerResponse::Now(Hits { hits, more: more || left }))
 }

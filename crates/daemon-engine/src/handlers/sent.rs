@@ -9,22 +9,22 @@ use messaging_ipc::params::inbox::{ListSent, OneSent};
 use messaging_ipc::results::inbox::{OutboxState, SentItem, SentPage};
 use messaging_store::StoreError;
 
-use super::{Answer, Call, Handled};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::clients::views;
 use crate::engine::DaemonEngine;
-use crate::store::outbox::Among;
+use crate::store::outbox::OutboxFilter;
 use crate::store::sent::{self, SentRow};
 use crate::store::sent_text;
 use crate::transport::outbox;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Returns one page of sent messages, newest first.
 pub(super) fn list(
     _: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: ListSent,
-) -> Handled<SentPage> {
+) -> HandlerResult<SentPage> {
     let session = call.session()?.id;
     let limit = params.limit.as_usize();
     let before = params.before.as_ref().map(|cursor| (cursor.at, &cursor.id));
@@ -36,30 +36,30 @@ pub(super) fn list(
     for row in rows {
         items.extend(item(cx, row)?);
     }
-    Ok(Answer::Now(SentPage { items, more }))
+    Ok(HandlerResponse::Now(SentPage { items, more }))
 }
 
 /// `outbox.status`: returns whether a mail or chat message still awaits the relay's
 /// acknowledgement, and whether the relay deferred it.
 pub(super) fn outbox_status(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: OneSent,
-) -> Handled<latest::OutboxState> {
+) -> HandlerResult<latest::OutboxState> {
     let pending = outbox::is_pending(&engine.link, cx, &params.id)?;
     let waiting = outbox::waiting(cx, &params.id)?;
     let mut state = latest::OutboxState::from(OutboxState { pending, waiting });
-    state.delay = engine.outbox.delays.worst(cx.tx, Among::Of(&params.id))?;
+    state.delay = engine.outbox.delays.worst(cx.tx, OutboxFilter::Of(&params.id))?;
     if pending && state.delay.is_none() {
         state.delay =
-            engine.outbox.delays.worst(cx.tx, Among::All)?.filter(|delay| delay.stops_all());
+            engine.outbox.delays.worst(cx.tx, OutboxFilter::All)?.filter(|delay| delay.stops_all());
     }
-    Ok(Answer::Now(state))
+    Ok(HandlerResponse::Now(state))
 }
 
 /// Converts a sent row to a list item. Returns `None` unless it was sent to an agent.
-fn item(cx: &Ctx<'_, '_>, row: SentRow) -> Result<Option<SentItem>, StoreError> {
+fn item(cx: &TurnContext<'_, '_>, row: SentRow) -> Result<Option<SentItem>, StoreError> {
     let Some(agent) = &row.to_agent else { return Ok(None) };
     let preview = sent_text::get(cx.tx, &row.id)?.map(|message| views::preview(&message));
     Ok(Some(SentItem {

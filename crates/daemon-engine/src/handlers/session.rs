@@ -15,14 +15,14 @@ use messaging_ipc::shapes::{SessionState, SessionTier};
 use messaging_store::{StoreError, View};
 use serde_json::Value;
 
-use super::{Answer, Call, Handled, field};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
 use crate::clients::causal_budget;
-use crate::clients::sessions::{self, Wish};
+use crate::clients::sessions::{self, NewSessionOptions};
 use crate::engine::DaemonEngine;
-use crate::store::sessions::{self as rows, SessionRow, Tree};
+use crate::store::sessions::{self as rows, SessionRow, WorkerTreePosition};
 use crate::store::{inbox, notes, workers};
-use crate::turn::ctx::{CallResult, Ctx, Halt};
-use crate::turn::input::{self, ConnId, ProcessId, Service};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use crate::turn::input::{self, ConnId, ProcessId, SupervisedService};
 
 /// The client kind of a terminal's mailbox.
 const CLI: &str = "cli";
@@ -30,10 +30,10 @@ const CLI: &str = "cli";
 /// Registers a session; this connection holds its key from now on.
 pub(super) fn register(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Register,
-) -> Handled<Registered> {
+) -> HandlerResult<Registered> {
     let ticket = match &engine.supervisor {
         Some(host) => Some(host.ticket(cx, &params)?),
         None if params.ticket.is_some() => {
@@ -105,7 +105,7 @@ pub(super) fn register(
         engine.presence.changed();
     }
 
-    Ok(Answer::Now(Registered {
+    Ok(HandlerResponse::Now(Registered {
         key,
         address: address(engine, &row.name),
         unread: inbox::unread(cx.tx, row.id)?,
@@ -122,10 +122,12 @@ fn check_kind(
     kind: &str,
     known: Option<&SessionRow>,
 ) -> CallResult<()> {
-    let refuse = |words| Err(Halt::refused(Code::Forbidden, words));
+    let refuse = |words| Err(CallError::refused(Code::Forbidden, words));
     if kind == OFFER_CLIENT || known.is_some_and(SessionRow::is_offer) {
         let is_open = known.is_some_and(|row| row.is_offer() && row.closed_at.is_none());
-        return match is_open && kind == OFFER_CLIENT && engine.ipc.is_service(conn, Service::Offers)
+        return match is_open
+            && kind == OFFER_CLIENT
+            && engine.ipc.is_service(conn, SupervisedService::Offers)
         {
             true => Ok(()),
             false => refuse(
@@ -138,9 +140,9 @@ fn check_kind(
     }
     // A terminal's mailbox belongs to the person. Offers on other devices rely on that.
     if engine.ipc.is_in_agents_shell(conn) {
-        return Err(Halt::because(Code::Forbidden, Reason::AgentsShell));
+        return Err(CallError::because(Code::Forbidden, Reason::AgentsShell));
     }
-    if engine.ipc.tier(conn) == Some(input::Tier::Agent) && engine.supervisor.is_none() {
+    if engine.ipc.tier(conn) == Some(input::SocketTier::Agent) && engine.supervisor.is_none() {
         return refuse(
             "the client kind \"cli\" is for the person's mailboxes, on the admin socket",
         );
@@ -154,29 +156,29 @@ fn check_kind(
 /// Says whether one of a process's ancestors runs an agent.
 pub(super) fn check_caller(
     engine: &mut DaemonEngine,
-    _: &mut Ctx<'_, '_>,
-    _: &Call,
+    _: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: CheckCaller,
-) -> Handled<CheckedCaller> {
+) -> HandlerResult<CheckedCaller> {
     let agent = params.ancestors.iter().any(|ancestor| {
         engine.ipc.is_host(&ProcessId { pid: ancestor.pid, start: ancestor.start })
     });
-    Ok(Answer::Now(CheckedCaller { agent }))
+    Ok(HandlerResponse::Now(CheckedCaller { agent }))
 }
 
 /// Registers a guest; this connection holds its key from now on.
 pub(super) fn register_guest(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: RegisterGuest,
-) -> Handled<Registered> {
+) -> HandlerResult<Registered> {
     super::worker::refuse_under_host(engine)?;
     let row = sessions::register_guest(cx, sessions::key_hash(&params.key)?, params.name)?;
     engine.ipc.hold(call.conn(), params.key.clone(), &row);
     let address = address(engine, &row.name);
     let unread = inbox::unread(cx.tx, row.id)?;
-    Ok(Answer::Now(Registered {
+    Ok(HandlerResponse::Now(Registered {
         key: params.key,
         name: row.name,
         address,
@@ -188,11 +190,14 @@ pub(super) fn register_guest(
 
 /// Returns a new session's position in the worker tree, if its client descends from a worker's
 /// keeper.
-fn below_worker(view: &View<'_>, ancestors: &[ProcessId]) -> Result<Tree, StoreError> {
+fn below_worker(
+    view: &View<'_>,
+    ancestors: &[ProcessId],
+) -> Result<WorkerTreePosition, StoreError> {
     let running = workers::running(view)?;
     let worker = ancestors.iter().find_map(|id| running.iter().find(|row| row.keeper == Some(*id)));
     let parent = worker.map(|worker| rows::get(view, worker.session)).transpose()?.flatten();
-    Ok(parent.map_or_else(Tree::default, |row| Tree {
+    Ok(parent.map_or_else(WorkerTreePosition::default, |row| WorkerTreePosition {
         parent: Some(row.id),
         scope: row.tree.scope,
         is_worker: false,
@@ -203,10 +208,10 @@ fn below_worker(view: &View<'_>, ancestors: &[ProcessId]) -> Result<Tree, StoreE
 /// protection (its causal budget), unless the session is a worker or runs under one.
 pub(super) fn update(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Update,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     let before = call.session()?;
     let mut row = before.clone();
     if let Some(state) = params.state.map(activity)
@@ -230,24 +235,24 @@ pub(super) fn update(
         causal_budget::acted(cx, row.id)?;
     }
     engine.workers.waits.prompted(cx, row.id);
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 /// Unregisters a session, and removes its key from every connection. An agent's session stays
 /// addressable, and a terminal's ends.
 pub(super) fn unregister(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     _: KeyOnly,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     let row = call.session()?;
     sessions::unregister(cx, row)?;
     engine.ipc.release(row);
     if !row.is_guest {
         engine.presence.changed();
     }
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 /// Checks the constraints on a session's `host` parameter that its type does not enforce.
@@ -262,7 +267,7 @@ fn check_host(host: &Host) -> CallResult<()> {
     Ok(())
 }
 
-fn wish(params: Register) -> CallResult<Wish> {
+fn wish(params: Register) -> CallResult<NewSessionOptions> {
     let is_cli = params.agent.as_str() == CLI;
     let name = match params.name {
         Some(name) => name,
@@ -274,7 +279,7 @@ fn wish(params: Register) -> CallResult<Wish> {
         None if is_cli => Vec::new(),
         None => vec![TASKS.to_owned()],
     };
-    Ok(Wish {
+    Ok(NewSessionOptions {
         key_hash: sessions::key_hash(&params.key)?,
         agent: params.agent,
         name,
@@ -292,12 +297,12 @@ fn wish(params: Register) -> CallResult<Wish> {
         folder: params.folder.map(|folder| folder.as_str().to_owned()),
         channels: params.channels.map(List::into_vec),
         hooks: params.hooks,
-        tree: Tree::default(),
+        tree: WorkerTreePosition::default(),
     })
 }
 
 fn stored_host(host: &Host) -> CallResult<Value> {
-    serde_json::to_value(host).map_err(|_| Halt::refused(Code::Internal, "host"))
+    serde_json::to_value(host).map_err(|_| CallError::refused(Code::Internal, "host"))
 }
 
 /// Treats an empty text as absent, because presence cannot carry one.

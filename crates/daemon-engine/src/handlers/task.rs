@@ -15,30 +15,30 @@ use messaging_ipc::shapes::TaskRole;
 use messaging_store::StoreError;
 use serde_json::{Map, Value, json};
 
-use super::{Answer, Call, Handled, field};
-use crate::agents::tasks::executor::{self, Artifact, By, Report};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
+use crate::agents::tasks::executor::{self, ExecutorReport, ReportedArtifact, TaskReportAuthor};
 use crate::agents::tasks::{endings, requester, view};
 use crate::engine::DaemonEngine;
 use crate::store::sessions::SessionRow;
-use crate::store::tasks::{self, Cursor, Filter, TaskRow};
+use crate::store::tasks::{self, TaskListCursor, TaskListFilter, TaskRow};
 use crate::store::workers;
 use crate::store::{awaited, reminders};
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Returns one of a session's tasks. If the session has both roles, returns the executor's record
 /// unless the call selects the other.
 pub(super) fn get(
     _: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Get,
-) -> Handled<OneTask> {
+) -> HandlerResult<OneTask> {
     let session = call.session()?.id;
     let both = [TaskRole::Executor, TaskRole::Requester];
     for role in both.into_iter().filter(|role| params.role.is_none_or(|asked| asked == *role)) {
         let row = tasks::get(cx.tx, &params.task_id, role)?;
         if let Some(row) = row.filter(|row| row.session == session) {
-            return Ok(Answer::Now(OneTask { task: view::record(cx.tx, &row)? }));
+            return Ok(HandlerResponse::Now(OneTask { task: view::record(cx.tx, &row)? }));
         }
     }
     Err(unknown())
@@ -47,11 +47,11 @@ pub(super) fn get(
 /// Returns a page of a session's tasks, most recently updated first.
 pub(super) fn list(
     _: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: ListTasks,
-) -> Handled<TaskPage> {
-    let filter = Filter {
+) -> HandlerResult<TaskPage> {
+    let filter = TaskListFilter {
         session: Some(call.session()?.id),
         role: params.role,
         states: params.state.as_deref(),
@@ -65,11 +65,11 @@ pub(super) fn list(
 /// Returns a page of all sessions' tasks, for the person.
 pub(super) fn list_all(
     _: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: ListAll,
-) -> Handled<TaskPage> {
-    let filter = Filter {
+) -> HandlerResult<TaskPage> {
+    let filter = TaskListFilter {
         session: None,
         role: params.role,
         states: params.state.as_deref(),
@@ -83,21 +83,21 @@ pub(super) fn list_all(
 /// Returns one task of any session, for the person.
 pub(super) fn get_any(
     _: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: GetAny,
-) -> Handled<OneTask> {
-    Ok(Answer::Now(OneTask { task: view::record(cx.tx, &any(cx, &params.task_id)?)? }))
+) -> HandlerResult<OneTask> {
+    Ok(HandlerResponse::Now(OneTask { task: view::record(cx.tx, &any(cx, &params.task_id)?)? }))
 }
 
 /// Cancels any session's task for the person: as its requester if possible, otherwise as its
 /// executor. Spec: §6.2
 pub(super) fn cancel_any(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: CancelAny,
-) -> Handled<Cancelled> {
+) -> HandlerResult<Cancelled> {
     let row = any(cx, &params.task_id)?;
     call.refuse_secrets(cx)?;
     let reason = params.reason.as_ref().map(Str::as_str);
@@ -109,20 +109,20 @@ pub(super) fn cancel_any(
             (any(cx, &params.task_id)?, is_open)
         }
     };
-    Ok(Answer::Now(Cancelled { task: view::record(cx.tx, &row)?, sent }))
+    Ok(HandlerResponse::Now(Cancelled { task: view::record(cx.tx, &row)?, sent }))
 }
 
-fn any(cx: &Ctx<'_, '_>, id: &Ulid) -> CallResult<TaskRow> {
+fn any(cx: &TurnContext<'_, '_>, id: &Ulid) -> CallResult<TaskRow> {
     tasks::find(cx.tx, id)?
-        .ok_or_else(|| Halt::refused(Code::NotFound, "this device has no such task"))
+        .ok_or_else(|| CallError::refused(Code::NotFound, "this device has no such task"))
 }
 
 fn page(
-    cx: &Ctx<'_, '_>,
-    filter: &Filter<'_>,
+    cx: &TurnContext<'_, '_>,
+    filter: &TaskListFilter<'_>,
     after: Option<&str>,
     limit: usize,
-) -> Handled<TaskPage> {
+) -> HandlerResult<TaskPage> {
     let after = after.map(place).transpose()?;
     // One extra row shows whether there is another page.
     let mut rows = tasks::page(cx.tx, filter, after.as_ref(), limit + 1)?;
@@ -132,7 +132,7 @@ fn page(
         Some(last) if more => Some(cursor(last)?),
         _ => None,
     };
-    Ok(Answer::Now(TaskPage {
+    Ok(HandlerResponse::Now(TaskPage {
         tasks: rows.iter().map(view::item).collect::<Result<_, _>>()?,
         total: tasks::count(cx.tx, filter)?,
         next_cursor,
@@ -142,29 +142,29 @@ fn page(
 /// Applies the executor's report on a task.
 pub(super) fn update(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Update,
-) -> Handled<OneTask> {
+) -> HandlerResult<OneTask> {
     let session = call.session()?;
     let row = executed(cx, session, &params.task_id)?;
     let is_own_task = || workers::by_task(cx.tx, &row.id).map(|worker| worker.is_some());
     if params.state.is_some_and(|state| state.is_terminal()) && is_own_task()? {
         let words = "a worker's task ends when the worker exits; print the result and exit";
-        return Err(Halt::refused(Code::InvalidState, words));
+        return Err(CallError::refused(Code::InvalidState, words));
     }
     executor::check(&row, params.state, params.artifact.is_some())?;
     call.refuse_secrets(cx)?;
     let state =
         params.state.map(|state| (state, params.message.map(|parts| with_note(json!(parts)))));
-    let artifact = params.artifact.map(|artifact| Artifact {
+    let artifact = params.artifact.map(|artifact| ReportedArtifact {
         value: self::artifact(cx, artifact),
         append: params.append,
         last_chunk: params.last_chunk,
     });
     let metadata = params.metadata.map(|metadata| metadata.into_members());
-    let report = Report { state, artifact, metadata };
-    let by = By { agent: Some(&session.name), caller: Some(session.id) };
+    let report = ExecutorReport { state, artifact, metadata };
+    let by = TaskReportAuthor { agent: Some(&session.name), caller: Some(session.id) };
     let row = executor::report(engine, cx, row, report, by)?;
     if matches!(params.state, Some(TaskState::InputRequired | TaskState::AuthRequired)) {
         reminders::set_task_reported(cx.tx, session.id, &row.id)?;
@@ -173,41 +173,41 @@ pub(super) fn update(
         awaited::take_question(cx.tx, session.id, &row.id)?;
         engine.activities.reported_progress(session.id, row.id);
     }
-    Ok(Answer::Now(OneTask { task: view::record(cx.tx, &row)? }))
+    Ok(HandlerResponse::Now(OneTask { task: view::record(cx.tx, &row)? }))
 }
 
 /// Cancels a task as its requester. As always, the record changes when the executor's status
 /// arrives.
 pub(super) fn cancel(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Cancel,
-) -> Handled<Cancelled> {
+) -> HandlerResult<Cancelled> {
     let session = call.session()?;
     let row = requester::owned(cx, session, &params.task_id)?;
     call.refuse_secrets(cx)?;
     let reason = params.reason.as_ref().map(|reason| reason.as_str());
     let (row, sent) = requester::cancel(engine, cx, Some(session.id), row, reason)?;
-    Ok(Answer::Now(Cancelled { task: view::record(cx.tx, &row)?, sent }))
+    Ok(HandlerResponse::Now(Cancelled { task: view::record(cx.tx, &row)?, sent }))
 }
 
 /// Loads the record of a task that `session` executes.
 ///
 /// Errors: `not_found` for an unknown task, `invalid_state` for another session's task.
-fn executed(cx: &Ctx<'_, '_>, session: &SessionRow, task: &Ulid) -> CallResult<TaskRow> {
+fn executed(cx: &TurnContext<'_, '_>, session: &SessionRow, task: &Ulid) -> CallResult<TaskRow> {
     match executor::of(cx, task)? {
         Some(row) if row.session == session.id => Ok(row),
         None if requester::of(cx, task)?.is_none() => Err(unknown()),
         _ => {
             let words = "only the session that is running the task can do that";
-            Err(Halt::refused(Code::InvalidState, words))
+            Err(CallError::refused(Code::InvalidState, words))
         }
     }
 }
 
 /// Builds the A2A artifact from a call's parameters.
-fn artifact(cx: &mut Ctx<'_, '_>, params: ArtifactParam) -> Value {
+fn artifact(cx: &mut TurnContext<'_, '_>, params: ArtifactParam) -> Value {
     let id = match &params.artifact_id {
         Some(id) => id.as_str().to_owned(),
         None => cx.ulid().to_string(),
@@ -231,18 +231,18 @@ fn artifact(cx: &mut Ctx<'_, '_>, params: ArtifactParam) -> Value {
 }
 
 fn cursor(last: &TaskRow) -> Result<String, StoreError> {
-    let place = Cursor { updated_at: last.updated_at, id: last.id, role: last.role };
+    let place = TaskListCursor { updated_at: last.updated_at, id: last.id, role: last.role };
     let text = serde_json::to_vec(&place).map_err(|_| StoreError::Other)?;
     Ok(b64::encode(&text))
 }
 
-fn place(cursor: &str) -> CallResult<Cursor> {
+fn place(cursor: &str) -> CallResult<TaskListCursor> {
     let bytes = b64::decode(cursor).ok();
     bytes
         .and_then(|bytes| serde_json::from_slice(&bytes).ok())
         .ok_or_else(|| field("cursor", "invalid cursor for a task list"))
 }
 
-fn unknown() -> Halt {
-    Halt::refused(Code::NotFound, "this session has no such task")
+fn unknown() -> CallError {
+    CallError::refused(Code::NotFound, "this session has no such task")
 }

@@ -5,19 +5,19 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::results::Done;
 
 use super::worker::refuse_under_host;
-use super::{Answer, Call, Handled};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;
-use crate::turn::ctx::Ctx;
-use crate::turn::input::Out;
+use crate::turn::ctx::TurnContext;
+use crate::turn::input::DaemonEffect;
 
 /// Asks the daemon's I/O layer to start, restart or stop the tau hub, and responds without waiting.
 pub(super) fn reload(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     _: Nothing,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     refuse_under_host(engine)?;
-    cx.emit(Out::ReloadTau);
-    Ok(Answer::Now(Done::OK))
+    cx.emit(DaemonEffect::ReloadTau);
+    Ok(HandlerResponse::Now(Done::OK))
 }

@@ -20,104 +20,104 @@ use messaging_ipc::results::team::{
 use messaging_ipc::scalars::True;
 use messaging_ipc::shapes::{InviteView, Member};
 
-use super::{Answer, Call, Handled, field};
-use crate::config::Config;
+use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
+use crate::config::DaemonConfig;
 use crate::engine::DaemonEngine;
 use crate::membership::flows::{self, AppendPurpose};
-use crate::realm::Realm;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
-use crate::turn::input::Out;
+use crate::realm::RealmState;
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use crate::turn::input::DaemonEffect;
 
 pub(super) use super::admit::{add, claim, pair, pair_cancel, pair_pinned, prepare, rekey};
 
 /// Creates a team with this device as its first admin.
 pub(super) fn create(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Create,
-) -> Handled<Created> {
+) -> HandlerResult<Created> {
     flows::found(engine, cx, call.reply.clone(), &params, None)?;
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 /// Creates a team on a relay with a pinned key.
 pub(super) fn create_pinned(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     WithKey { relay_key, params }: WithKey<Create>,
-) -> Handled<Created> {
+) -> HandlerResult<Created> {
     flows::found(engine, cx, call.reply.clone(), &params, Some(relay_key))?;
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 /// Creates a team of this device alone, without a relay.
 pub(super) fn create_personal(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: CreatePersonal,
-) -> Handled<Created> {
+) -> HandlerResult<Created> {
     flows::create_personal(engine, cx, call.reply.clone(), &params)?;
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 /// Sets the team's relay, or updates the relay's address.
 pub(super) fn set_relay(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: SetRelay,
-) -> Handled<RelaySet> {
+) -> HandlerResult<RelaySet> {
     flows::set_relay(engine, cx, call.reply.clone(), params.relay, None)?;
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 /// Like `set_relay`, for a relay with a pinned key.
 pub(super) fn set_pinned_relay(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     WithKey { relay_key, params }: WithKey<SetRelay>,
-) -> Handled<RelaySet> {
+) -> HandlerResult<RelaySet> {
     flows::set_relay(engine, cx, call.reply.clone(), params.relay, Some(relay_key))?;
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 /// Asks the daemon's I/O layer to start, restart or stop the relay that this device hosts, and
 /// responds without waiting.
 pub(super) fn reload_host(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     _: Nothing,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     super::worker::refuse_under_host(engine)?;
-    cx.emit(Out::ReloadRelay);
-    Ok(Answer::Now(Done::OK))
+    cx.emit(DaemonEffect::ReloadRelay);
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 /// Joins a team with an invite ticket.
 pub(super) fn join(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Join,
-) -> Handled<Joined> {
+) -> HandlerResult<Joined> {
     let ticket = Pinned::<InviteTicket>::decode(params.ticket.expose())
         .map_err(|_| field("ticket", "the invite ticket is incomplete or damaged"))?;
     flows::join(engine, cx, call.reply.clone(), ticket, &params.label)?;
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 /// Creates an invite. Its ticket appears only in the response.
 pub(super) fn invite(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Invite,
-) -> Handled<Invited> {
+) -> HandlerResult<Invited> {
     admit_nobody_while_restored(engine)?;
     admin(engine)?;
     let relay = relay(&engine.config)?;
@@ -136,32 +136,32 @@ pub(super) fn invite(
     };
     let ticket = Pinned::new(ticket, engine.config.relay_key);
     flows::append(engine, cx, new.op, AppendPurpose::Invite { reply: call.reply.clone(), ticket });
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 /// Revokes an open invite.
 pub(super) fn revoke(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Revoke,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     admin(engine)?;
     if !roster(&engine.realm)?.invite(&params.invite_id).is_some_and(|invite| invite.open) {
-        return Err(Halt::refused(Code::InviteInvalid, "no open invite has that id"));
+        return Err(CallError::refused(Code::InviteInvalid, "no open invite has that id"));
     }
     let op = Op::InviteRevoke { invite_id: params.invite_id };
     flows::append(engine, cx, op, AppendPurpose::Revoke { reply: call.reply.clone() });
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 /// Returns the team as this device has verified it. Only invites that can still be used are listed.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     _: Nothing,
-) -> Handled<Team> {
+) -> HandlerResult<Team> {
     let relay = engine.config.relay.clone();
     let roster = roster(&engine.realm)?;
     let (team, head) = roster.team_id().zip(roster.head()).ok_or_else(no_team)?;
@@ -202,21 +202,21 @@ pub(super) fn list(
     // Send the response directly, because the method's published result type cannot represent a
     // personal team.
     call.reply.result(cx, &team);
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 /// Changes a device's role.
 pub(super) fn role(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: SetRole,
-) -> Handled<OneMember> {
+) -> HandlerResult<OneMember> {
     admit_nobody_while_restored(engine)?;
     admin(engine)?;
     let member = member(&engine.realm, &params.machine)?;
     if member.role == params.role {
-        return Ok(Answer::Now(OneMember { member: one(engine, &params.machine)? }));
+        return Ok(HandlerResponse::Now(OneMember { member: one(engine, &params.machine)? }));
     }
     if params.role == Role::Member {
         spare_last_admin(&engine.realm, &member)?;
@@ -224,16 +224,16 @@ pub(super) fn role(
     let op = Op::MemberRole { machine: params.machine, role: params.role };
     let errand = AppendPurpose::Role { reply: call.reply.clone(), machine: params.machine };
     flows::append(engine, cx, op, errand);
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 /// Permanently removes a device. A member may remove itself.
 pub(super) fn remove(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: OneMachine,
-) -> Handled<MachineRemoved> {
+) -> HandlerResult<MachineRemoved> {
     let own = engine.is_me(&params.machine);
     if !own {
         admin(engine)?;
@@ -243,7 +243,7 @@ pub(super) fn remove(
     let result = MachineRemoved { machine: params.machine, own };
     let op = Op::MemberRemove { machine: params.machine };
     flows::append(engine, cx, op, AppendPurpose::Remove { reply: call.reply.clone(), result });
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 /// Returns the current IPC view of a member.
@@ -267,27 +267,27 @@ fn view(engine: &DaemonEngine, member: &RosterMember, added_at: Ms) -> Member {
     }
 }
 
-pub(super) fn member(realm: &Realm, machine: &MachineId) -> CallResult<RosterMember> {
+pub(super) fn member(realm: &RealmState, machine: &MachineId) -> CallResult<RosterMember> {
     let found = realm.team().and_then(|roster| roster.member(machine)).cloned();
-    found.ok_or_else(|| Halt::refused(Code::NotFound, "no such device is in the team"))
+    found.ok_or_else(|| CallError::refused(Code::NotFound, "no such device is in the team"))
 }
 
 /// Checks that this device can change the roster: it must be an admin, and the team must have a
 /// relay to order the entries.
 pub(super) fn admin(engine: &DaemonEngine) -> CallResult<()> {
     if engine.is_personal() {
-        Err(Halt::because(Code::InvalidState, Reason::NoRelay))
+        Err(CallError::because(Code::InvalidState, Reason::NoRelay))
     } else if engine.ready()?.me.role == Role::Admin {
         Ok(())
     } else {
-        Err(Halt::because(Code::Forbidden, Reason::AdminsOnly))
+        Err(CallError::because(Code::Forbidden, Reason::AdminsOnly))
     }
 }
 
-fn spare_last_admin(realm: &Realm, member: &RosterMember) -> CallResult<()> {
+fn spare_last_admin(realm: &RealmState, member: &RosterMember) -> CallResult<()> {
     let admins = realm.devices().filter(|device| device.role == Role::Admin);
     if member.role == Role::Admin && admins.count() == 1 {
-        return Err(Halt::because(Code::Forbidden, Reason::LastAdmin));
+        return Err(CallError::because(Code::Forbidden, Reason::LastAdmin));
     }
     Ok(())
 }
@@ -297,20 +297,20 @@ fn spare_last_admin(realm: &Realm, member: &RosterMember) -> CallResult<()> {
 pub(super) fn admit_nobody_while_restored(engine: &DaemonEngine) -> CallResult<()> {
     if engine.is_restored() {
         let words = "this device was restored from an older backup; replace its keys first";
-        return Err(Halt::refused(Code::InvalidState, words));
+        return Err(CallError::refused(Code::InvalidState, words));
     }
     Ok(())
 }
 
 /// Returns the team's roster.
-pub(super) fn roster(realm: &Realm) -> CallResult<&Roster> {
+pub(super) fn roster(realm: &RealmState) -> CallResult<&Roster> {
     realm.team().ok_or_else(no_team)
 }
 
-fn relay(config: &Config) -> CallResult<messaging_core::ids::RelayUrl> {
+fn relay(config: &DaemonConfig) -> CallResult<messaging_core::ids::RelayUrl> {
     config.relay.clone().ok_or_else(no_team)
 }
 
-fn no_team() -> Halt {
-    Halt::refused(Code::NoIdentity, "this device is not in a team")
+fn no_team() -> CallError {
+    CallError::refused(Code::NoIdentity, "this device is not in a team")
 }

@@ -12,20 +12,32 @@ mod team;
 
 use serde_json::{Value, json};
 
-use crate::tests::bench::Bench;
+use crate::tests::bench::DaemonEngineFixture;
 use crate::tests::merged;
-use crate::turn::input::{ConnId, In, Tier};
+use crate::turn::input::{ConnId, DaemonInput, SocketTier};
 
 /// Opens a connection and returns its id.
-fn connect(bench: &mut Bench, at: usize, tier: Tier) -> u64 {
-    // Far above the ids that `Bench::session` assigns.
+fn connect(bench: &mut DaemonEngineFixture, at: usize, tier: SocketTier) -> u64 {
+    // Far above the ids that `DaemonEngineFixture::session` assigns.
     let conn = 1_000_000 + bench.daemons.iter().map(|daemon| daemon.log.len() as u64).sum::<u64>();
-    bench.input(at, In::IpcOpened { conn: ConnId(conn), tier, lineage: crate::Lineage::default() });
+    bench.input(
+        at,
+        DaemonInput::IpcOpened {
+            conn: ConnId(conn),
+            tier,
+            lineage: crate::ClientProcessAncestry::default(),
+        },
+    );
     conn
 }
 
 /// Registers a session and returns the response.
-fn register(bench: &mut Bench, conn: u64, key: &str, more: Value) -> Result<Value, String> {
+fn register(
+    bench: &mut DaemonEngineFixture,
+    conn: u64,
+    key: &str,
+    more: Value,
+) -> Result<Value, String> {
     let params = merged(json!({"key": padded(key), "agent": "codex"}), &more);
     bench.call(0, conn, "session.register", params)
 }

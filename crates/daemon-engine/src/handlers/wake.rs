@@ -11,24 +11,27 @@ use messaging_ipc::results::Done;
 use messaging_ipc::results::daemon::WakeArmed;
 use messaging_wire::directory::Arm;
 
-use super::{Answer, Call, Handled, field};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::realm::home::MemberStatus;
 use crate::store::tasks;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Stores a wake ticket at the relay, together with the task requests whose answers may wake the
 /// supervising host.
 pub(super) fn arm(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: ArmWake,
-) -> Handled<WakeArmed> {
+) -> HandlerResult<WakeArmed> {
     under_a_host(engine)?;
     if engine.standing() != MemberStatus::Member {
-        return Err(Halt::refused(Code::InvalidState, "this device is not bound to an account"));
+        return Err(CallError::refused(
+            Code::InvalidState,
+            "this device is not bound to an account",
+        ));
     }
     let issuer =
         engine.realm.directory().map(|directory| directory.client.pins().realm.issuer.as_str());
@@ -47,26 +50,26 @@ pub(super) fn arm(
         awaiting: List::first(awaiting),
     };
     key_directory::arm(engine, cx, call.reply.clone(), &arm)?;
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 /// Revokes the wake ticket.
 pub(super) fn disarm(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     _: Nothing,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     under_a_host(engine)?;
     key_directory::disarm(engine, cx)?;
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 fn under_a_host(engine: &DaemonEngine) -> CallResult<()> {
     if engine.has_host() {
         return Ok(());
     }
-    Err(Halt::refused(Code::InvalidState, "this daemon has no host to wake"))
+    Err(CallError::refused(Code::InvalidState, "this daemon has no host to wake"))
 }
 
 /// The maximum number of requests whose answers can wake a host.

@@ -12,17 +12,17 @@ use messaging_ipc::scalars::{Secret, SessionKey};
 use messaging_store::StoreError;
 
 use super::worker::refuse_under_host;
-use super::{Answer, Call, Handled, not_found};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
 use crate::agents::tasks::requester;
-use crate::clients::ipc::Ipc;
+use crate::clients::ipc::IpcConnections;
 use crate::clients::sessions::key_hash;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::people::browsers::{self, CODE_MS, Page, Paired};
-use crate::people::notices::{self, Alert};
-use crate::process::restore::Access;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
-use crate::turn::input::{Out, Service};
+use crate::people::browsers::{self, CODE_MS, PairedBrowserRecord, PhonePageState};
+use crate::people::notices::{self, NewAlert};
+use crate::process::restore::RestoredAccess;
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use crate::turn::input::{DaemonEffect, SupervisedService};
 
 const MAX_BROWSERS: usize = 16;
 /// How often a token's use is stored. Every write wakes the open pages, which then use their tokens.
@@ -31,77 +31,77 @@ const USE_MS: u64 = 3_600_000;
 /// Starts, restarts or stops the server, and responds without waiting.
 pub(super) fn reload(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     _: Nothing,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     refuse_under_host(engine)?;
-    engine.page = Page::default();
-    cx.emit(Out::Reload(Service::Page));
-    Ok(Answer::Now(Done::OK))
+    engine.page = PhonePageState::default();
+    cx.emit(DaemonEffect::Reload(SupervisedService::Page));
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 /// Makes a pairing code.
 pub(super) fn pair(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     _: Nothing,
-) -> Handled<PairingCode> {
+) -> HandlerResult<PairingCode> {
     refuse_under_host(engine)?;
     if !engine.ipc.is_positively_person(call.conn()) {
         let words = "a paired browser can run commands here, so the caller needs a terminal or visible parent processes";
-        return Err(Halt::refused(Code::Forbidden, words));
+        return Err(CallError::refused(Code::Forbidden, words));
     }
     if !is_serving(engine) {
-        return Err(Halt::refused(Code::InvalidState, "the page is not being served"));
+        return Err(CallError::refused(Code::InvalidState, "the page is not being served"));
     }
     if browsers::load(cx.tx, cx.wall())?.len() >= MAX_BROWSERS {
-        return Err(Halt::refused(Code::TooLarge, "a device has at most 16 paired browsers"));
+        return Err(CallError::refused(Code::TooLarge, "a device has at most 16 paired browsers"));
     }
     let now = cx.mono();
     let code = Secret::parse(&engine.page.new_code(cx.rng, now)).map_err(|_| StoreError::Other)?;
-    Ok(Answer::Now(PairingCode { code, expires: cx.wall().plus(CODE_MS) }))
+    Ok(HandlerResponse::Now(PairingCode { code, expires: cx.wall().plus(CODE_MS) }))
 }
 
 /// Lists the browsers.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     _: Nothing,
-) -> Handled<Browsers> {
+) -> HandlerResult<Browsers> {
     let mut found = Browsers::default();
     found.serving = is_serving(engine);
     found.error.clone_from(&engine.page.error);
     found
         .browsers
         .extend(browsers::load(cx.tx, cx.wall())?.into_iter().map(|browser| browser.view));
-    Ok(Answer::Now(found))
+    Ok(HandlerResponse::Now(found))
 }
 
 /// Ends a browser's token and its push subscription, and cancels the tasks that it gave.
 pub(super) fn remove(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     OneBrowser { name }: OneBrowser,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     let mut all = browsers::load(cx.tx, cx.wall())?;
     let removed = all.remove(position(&all, &name)?);
     browsers::store(cx.tx, &all)?;
     requester::withdraw(engine, cx, &removed.tasks)?;
     cx.log(LogEvent::BrowserSet { name, action: "remove" });
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 /// Records how the server started.
 pub(super) fn report(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     ReportServer { error, port_taken }: ReportServer,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     require_server(&engine.ipc, call)?;
     let exposed = if port_taken { browsers::load(cx.tx, cx.wall())? } else { Vec::new() };
     if !exposed.is_empty() {
@@ -112,47 +112,52 @@ pub(super) fn report(
     }
     engine.page.server = error.is_none().then_some(call.conn());
     engine.page.error = error.map(|error| error.into_string());
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 /// Pairs a browser.
 pub(super) fn redeem(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     Redeem { code, name }: Redeem,
-) -> Handled<Redeemed> {
+) -> HandlerResult<Redeemed> {
     require_server(&engine.ipc, call)?;
     let mut all = browsers::load(cx.tx, cx.wall())?;
     let numbered = (2..=MAX_BROWSERS)
         .filter_map(|number| SessionName::parse(&format!("{name}-{number}")).ok());
     let free =
         [name.clone()].into_iter().chain(numbered).find(|name| position(&all, name).is_err());
-    let name = free.ok_or_else(|| Halt::refused(Code::InvalidState, "the name is in use"))?;
+    let name = free.ok_or_else(|| CallError::refused(Code::InvalidState, "the name is in use"))?;
     if !engine.page.redeem(code.expose(), cx.mono()) {
-        return Err(Halt::refused(Code::Forbidden, "the code is wrong, used or expired"));
+        return Err(CallError::refused(Code::Forbidden, "the code is wrong, used or expired"));
     }
     let token = SessionKey::parse(&b64::encode(&random::bytes::<32>(cx.rng)));
     let token = token.map_err(|_| StoreError::Other)?;
     let view = Browser::new(name.clone(), cx.wall());
-    all.push(Paired { view, token_hash: key_hash(&token)?, subscription: None, tasks: Vec::new() });
+    all.push(PairedBrowserRecord {
+        view,
+        token_hash: key_hash(&token)?,
+        subscription: None,
+        tasks: Vec::new(),
+    });
     browsers::store(cx.tx, &all)?;
-    Access::Browser(&name).clear_alert(cx.tx)?;
+    RestoredAccess::Browser(&name).clear_alert(cx.tx)?;
     let text = format!(
         "A browser named {name} was paired, and can act as you. If that was not you, run `messaging web remove {name}`."
     );
     alert(engine, cx, text)?;
     cx.log(LogEvent::BrowserSet { name, action: "add" });
-    Ok(Answer::Now(Redeemed { token }))
+    Ok(HandlerResponse::Now(Redeemed { token }))
 }
 
 /// Returns the browser that has a token. The connection acts for that browser from now on.
 pub(super) fn authenticate(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     Authenticate { token }: Authenticate,
-) -> Handled<Browser> {
+) -> HandlerResult<Browser> {
     require_server(&engine.ipc, call)?;
     let hash = key_hash(&token)?;
     let now = cx.wall();
@@ -165,16 +170,16 @@ pub(super) fn authenticate(
         found.used_at = now;
         browsers::store(cx.tx, &all)?;
     }
-    Ok(Answer::Now(view))
+    Ok(HandlerResponse::Now(view))
 }
 
 /// Replaces or deletes a browser's push subscription.
 pub(super) fn set_push(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     SetPush { name, subscription }: SetPush,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     require_server(&engine.ipc, call)?;
     let mut all = browsers::load(cx.tx, cx.wall())?;
     position(&all, &name)?;
@@ -187,43 +192,48 @@ pub(super) fn set_push(
         }
     }
     browsers::store(cx.tx, &all)?;
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 /// Lists the push subscriptions.
 pub(super) fn subscriptions(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     _: Nothing,
-) -> Handled<Subscriptions> {
+) -> HandlerResult<Subscriptions> {
     require_server(&engine.ipc, call)?;
     let all = browsers::load(cx.tx, cx.wall())?.into_iter();
     let subscriptions =
         all.filter_map(|browser| Some((browser.view.name, browser.subscription?))).collect();
-    Ok(Answer::Now(Subscriptions { subscriptions }))
+    Ok(HandlerResponse::Now(Subscriptions { subscriptions }))
 }
 
 fn is_serving(engine: &DaemonEngine) -> bool {
     engine.page.server.is_some_and(|conn| engine.ipc.tier(conn).is_some())
 }
 
-fn require_server(ipc: &Ipc, call: &Call) -> CallResult<()> {
-    match ipc.is_service(call.conn(), Service::Page) {
+fn require_server(ipc: &IpcConnections, call: &IpcCallContext) -> CallResult<()> {
+    match ipc.is_service(call.conn(), SupervisedService::Page) {
         true => Ok(()),
-        false => {
-            Err(Halt::refused(Code::Forbidden, "only the daemon's own page server may call this"))
-        }
+        false => Err(CallError::refused(
+            Code::Forbidden,
+            "only the daemon's own page server may call this",
+        )),
     }
 }
 
-fn position(all: &[Paired], name: &SessionName) -> CallResult<usize> {
+fn position(all: &[PairedBrowserRecord], name: &SessionName) -> CallResult<usize> {
     let found = all.iter().position(|browser| browser.view.name == *name);
     found.ok_or_else(|| not_found("no paired browser has that name"))
 }
 
-fn alert(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>, text: String) -> Result<(), StoreError> {
+fn alert(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    text: String,
+) -> Result<(), StoreError> {
     let source = format!("{}{}", notices::BROWSER_PAIRED, cx.ulid());
     let at = cx.wall();
-    notices::alert(engine, cx, Alert { source, person: None, device: None, text, at })
+    notices::alert(engine, cx, NewAlert { source, person: None, device: None, text, at })
 }

@@ -20,17 +20,17 @@ use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::Observed;
 use messaging_store::{StoreError, View};
 
-use super::{Answer, Call, Handled, not_found};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
 use crate::agents::tasks::executor;
-use crate::agents::workers::waits::Awaited;
-use crate::agents::workers::{self, Ending, view, views};
+use crate::agents::workers::waits::AwaitedWorkerEvent;
+use crate::agents::workers::{self, WorkerFinalReport, view, views};
 use crate::clients::{lineage, sessions};
 use crate::engine::DaemonEngine;
 use crate::store::allowed_calls;
 use crate::store::sessions::{self as session_rows, SessionId};
 use crate::store::workers::{self as rows, WorkerRow};
-use crate::turn::ctx::{CallResult, Ctx, Halt};
-use crate::turn::input::Tier;
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use crate::turn::input::SocketTier;
 
 pub(super) use rest::{rest, retire};
 pub(super) use spawn::spawn;
@@ -40,22 +40,22 @@ const LISTED: usize = 100;
 
 /// The sessions that a caller may see and control.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Reach {
+pub(super) enum WorkerControlScope {
     /// The person: all of them.
     Everything,
     /// An agent: its descendants.
     Below(SessionId),
 }
 
-impl Reach {
+impl WorkerControlScope {
     /// Returns the sessions that the caller may see and control. Only a terminal on the admin
     /// socket counts as the person.
     ///
     /// Errors: `forbidden` under a supervising host.
-    pub(super) fn of(engine: &DaemonEngine, call: &Call) -> CallResult<Self> {
+    pub(super) fn of(engine: &DaemonEngine, call: &IpcCallContext) -> CallResult<Self> {
         refuse_under_host(engine)?;
         let session = call.session()?;
-        let is_person = session.is_cli() && engine.ipc.tier(call.conn()) == Some(Tier::Admin);
+        let is_person = session.is_cli() && engine.ipc.tier(call.conn()) == Some(SocketTier::Admin);
         Ok(if is_person { Self::Everything } else { Self::Below(session.id) })
     }
 
@@ -104,7 +104,7 @@ impl Reach {
 /// Errors: `forbidden` under a supervising host, which alone starts sessions.
 pub(super) fn refuse_under_host(engine: &DaemonEngine) -> CallResult<()> {
     if engine.supervisor.is_some() {
-        return Err(Halt::refused(
+        return Err(CallError::refused(
             Code::Forbidden,
             "this is not available under a supervising host",
         ));
@@ -119,18 +119,18 @@ fn of_keeper(view: &View<'_>, key: &SessionKey) -> CallResult<WorkerRow> {
 /// Records the calling process as the worker's command, and moves the worker's task to WORKING.
 pub(super) fn start(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Start,
-) -> Handled<OneWorker> {
+) -> HandlerResult<OneWorker> {
     let mut row = of_keeper(cx.tx, &params.keeper_key)?;
     if row.result.is_some() {
-        return Err(Halt::refused(Code::InvalidState, "the worker has ended"));
+        return Err(CallError::refused(Code::InvalidState, "the worker has ended"));
     }
     // The daemon may later kill this process's group, so the process id must come from the kernel.
     let caller = engine.ipc.lineage(call.conn());
     if row.keeper.is_some() && caller.ancestors.first().copied() != row.keeper {
-        return Err(Halt::refused(Code::Forbidden, "the caller is not a child of the keeper"));
+        return Err(CallError::refused(Code::Forbidden, "the caller is not a child of the keeper"));
     }
     if row.stoppable.is_none() {
         row.command = row.command.or(caller.process);
@@ -139,75 +139,86 @@ pub(super) fn start(
     if let Some(task) =
         executor::of(cx, &row.task)?.filter(|task| task.state == TaskState::Submitted)
     {
-        let report =
-            executor::Report { state: Some((TaskState::Working, None)), ..Default::default() };
+        let report = executor::ExecutorReport {
+            state: Some((TaskState::Working, None)),
+            ..Default::default()
+        };
         executor::report(engine, cx, task, report, executor::DAEMON)?;
     }
-    Ok(Answer::Now(OneWorker { worker: view(engine, cx.tx, row)? }))
+    Ok(HandlerResponse::Now(OneWorker { worker: view(engine, cx.tx, row)? }))
 }
 
 /// Answers when the keeper must stop its command.
 pub(super) fn watch(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Watch,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     let row = of_keeper(cx.tx, &params.keeper_key)?;
     if row.stopping || row.result.is_some() {
-        return Ok(Answer::Now(Done::OK));
+        return Ok(HandlerResponse::Now(Done::OK));
     }
-    engine.workers.waits.add(call.reply.clone(), Awaited::Stop(row.session), None);
-    Ok(Answer::Later)
+    engine.workers.waits.add(call.reply.clone(), AwaitedWorkerEvent::Stop(row.session), None);
+    Ok(HandlerResponse::Later)
 }
 
 /// Stores a worker's output so far or, if the worker has ended, hands back its result.
 pub(super) fn report(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: Report,
-) -> Handled<Reported> {
+) -> HandlerResult<Reported> {
     let row = of_keeper(cx.tx, &params.keeper_key)?;
     let mut reported = Reported::from(Done::OK);
     reported.conversation.clone_from(&row.conversation);
 
     let output = params.output.into_string();
     if params.end.is_some() {
-        let ending = Ending { output, cut: params.cut, end: params.end, ..Ending::default() };
+        let ending = WorkerFinalReport {
+            output,
+            cut: params.cut,
+            end: params.end,
+            ..WorkerFinalReport::default()
+        };
         workers::hand_back(engine, cx, row, ending)?;
     } else if row.result.is_none() {
         rows::set_tail(cx.tx, row.session, &output, params.cut)?;
     }
-    Ok(Answer::Now(reported))
+    Ok(HandlerResponse::Now(reported))
 }
 
 /// Hands back a worker's result, together with the facts that its keeper observed.
 pub(super) fn finish(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: Finish,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     let Finish { keeper_key, output, cut, end, observed } = params;
     let row = of_keeper(cx.tx, &keeper_key)?;
-    let ending =
-        Ending { output: output.into_string(), cut, end: Some(end), observed: Some(observed) };
+    let ending = WorkerFinalReport {
+        output: output.into_string(),
+        cut,
+        end: Some(end),
+        observed: Some(observed),
+    };
     workers::hand_back(engine, cx, row, ending)?;
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 /// Returns the facts that were observed at the end of one of the caller's workers.
 pub(super) fn observed(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: GetObserved,
-) -> Handled<Observed> {
-    let reach = Reach::of(engine, call)?;
+) -> HandlerResult<Observed> {
+    let reach = WorkerControlScope::of(engine, call)?;
     match rows::by_task(cx.tx, &params.task)? {
         Some(row) if reach.covers(cx.tx, row.session)? => {
-            Ok(Answer::Now(rows::observed(cx.tx, row.session)?))
+            Ok(HandlerResponse::Now(rows::observed(cx.tx, row.session)?))
         }
         _ => Err(not_found("you have no worker with this task")),
     }
@@ -216,11 +227,11 @@ pub(super) fn observed(
 /// Lists the caller's workers.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: ListWorkers,
-) -> Handled<messaging_ipc::latest::Workers> {
-    let reach = Reach::of(engine, call)?;
+) -> HandlerResult<messaging_ipc::latest::Workers> {
+    let reach = WorkerControlScope::of(engine, call)?;
     let mut found = reach.running(cx.tx)?;
     let limit = found.len() + LISTED;
     let mut listed = messaging_ipc::latest::Workers::default();
@@ -244,17 +255,17 @@ pub(super) fn list(
             listed.allowed_calls.insert(worker.name.clone(), calls);
         }
     }
-    Ok(Answer::Now(listed))
+    Ok(HandlerResponse::Now(listed))
 }
 
 /// Responds when the workers have ended or the wait times out.
 pub(super) fn wait(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: WaitForWorkers,
-) -> Handled<WaitedWorkers> {
-    let reach = Reach::of(engine, call)?;
+) -> HandlerResult<WaitedWorkers> {
+    let reach = WorkerControlScope::of(engine, call)?;
     let caller = call.session()?.id;
     let mut workers = reach.named(cx.tx, &params.names)?;
     for session in if params.names.is_empty() { reach.running(cx.tx)? } else { Vec::new() } {
@@ -263,18 +274,22 @@ pub(super) fn wait(
         }
     }
     let until = Some(cx.mono().plus(params.wait_ms.value()));
-    engine.workers.waits.add(call.reply.clone(), Awaited::End { workers, any: params.any }, until);
-    Ok(Answer::Later)
+    engine.workers.waits.add(
+        call.reply.clone(),
+        AwaitedWorkerEvent::End { workers, any: params.any },
+        until,
+    );
+    Ok(HandlerResponse::Later)
 }
 
 /// Starts stopping workers, and returns their current state.
 pub(super) fn stop(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: StopWorkers,
-) -> Handled<Workers> {
-    let reach = Reach::of(engine, call)?;
+) -> HandlerResult<Workers> {
+    let reach = WorkerControlScope::of(engine, call)?;
     let found =
         if params.all { reach.running(cx.tx)? } else { reach.named(cx.tx, &params.names)? };
     if !params.all {
@@ -282,7 +297,7 @@ pub(super) fn stop(
             if rows::get(cx.tx, *session)?
                 .is_some_and(|row| row.result.is_none() && row.stoppable == Some(false))
             {
-                return Err(Halt::refused(
+                return Err(CallError::refused(
                     Code::InvalidState,
                     "another program started this worker, and only that can stop it",
                 ));
@@ -308,34 +323,38 @@ pub(super) fn stop(
             allowed_calls::revoke(cx.tx, &row)?;
         }
     }
-    Ok(Answer::Now(Workers { workers: views(engine, cx.tx, &found)? }))
+    Ok(HandlerResponse::Now(Workers { workers: views(engine, cx.tx, &found)? }))
 }
 
 /// Changes a worker's scope, and narrows any descendant's wider scope to match.
 pub(super) fn set_scope(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: SetScope,
-) -> Handled<OneWorker> {
+) -> HandlerResult<OneWorker> {
     refuse_under_host(engine)?;
-    let id = Reach::Everything.worker(cx.tx, &params.name)?;
+    let id = WorkerControlScope::Everything.worker(cx.tx, &params.name)?;
     let row = rows::get(cx.tx, id)?.filter(|row| row.result.is_none());
-    let row = row.ok_or_else(|| Halt::refused(Code::InvalidState, "the worker has ended"))?;
+    let row = row.ok_or_else(|| CallError::refused(Code::InvalidState, "the worker has ended"))?;
     super::scope::change(cx.tx, id, params.scope)?;
     engine.presence.changed();
-    Ok(Answer::Now(OneWorker { worker: view(engine, cx.tx, row)? }))
+    Ok(HandlerResponse::Now(OneWorker { worker: view(engine, cx.tx, row)? }))
 }
 
 /// Responds once the session's workers have news for its stop hook to show, or once there is no
 /// reason to wait.
 pub(super) fn await_news(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: AwaitNews,
-) -> Handled<WorkerNews> {
+) -> HandlerResult<WorkerNews> {
     let until = Some(cx.mono().plus(params.wait_ms.value()));
-    engine.workers.waits.add(call.reply.clone(), Awaited::News(call.session()?.id), until);
-    Ok(Answer::Later)
+    engine.workers.waits.add(
+        call.reply.clone(),
+        AwaitedWorkerEvent::News(call.session()?.id),
+        until,
+    );
+    Ok(HandlerResponse::Later)
 }

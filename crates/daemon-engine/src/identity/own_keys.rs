@@ -13,28 +13,28 @@ use super::IdentityFile;
 
 /// A piece of an encoded key. Pieces are matched singly, so that a line break inside a key hides
 /// only one.
-type Piece = [u8; PIECE];
+type EncodedKeyFragment = [u8; PIECE];
 const PIECE: usize = 16;
 /// The stride of a search. Wherever a piece starts, it contains a whole aligned word.
 const WORD: usize = 8;
 
 /// The encodings of a device's private keys. The default value finds nothing.
 #[derive(Clone, Default)]
-pub struct OwnKeys {
+pub struct PrivateKeyScanner {
     /// Sorted.
-    pieces: Vec<Piece>,
+    pieces: Vec<EncodedKeyFragment>,
     /// A Bloom filter of the pieces' words, with one hash.
     filter: Vec<u64>,
 }
 
-impl OwnKeys {
+impl PrivateKeyScanner {
     /// Collects every private key of the file.
     #[must_use]
     pub fn of(file: &IdentityFile) -> Self {
         let seeds = file.xwing.values().map(|key| key.seed()).chain([file.identity.signing.seed()]);
         let keys = file.secrets().map(|secret| secret.to_bytes()).chain(seeds);
 
-        let mut pieces = Vec::<Piece>::new();
+        let mut pieces = Vec::<EncodedKeyFragment>::new();
         for key in keys {
             let text = b64::encode(key.as_slice());
             for form in [key.as_slice(), text.as_bytes()].into_iter().flat_map(encodings) {
@@ -109,7 +109,7 @@ impl OwnKeys {
     }
 }
 
-impl fmt::Debug for OwnKeys {
+impl fmt::Debug for PrivateKeyScanner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("OwnKeys")
     }
@@ -158,7 +158,7 @@ mod tests {
     #[test]
     fn every_key_is_found_and_masked_in_every_encoding_at_every_offset() {
         let file = crate::identity::tests::file();
-        let keys = OwnKeys::of(&file);
+        let keys = PrivateKeyScanner::of(&file);
         let stored = file.to_value();
         for at in [
             "/signingKey",
@@ -189,9 +189,9 @@ mod tests {
     #[test]
     fn public_keys_and_another_devices_keys_pass() {
         let file = crate::identity::tests::file();
-        let keys = OwnKeys::of(&file);
+        let keys = PrivateKeyScanner::of(&file);
         assert!(!keys.is_in_json(&json!([file.machine(), file.identity.enc.public()])));
         assert!(!keys.is_in_json(&IdentityFile::generate(&mut SeededRandom::new(9)).to_value()));
-        assert!(!OwnKeys::default().is_in_json(&file.to_value()));
+        assert!(!PrivateKeyScanner::default().is_in_json(&file.to_value()));
     }
 }

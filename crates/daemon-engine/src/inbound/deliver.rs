@@ -24,27 +24,27 @@ use crate::clients::{causal_budget, lineage, subscriptions, views};
 use crate::engine::DaemonEngine;
 use crate::judging;
 use crate::people::approvers;
-use crate::people::consent::holds::{self, Asked};
-use crate::people::consent::requests::{self, Taken};
+use crate::people::consent::holds::{self, RequestToApprove};
+use crate::people::consent::requests::{self, ContactRequestDecision};
 use crate::people::consent::{cards, chain_persons, judge, sync};
-use crate::realm::{self, Device, Recipient};
+use crate::realm::{self, EnvelopeRecipient, RealmDevice};
 use crate::store::awaited;
 use crate::store::inbox::{self, InboxRow, ItemKind};
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{contacts, held, sent, suggestions, workers};
 use crate::transport::receipts;
-use crate::turn::ctx::{Ctx, split_refusal};
+use crate::turn::ctx::{TurnContext, split_refusal};
 
 /// The result of storing a payload. The error is the rejection code.
-pub(super) type Filed = Result<(), Code>;
+pub(super) type StorePayloadResult = Result<(), Code>;
 
 /// Stores one decrypted envelope. A rejection writes nothing.
 pub(super) fn file(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     verified: &Verified<'_>,
     opened: &Opened,
-) -> Result<Filed, StoreError> {
+) -> Result<StorePayloadResult, StoreError> {
     let filed = file_kind(engine, cx, verified, opened)?;
     if let (Ok(()), Payload::Message(payload)) = (filed, &opened.payload)
         && approvers::is_typed(engine, cx.tx, verified.envelope(), payload)?
@@ -74,10 +74,10 @@ pub(super) fn file(
 
 fn file_kind(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     verified: &Verified<'_>,
     opened: &Opened,
-) -> Result<Filed, StoreError> {
+) -> Result<StorePayloadResult, StoreError> {
     let envelope = verified.envelope();
     if let Payload::Message(_) = &opened.payload
         && let Some(device) = holder(cx, &envelope.id)?
@@ -100,7 +100,7 @@ fn file_kind(
         Payload::TaskCancel(cancel) => task::cancel(engine, cx, envelope, cancel),
         Payload::Message(payload) => match opened.meaning(verified.checked()) {
             Some(Meaning::Mail { from, to }) => {
-                let letter = Arrived {
+                let letter = IncomingMail {
                     envelope,
                     wire: verified.checked().raw(),
                     raw: &opened.raw,
@@ -114,7 +114,7 @@ fn file_kind(
                 }
             }
             Some(Meaning::Task { from, to, task: id, .. }) => {
-                let letter = Arrived {
+                let letter = IncomingMail {
                     envelope,
                     wire: verified.checked().raw(),
                     raw: &opened.raw,
@@ -139,9 +139,9 @@ fn file_kind(
             Some(Meaning::Request { .. }) => {
                 let wire = verified.checked().raw();
                 match requests::receive(engine, cx, envelope, wire, &opened.raw)? {
-                    Taken::Held => Ok(Ok(())),
-                    Taken::Line => line::take(engine, cx, envelope, payload, None),
-                    Taken::Refused(code) => Ok(Err(code)),
+                    ContactRequestDecision::Held => Ok(Ok(())),
+                    ContactRequestDecision::Line => line::take(engine, cx, envelope, payload, None),
+                    ContactRequestDecision::Refused(code) => Ok(Err(code)),
                 }
             }
             None => Ok(Err(Code::InvalidRequest)),
@@ -151,7 +151,7 @@ fn file_kind(
 
 /// Returns the device that sent the item stored under an envelope id. The inner value is `None` for
 /// an item that this device created.
-fn holder(cx: &Ctx<'_, '_>, id: &Ulid) -> Result<Option<Option<MachineId>>, StoreError> {
+fn holder(cx: &TurnContext<'_, '_>, id: &Ulid) -> Result<Option<Option<MachineId>>, StoreError> {
     if let Some(item) = inbox::by_id(cx.tx, id)? {
         return Ok(Some(Some(item.from_device)));
     }
@@ -165,7 +165,7 @@ fn holder(cx: &Ctx<'_, '_>, id: &Ulid) -> Result<Option<Option<MachineId>>, Stor
 }
 
 /// A message from an agent to an agent.
-pub(super) struct Arrived<'a> {
+pub(super) struct IncomingMail<'a> {
     pub(super) envelope: &'a Envelope,
     /// The envelope as it arrived.
     pub(super) wire: &'a Value,
@@ -176,10 +176,10 @@ pub(super) struct Arrived<'a> {
     pub(super) to: &'a SessionName,
 }
 
-impl Arrived<'_> {
+impl IncomingMail<'_> {
     /// Builds the approval request for this message to `session`.
-    pub(super) fn asked(&self, session: &SessionRow) -> Asked<'_> {
-        Asked {
+    pub(super) fn asked(&self, session: &SessionRow) -> RequestToApprove<'_> {
+        RequestToApprove {
             envelope: self.envelope,
             wire: self.wire,
             payload: self.raw,
@@ -193,19 +193,19 @@ impl Arrived<'_> {
 }
 
 /// The consent decision on a message to an agent that passed the policy.
-pub(super) enum Verdict {
+pub(super) enum MailConsentDecision {
     /// Deliver it to the inbox.
-    In(Admitted),
+    In(AdmittedMail),
     /// Hold it. With a `class`, it has passed consent and waits for the judge. Without one, it
     /// waits for the person's approval.
-    Hold { sender: Device, session: SessionRow, class: Option<ConsentClass> },
+    Hold { sender: RealmDevice, session: SessionRow, class: Option<ConsentClass> },
     /// Refuse it.
     Refuse(Code),
 }
 
 /// A message that passed consent and policy, and is not stored yet.
-pub(super) struct Admitted {
-    pub(super) sender: Device,
+pub(super) struct AdmittedMail {
+    pub(super) sender: RealmDevice,
     pub(super) session: SessionRow,
     /// The message in its stored form.
     pub(super) message: Value,
@@ -215,9 +215,9 @@ pub(super) struct Admitted {
 
 fn mail(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    letter: &Arrived<'_>,
-) -> Result<Filed, StoreError> {
+    cx: &mut TurnContext<'_, '_>,
+    letter: &IncomingMail<'_>,
+) -> Result<StorePayloadResult, StoreError> {
     let id = &letter.envelope.id;
     let mut is_prompt = false;
     if approvers::is_typed(engine, cx.tx, letter.envelope, letter.payload)? {
@@ -229,8 +229,8 @@ fn mail(
         }
     }
 
-    match admit(engine, cx, letter, Tie::ByReply)? {
-        Verdict::In(admitted) => {
+    match admit(engine, cx, letter, EarlierMessageLink::ByReply)? {
+        MailConsentDecision::In(admitted) => {
             let worker = is_prompt.then(|| admitted.session.clone());
             keep(engine, cx, letter, admitted, None, true)?;
             // The worker gets the text as its prompt, so its hooks must not show it again.
@@ -241,19 +241,21 @@ fn mail(
             }
             Ok(Ok(()))
         }
-        Verdict::Hold { session, class, .. } => hold(engine, cx, letter, &session, class),
-        Verdict::Refuse(code) => Ok(Err(code)),
+        MailConsentDecision::Hold { session, class, .. } => {
+            hold(engine, cx, letter, &session, class)
+        }
+        MailConsentDecision::Refuse(code) => Ok(Err(code)),
     }
 }
 
-/// Carries out [`Verdict::Hold`].
+/// Carries out [`MailConsentDecision::Hold`].
 pub(super) fn hold(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    letter: &Arrived<'_>,
+    cx: &mut TurnContext<'_, '_>,
+    letter: &IncomingMail<'_>,
     session: &SessionRow,
     class: Option<ConsentClass>,
-) -> Result<Filed, StoreError> {
+) -> Result<StorePayloadResult, StoreError> {
     match class {
         Some(class) => judged::wait(engine, cx, letter, session, class, None),
         None => holds::keep(engine, cx, &letter.asked(session)),
@@ -262,7 +264,7 @@ pub(super) fn hold(
 
 /// The link from a message to this device's earlier traffic. Spec: §6.9
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Tie {
+pub(super) enum EarlierMessageLink {
     /// A follow-up to a task that this device executes for the sender.
     FollowUp,
     /// No link, unless the message replies to an envelope that this device sent to the sender's
@@ -273,24 +275,24 @@ pub(super) enum Tie {
 /// Checks consent, then policy, in the order of §8.3. Writes nothing.
 pub(super) fn admit(
     engine: &mut DaemonEngine,
-    cx: &Ctx<'_, '_>,
-    letter: &Arrived<'_>,
-    tie: Tie,
-) -> Result<Verdict, StoreError> {
+    cx: &TurnContext<'_, '_>,
+    letter: &IncomingMail<'_>,
+    tie: EarlierMessageLink,
+) -> Result<MailConsentDecision, StoreError> {
     let envelope = letter.envelope;
     let Some(sender) = engine.realm.device(&envelope.from.device).cloned() else {
-        return Ok(Verdict::Refuse(engine.realm.stranger()));
+        return Ok(MailConsentDecision::Refuse(engine.realm.stranger()));
     };
     // Check consent first, so that no rejection can reveal which sessions exist.
     let chain = chain_persons(letter.payload);
-    let what = if tie == Tie::FollowUp || replies(cx, letter)? {
+    let what = if tie == EarlierMessageLink::FollowUp || replies(cx, letter)? {
         consent::Arrived::Answer { chain: &chain }
     } else {
         consent::Arrived::Ask { chain: &chain }
     };
     let class = match judge(engine, cx.tx, &envelope.from.person, &what, cx.wall())? {
         Decision::Deliver { class, .. } => Some(class),
-        Decision::Refuse(code) => return Ok(Verdict::Refuse(code)),
+        Decision::Refuse(code) => return Ok(MailConsentDecision::Refuse(code)),
         Decision::Hold => None,
     };
     let is_judged = judging::of(engine, &sender.person).is_some_and(|judge| judge.enforces);
@@ -298,18 +300,18 @@ pub(super) fn admit(
     let Some(class) = admitted else {
         // A held message is not yet counted by the loop guard.
         return Ok(match session_for(engine, cx, letter, &sender)? {
-            Ok(session) => Verdict::Hold { sender, session, class },
-            Err(code) => Verdict::Refuse(code),
+            Ok(session) => MailConsentDecision::Hold { sender, session, class },
+            Err(code) => MailConsentDecision::Refuse(code),
         });
     };
     Ok(match enter(engine, cx, letter, sender, class)? {
-        Ok(admitted) => Verdict::In(admitted),
-        Err(code) => Verdict::Refuse(code),
+        Ok(admitted) => MailConsentDecision::In(admitted),
+        Err(code) => MailConsentDecision::Refuse(code),
     })
 }
 
 /// Whether a message replies to an envelope that this device sent to the sender's device.
-fn replies(cx: &Ctx<'_, '_>, letter: &Arrived<'_>) -> Result<bool, StoreError> {
+fn replies(cx: &TurnContext<'_, '_>, letter: &IncomingMail<'_>) -> Result<bool, StoreError> {
     let Some(about) = letter.envelope.sealed().and_then(|sealed| sealed.reply_to) else {
         return Ok(false);
     };
@@ -320,9 +322,9 @@ fn replies(cx: &Ctx<'_, '_>, letter: &Arrived<'_>) -> Result<bool, StoreError> {
 /// Whether a worker's scope excludes the sender. Local mail was checked when it was sent.
 fn is_out_of_scope(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
-    letter: &Arrived<'_>,
-    sender: &Device,
+    cx: &TurnContext<'_, '_>,
+    letter: &IncomingMail<'_>,
+    sender: &RealmDevice,
     session: &SessionRow,
 ) -> Result<bool, StoreError> {
     if session.tree.scope.is_none() || engine.is_me(&sender.machine) {
@@ -335,16 +337,20 @@ fn is_out_of_scope(
     {
         return Ok(false);
     }
-    let from = addresses::remote(engine, cx.tx, &Recipient::of(sender, Some(letter.from.clone())))?;
+    let from = addresses::remote(
+        engine,
+        cx.tx,
+        &EnvelopeRecipient::of(sender, Some(letter.from.clone())),
+    )?;
     Ok(lineage::excluding(cx.tx, session, from)?.is_some())
 }
 
 /// Returns the session that a message is addressed to, or the rejection code.
 pub(super) fn session_for(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
-    letter: &Arrived<'_>,
-    sender: &Device,
+    cx: &TurnContext<'_, '_>,
+    letter: &IncomingMail<'_>,
+    sender: &RealmDevice,
 ) -> Result<Result<SessionRow, Code>, StoreError> {
     Ok(match sessions::by_name(cx.tx, letter.to)? {
         None => Err(Code::UnknownSession),
@@ -372,11 +378,11 @@ pub(super) fn session_for(
 /// loop guard's count.
 pub(super) fn enter(
     engine: &mut DaemonEngine,
-    cx: &Ctx<'_, '_>,
-    letter: &Arrived<'_>,
-    sender: Device,
+    cx: &TurnContext<'_, '_>,
+    letter: &IncomingMail<'_>,
+    sender: RealmDevice,
     class: ConsentClass,
-) -> Result<Result<Admitted, Code>, StoreError> {
+) -> Result<Result<AdmittedMail, Code>, StoreError> {
     let session = match session_for(engine, cx, letter, &sender)? {
         Ok(session) => session,
         Err(code) => return Ok(Err(code)),
@@ -414,17 +420,17 @@ pub(super) fn enter(
     if guarded && is_loop() {
         return Ok(Err(Code::LoopGuard));
     }
-    Ok(Ok(Admitted { sender, session, message, text, class }))
+    Ok(Ok(AdmittedMail { sender, session, message, text, class }))
 }
 
 /// Whether the sender's presence shows the session as a person's terminal.
 fn is_terminal(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
-    sender: &Device,
+    cx: &TurnContext<'_, '_>,
+    sender: &RealmDevice,
     agent: &SessionName,
 ) -> Result<bool, StoreError> {
-    let from = Recipient::of(sender, Some(agent.clone()));
+    let from = EnvelopeRecipient::of(sender, Some(agent.clone()));
     let known = addresses::listed_at(engine, cx.tx, &from)?;
     Ok(known.is_some_and(|known| known.is_terminal()))
 }
@@ -433,14 +439,14 @@ fn is_terminal(
 /// session. A task request includes its chain summary.
 pub(super) fn keep(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    letter: &Arrived<'_>,
-    admitted: Admitted,
+    cx: &mut TurnContext<'_, '_>,
+    letter: &IncomingMail<'_>,
+    admitted: AdmittedMail,
     chain: Option<Value>,
     tells: bool,
 ) -> Result<(), StoreError> {
-    let Arrived { envelope, payload, .. } = letter;
-    let Admitted { sender, session, text, class, .. } = admitted;
+    let IncomingMail { envelope, payload, .. } = letter;
+    let AdmittedMail { sender, session, text, class, .. } = admitted;
     let is_person = is_terminal(engine, cx, &sender, letter.from)?;
     let message = &payload.message;
     let reply_to = envelope.sealed().and_then(|sealed| sealed.reply_to);
@@ -532,7 +538,11 @@ pub(super) fn keep(
 }
 
 /// Whether an item is the first answer to its agent's message, or to its question about a task.
-fn is_awaited(cx: &mut Ctx<'_, '_>, item: &InboxRow, message: &Value) -> Result<bool, StoreError> {
+fn is_awaited(
+    cx: &mut TurnContext<'_, '_>,
+    item: &InboxRow,
+    message: &Value,
+) -> Result<bool, StoreError> {
     let is_automatic = message["metadata"][REPLY_EXTENSION]["automatic"] == true;
     match (item.kind, &item.task_id, &item.reply_to) {
         (ItemKind::Message, Some(task), _) => awaited::take_question(cx.tx, item.session, task),
@@ -546,12 +556,12 @@ fn is_awaited(cx: &mut Ctx<'_, '_>, item: &InboxRow, message: &Value) -> Result<
 /// Returns the message with its verified sender, replacing any provenance that the peer claimed.
 ///
 /// Spec: §6.6
-fn with_provenance(payload: &Value, sender: &Device, agent: &SessionName) -> Value {
+fn with_provenance(payload: &Value, sender: &RealmDevice, agent: &SessionName) -> Value {
     let mut message = payload.get("message").cloned().unwrap_or_default();
     if let Some(metadata) = message.get_mut("metadata").and_then(Value::as_object_mut) {
         metadata.remove(approvers::EXTENSION);
     }
-    let Device { machine, person, label, .. } = sender.clone();
+    let RealmDevice { machine, person, label, .. } = sender.clone();
     Provenance::new(person, machine, label, Some(agent.clone())).stamp(&mut message);
     message
 }

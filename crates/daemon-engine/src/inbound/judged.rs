@@ -9,17 +9,17 @@ use messaging_core::receipt::Receipt;
 use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, View};
 
-use super::deliver::{Arrived, Filed};
-use super::release::{Released, release};
+use super::deliver::{IncomingMail, StorePayloadResult};
+use super::release::{ApprovedRequest, release};
 use crate::engine::DaemonEngine;
-use crate::judging::{self, Letter};
+use crate::judging::{self, MailUnderReview};
 use crate::people::consent::{self, holds};
-use crate::store::held::{self, HeldRow};
+use crate::store::held::{self, HeldRequestRow};
 use crate::store::inbox::ItemKind;
-use crate::store::judging::{Side, Verdict};
+use crate::store::judging::{JudgeDecision, JudgedMailDirection};
 use crate::store::sessions::SessionRow;
 use crate::transport::receipts;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Stores a message that passed consent with `class`, until the judge's verdict. Sends no receipt
 /// or notification.
@@ -27,19 +27,23 @@ use crate::turn::ctx::Ctx;
 /// Refuses with `rate_limited`, writing nothing, past the sender's quota.
 pub(super) fn wait(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    letter: &Arrived<'_>,
+    cx: &mut TurnContext<'_, '_>,
+    letter: &IncomingMail<'_>,
     session: &SessionRow,
     class: ConsentClass,
     approved: Option<Approved>,
-) -> Result<Filed, StoreError> {
+) -> Result<StorePayloadResult, StoreError> {
     if !judging::has_room(&engine.config, cx.tx, &letter.envelope.from.device)? {
         return Ok(Err(Code::RateLimited));
     }
     let row = holds::row(&letter.asked(session), cx.wall());
     let acts = approved == Some(Approved::Act);
-    let shown = row.shown.map(|shown| held::Shown { approved: approved.is_some(), acts, ..shown });
-    let row = HeldRow { judged_in: Some(class), shown, ..row };
+    let shown = row.shown.map(|shown| held::HeldRequestSummary {
+        approved: approved.is_some(),
+        acts,
+        ..shown
+    });
+    let row = HeldRequestRow { judged_in: Some(class), shown, ..row };
     held::insert(cx.tx, &row, letter.wire, letter.raw)?;
     ask(engine, cx, letter).map(Ok)
 }
@@ -47,8 +51,8 @@ pub(super) fn wait(
 /// Queues an incoming message for the judge.
 pub(super) fn ask(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    letter: &Arrived<'_>,
+    cx: &mut TurnContext<'_, '_>,
+    letter: &IncomingMail<'_>,
 ) -> Result<(), StoreError> {
     let id = letter.envelope.id;
     let device = letter.envelope.from.device;
@@ -61,7 +65,12 @@ pub(super) fn ask(
     let from = address(Some(&device), letter.from)?;
     let to = address(engine.home.machine.as_ref(), letter.to)?;
     let message = &letter.raw["message"];
-    judging::ask(engine, cx, Letter { side: Side::In, id, device, from, to, message }).map(drop)
+    judging::ask(
+        engine,
+        cx,
+        MailUnderReview { side: JudgedMailDirection::In, id, device, from, to, message },
+    )
+    .map(drop)
 }
 
 /// Returns the request for a task, if it waits for the judge or for the person.
@@ -69,16 +78,16 @@ pub(super) fn request_of(
     view: &View<'_>,
     device: &MachineId,
     task: &Ulid,
-) -> Result<Option<HeldRow>, StoreError> {
+) -> Result<Option<HeldRequestRow>, StoreError> {
     Ok(held::of_task(view, device, task)?.into_iter().find(|row| row.kind == ItemKind::Task))
 }
 
 /// Delivers, holds or refuses the message `id`, unless it was canceled or has expired.
 pub(crate) fn judged(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     id: &Ulid,
-    verdict: Verdict,
+    verdict: JudgeDecision,
     reason: String,
 ) -> Result<(), StoreError> {
     let Some(mut row) = held::by_id(cx.tx, id)?.filter(|row| row.exp > cx.wall()) else {
@@ -92,14 +101,17 @@ pub(crate) fn judged(
     let followed = if row.kind == ItemKind::Message { row.task } else { None };
     let request = followed.map(|task| request_of(cx.tx, &device, &task)).transpose()?.flatten();
     let reason = match verdict {
-        Verdict::Pass => request.map(|_| "it follows a task that waits for approval".to_owned()),
-        Verdict::Hold | Verdict::Refuse => Some(reason),
+        JudgeDecision::Pass => {
+            request.map(|_| "it follows a task that waits for approval".to_owned())
+        }
+        JudgeDecision::Hold | JudgeDecision::Refuse => Some(reason),
     };
 
-    let filed = if verdict == Verdict::Refuse || consent::is_blocked(engine, cx, &row.person)? {
+    let filed = if verdict == JudgeDecision::Refuse || consent::is_blocked(engine, cx, &row.person)?
+    {
         Err(Code::Refused)
     } else if reason.is_some() {
-        row.shown = row.shown.map(|shown| held::Shown { reason, ..shown });
+        row.shown = row.shown.map(|shown| held::HeldRequestSummary { reason, ..shown });
         holds::present(engine, cx, &row, &envelope, &payload)?
     } else {
         let message = json::decode(&payload).map_err(|_| StoreError::Corrupt)?;
@@ -109,7 +121,7 @@ pub(crate) fn judged(
         release(
             engine,
             cx,
-            Released { envelope, payload, message, class, approved, was_judged: true },
+            ApprovedRequest { envelope, payload, message, class, approved, was_judged: true },
         )?
     };
     match filed {

@@ -15,24 +15,24 @@ use messaging_core::receipt::{Receipt, ReceiptStage};
 use messaging_ipc::shapes::Direction;
 use messaging_store::StoreError;
 
-use super::deliver::Filed;
+use super::deliver::StorePayloadResult;
 use crate::engine::DaemonEngine;
-use crate::people::chats::{self, Applied, NewLine};
+use crate::people::chats::{self, ChannelOpOutcome, NewChatMessage};
 use crate::people::consent;
-use crate::realm::Device;
+use crate::realm::RealmDevice;
 use crate::store::lines;
 use crate::store::rooms::RoomKey;
 use crate::transport::receipts;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Stores a direct chat message (`conv` is `None`), or applies a channel operation.
 pub(super) fn take(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,
     payload: &MessagePayload,
     conv: Option<&ChannelConv>,
-) -> Result<Filed, StoreError> {
+) -> Result<StorePayloadResult, StoreError> {
     let (Some((_, own)), Some(sender)) =
         (engine.own(), engine.realm.device(&envelope.from.device).cloned())
     else {
@@ -68,8 +68,8 @@ pub(super) fn take(
     let room = match conv {
         None => RoomKey::Dm(from.clone()),
         Some(conv) => match chats::apply(engine, cx, envelope, &sender, conv, id)? {
-            Ok(Applied::Post(room)) => room,
-            Ok(Applied::Done) => return delivered(engine, cx, envelope),
+            Ok(ChannelOpOutcome::Post(room)) => room,
+            Ok(ChannelOpOutcome::Done) => return delivered(engine, cx, envelope),
             Err(code) => return Ok(Err(code)),
         },
     };
@@ -88,19 +88,19 @@ pub(super) fn take(
 }
 
 fn line_of(
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     own: &PersonId,
     envelope: &Envelope,
-    sender: &Device,
+    sender: &RealmDevice,
     payload: &MessagePayload,
     (id, room, silent): (Ulid, RoomKey, bool),
-) -> NewLine {
+) -> NewChatMessage {
     let text = payload.message.texts().collect::<Vec<_>>().join("\n");
     let cut = utf16_cut(&text, CHAT_CHARS);
     let thread = payload.message.context_id.as_ref();
     let thread = thread.and_then(|thread| Ulid::parse(thread.as_str()).ok());
     let agent: Option<SessionName> = envelope.from.agent.clone();
-    NewLine {
+    NewChatMessage {
         direction: direction(own, &envelope.from.person, &room, agent.is_some()),
         truncated: cut.len() < text.len(),
         text: cut.to_owned(),
@@ -131,9 +131,9 @@ fn direction(own: &PersonId, from: &PersonId, room: &RoomKey, agent: bool) -> Di
 
 fn delivered(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,
-) -> Result<Filed, StoreError> {
+) -> Result<StorePayloadResult, StoreError> {
     let receipt = Receipt::of(envelope.id, ReceiptStage::Delivered);
     receipts::send(engine, cx, &envelope.from.device, &receipt)?;
     Ok(Ok(()))

@@ -12,23 +12,23 @@ use messaging_core::ids::HostedPerson;
 use messaging_core::realm::{Anchor, RealmView, Relation};
 use messaging_core::time::Mono;
 
-use crate::realm::Need;
+use crate::realm::RequiredLookup;
 
 /// Recent directory lookups and their outcomes.
 #[derive(Debug, Default)]
-pub(super) struct Needs {
-    asked: BTreeMap<Need, (Mono, Result<(), Code>)>,
+pub(super) struct RecentLookups {
+    asked: BTreeMap<RequiredLookup, (Mono, Result<(), Code>)>,
 }
 
-impl Needs {
+impl RecentLookups {
     /// Records the outcome of a directory lookup.
-    pub(super) fn ended(&mut self, need: Need, outcome: Result<(), Code>, now: Mono) {
+    pub(super) fn ended(&mut self, need: RequiredLookup, outcome: Result<(), Code>, now: Mono) {
         self.asked.retain(|_, (at, _)| now.since(*at) < REMEMBERED_MS);
         self.asked.insert(need, (now, outcome));
     }
 
     /// Returns the outcome of a recent lookup; `None` if one is needed.
-    pub(super) fn outcome(&self, need: &Need, now: Mono) -> Option<Result<(), Code>> {
+    pub(super) fn outcome(&self, need: &RequiredLookup, now: Mono) -> Option<Result<(), Code>> {
         let (at, outcome) = self.asked.get(need)?;
         (now.since(*at) < REMEMBERED_MS).then_some(*outcome)
     }
@@ -42,11 +42,11 @@ pub(super) fn of(
     checked: &Checked,
     view: &dyn RealmView,
     failure: Option<&Failure>,
-) -> Option<Need> {
+) -> Option<RequiredLookup> {
     let envelope = checked.envelope();
     match failure {
         Some(failure) if failure.code == Code::UnknownDevice => {
-            HostedPerson::parse(envelope.from.person.as_str()).ok().map(Need::Person)
+            HostedPerson::parse(envelope.from.person.as_str()).ok().map(RequiredLookup::Person)
         }
         Some(_) => None,
         None => match (view.relate(&envelope.anchor), envelope.anchor) {
@@ -55,7 +55,7 @@ pub(super) fn of(
             (
                 Relation::Ahead | Relation::Unsettled | Relation::Diverged { .. },
                 Anchor::Epoch { size, root },
-            ) => Some(Need::Anchor(size, root)),
+            ) => Some(RequiredLookup::Anchor(size, root)),
             _ => None,
         },
     }

@@ -9,16 +9,16 @@ use messaging_ipc::shapes::Approved;
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::deliver::{Arrived, Filed, enter, keep, session_for};
+use super::deliver::{IncomingMail, StorePayloadResult, enter, keep, session_for};
 use super::{judged, task};
 use crate::agents::tasks::executor;
 use crate::engine::DaemonEngine;
 use crate::judging;
 use crate::store::inbox;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// A held request that is being released, with its consent class.
-pub(crate) struct Released {
+pub(crate) struct ApprovedRequest {
     pub(crate) envelope: Value,
     /// The decrypted payload.
     pub(crate) payload: Value,
@@ -39,16 +39,16 @@ pub(crate) struct Released {
 /// that case.
 pub(crate) fn release(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    released: Released,
-) -> Result<Filed, StoreError> {
-    let Released { envelope, payload, message, class, approved, was_judged } = released;
+    cx: &mut TurnContext<'_, '_>,
+    released: ApprovedRequest,
+) -> Result<StorePayloadResult, StoreError> {
+    let ApprovedRequest { envelope, payload, message, class, approved, was_judged } = released;
     let checked = Checked::read(envelope).map_err(|_| StoreError::Corrupt)?;
     let envelope = checked.envelope();
     let to = envelope.to().and_then(|to| to.agent.as_ref());
     let (from, to) = envelope.from.agent.as_ref().zip(to).ok_or(StoreError::Corrupt)?;
     let letter =
-        Arrived { envelope, wire: checked.raw(), raw: &payload, payload: &message, from, to };
+        IncomingMail { envelope, wire: checked.raw(), raw: &payload, payload: &message, from, to };
 
     let Some(sender) = engine.realm.device(&envelope.from.device).cloned() else {
         return Ok(Err(engine.realm.stranger()));

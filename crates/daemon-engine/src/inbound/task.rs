@@ -13,29 +13,32 @@ use messaging_ipc::shapes::TaskRole;
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::deliver::{Admitted, Arrived, Filed, Tie, Verdict, admit, hold, keep};
+use super::deliver::{
+    AdmittedMail, EarlierMessageLink, IncomingMail, MailConsentDecision, StorePayloadResult, admit,
+    hold, keep,
+};
 use super::judged;
 use crate::agents::tasks::{self, executor, follow_ups, requester};
 use crate::engine::DaemonEngine;
 use crate::people::consent::holds;
-use crate::realm::Device;
-use crate::store::tasks::{Contents, TaskRow};
+use crate::realm::RealmDevice;
+use crate::store::tasks::{TaskContents, TaskRow};
 use crate::transport::receipts;
-use crate::turn::ctx::{Ctx, split_refusal};
+use crate::turn::ctx::{TurnContext, split_refusal};
 
 /// Handles an incoming task request.
 pub(super) fn request(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    letter: &Arrived<'_>,
+    cx: &mut TurnContext<'_, '_>,
+    letter: &IncomingMail<'_>,
     id: &Ulid,
-) -> Result<Filed, StoreError> {
+) -> Result<StorePayloadResult, StoreError> {
     if executor::of(cx, id)?.is_some() {
         return Ok(Err(Code::InvalidRequest));
     }
-    match admit(engine, cx, letter, Tie::ByReply)? {
-        Verdict::In(admitted) => begin(engine, cx, letter, admitted, id, true),
-        Verdict::Hold { sender, session, class } => {
+    match admit(engine, cx, letter, EarlierMessageLink::ByReply)? {
+        MailConsentDecision::In(admitted) => begin(engine, cx, letter, admitted, id, true),
+        MailConsentDecision::Hold { sender, session, class } => {
             // Reject an invalid chain now, so that the person is not asked to approve a request
             // that must fail.
             match verified_chain(engine, cx, letter, &sender, id) {
@@ -43,19 +46,19 @@ pub(super) fn request(
                 Err(code) => Ok(Err(code)),
             }
         }
-        Verdict::Refuse(code) => Ok(Err(code)),
+        MailConsentDecision::Refuse(code) => Ok(Err(code)),
     }
 }
 
 /// Creates the task of an admitted request, after verifying its chain.
 pub(super) fn begin(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    letter: &Arrived<'_>,
-    admitted: Admitted,
+    cx: &mut TurnContext<'_, '_>,
+    letter: &IncomingMail<'_>,
+    admitted: AdmittedMail,
     id: &Ulid,
     tells: bool,
-) -> Result<Filed, StoreError> {
+) -> Result<StorePayloadResult, StoreError> {
     let chain = match verified_chain(engine, cx, letter, &admitted.sender, id) {
         Ok(chain) => chain,
         Err(code) => return Ok(Err(code)),
@@ -71,9 +74,9 @@ pub(super) fn begin(
 /// Verifies every grant in a request's delegation chain, and returns the chain's summary.
 fn verified_chain(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
-    letter: &Arrived<'_>,
-    sender: &Device,
+    cx: &TurnContext<'_, '_>,
+    letter: &IncomingMail<'_>,
+    sender: &RealmDevice,
     id: &Ulid,
 ) -> Result<Value, Code> {
     let chain = letter.raw.get("delegation").ok_or(Code::InvalidRequest)?;
@@ -87,16 +90,16 @@ fn verified_chain(
 }
 
 fn record(
-    cx: &Ctx<'_, '_>,
-    letter: &Arrived<'_>,
-    admitted: &Admitted,
+    cx: &TurnContext<'_, '_>,
+    letter: &IncomingMail<'_>,
+    admitted: &AdmittedMail,
     id: Ulid,
     chain: &Value,
-) -> (TaskRow, Contents) {
+) -> (TaskRow, TaskContents) {
     let message = &letter.payload.message;
     let at = cx.wall();
     let status = tasks::submitted(at);
-    let contents = Contents {
+    let contents = TaskContents {
         request: admitted.message.clone(),
         follow_ups: Vec::new(),
         artifacts: Vec::new(),
@@ -131,10 +134,10 @@ fn record(
 /// Handles a task follow-up, which is accepted only from the device that requested the task.
 pub(super) fn follow_up(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    letter: &Arrived<'_>,
+    cx: &mut TurnContext<'_, '_>,
+    letter: &IncomingMail<'_>,
     id: &Ulid,
-) -> Result<Filed, StoreError> {
+) -> Result<StorePayloadResult, StoreError> {
     let device = &letter.envelope.from.device;
     // A follow-up that arrives before the verdict on its request waits behind the request.
     if executor::of(cx, id)?.is_none_or(|row| row.peer_device != *device)
@@ -142,23 +145,25 @@ pub(super) fn follow_up(
     {
         return Ok(Err(Code::NotFound));
     }
-    match admit(engine, cx, letter, Tie::FollowUp)? {
-        Verdict::In(admitted) => go_on(engine, cx, letter, admitted, id),
+    match admit(engine, cx, letter, EarlierMessageLink::FollowUp)? {
+        MailConsentDecision::In(admitted) => go_on(engine, cx, letter, admitted, id),
         // Consent never holds a follow-up for approval.
-        Verdict::Hold { class: None, .. } => Ok(Err(Code::Refused)),
-        Verdict::Hold { session, class, .. } => hold(engine, cx, letter, &session, class),
-        Verdict::Refuse(code) => Ok(Err(code)),
+        MailConsentDecision::Hold { class: None, .. } => Ok(Err(Code::Refused)),
+        MailConsentDecision::Hold { session, class, .. } => {
+            hold(engine, cx, letter, &session, class)
+        }
+        MailConsentDecision::Refuse(code) => Ok(Err(code)),
     }
 }
 
 /// Stores an admitted follow-up with its task.
 pub(super) fn go_on(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    letter: &Arrived<'_>,
-    admitted: Admitted,
+    cx: &mut TurnContext<'_, '_>,
+    letter: &IncomingMail<'_>,
+    admitted: AdmittedMail,
     id: &Ulid,
-) -> Result<Filed, StoreError> {
+) -> Result<StorePayloadResult, StoreError> {
     let known = executor::of(cx, id)?;
     let Some(row) = known.filter(|row| row.peer_device == letter.envelope.from.device) else {
         return Ok(Err(Code::NotFound));
@@ -175,11 +180,11 @@ pub(super) fn go_on(
 /// Applies a status update from the executor.
 pub(super) fn status(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,
     update: &TaskStatusUpdate,
     raw: &Value,
-) -> Result<Filed, StoreError> {
+) -> Result<StorePayloadResult, StoreError> {
     let row = match bound(cx, envelope, &update.task_id)? {
         Ok(row) => row,
         Err(code) => return Ok(Err(code)),
@@ -195,11 +200,11 @@ pub(super) fn status(
 /// Applies an artifact, or a piece of one, from the executor.
 pub(super) fn artifact(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,
     update: &TaskArtifactUpdate,
     raw: &Value,
-) -> Result<Filed, StoreError> {
+) -> Result<StorePayloadResult, StoreError> {
     let row = match bound(cx, envelope, &update.task_id)? {
         Ok(row) => row,
         Err(code) => return Ok(Err(code)),
@@ -215,7 +220,7 @@ pub(super) fn artifact(
 /// Returns the task record for an update. The update must come from the executor's device and reply
 /// to the request.
 fn bound(
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     envelope: &Envelope,
     task: &Ulid,
 ) -> Result<Result<TaskRow, Code>, StoreError> {
@@ -233,10 +238,10 @@ fn bound(
 /// Handles a cancel from the requester.
 pub(super) fn cancel(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,
     cancel: &TaskCancel,
-) -> Result<Filed, StoreError> {
+) -> Result<StorePayloadResult, StoreError> {
     let device = &envelope.from.device;
     let known = executor::of(cx, &cancel.task_id)?;
     let Some(row) = known.filter(|row| row.peer_device == *device) else {
@@ -253,7 +258,7 @@ pub(super) fn cancel(
 /// Sends the sender a `Delivered` receipt.
 fn stored(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,
 ) -> Result<(), StoreError> {
     let receipt = Receipt::of(envelope.id, ReceiptStage::Delivered);

@@ -17,7 +17,7 @@ use messaging_core::verify::{Verified, verify};
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::{Need, deliver, needs, type_word, word_of};
+use super::{RequiredLookup, deliver, needs, type_word, word_of};
 use crate::agents::presence;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
@@ -25,13 +25,13 @@ use crate::membership::key_directory::{self, Freshness};
 use crate::people::notices;
 use crate::realm;
 use crate::store::{seen, sent};
-use crate::transport::budgets::Budget;
+use crate::transport::budgets::InboundRateLimitKind;
 use crate::transport::receipts;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// The outcome of verifying an envelope.
 #[derive(Debug)]
-pub(super) enum Outcome {
+pub(super) enum EnvelopeVerifyOutcome {
     /// The envelope was stored, answered or dropped, so it is acknowledged to the relay.
     Done,
     /// Processing has ended without an acknowledgement.
@@ -40,16 +40,16 @@ pub(super) enum Outcome {
     Mistimed,
     /// The envelope must wait until `until`, because its sender's budget is exhausted or its
     /// timestamp is in the future.
-    Deferred { env: Value, budget: Budget, until: Mono },
+    Deferred { env: Value, budget: InboundRateLimitKind, until: Mono },
     /// A key directory lookup is needed first.
-    Lacks { env: Value, need: Need },
+    Lacks { env: Value, need: RequiredLookup },
     /// The sender has seen the roster up to `seq`, which this device has not.
     Behind { env: Value, signer: MachineId, seq: u64 },
 }
 
 /// The path by which an envelope arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Via {
+pub(super) enum EnvelopeSource {
     Relay,
     Local,
 }
@@ -57,16 +57,16 @@ pub(super) enum Via {
 /// Parses and verifies a delivery from the relay.
 pub(super) fn arrived(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     env: Value,
     glance: &Glance,
-) -> Result<Outcome, StoreError> {
+) -> Result<EnvelopeVerifyOutcome, StoreError> {
     if glance.is_foreign {
         return foreign(engine, cx, env, glance);
     }
     let kind = type_word(env.get("type").and_then(Value::as_str));
     match Checked::read(env) {
-        Ok(checked) => judge(engine, cx, checked, Via::Relay),
+        Ok(checked) => judge(engine, cx, checked, EnvelopeSource::Relay),
         Err(failure) => {
             drop_silently(cx, glance.device, kind, failure.code);
             Ok(dropped(kind == EnvelopeType::Presence.as_str()))
@@ -76,18 +76,18 @@ pub(super) fn arrived(
 
 /// Returns the outcome for a dropped envelope. It is acknowledged unless it is a presence, which
 /// the relay does not queue.
-fn dropped(is_presence: bool) -> Outcome {
-    if is_presence { Outcome::Unacked } else { Outcome::Done }
+fn dropped(is_presence: bool) -> EnvelopeVerifyOutcome {
+    if is_presence { EnvelopeVerifyOutcome::Unacked } else { EnvelopeVerifyOutcome::Done }
 }
 
 /// Handles an envelope type or protocol version that is newer than this program (step 0). Only an
 /// authenticated sender gets an answer (§5).
 fn foreign(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     env: Value,
     glance: &Glance,
-) -> Result<Outcome, StoreError> {
+) -> Result<EnvelopeVerifyOutcome, StoreError> {
     let sender = match (engine.realm.view(), &engine.home.machine) {
         (Some(view), Some(own)) => Glance::answerable(&env, &*view, own),
         _ => None,
@@ -95,55 +95,59 @@ fn foreign(
     let code = Code::InvalidRequest;
     let Some((device, _)) = sender else {
         drop_silently(cx, glance.device, "other", code);
-        return Ok(Outcome::Done);
+        return Ok(EnvelopeVerifyOutcome::Done);
     };
     if seen::has(cx.tx, &device, &glance.id)? {
-        return Ok(Outcome::Done);
+        return Ok(EnvelopeVerifyOutcome::Done);
     }
-    if let Err(wait) = engine.budgets.take(device, Budget::Mail, cx.mono()) {
+    if let Err(wait) = engine.budgets.take(device, InboundRateLimitKind::Mail, cx.mono()) {
         let until = cx.mono().plus(wait);
-        return Ok(Outcome::Deferred { env, budget: Budget::Mail, until });
+        return Ok(EnvelopeVerifyOutcome::Deferred {
+            env,
+            budget: InboundRateLimitKind::Mail,
+            until,
+        });
     }
     let longest = cx.wall().plus(TTL_MS + CLOCK_SKEW_MS);
     seen::mark(cx.tx, &device, &glance.id, longest)?;
     cx.log(LogEvent::InboundRejected { device, r#type: "other", code });
     receipts::reject(engine, cx, &device, glance.id, code)?;
-    Ok(Outcome::Done)
+    Ok(EnvelopeVerifyOutcome::Done)
 }
 
 /// Verifies a well-formed envelope, from step 2 on.
 pub(super) fn judge(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     checked: Checked,
-    via: Via,
-) -> Result<Outcome, StoreError> {
-    let Some((own, person)) = engine.own() else { return Ok(Outcome::Unacked) };
-    let Some(view) = engine.realm.view() else { return Ok(Outcome::Unacked) };
+    via: EnvelopeSource,
+) -> Result<EnvelopeVerifyOutcome, StoreError> {
+    let Some((own, person)) = engine.own() else { return Ok(EnvelopeVerifyOutcome::Unacked) };
+    let Some(view) = engine.realm.view() else { return Ok(EnvelopeVerifyOutcome::Unacked) };
     let is_presence = checked.envelope().sealed().is_none();
 
     let judged = verify(&checked, &*view, cx.wall(), None, None);
     let relation = view.relate(&checked.envelope().anchor);
-    if via == Via::Relay
+    if via == EnvelopeSource::Relay
         && relation == Relation::Ahead
         && let Some((signer, seq)) = catch_up(&checked, &*view, judged.as_ref().err())
     {
-        return Ok(Outcome::Behind { env: checked.into_raw(), signer, seq });
+        return Ok(EnvelopeVerifyOutcome::Behind { env: checked.into_raw(), signer, seq });
     }
-    if via == Via::Relay
+    if via == EnvelopeSource::Relay
         && let Some(need) = needs::of(&checked, &*view, judged.as_ref().err())
     {
         match engine.inbound.needs.outcome(&need, cx.mono()) {
-            None => return Ok(Outcome::Lacks { env: checked.into_raw(), need }),
+            None => return Ok(EnvelopeVerifyOutcome::Lacks { env: checked.into_raw(), need }),
             // The relay will redeliver the envelope, and the directory may answer then.
-            Some(Err(_)) => return Ok(Outcome::Unacked),
+            Some(Err(_)) => return Ok(EnvelopeVerifyOutcome::Unacked),
             // The directory answered, but its log does not reach the envelope's tree head, so that
             // head's history is unknown.
             Some(Ok(()))
-                if matches!(need, Need::Anchor(..))
+                if matches!(need, RequiredLookup::Anchor(..))
                     && matches!(relation, Relation::Ahead | Relation::Unsettled) =>
             {
-                return Ok(Outcome::Unacked);
+                return Ok(EnvelopeVerifyOutcome::Unacked);
             }
             Some(Ok(())) => {}
         }
@@ -151,21 +155,21 @@ pub(super) fn judge(
 
     // When only the time check fails, the fault may be this device's clock. Spec: §5
     let &Envelope { ts, exp, .. } = checked.envelope();
-    if via == Via::Relay
+    if via == EnvelopeSource::Relay
         && !is_presence
         && judged.as_ref().is_err_and(|failure| failure.code == Code::Expired)
         && verify(&checked, &*view, ts, None, None).is_ok()
     {
         let early = ts.since(cx.wall().plus(CLOCK_SKEW_MS));
         if engine.clock.is_suspect() {
-            return Ok(Outcome::Mistimed);
+            return Ok(EnvelopeVerifyOutcome::Mistimed);
         }
         // The sender's clock and this device's may each be `CLOCK_SKEW_MS` off the relay's, which may
         // have been set back as far since. Defer such an envelope until its timestamp is acceptable.
         if exp > cx.wall() && early <= 2 * CLOCK_SKEW_MS {
-            let budget = Budget::of(checked.envelope());
+            let budget = InboundRateLimitKind::of(checked.envelope());
             let until = cx.mono().plus(early);
-            return Ok(Outcome::Deferred { env: checked.into_raw(), budget, until });
+            return Ok(EnvelopeVerifyOutcome::Deferred { env: checked.into_raw(), budget, until });
         }
     }
 
@@ -178,31 +182,31 @@ pub(super) fn judge(
         }
     };
     if !is_presence && seen_before(cx, &checked)? {
-        return Ok(Outcome::Done);
+        return Ok(EnvelopeVerifyOutcome::Done);
     }
-    if via == Via::Relay && !is_presence {
+    if via == EnvelopeSource::Relay && !is_presence {
         note_twin(engine, cx, &checked, &own)?;
     }
     if let Err(code) = addressee(&checked, &own, &person) {
-        return refuse(engine, cx, &checked, code, Count::Charge);
+        return refuse(engine, cx, &checked, code, RejectionCharge::Charge);
     }
 
     if let (Relation::Diverged { .. }, Anchor::Epoch { size, root }) =
         (relation, checked.envelope().anchor)
     {
         key_directory::report_divergence(engine, cx, size, &root, checked.raw())?;
-        return refuse(engine, cx, &checked, Code::DirectoryInconsistent, Count::Charge);
+        return refuse(engine, cx, &checked, Code::DirectoryInconsistent, RejectionCharge::Charge);
     }
     if let (Relation::Diverged { ours }, Anchor::Roster { seq, hash }) =
         (relation, checked.envelope().anchor)
     {
         realm::raise_divergence(&mut engine.realm, cx, &checked, seq, ours, hash)?;
-        return refuse(engine, cx, &checked, Code::RosterConflict, Count::Charge);
+        return refuse(engine, cx, &checked, Code::RosterConflict, RejectionCharge::Charge);
     }
 
-    let budget = Budget::of(checked.envelope());
+    let budget = InboundRateLimitKind::of(checked.envelope());
     // Local mail was counted against its session when it was sent.
-    if via == Via::Relay
+    if via == EnvelopeSource::Relay
         && let Err(wait) = engine.budgets.take(checked.envelope().from.device, budget, cx.mono())
     {
         return over_budget(engine, cx, checked, budget, wait);
@@ -212,24 +216,24 @@ pub(super) fn judge(
         if let Err(code) = presence::received(engine, cx, &verified)? {
             drop_silently(cx, Some(verified.envelope().from.device), "presence", code);
         }
-        return Ok(Outcome::Unacked);
+        return Ok(EnvelopeVerifyOutcome::Unacked);
     }
     let opened = match open(engine, cx, &verified) {
         Ok(opened) => opened,
         Err(code) => {
             notices::unopened(engine, cx, checked.envelope(), code)?;
-            return refuse(engine, cx, &checked, code, Count::Charged);
+            return refuse(engine, cx, &checked, code, RejectionCharge::Charged);
         }
     };
     match deliver::file(engine, cx, &verified, &opened)? {
         Ok(()) => {
             mark(cx, &checked)?;
-            Ok(Outcome::Done)
+            Ok(EnvelopeVerifyOutcome::Done)
         }
-        Err(Code::NotFound) if via == Via::Relay && is_about_task(&opened.payload) => {
+        Err(Code::NotFound) if via == EnvelopeSource::Relay && is_about_task(&opened.payload) => {
             no_counterpart(engine, cx, checked)
         }
-        Err(code) => refuse(engine, cx, &checked, code, Count::Charged),
+        Err(code) => refuse(engine, cx, &checked, code, RejectionCharge::Charged),
     }
 }
 
@@ -246,9 +250,9 @@ fn is_about_task(payload: &Payload) -> bool {
 /// in the key directory again before the update is rejected. Spec: §5 "The successor rule"
 fn no_counterpart(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     checked: Checked,
-) -> Result<Outcome, StoreError> {
+) -> Result<EnvelopeVerifyOutcome, StoreError> {
     let person = &checked.envelope().from.person;
     if let Some(directory) =
         engine.realm.directory().filter(|directory| !directory.has_contradicted_itself())
@@ -257,14 +261,16 @@ fn no_counterpart(
     {
         // The record is fresh unless a change was announced after the last lookup.
         let is_fresh = directory.client.is_fresh(&person, Freshness::Usual, cx.now);
-        let need = Need::Person(person);
+        let need = RequiredLookup::Person(person);
         match engine.inbound.needs.outcome(&need, cx.mono()) {
             Some(Ok(())) if is_fresh => {}
-            Some(Err(_)) => return Ok(Outcome::Unacked),
-            None | Some(Ok(())) => return Ok(Outcome::Lacks { env: checked.into_raw(), need }),
+            Some(Err(_)) => return Ok(EnvelopeVerifyOutcome::Unacked),
+            None | Some(Ok(())) => {
+                return Ok(EnvelopeVerifyOutcome::Lacks { env: checked.into_raw(), need });
+            }
         }
     }
-    refuse(engine, cx, &checked, Code::NotFound, Count::Charged)
+    refuse(engine, cx, &checked, Code::NotFound, RejectionCharge::Charged)
 }
 
 /// Returns the sender's newer roster head, if the envelope is provably from that sender (step 3a).
@@ -294,7 +300,7 @@ fn catch_up(
 /// the device.
 fn note_twin(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     checked: &Checked,
     own: &MachineId,
 ) -> Result<(), StoreError> {
@@ -317,7 +323,11 @@ fn addressee(checked: &Checked, own: &MachineId, person: &PersonId) -> Result<()
 }
 
 /// Checks the size, and then decrypts. Spec: §5
-fn open(engine: &DaemonEngine, cx: &Ctx<'_, '_>, verified: &Verified<'_>) -> Result<Opened, Code> {
+fn open(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    verified: &Verified<'_>,
+) -> Result<Opened, Code> {
     let checked = verified.checked();
     if checked.body_len() > BODY_CHARS {
         return Err(Code::TooLarge);
@@ -345,31 +355,31 @@ fn is_stale(engine: &DaemonEngine, checked: &Checked) -> bool {
 /// refills.
 fn over_budget(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     checked: Checked,
-    budget: Budget,
+    budget: InboundRateLimitKind,
     wait: u64,
-) -> Result<Outcome, StoreError> {
-    if budget == Budget::Presence {
-        return Ok(Outcome::Unacked);
+) -> Result<EnvelopeVerifyOutcome, StoreError> {
+    if budget == InboundRateLimitKind::Presence {
+        return Ok(EnvelopeVerifyOutcome::Unacked);
     }
     let room_at = cx.wall().plus(wait).plus(REDELIVERY_MS);
     if checked.envelope().exp >= room_at {
         let until = cx.mono().plus(wait);
-        return Ok(Outcome::Deferred { env: checked.into_raw(), budget, until });
+        return Ok(EnvelopeVerifyOutcome::Deferred { env: checked.into_raw(), budget, until });
     }
     let device = checked.envelope().from.device;
     let answers = match budget.refusals() {
         Some(refusals) => engine.budgets.take(device, refusals, cx.mono()).is_ok(),
         None => false,
     };
-    let count = if answers { Count::Charged } else { Count::Silent };
+    let count = if answers { RejectionCharge::Charged } else { RejectionCharge::Silent };
     refuse(engine, cx, &checked, Code::RateLimited, count)
 }
 
 /// How a rejection receipt is charged to a budget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Count {
+enum RejectionCharge {
     /// Charge the envelope's own budget now. If that is exhausted, the envelope is neither answered
     /// nor marked as seen, so that a sender cannot fill the database faster than its budget allows.
     /// A replay would fail the same check again.
@@ -383,26 +393,26 @@ enum Count {
 /// Rejects an envelope: marks it as seen, and sends a receipt if its type gets one.
 fn refuse(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     checked: &Checked,
     code: Code,
-    count: Count,
-) -> Result<Outcome, StoreError> {
+    count: RejectionCharge,
+) -> Result<EnvelopeVerifyOutcome, StoreError> {
     let envelope = checked.envelope();
     let device = envelope.from.device;
     let Some(sealed) = envelope.sealed() else {
         drop_silently(cx, Some(device), word_of(envelope), code);
-        return Ok(Outcome::Unacked);
+        return Ok(EnvelopeVerifyOutcome::Unacked);
     };
     let paid = match count {
-        Count::Charge => {
-            let budget = Budget::of(envelope);
+        RejectionCharge::Charge => {
+            let budget = InboundRateLimitKind::of(envelope);
             engine.budgets.take(device, budget, cx.mono()).is_ok()
         }
-        Count::Charged => true,
-        Count::Silent => false,
+        RejectionCharge::Charged => true,
+        RejectionCharge::Silent => false,
     };
-    if paid || count != Count::Charge {
+    if paid || count != RejectionCharge::Charge {
         mark(cx, checked)?;
     }
     if sealed.kind == SealedType::Receipt || !paid {
@@ -411,20 +421,25 @@ fn refuse(
         cx.log(LogEvent::InboundRejected { device, r#type: word_of(envelope), code });
         receipts::reject(engine, cx, &device, envelope.id, code)?;
     }
-    Ok(Outcome::Done)
+    Ok(EnvelopeVerifyOutcome::Done)
 }
 
-fn seen_before(cx: &Ctx<'_, '_>, checked: &Checked) -> Result<bool, StoreError> {
+fn seen_before(cx: &TurnContext<'_, '_>, checked: &Checked) -> Result<bool, StoreError> {
     seen::has(cx.tx, &checked.envelope().from.device, &checked.envelope().id)
 }
 
-fn mark(cx: &mut Ctx<'_, '_>, checked: &Checked) -> Result<(), StoreError> {
+fn mark(cx: &mut TurnContext<'_, '_>, checked: &Checked) -> Result<(), StoreError> {
     let envelope = checked.envelope();
     let until: Ms = envelope.exp.plus(CLOCK_SKEW_MS);
     seen::mark(cx.tx, &envelope.from.device, &envelope.id, until)
 }
 
-fn drop_silently(cx: &mut Ctx<'_, '_>, device: Option<MachineId>, kind: &'static str, code: Code) {
+fn drop_silently(
+    cx: &mut TurnContext<'_, '_>,
+    device: Option<MachineId>,
+    kind: &'static str,
+    code: Code,
+) {
     cx.log(LogEvent::InboundDropped { device, r#type: kind, code });
 }
 

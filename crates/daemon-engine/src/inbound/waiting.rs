@@ -9,81 +9,81 @@ use messaging_core::json;
 use messaging_core::time::Mono;
 use serde_json::Value;
 
-use crate::transport::budgets::Budget;
+use crate::transport::budgets::InboundRateLimitKind;
 
 /// One delivery.
 #[derive(Debug)]
-pub(super) struct Waiting {
+pub(super) struct DeferredEnvelope {
     pub(super) env: Value,
     pub(super) glance: Glance,
     /// Its size, counted against the queue's limit.
     weight: usize,
 }
 
-impl Waiting {
+impl DeferredEnvelope {
     pub(super) fn new(env: Value, glance: Glance) -> Self {
         Self { env, glance, weight: 0 }
     }
 
-    fn key(&self) -> Key {
+    fn key(&self) -> DeferredEnvelopeKey {
         (self.glance.device, self.glance.id)
     }
 
     /// Returns the budget queue for the delivery, based on its unverified fields. It is fully
     /// verified when it leaves the queue.
-    fn budget(&self) -> Option<(MachineId, Budget)> {
+    fn budget(&self) -> Option<(MachineId, InboundRateLimitKind)> {
         let device = self.glance.device?;
         let to_agent = self.env.get("to").is_some_and(|to| to.get("agent").is_some());
         let budget = match self.env.get("type").and_then(Value::as_str) {
-            Some("message") if !to_agent => Budget::Chat,
-            Some("receipt" | "task.status" | "task.artifact") => Budget::Answers,
-            Some("presence") => Budget::Presence,
-            _ => Budget::Mail,
+            Some("message") if !to_agent => InboundRateLimitKind::Chat,
+            Some("receipt" | "task.status" | "task.artifact") => InboundRateLimitKind::Answers,
+            Some("presence") => InboundRateLimitKind::Presence,
+            _ => InboundRateLimitKind::Mail,
         };
         Some((device, budget))
     }
 }
 
-type Key = (Option<MachineId>, Ulid);
+type DeferredEnvelopeKey = (Option<MachineId>, Ulid);
 
 /// The queues of waiting deliveries.
 #[derive(Debug, Default)]
-pub(super) struct WaitingRoom {
+pub(super) struct DeferredEnvelopeQueues {
     /// Deliveries waiting for the roster, in order of arrival.
-    roster: VecDeque<Waiting>,
+    roster: VecDeque<DeferredEnvelope>,
     /// Deliveries waiting for a budget, in order of arrival, with the time at which it refills.
-    budgets: BTreeMap<(MachineId, Budget), Line>,
-    keys: BTreeSet<Key>,
+    budgets: BTreeMap<(MachineId, InboundRateLimitKind), RateLimitedQueue>,
+    keys: BTreeSet<DeferredEnvelopeKey>,
     bytes: usize,
 }
 
 #[derive(Debug)]
-struct Line {
+struct RateLimitedQueue {
     until: Mono,
-    list: VecDeque<Waiting>,
+    list: VecDeque<DeferredEnvelope>,
 }
 
-impl WaitingRoom {
+impl DeferredEnvelopeQueues {
     /// Whether this envelope is already queued.
-    pub(super) fn holds(&self, waiting: &Waiting) -> bool {
+    pub(super) fn holds(&self, waiting: &DeferredEnvelope) -> bool {
         self.keys.contains(&waiting.key())
     }
 
     /// Whether an earlier envelope of the same sender waits for the roster.
-    pub(super) fn must_queue_behind_roster(&self, waiting: &Waiting) -> bool {
+    pub(super) fn must_queue_behind_roster(&self, waiting: &DeferredEnvelope) -> bool {
         self.roster.iter().any(|other| other.glance.device == waiting.glance.device)
     }
 
     /// Queues a delivery until the roster has caught up. If the queue is full, the relay will
     /// redeliver it.
-    pub(super) fn wait_for_roster(&mut self, waiting: Waiting) {
+    pub(super) fn wait_for_roster(&mut self, waiting: DeferredEnvelope) {
         if let Some(waiting) = self.admit(waiting) {
             self.roster.push_back(waiting);
         }
     }
 
     /// Removes and returns all deliveries that waited for the roster, in order.
-    pub(super) fn leave_roster(&mut self) -> VecDeque<Waiting> {
+    pub(super) fn leave_roster(&mut self) -> VecDeque<DeferredEnvelope> {
         let list = std::mem::take(&mut self.roster);
         list.iter().for_each(|waiting| self.forget(waiting));
         list
@@ -91,7 +91,10 @@ impl WaitingRoom {
 
     /// Queues a delivery behind earlier ones from the same sender that wait for the same budget.
     /// Returns the delivery if there are none.
-    pub(super) fn queue_behind_budget(&mut self, waiting: Waiting) -> Option<Waiting> {
+    pub(super) fn queue_behind_budget(
+        &mut self,
+        waiting: DeferredEnvelope,
+    ) -> Option<DeferredEnvelope> {
         match waiting.budget() {
             Some(key) if self.budgets.contains_key(&key) => {
                 if let Some(waiting) = self.admit(waiting)
@@ -106,20 +109,25 @@ impl WaitingRoom {
     }
 
     /// Queues a delivery ahead of its sender's later ones, until its budget refills.
-    pub(super) fn wait_for_budget(&mut self, waiting: Waiting, budget: Budget, until: Mono) {
+    pub(super) fn wait_for_budget(
+        &mut self,
+        waiting: DeferredEnvelope,
+        budget: InboundRateLimitKind,
+        until: Mono,
+    ) {
         let Some(device) = waiting.glance.device else { return };
         if let Some(waiting) = self.admit(waiting) {
             let line = self
                 .budgets
                 .entry((device, budget))
-                .or_insert_with(|| Line { until, list: VecDeque::new() });
+                .or_insert_with(|| RateLimitedQueue { until, list: VecDeque::new() });
             line.until = until;
             line.list.push_front(waiting);
         }
     }
 
     /// Removes and returns the first delivery whose budget may have refilled.
-    pub(super) fn leave_budget(&mut self, now: Mono) -> Option<Waiting> {
+    pub(super) fn leave_budget(&mut self, now: Mono) -> Option<DeferredEnvelope> {
         let key = self.budgets.iter().find(|(_, line)| line.until <= now).map(|(key, _)| *key)?;
         let line = self.budgets.get_mut(&key)?;
         let waiting = line.list.pop_front();
@@ -143,7 +151,7 @@ impl WaitingRoom {
     }
 
     /// Counts a delivery against the queue's limits. Returns `None` if it does not fit.
-    fn admit(&mut self, mut waiting: Waiting) -> Option<Waiting> {
+    fn admit(&mut self, mut waiting: DeferredEnvelope) -> Option<DeferredEnvelope> {
         if self.keys.len() >= MOST_WAITING {
             return None;
         }
@@ -159,7 +167,7 @@ impl WaitingRoom {
         Some(waiting)
     }
 
-    fn forget(&mut self, waiting: &Waiting) {
+    fn forget(&mut self, waiting: &DeferredEnvelope) {
         self.bytes = self.bytes.saturating_sub(waiting.weight);
         self.keys.remove(&waiting.key());
     }
@@ -179,15 +187,15 @@ mod tests {
 
     use super::*;
 
-    fn delivery(n: u64, more: Value) -> Waiting {
+    fn delivery(n: u64, more: Value) -> DeferredEnvelope {
         let id = random::ulid(Ms(n), &mut SeededRandom::new(n));
         let device = MachineId::from_bytes(&[3; 32]);
         let env = json!({"id": id, "from": {"device": device}, "type": "message", "more": more});
         let glance = Glance::of(&env).unwrap();
-        Waiting::new(env, glance)
+        DeferredEnvelope::new(env, glance)
     }
 
-    fn waits(room: &WaitingRoom) -> usize {
+    fn waits(room: &DeferredEnvelopeQueues) -> usize {
         assert_eq!(room.roster.len(), room.keys.len());
         room.roster.len()
     }
@@ -200,7 +208,7 @@ mod tests {
         for (more, come, most) in
             [(text, 40, 23), (zeros, 3, 1), (objects, 3, 1), (json!(0), 1_100, 1_024)]
         {
-            let mut room = WaitingRoom::default();
+            let mut room = DeferredEnvelopeQueues::default();
             for n in 0..come {
                 room.wait_for_roster(delivery(n, more.clone()));
             }

@@ -6,10 +6,10 @@ use messaging_core::time::Mono;
 use messaging_ipc::results::session::Sent;
 use messaging_store::StoreError;
 
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::store::{news, sent};
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// How long a call waits, in ms. After that the message is reported as `accepted`, and a later
 /// refusal arrives as news.
@@ -17,19 +17,19 @@ const WAIT_MS: u64 = 5_000;
 
 /// The calls of `msg.send` whose messages wait for a verdict.
 #[derive(Debug, Default)]
-pub(crate) struct Senders(Vec<Sender>);
+pub(crate) struct SendsAwaitingVerdict(Vec<SendAwaitingVerdict>);
 
 #[derive(Debug)]
-struct Sender {
-    reply: Reply,
+struct SendAwaitingVerdict {
+    reply: ReplyHandle,
     result: Sent,
     until: Mono,
 }
 
-impl Senders {
+impl SendsAwaitingVerdict {
     /// Keeps a call's result until its verdict.
-    pub(crate) fn add(&mut self, reply: Reply, result: Sent, now: Mono) {
-        self.0.push(Sender { reply, result, until: now.plus(WAIT_MS) });
+    pub(crate) fn add(&mut self, reply: ReplyHandle, result: Sent, now: Mono) {
+        self.0.push(SendAwaitingVerdict { reply, result, until: now.plus(WAIT_MS) });
     }
 
     /// Drops a call whose turn failed.
@@ -44,15 +44,17 @@ impl Senders {
     /// Answers the sender of the `judged` message, and the senders whose wait has timed out.
     pub(super) fn answer(
         &mut self,
-        cx: &mut Ctx<'_, '_>,
+        cx: &mut TurnContext<'_, '_>,
         judged: Option<&Ulid>,
     ) -> Result<(), StoreError> {
         let now = cx.mono();
-        let is_over = |sender: &mut Sender| {
+        let is_over = |sender: &mut SendAwaitingVerdict| {
             sender.until <= now
                 || sender.result.results.iter().any(|result| Some(&result.envelope_id) == judged)
         };
-        for Sender { reply, mut result, .. } in self.0.extract_if(.., is_over).collect::<Vec<_>>() {
+        for SendAwaitingVerdict { reply, mut result, .. } in
+            self.0.extract_if(.., is_over).collect::<Vec<_>>()
+        {
             for one in &mut result.results {
                 let row = sent::get(cx.tx, &one.envelope_id)?.ok_or(StoreError::Other)?;
                 if row.stage.is_final() {

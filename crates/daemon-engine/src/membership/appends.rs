@@ -16,33 +16,33 @@ use serde_json::Value;
 
 use crate::engine::DaemonEngine;
 use crate::membership::flows;
-use crate::realm::{self, Entered};
+use crate::realm::{self, RosterEntryOutcome};
 use crate::transport::link;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Identifies an entry until its outcome is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct AppendTicket(u64);
+pub(crate) struct RosterAppendId(u64);
 
 /// The queue of pending entries. Only the first can be in flight.
 #[derive(Debug, Default)]
-pub(crate) struct Appends {
-    queue: VecDeque<Append>,
+pub(crate) struct RosterAppendQueue {
+    queue: VecDeque<PendingRosterAppend>,
     last: u64,
 }
 
 #[derive(Debug)]
-struct Append {
-    ticket: AppendTicket,
+struct PendingRosterAppend {
+    ticket: RosterAppendId,
     op: Op,
     /// The deadline for the relay's answer.
     by: Mono,
     conflicts: u32,
-    state: State,
+    state: RosterAppendState,
 }
 
 #[derive(Debug)]
-enum State {
+enum RosterAppendState {
     /// To be signed and sent.
     Waiting,
     /// Sent to the relay, and awaiting its answer.
@@ -51,10 +51,10 @@ enum State {
     Unsettled,
 }
 
-impl Appends {
+impl RosterAppendQueue {
     /// Whether a nack with `id` refers to the entry in flight.
     pub(crate) fn names(&self, id: &Req) -> bool {
-        matches!(self.queue.front(), Some(Append { state: State::Sent { req, .. }, .. }) if req == id)
+        matches!(self.queue.front(), Some(PendingRosterAppend { state: RosterAppendState::Sent { req, .. }, .. }) if req == id)
     }
 
     /// Returns the earliest deadline of a queued entry.
@@ -66,22 +66,23 @@ impl Appends {
     /// arrived.
     pub(crate) fn unlinked(&mut self) {
         if let Some(append) = self.queue.front_mut() {
-            append.state = State::Unsettled;
+            append.state = RosterAppendState::Unsettled;
         }
     }
 
     /// Whether an entry's outcome is still pending.
-    pub(crate) fn has(&self, ticket: AppendTicket) -> bool {
+    pub(crate) fn has(&self, ticket: RosterAppendId) -> bool {
         self.queue.iter().any(|append| append.ticket == ticket)
     }
 
     /// Drops unwanted entries, except one that may have reached the relay.
-    pub(crate) fn keep(&mut self, wanted: impl Fn(AppendTicket) -> bool) {
-        self.queue
-            .retain(|append| !matches!(append.state, State::Waiting) || wanted(append.ticket));
+    pub(crate) fn keep(&mut self, wanted: impl Fn(RosterAppendId) -> bool) {
+        self.queue.retain(|append| {
+            !matches!(append.state, RosterAppendState::Waiting) || wanted(append.ticket)
+        });
     }
 
-    fn take(&mut self) -> Option<Append> {
+    fn take(&mut self) -> Option<PendingRosterAppend> {
         self.queue.pop_front()
     }
 }
@@ -89,18 +90,31 @@ impl Appends {
 /// Queues a roster entry for `op`. [`flows::appended`] gets the outcome: the roster's refusal,
 /// `roster_conflict` after three tries, or `relay_unavailable` after 15 s (the relay may still have
 /// stored the entry).
-pub(crate) fn submit(appends: &mut Appends, cx: &mut Ctx<'_, '_>, op: Op) -> AppendTicket {
+pub(crate) fn submit(
+    appends: &mut RosterAppendQueue,
+    cx: &mut TurnContext<'_, '_>,
+    op: Op,
+) -> RosterAppendId {
     appends.last += 1;
-    let ticket = AppendTicket(appends.last);
+    let ticket = RosterAppendId(appends.last);
     let by = cx.mono().plus(ANSWER_MS);
-    appends.queue.push_back(Append { ticket, op, by, conflicts: 0, state: State::Waiting });
+    appends.queue.push_back(PendingRosterAppend {
+        ticket,
+        op,
+        by,
+        conflicts: 0,
+        state: RosterAppendState::Waiting,
+    });
     ticket
 }
 
 /// Fails the entries that have timed out, and sends the next one.
-pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn run_due(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let now = cx.mono();
-    let late = |append: &Append| append.by <= now;
+    let late = |append: &PendingRosterAppend| append.by <= now;
     while let Some(at) = engine.appends.queue.iter().position(late) {
         if let Some(append) = engine.appends.queue.remove(at) {
             let failure = Failure::new(Code::RelayUnavailable, "the relay did not answer");
@@ -108,14 +122,17 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
         }
     }
     while engine.link.takes_mail()
-        && matches!(engine.appends.queue.front(), Some(Append { state: State::Waiting, .. }))
+        && matches!(
+            engine.appends.queue.front(),
+            Some(PendingRosterAppend { state: RosterAppendState::Waiting, .. })
+        )
     {
         send_next(engine, cx)?;
     }
     Ok(())
 }
 
-fn send_next(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+fn send_next(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     let Some(append) = engine.appends.queue.front() else { return Ok(()) };
     match sign(engine, cx, &append.op) {
         Ok((hash, entry)) => {
@@ -123,7 +140,7 @@ fn send_next(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), Stor
             let frame = RosterAppend { req: req.clone(), entry: entry.clone() };
             engine.link.send(cx, ClientFrame::RosterAppend(frame).print());
             if let Some(append) = engine.appends.queue.front_mut() {
-                append.state = State::Sent { req, hash, entry };
+                append.state = RosterAppendState::Sent { req, hash, entry };
             }
             Ok(())
         }
@@ -133,7 +150,11 @@ fn send_next(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), Stor
 
 /// Signs an entry on the current head and validates it as the relay will, so that local errors need
 /// no round trip.
-fn sign(engine: &DaemonEngine, cx: &Ctx<'_, '_>, op: &Op) -> Result<(Hash, Value), Failure> {
+fn sign(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    op: &Op,
+) -> Result<(Hash, Value), Failure> {
     let ready = engine.signer()?;
     let roster = ready.realm.team().ok_or(Failure::new(Code::InvalidState, "no team"))?;
     let mut entry = roster.sign_next(op, cx.wall(), &ready.keys.identity.signing)?;
@@ -158,13 +179,13 @@ fn sign(engine: &DaemonEngine, cx: &Ctx<'_, '_>, op: &Op) -> Result<(Hash, Value
 /// Handles the relay's confirmation of the sent entry.
 pub(crate) fn accepted(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     ok: &RosterOk,
 ) -> Result<(), StoreError> {
     let sent = match engine.appends.queue.front() {
-        Some(Append { state: State::Sent { req, hash, entry }, .. }) if *req == ok.req => {
-            Some((hash, entry))
-        }
+        Some(PendingRosterAppend {
+            state: RosterAppendState::Sent { req, hash, entry }, ..
+        }) if *req == ok.req => Some((hash, entry)),
         _ => None,
     };
     let Some((hash, entry)) = sent else {
@@ -176,7 +197,7 @@ pub(crate) fn accepted(
     if *hash == ok.head.hash {
         let entry = entry.clone();
         // `applied` below completes the append.
-        if realm::enter(engine, cx, &entry, None)? == Entered::Applied {
+        if realm::enter(engine, cx, &entry, None)? == RosterEntryOutcome::Applied {
             return Ok(());
         }
     } else {
@@ -185,7 +206,7 @@ pub(crate) fn accepted(
             .report(cx, "the relay confirmed a different roster entry than this device sent");
     }
     if let Some(append) = engine.appends.queue.front_mut() {
-        append.state = State::Unsettled;
+        append.state = RosterAppendState::Unsettled;
     }
     link::sync_to(engine, cx, ok.head.seq);
     Ok(())
@@ -194,7 +215,7 @@ pub(crate) fn accepted(
 /// Handles the relay's rejection of the sent entry.
 pub(crate) fn refused(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     nack: &Nack,
 ) -> Result<(), StoreError> {
     let Some(append) = engine.appends.queue.front_mut() else { return Ok(()) };
@@ -203,7 +224,7 @@ pub(crate) fn refused(
     let may_stand = nack.code == Code::Internal;
     if (nack.code == Code::RosterConflict || may_stand) && append.conflicts < RETRIES {
         append.conflicts += 1;
-        append.state = State::Unsettled;
+        append.state = RosterAppendState::Unsettled;
         link::sync_for_append(engine, cx);
         return Ok(());
     }
@@ -213,14 +234,14 @@ pub(crate) fn refused(
 /// Completes the pending append if the applied entry, from any source, is the one that was sent.
 pub(crate) fn applied(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     applied: &Applied,
 ) -> Result<(), StoreError> {
     let machine = engine.home.keys.as_ref().map(|keys| *keys.machine());
-    let is_own = |append: &Append, machine: &MachineId| {
+    let is_own = |append: &PendingRosterAppend, machine: &MachineId| {
         applied.entry.by() == machine
             && *applied.entry.op() == append.op
-            && !matches!(append.state, State::Waiting)
+            && !matches!(append.state, RosterAppendState::Waiting)
     };
     match (engine.appends.queue.front(), machine) {
         (Some(append), Some(machine)) if is_own(append, &machine) => {
@@ -233,27 +254,30 @@ pub(crate) fn applied(
 /// Retries an entry whose outcome is unknown, once the roster has caught up with the head in the
 /// relay's welcome. If the entry had arrived on the last connection, it would be in the roster by
 /// now.
-pub(crate) fn linked(appends: &mut Appends) {
+pub(crate) fn linked(appends: &mut RosterAppendQueue) {
     retry(appends);
 }
 
 /// After a roster sync, signs again an entry that the relay rejected for a stale head.
-pub(crate) fn synced(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn synced(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     retry(&mut engine.appends);
     run_due(engine, cx)
 }
 
-fn retry(appends: &mut Appends) {
+fn retry(appends: &mut RosterAppendQueue) {
     if let Some(append) = appends.queue.front_mut()
-        && matches!(append.state, State::Unsettled)
+        && matches!(append.state, RosterAppendState::Unsettled)
     {
-        append.state = State::Waiting;
+        append.state = RosterAppendState::Waiting;
     }
 }
 
 fn end(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     outcome: Result<RosterHead, Failure>,
 ) -> Result<(), StoreError> {
     match engine.appends.take() {

@@ -6,16 +6,16 @@ use messaging_store::StoreError;
 
 use crate::engine::DaemonEngine;
 use crate::people::chats;
-use crate::realm::Device;
+use crate::realm::RealmDevice;
 use crate::realm::home::MemberStatus;
 use crate::store::presence;
 use crate::transport::{link, outbox};
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Applies the effects of a new device.
 pub(crate) fn on_device_added(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     machine: &MachineId,
 ) -> Result<(), StoreError> {
     match engine.realm.device(machine).cloned() {
@@ -30,8 +30,8 @@ pub(crate) fn on_device_added(
 /// Applies the effects of a removed device.
 pub(crate) fn on_device_removed(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    device: &Device,
+    cx: &mut TurnContext<'_, '_>,
+    device: &RealmDevice,
 ) -> Result<(), StoreError> {
     if engine.own().is_some_and(|(_, own)| device.person == own) {
         engine.consent.parted();
@@ -47,7 +47,7 @@ pub(crate) fn on_device_removed(
 /// Abandons the outbox and closes the link if this device was removed.
 pub(crate) fn stop_if_removed(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     if engine.standing() == MemberStatus::Removed {
         outbox::abandon(engine, cx)?;

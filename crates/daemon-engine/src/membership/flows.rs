@@ -24,7 +24,7 @@ use messaging_wire::RelayFrame;
 
 use crate::engine::DaemonEngine;
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 use crate::turn::input::SaveToken;
 
 pub(crate) use errands::{AppendPurpose, append, appended, roster_changed};
@@ -35,29 +35,29 @@ pub(crate) use personal::create_personal;
 pub(crate) use recovery::record_team;
 pub(crate) use relocation::set_relay;
 
-use errands::Errands;
-use guest::Guest;
-use pairing::Keeping;
-use personal::Creation;
-use relocation::Relocation;
+use errands::AdminRosterAppends;
+use guest::JoinFlow;
+use pairing::PendingPairingSave;
+use personal::PendingPersonalTeam;
+use relocation::RelayChangeFlow;
 
 /// The operations in progress.
 #[derive(Debug)]
-pub(crate) struct Flows {
-    guest: Option<Guest>,
-    errands: Errands,
-    keeping: Option<Keeping>,
-    creation: Option<Creation>,
-    relocation: Option<Relocation>,
+pub(crate) struct MembershipFlows {
+    guest: Option<JoinFlow>,
+    errands: AdminRosterAppends,
+    keeping: Option<PendingPairingSave>,
+    creation: Option<PendingPersonalTeam>,
+    relocation: Option<RelayChangeFlow>,
     /// The store may hold an interrupted create or join.
     look: bool,
 }
 
-impl Default for Flows {
+impl Default for MembershipFlows {
     fn default() -> Self {
         Self {
             guest: None,
-            errands: Errands::default(),
+            errands: AdminRosterAppends::default(),
             keeping: None,
             creation: None,
             relocation: None,
@@ -66,7 +66,7 @@ impl Default for Flows {
     }
 }
 
-impl Flows {
+impl MembershipFlows {
     /// Drops a call's pending work, after the input that carried the call has failed.
     pub(crate) fn forget(&mut self, call: &CallKey) {
         self.errands.forget(call);
@@ -78,13 +78,16 @@ impl Flows {
         if self.look {
             return Some(Mono(0));
         }
-        let guest = self.guest.as_ref().and_then(Guest::deadline);
-        guest.into_iter().chain(self.relocation.as_ref().and_then(Relocation::deadline)).min()
+        let guest = self.guest.as_ref().and_then(JoinFlow::deadline);
+        guest.into_iter().chain(self.relocation.as_ref().and_then(RelayChangeFlow::deadline)).min()
     }
 }
 
 /// Runs the flows' due work.
-pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn run_due(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     if engine.flows.look {
         engine.flows.look = false;
         guest::resume(engine, cx)?;
@@ -98,7 +101,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 /// Handles a relay's challenge on the guest connection.
 pub(crate) fn challenge(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     challenge: &Challenge,
 ) -> Result<(), StoreError> {
     match engine.flows.relocation.take() {
@@ -113,7 +116,7 @@ pub(crate) fn challenge(
 /// Handles a relay frame on the guest connection.
 pub(crate) fn frame(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     frame: RelayFrame,
 ) -> Result<(), StoreError> {
     match engine.flows.relocation.take() {
@@ -126,7 +129,10 @@ pub(crate) fn frame(
 }
 
 /// Handles the loss of the guest connection.
-pub(crate) fn down(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn down(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     relocation::down(engine, cx);
     guest::down(engine, cx)
 }
@@ -134,7 +140,7 @@ pub(crate) fn down(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<()
 /// Handles the result of a file write.
 pub(crate) fn saved(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     token: SaveToken,
     ok: bool,
 ) -> Result<(), StoreError> {
@@ -158,6 +164,6 @@ pub(crate) fn store_failed(engine: &mut DaemonEngine) {
 }
 
 /// Whether this device's new encryption key is waiting to be published.
-pub(crate) fn rotates(flows: &Flows) -> bool {
+pub(crate) fn rotates(flows: &MembershipFlows) -> bool {
     flows.errands.rotates()
 }

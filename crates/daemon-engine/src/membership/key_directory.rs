@@ -37,16 +37,16 @@ use crate::inbound;
 use crate::membership::changes::{on_device_added, on_device_removed, stop_if_removed};
 use crate::people::consent::signers;
 use crate::people::{chats, notices};
-use crate::realm::Need;
-use crate::realm::Realm;
+use crate::realm::RealmState;
+use crate::realm::RequiredLookup;
 use crate::realm::home::MemberStatus;
 use crate::store::{key_directory as stored, references};
 use crate::transport::{link, outbox};
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::{CallResult, Ctx};
-use crate::turn::input::{Out, SaveToken};
+use crate::turn::ctx::{CallResult, TurnContext};
+use crate::turn::input::{DaemonEffect, SaveToken};
 
-pub(crate) use acts::{Purpose, begin, rotates};
+pub(crate) use acts::{DirectoryJobPurpose, begin, rotates};
 pub(crate) use finding::{addressed, find, look_up, meet, park_to_find, say_discoverable};
 pub(crate) use parked::{ParkedCall, check, is_late, may_go_out, park};
 pub(crate) use waking::{arm, disarm};
@@ -54,14 +54,14 @@ pub(crate) use words::NOT_VOUCHED;
 
 /// Calls that wait for the directory, and keys that are being created.
 #[derive(Debug, Default)]
-pub(crate) struct KeyDirectory {
-    acts: acts::Acts,
-    joining: joining::Joining,
-    logins: login::Waiting,
-    making: keys::Making,
-    parked: parked::Waiting,
-    replacing: replacing::Waiting,
-    waking: waking::Waking,
+pub(crate) struct DirectoryFlows {
+    acts: acts::PendingDirectoryJobs,
+    joining: joining::DirectoryJoinFlow,
+    logins: login::LoginWaiters,
+    making: keys::KeyCreationFlow,
+    parked: parked::ParkedCallQueue,
+    replacing: replacing::KeyReplacementWaiters,
+    waking: waking::WakeTicketSync,
     /// Whether the link has closed and the client has not yet been notified.
     unlinked: bool,
     /// The client's pending effects, in order. An effect that causes another step queues that
@@ -71,7 +71,7 @@ pub(crate) struct KeyDirectory {
     acting: bool,
 }
 
-impl KeyDirectory {
+impl DirectoryFlows {
     /// Records a lost connection. The client is notified at its next step.
     pub(crate) fn unlinked(&mut self) {
         self.unlinked = true;
@@ -112,7 +112,7 @@ pub(crate) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
 /// Runs one step of the client and carries out its effects. `None` outside a directory.
 pub(crate) fn drive<R>(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     act: impl FnOnce(&mut DirectoryClient, &mut ClientStep<'_>) -> R,
 ) -> Result<Option<R>, StoreError> {
     introduce(engine, cx)?;
@@ -123,7 +123,7 @@ pub(crate) fn drive<R>(
 }
 
 /// Gives a newly opened client the state that it does not store itself.
-fn introduce(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+fn introduce(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     let Some(directory) = engine.realm.directory_mut() else { return Ok(()) };
     let has_begun = std::mem::replace(&mut directory.begun, true);
     if has_begun { Ok(()) } else { say_discoverable(engine, cx) }
@@ -131,7 +131,7 @@ fn introduce(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), Stor
 
 fn step<R>(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     out: &mut Vec<Effect>,
     act: impl FnOnce(&mut DirectoryClient, &mut ClientStep<'_>) -> R,
 ) -> Option<R> {
@@ -146,7 +146,7 @@ fn step<R>(
 
 fn carry_out(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     effects: Vec<Effect>,
 ) -> Result<(), StoreError> {
     engine.key_directory.wishes.extend(effects);
@@ -166,7 +166,7 @@ fn carry_out(
 
 fn carry_out_one(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     effect: Effect,
 ) -> Result<(), StoreError> {
     match effect {
@@ -176,7 +176,7 @@ fn carry_out_one(
         }
         Effect::Hello(hello) => link::greet(&mut engine.link, cx, hello),
         Effect::Redial => link::dial_anew(engine, cx),
-        Effect::Web { id, ask } => cx.emit(Out::Web { id, ask }),
+        Effect::Web { id, ask } => cx.emit(DaemonEffect::Web { id, ask }),
         Effect::Keep(record) => {
             if let Some(directory) = engine.realm.directory_mut() {
                 directory.unsaved = true;
@@ -189,7 +189,11 @@ fn carry_out_one(
 }
 
 /// Handles an event from the client.
-fn told(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, event: Event) -> Result<(), StoreError> {
+fn told(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    event: Event,
+) -> Result<(), StoreError> {
     match event {
         Event::Ready => {
             finding::look_up_members(engine, cx)?;
@@ -210,7 +214,7 @@ fn told(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, event: Event) -> Result
         }
         Event::Settled { size, root, outcome } => {
             let outcome = outcome.map(drop).map_err(|failure| failure.code);
-            inbound::learned(engine, cx, Need::Anchor(size, root), outcome)
+            inbound::learned(engine, cx, RequiredLookup::Anchor(size, root), outcome)
         }
         Event::Removed => {
             cx.log(LogEvent::DirUnbound {});
@@ -225,7 +229,7 @@ fn told(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, event: Event) -> Result
 
 /// Handles the binding of this device to an account. If it replaces an older device, it re-signs
 /// that device's grants now, because that device is removed next.
-fn bound(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+fn bound(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     let standing = engine.realm.directory().map(|directory| directory.client.binding());
     match standing {
         Some(BindingState::Replacing { predecessor, .. }) => {
@@ -238,7 +242,7 @@ fn bound(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreErr
 /// Applies a change in a person's verified record.
 fn changed(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     person: &HostedPerson,
 ) -> Result<(), StoreError> {
     let (new, old) = engine.realm.see(person);
@@ -270,7 +274,7 @@ fn changed(
 /// Handles the end of a person's lookup.
 fn read(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     person: &HostedPerson,
     outcome: Result<(), Failure>,
 ) -> Result<(), StoreError> {
@@ -279,7 +283,7 @@ fn read(
     }
     parked::read(engine, cx, person, outcome)?;
     let outcome = outcome.map_err(|failure| failure.code);
-    inbound::learned(engine, cx, Need::Person(person.clone()), outcome)?;
+    inbound::learned(engine, cx, RequiredLookup::Person(person.clone()), outcome)?;
     if outcome.is_ok() { outbox::looked_up(&mut engine.outbox, cx) } else { Ok(()) }
 }
 
@@ -287,7 +291,7 @@ fn read(
 ///
 /// Errors: the same as for approving the device, except that the verification digits are not
 /// checked.
-pub(crate) fn newcomer(realm: &Realm, link: &LinkRequest, now: Ms) -> CallResult<Newcomer> {
+pub(crate) fn newcomer(realm: &RealmState, link: &LinkRequest, now: Ms) -> CallResult<Newcomer> {
     let client = realm.directory().map(|directory| &directory.client);
     let client = client.ok_or(Refusal::code(Code::InvalidState))?;
     Ok(client.preview(link, now).map_err(words::refusal)?)
@@ -296,12 +300,12 @@ pub(crate) fn newcomer(realm: &Realm, link: &LinkRequest, now: Ms) -> CallResult
 /// Starts the directory lookup that an envelope needs.
 pub(crate) fn learn(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    need: Need,
+    cx: &mut TurnContext<'_, '_>,
+    need: RequiredLookup,
 ) -> Result<(), StoreError> {
     drive(engine, cx, |client, step| match need {
-        Need::Person(person) => client.read(step, [person], Freshness::Latest),
-        Need::Anchor(size, root) => client.settle(step, size, root),
+        RequiredLookup::Person(person) => client.read(step, [person], Freshness::Latest),
+        RequiredLookup::Anchor(size, root) => client.settle(step, size, root),
     })
     .map(drop)
 }
@@ -309,7 +313,7 @@ pub(crate) fn learn(
 /// Reports an envelope whose sender was shown a different history.
 pub(crate) fn report_divergence(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     size: u64,
     root: &Hash,
     envelope: &Value,
@@ -318,7 +322,7 @@ pub(crate) fn report_divergence(
 }
 
 /// Handles this device's removal.
-fn removed(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+fn removed(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     if engine.standing() == MemberStatus::Removed {
         waking::forget(cx.tx)?;
     }
@@ -328,7 +332,7 @@ fn removed(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreE
 /// Handles the relay's challenge.
 pub(crate) fn challenged(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     challenge: &Challenge,
 ) -> Result<(), StoreError> {
     drive(engine, cx, |client, step| client.challenged(step, challenge)).map(drop)
@@ -337,7 +341,7 @@ pub(crate) fn challenged(
 /// Handles a reply from the directory.
 pub(crate) fn on_reply(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     reply: DirReply,
 ) -> Result<(), StoreError> {
     drive(engine, cx, |client, step| client.heard(step, reply)).map(drop)
@@ -346,7 +350,7 @@ pub(crate) fn on_reply(
 /// Handles a nack. Returns whether it was for the client.
 pub(crate) fn refused(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     nack: &Nack,
 ) -> Result<bool, StoreError> {
     let refused = drive(engine, cx, |client, step| client.refused(step, nack))?;
@@ -356,7 +360,7 @@ pub(crate) fn refused(
 /// Handles the relay's rejection of the hello.
 pub(crate) fn on_hello_refused(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     code: Code,
 ) -> Result<(), StoreError> {
     drive(engine, cx, |client, step| client.turned_away(step, code)).map(drop)
@@ -365,7 +369,7 @@ pub(crate) fn on_hello_refused(
 /// Handles the account service's response, or its absence.
 pub(crate) fn answered(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     id: WebId,
     answer: Option<WebAnswer>,
 ) -> Result<(), StoreError> {
@@ -378,7 +382,7 @@ pub(crate) fn answered(
 /// Handles the result of a file write.
 pub(crate) fn saved(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     token: SaveToken,
     ok: bool,
 ) -> Result<(), StoreError> {
@@ -387,7 +391,10 @@ pub(crate) fn saved(
 }
 
 /// Runs the due work of the client and of the waiting calls.
-pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn run_due(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let now = cx.mono();
     let Some(directory) = engine.realm.directory_mut() else { return Ok(()) };
     directory.forget_silent(now);
@@ -402,6 +409,9 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 }
 
 /// Resumes what the previous process left unfinished.
-pub(crate) fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn resume(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     keys::resume(engine, cx)
 }

@@ -26,25 +26,25 @@ use messaging_ipc::results::identity::Rotated;
 use messaging_ipc::shapes::{DaemonAlarm, RotationView};
 use messaging_store::StoreError;
 
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::identity::IdentityFile;
 use crate::membership::flows::{self, AppendPurpose};
 use crate::membership::key_directory;
-use crate::people::notices::{self, Alert};
-use crate::realm::home::{self, Ready};
+use crate::people::notices::{self, NewAlert};
+use crate::realm::home::{self, ActiveMember};
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
-use crate::turn::input::{Out, SaveToken};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use crate::turn::input::{DaemonEffect, SaveToken};
 
 /// The in-memory state of a rotation. The rest is in the key file.
 #[derive(Debug, Default)]
-pub(crate) struct Rotation {
+pub(crate) struct KeyRotationState {
     /// The write in progress.
-    writing: Option<Writing>,
+    writing: Option<PendingKeyFileWrite>,
     /// The waiting callers, each with a deadline.
-    waiting: Vec<(Reply, Mono)>,
+    waiting: Vec<(ReplyHandle, Mono)>,
     /// Whether the file may differ from memory, in which case it is rewritten first.
     doubt: bool,
     /// Whether the pending key may have been published without an answer.
@@ -56,15 +56,15 @@ pub(crate) struct Rotation {
 }
 
 #[derive(Debug)]
-struct Writing {
+struct PendingKeyFileWrite {
     token: SaveToken,
     keys: Box<IdentityFile>,
-    act: Act,
+    act: KeyFileWritePurpose,
 }
 
 /// The purpose of a file write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Act {
+enum KeyFileWritePurpose {
     /// Saves a new key before it is published.
     Begin,
     /// Makes a published key the current one.
@@ -78,12 +78,12 @@ enum Act {
 }
 
 /// The next step of a rotation.
-enum Next {
-    Write(Box<IdentityFile>, Act),
+enum KeyRotationStep {
+    Write(Box<IdentityFile>, KeyFileWritePurpose),
     Append(EncKey),
 }
 
-impl Rotation {
+impl KeyRotationState {
     /// Creates the state at startup, when it is unknown whether a pending key was published.
     pub(crate) fn new(keys: Option<&IdentityFile>) -> Self {
         Self { unsure: keys.is_some_and(|keys| keys.pending.is_some()), ..Self::default() }
@@ -123,28 +123,28 @@ impl Rotation {
 }
 
 /// Abandons the rotation of the old keys, because this home's keys were replaced.
-pub(crate) fn replaced(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(crate) fn replaced(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     let words = "this device's keys were replaced concurrently";
     tell(&mut engine.rotation, cx, &Refusal::new(Code::InvalidState, words));
-    engine.rotation = Rotation::default();
+    engine.rotation = KeyRotationState::default();
 }
 
 /// Rotates the key now, and answers once the new key is current.
 ///
 /// Errors: `invalid_state` while an alarm is active or when no more old keys can be kept;
 /// `no_identity`; `not_member`; `relay_unavailable` while offline.
-pub(crate) fn ask(engine: &mut DaemonEngine, reply: Reply, now: Mono) -> CallResult<()> {
+pub(crate) fn ask(engine: &mut DaemonEngine, reply: ReplyHandle, now: Mono) -> CallResult<()> {
     refuse_alarmed(engine)?;
     let keys = engine.ready()?.keys;
     if keys.pending.is_none() && keys.retained.len() >= RETAINED_KEYS {
         let words = "the maximum number of old keys is reached; wait until one is erased";
-        return Err(Halt::refused(Code::InvalidState, words));
+        return Err(CallError::refused(Code::InvalidState, words));
     }
     if engine.is_personal() {
-        return Err(Halt::because(Code::InvalidState, Reason::NoRelay));
+        return Err(CallError::because(Code::InvalidState, Reason::NoRelay));
     }
     if !engine.link.is_ready() {
-        return Err(Halt::refused(Code::RelayUnavailable, "the relay is not connected"));
+        return Err(CallError::refused(Code::RelayUnavailable, "the relay is not connected"));
     }
     engine.rotation.waiting.push((reply, now.plus(ANSWER_MS)));
     engine.rotation.rest_until = Mono(0);
@@ -156,12 +156,12 @@ pub(crate) fn ask(engine: &mut DaemonEngine, reply: Reply, now: Mono) -> CallRes
 pub(crate) fn refuse_alarmed(engine: &DaemonEngine) -> CallResult<()> {
     let words = match home::alarm(engine) {
         Some(DaemonAlarm::Restored) => {
-            return Err(Halt::because(Code::InvalidState, Reason::Restored));
+            return Err(CallError::because(Code::InvalidState, Reason::Restored));
         }
         Some(DaemonAlarm::KeysMissing) => "this device's keys are missing; restore identity.json",
         None => return Ok(()),
     };
-    Err(Halt::refused(Code::InvalidState, words))
+    Err(CallError::refused(Code::InvalidState, words))
 }
 
 /// Returns the rotation's state for `daemon.status`.
@@ -180,7 +180,7 @@ pub(crate) fn view(engine: &DaemonEngine) -> Option<RotationView> {
 
 /// Returns when the current key is due for rotation. `None` if the realm lists another key or the
 /// schedule is off.
-fn due(ready: &Ready<'_>, days: u16) -> Option<Ms> {
+fn due(ready: &ActiveMember<'_>, days: u16) -> Option<Ms> {
     if days == 0 || ready.keys.identity.enc.public() != &ready.me.enc {
         return None;
     }
@@ -189,7 +189,10 @@ fn due(ready: &Ready<'_>, days: u16) -> Option<Ms> {
 }
 
 /// Runs the next rotation step if one is due.
-pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn run_due(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let now = cx.mono();
     if now < engine.rotation.look_at {
         return Ok(());
@@ -201,13 +204,13 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
         return Ok(());
     }
     match next(engine, cx) {
-        Some(Next::Write(keys, act)) => {
-            if act == Act::Begin {
+        Some(KeyRotationStep::Write(keys, act)) => {
+            if act == KeyFileWritePurpose::Begin {
                 alert_lost_seed(engine, cx)?;
             }
             write(engine, cx, keys, act);
         }
-        Some(Next::Append(enc)) => {
+        Some(KeyRotationStep::Append(enc)) => {
             publish(engine, cx, enc)?;
         }
         None => {}
@@ -216,10 +219,15 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 }
 
 /// Publishes the new key to the realm.
-fn publish(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, enc: EncKey) -> Result<(), StoreError> {
+fn publish(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    enc: EncKey,
+) -> Result<(), StoreError> {
     if engine.realm.directory().is_some() {
         let act = key_directory::Act::Publish { enc };
-        if let Err(refusal) = key_directory::begin(engine, cx, act, key_directory::Purpose::Rotate)?
+        if let Err(refusal) =
+            key_directory::begin(engine, cx, act, key_directory::DirectoryJobPurpose::Rotate)?
         {
             refused(
                 engine,
@@ -234,7 +242,7 @@ fn publish(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, enc: EncKey) -> Resu
 }
 
 /// Fails the waiting callers whose deadline has passed.
-fn refuse_late(rotation: &mut Rotation, cx: &mut Ctx<'_, '_>) {
+fn refuse_late(rotation: &mut KeyRotationState, cx: &mut TurnContext<'_, '_>) {
     let now = cx.mono();
     for (reply, by) in std::mem::take(&mut rotation.waiting) {
         if by <= now {
@@ -248,7 +256,7 @@ fn refuse_late(rotation: &mut Rotation, cx: &mut Ctx<'_, '_>) {
 }
 
 /// Derives the next step from the keys and the roster.
-fn next(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Option<Next> {
+fn next(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Option<KeyRotationStep> {
     if key_directory::keys::are_due(engine) {
         return None;
     }
@@ -258,7 +266,8 @@ fn next(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Option<Next> {
     let now = cx.wall();
     let rests = cx.mono() < engine.rotation.rest_until;
     if engine.rotation.doubt {
-        return (!rests).then(|| Next::Write(Box::new(keys.clone()), Act::Repeat));
+        return (!rests)
+            .then(|| KeyRotationStep::Write(Box::new(keys.clone()), KeyFileWritePurpose::Repeat));
     }
 
     let connected = engine.link.takes_mail();
@@ -269,7 +278,7 @@ fn next(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Option<Next> {
             && !rests
             && let Some(keys) = keys::promoted(keys, named, now)
         {
-            return Some(Next::Write(Box::new(keys), Act::Promote));
+            return Some(KeyRotationStep::Write(Box::new(keys), KeyFileWritePurpose::Promote));
         }
     }
     if !connected
@@ -283,16 +292,16 @@ fn next(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Option<Next> {
     if let Some(pending) = &keys.pending {
         if was_cut_off(&ready, pending.at) {
             let keys = keys::undone(keys, engine.rotation.unsure, now);
-            return Some(Next::Write(Box::new(keys), Act::Undo));
+            return Some(KeyRotationStep::Write(Box::new(keys), KeyFileWritePurpose::Undo));
         }
-        return (!rests).then(|| Next::Append(*pending.secret.public()));
+        return (!rests).then(|| KeyRotationStep::Append(*pending.secret.public()));
     }
     // A wrong clock must not erase keys that are still needed.
     if !rests
         && engine.link.confirms_clock(cx.now)
         && let Some(keys) = keys::erased(keys, named, now)
     {
-        return Some(Next::Write(Box::new(keys), Act::Erase));
+        return Some(KeyRotationStep::Write(Box::new(keys), KeyFileWritePurpose::Erase));
     }
 
     let days = engine.config.rotate_enc_days.unwrap_or(0);
@@ -309,19 +318,19 @@ fn next(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Option<Next> {
         if ready.realm.team().is_some() {
             keys.add_xwing(enc, cx.rng);
         }
-        return Some(Next::Write(Box::new(keys), Act::Begin));
+        return Some(KeyRotationStep::Write(Box::new(keys), KeyFileWritePurpose::Begin));
     }
     None
 }
 
 /// Whether senders seal to an X-Wing key that this device lacks, although it has its `enc`.
-fn lacks_seed(Ready { keys, me, .. }: &Ready<'_>) -> bool {
+fn lacks_seed(ActiveMember { keys, me, .. }: &ActiveMember<'_>) -> bool {
     let held = keys.xwing.get(&me.enc).map(|secret| secret.public());
     *keys.identity.enc.public() == me.enc && me.xwing.is_some() && me.xwing != held
 }
 
 /// Tells the person if a rotation begins because the seed is missing.
-fn alert_lost_seed(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+fn alert_lost_seed(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     let Some(ready) = engine.ready().ok().filter(lacks_seed) else { return Ok(()) };
     let text = "This device's post-quantum key was missing or wrong in identity.json, so it gets a new one. Messages for the old key \
         are rejected, and their senders are told. Back up identity.json again.";
@@ -329,27 +338,37 @@ fn alert_lost_seed(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), St
     notices::alert(
         engine,
         cx,
-        Alert { source, person: None, device: None, text: text.into(), at: cx.wall() },
+        NewAlert { source, person: None, device: None, text: text.into(), at: cx.wall() },
     )
 }
 
 /// Whether an admin replaced this device's key after the rotation began. Finishing the rotation
 /// must not undo that.
-fn was_cut_off(ready: &Ready<'_>, began: Ms) -> bool {
+fn was_cut_off(ready: &ActiveMember<'_>, began: Ms) -> bool {
     let me = &ready.me.machine;
     ready.realm.rekeyed(me).is_some_and(|rekeyed| rekeyed.by != *me && rekeyed.at > began)
 }
 
-fn write(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, mut keys: Box<IdentityFile>, act: Act) {
+fn write(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    mut keys: Box<IdentityFile>,
+    act: KeyFileWritePurpose,
+) {
     keys.tidy(cx.rng);
     let token = engine.save_tokens.next();
-    cx.emit(Out::SaveIdentity { token, identity: keys.clone() });
-    engine.rotation.writing = Some(Writing { token, keys, act });
+    cx.emit(DaemonEffect::SaveIdentity { token, identity: keys.clone() });
+    engine.rotation.writing = Some(PendingKeyFileWrite { token, keys, act });
 }
 
 /// Handles the result of a key file write.
-pub(crate) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: SaveToken, ok: bool) {
-    let Some(Writing { keys, act, .. }) =
+pub(crate) fn saved(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    token: SaveToken,
+    ok: bool,
+) {
+    let Some(PendingKeyFileWrite { keys, act, .. }) =
         engine.rotation.writing.take_if(|writing| writing.token == token)
     else {
         return;
@@ -361,7 +380,7 @@ pub(crate) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: Save
         engine.rotation.doubt = true;
         engine.rotation.rest_until = cx.mono().plus(SHORT_REST_MS);
         cx.log(LogEvent::RotateFailed { reason: "identity.json could not be written" });
-        if act != Act::Erase {
+        if act != KeyFileWritePurpose::Erase {
             let words = "the keys could not be saved; a keychain may have no room until an old key is erased";
             tell(&mut engine.rotation, cx, &Refusal::new(Code::Internal, words));
         }
@@ -370,8 +389,8 @@ pub(crate) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: Save
 
     engine.rotation.doubt = false;
     match act {
-        Act::Begin => engine.rotation.unsure = false,
-        Act::Promote => {
+        KeyFileWritePurpose::Begin => engine.rotation.unsure = false,
+        KeyFileWritePurpose::Promote => {
             cx.log(LogEvent::RotateDone {});
             engine.rotation.unsure = false;
             engine.rotation.rest_until = Mono(0);
@@ -383,18 +402,18 @@ pub(crate) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: Save
                 reply.result(cx, &rotated);
             }
         }
-        Act::Undo => {
+        KeyFileWritePurpose::Undo => {
             engine.rotation.unsure = false;
             let words = "an admin replaced this device's key during the rotation; rotate again";
             tell(&mut engine.rotation, cx, &Refusal::new(Code::InvalidState, words));
         }
-        Act::Erase | Act::Repeat => {}
+        KeyFileWritePurpose::Erase | KeyFileWritePurpose::Repeat => {}
     }
     engine.home.set_keys(*keys);
 }
 
 /// Handles a failure to publish the new key. A success is detected from the roster instead.
-pub(crate) fn refused(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, failure: Failure) {
+pub(crate) fn refused(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>, failure: Failure) {
     let now = cx.mono();
     engine.rotation.changed();
     let is_unknown = matches!(
@@ -413,11 +432,11 @@ pub(crate) fn refused(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, failure: 
         engine.rotation.unsure = true;
     } else if let (None, Some(keys)) = (&engine.rotation.writing, &engine.home.keys) {
         let keys = keys::undone(keys, engine.rotation.unsure, cx.wall());
-        write(engine, cx, Box::new(keys), Act::Undo);
+        write(engine, cx, Box::new(keys), KeyFileWritePurpose::Undo);
     }
 }
 
-fn tell(rotation: &mut Rotation, cx: &mut Ctx<'_, '_>, refusal: &Refusal) {
+fn tell(rotation: &mut KeyRotationState, cx: &mut TurnContext<'_, '_>, refusal: &Refusal) {
     for (reply, _) in std::mem::take(&mut rotation.waiting) {
         reply.refuse(cx, refusal.clone());
     }

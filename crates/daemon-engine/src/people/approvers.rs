@@ -17,10 +17,10 @@ use serde_json::{Value, json};
 
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::realm::Device;
+use crate::realm::RealmDevice;
 use crate::store::{kv, presence};
-use crate::turn::ctx::Ctx;
-use signal::Signal;
+use crate::turn::ctx::TurnContext;
+use signal::ApproverMessage;
 
 /// The member of a message's metadata that only a daemon may write.
 pub(crate) const EXTENSION: &str = "urn:messaging:ext:approval:v1";
@@ -31,19 +31,22 @@ pub(crate) const MAX_APPROVERS: usize = 16;
 
 /// The permission prompts that are shared between devices. They are kept in memory only.
 #[derive(Debug, Default)]
-pub(crate) struct Approvers {
-    forwarded: asking::Forwarded,
+pub(crate) struct SharedPromptState {
+    forwarded: asking::ForwardedPrompts,
     pub(crate) remote: answering::RemotePrompts,
 }
 
 /// Returns another current device of this device's person.
-pub(crate) fn sibling<'e>(engine: &'e DaemonEngine, id: &MachineId) -> Option<&'e Device> {
+pub(crate) fn sibling<'e>(engine: &'e DaemonEngine, id: &MachineId) -> Option<&'e RealmDevice> {
     let me = engine.me()?;
     engine.realm.device(id).filter(|device| device.person == me.person && *id != me.machine)
 }
 
 /// Returns the approver devices. One that has left the realm is omitted, and can never rejoin under its id.
-pub(crate) fn listed(engine: &DaemonEngine, view: &View<'_>) -> Result<Vec<Device>, StoreError> {
+pub(crate) fn listed(
+    engine: &DaemonEngine,
+    view: &View<'_>,
+) -> Result<Vec<RealmDevice>, StoreError> {
     let Some(text) = kv::get(view, kv::APPROVERS)? else { return Ok(Vec::new()) };
     let ids: Vec<MachineId> = serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
     Ok(ids.iter().filter_map(|id| sibling(engine, id)).cloned().collect())
@@ -55,7 +58,7 @@ pub(crate) fn store(tx: &mut Tx<'_>, ids: &[MachineId]) -> Result<(), StoreError
 }
 
 /// Whether a device's latest presence lists [`FEATURE`].
-pub(crate) fn is_supported(view: &View<'_>, device: &Device) -> Result<bool, StoreError> {
+pub(crate) fn is_supported(view: &View<'_>, device: &RealmDevice) -> Result<bool, StoreError> {
     let rows = presence::of_person(view, &device.person)?;
     let mut rows = rows.iter().filter(|row| row.device == device.machine);
     Ok(rows.any(|row| row.body.features.iter().any(|feature| feature.as_str() == FEATURE)))
@@ -93,7 +96,7 @@ pub(crate) fn is_typed(
 /// Handles a message to the person that has [`EXTENSION`]. It is never stored, and gets no receipt.
 pub(crate) fn receive(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,
     raw: &Value,
 ) -> Result<(), StoreError> {
@@ -104,10 +107,10 @@ pub(crate) fn receive(
         cx.log(LogEvent::ApproverRefused { device, code: Code::Forbidden });
         return Ok(());
     };
-    match Signal::read(raw) {
-        Some(Signal::Prompt { prompt }) => answering::add(engine, cx, &sender, *prompt),
-        Some(Signal::Answer(answer)) => asking::answered(engine, cx, &sender, answer)?,
-        Some(Signal::Outcome { id, outcome }) => {
+    match ApproverMessage::read(raw) {
+        Some(ApproverMessage::Prompt { prompt }) => answering::add(engine, cx, &sender, *prompt),
+        Some(ApproverMessage::Answer(answer)) => asking::answered(engine, cx, &sender, answer)?,
+        Some(ApproverMessage::Outcome { id, outcome }) => {
             engine.approvers.remote.settle(cx, &device, id, outcome);
         }
         None => cx.log(LogEvent::ApproverRefused { device, code: Code::InvalidRequest }),
@@ -116,7 +119,10 @@ pub(crate) fn receive(
 }
 
 /// Brings the approver devices up to date with this device's prompts, and expires those of other devices.
-pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn run_due(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     answering::run_due(engine, cx);
     asking::forward(engine, cx)
 }

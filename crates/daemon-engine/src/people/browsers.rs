@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::store::{kv, tasks};
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::ConnId;
 
 /// How long a pairing code is valid.
@@ -27,27 +27,27 @@ const UNUSED_MS: u64 = 30 * 86_400_000;
 
 /// The page's state that is kept in memory only.
 #[derive(Default)]
-pub(crate) struct Page {
+pub(crate) struct PhonePageState {
     /// The connection on which the server reported that it listens.
     pub(crate) server: Option<ConnId>,
     /// Why the server could not start.
     pub(crate) error: Option<String>,
-    pairing: Option<Pairing>,
+    pairing: Option<BrowserPairingCode>,
 }
 
-impl std::fmt::Debug for Page {
+impl std::fmt::Debug for PhonePageState {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Page(…)")
     }
 }
 
-struct Pairing {
+struct BrowserPairingCode {
     code: String,
     until: Mono,
     tries_left: u8,
 }
 
-impl Page {
+impl PhonePageState {
     /// Replaces the pairing code with a new one of 50 bits, and returns it in two groups.
     pub(crate) fn new_code(&mut self, rng: &mut (impl Random + ?Sized), now: Mono) -> String {
         let mut group = || {
@@ -56,7 +56,8 @@ impl Page {
         };
         let shown = format!("{}-{}", group(), group());
         let code = normalized(&shown);
-        self.pairing = Some(Pairing { code, until: now.plus(CODE_MS), tries_left: TRIES });
+        self.pairing =
+            Some(BrowserPairingCode { code, until: now.plus(CODE_MS), tries_left: TRIES });
         shown
     }
 
@@ -86,7 +87,7 @@ fn normalized(code: &str) -> String {
 /// A stored browser.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Paired {
+pub(crate) struct PairedBrowserRecord {
     pub(crate) view: Browser,
     pub(crate) token_hash: String,
     pub(crate) subscription: Option<Subscription>,
@@ -96,31 +97,32 @@ pub(crate) struct Paired {
 }
 
 /// Returns the browsers whose token has not expired.
-pub(crate) fn load(view: &View<'_>, now: Ms) -> Result<Vec<Paired>, StoreError> {
+pub(crate) fn load(view: &View<'_>, now: Ms) -> Result<Vec<PairedBrowserRecord>, StoreError> {
     let Some(text) = kv::get(view, kv::BROWSERS)? else { return Ok(Vec::new()) };
-    let mut all: Vec<Paired> = serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
+    let mut all: Vec<PairedBrowserRecord> =
+        serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
     all.retain(|browser| now < browser.view.used_at.plus(UNUSED_MS));
     Ok(all)
 }
 
 /// Replaces the list of browsers.
-pub(crate) fn store(tx: &mut Tx<'_>, browsers: &[Paired]) -> Result<(), StoreError> {
+pub(crate) fn store(tx: &mut Tx<'_>, browsers: &[PairedBrowserRecord]) -> Result<(), StoreError> {
     kv::set(tx, kv::BROWSERS, &json!(browsers).to_string())
 }
 
 /// Checks that a browser is still paired, because it may have been removed during its request.
 ///
 /// Errors: `forbidden`.
-pub(crate) fn check(cx: &Ctx<'_, '_>, token_hash: &str) -> CallResult<()> {
+pub(crate) fn check(cx: &TurnContext<'_, '_>, token_hash: &str) -> CallResult<()> {
     match load(cx.tx, cx.wall())?.iter().any(|browser| browser.token_hash == token_hash) {
         true => Ok(()),
-        false => Err(Halt::refused(Code::Forbidden, "this browser is no longer paired")),
+        false => Err(CallError::refused(Code::Forbidden, "this browser is no longer paired")),
     }
 }
 
 /// Records that a browser gave a task, so that unpairing it can cancel the task.
 pub(crate) fn add_task(
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     token_hash: &str,
     task: Ulid,
 ) -> Result<(), StoreError> {

@@ -21,27 +21,29 @@ use messaging_ipc::shapes::{Direction, LineState};
 use messaging_store::StoreError;
 
 use crate::agents::news;
-use crate::clients::ipc::Ipc;
+use crate::clients::ipc::IpcConnections;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::people::notices;
-use crate::store::lines::{self, LineRow};
+use crate::store::lines::{self, ChatMessageRow};
 use crate::store::rooms::RoomKey;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 pub(crate) use changes::resend_changes;
 pub(crate) use channels::{
-    Applied, apply, create, drop_gone, forget_rest, introduce, invite, leave, remove,
+    ChannelOpOutcome, apply, create, drop_gone, forget_rest, introduce, invite, leave, remove,
 };
 pub(crate) use delivery::{advance, expire, explain, gone, put_off, receipt};
 pub(crate) use fold::fold;
 pub(crate) use naming::name;
-pub(crate) use pace::Pace;
-pub(crate) use post::{Draft, machines, write};
-pub(crate) use view::{Names, addressees, conversation, conversations, find, known, line, unread};
+pub(crate) use pace::ChatRateLimits;
+pub(crate) use post::{ChatMessageDraft, machines, write};
+pub(crate) use view::{
+    ChannelNameCache, addressees, conversation, conversations, find, known, line, unread,
+};
 
 /// A chat message that has no sequence number yet.
-pub(crate) struct NewLine {
+pub(crate) struct NewChatMessage {
     pub(crate) id: Ulid,
     pub(crate) room: RoomKey,
     pub(crate) person: PersonId,
@@ -64,13 +66,13 @@ pub(crate) struct NewLine {
 /// Appends a chat message to its conversation, and notifies subscribers.
 pub(crate) fn file(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    new: NewLine,
-) -> Result<LineRow, StoreError> {
+    cx: &mut TurnContext<'_, '_>,
+    new: NewChatMessage,
+) -> Result<ChatMessageRow, StoreError> {
     let seq = lines::next_seq(cx.tx)?;
     // A muted sender's message is stored without a notification. Spec: §6.9
     let tells = new.direction == Direction::In && !new.notice && !new.silent;
-    let row = LineRow {
+    let row = ChatMessageRow {
         id: new.id,
         seq,
         change_seq: seq,
@@ -107,8 +109,12 @@ pub(crate) fn file(
 }
 
 /// Sends a chat message's latest change to the subscribers.
-fn changed(ipc: &Ipc, cx: &mut Ctx<'_, '_>, row: &LineRow) -> Result<(), StoreError> {
-    if let Some(event) = event(&mut Names::default(), cx, row)? {
+fn changed(
+    ipc: &IpcConnections,
+    cx: &mut TurnContext<'_, '_>,
+    row: &ChatMessageRow,
+) -> Result<(), StoreError> {
+    if let Some(event) = event(&mut ChannelNameCache::default(), cx, row)? {
         subscriptions::conv(ipc, cx, &event);
     }
     Ok(())
@@ -116,9 +122,9 @@ fn changed(ipc: &Ipc, cx: &mut Ctx<'_, '_>, row: &LineRow) -> Result<(), StoreEr
 
 /// Builds the event for a chat message's latest change. Returns `None` if its channel was deleted.
 pub(crate) fn event(
-    names: &mut Names,
-    cx: &Ctx<'_, '_>,
-    row: &LineRow,
+    names: &mut ChannelNameCache,
+    cx: &TurnContext<'_, '_>,
+    row: &ChatMessageRow,
 ) -> Result<Option<Event>, StoreError> {
     let Some(conversation) = names.room(cx.tx, &row.room)? else { return Ok(None) };
     let change = if row.notice {

@@ -27,12 +27,12 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, View};
 
 use crate::engine::DaemonEngine;
-use crate::realm::Realm;
+use crate::realm::RealmState;
 use crate::store::grants as rows;
 
 /// The in-memory state of consent.
 #[derive(Debug)]
-pub(crate) struct Consent {
+pub(crate) struct ConsentState {
     /// Whether the grants' signers and their synchronisation must be checked.
     due: bool,
     /// Whether one of the person's devices was removed. The others may then disagree, so each sends
@@ -40,13 +40,13 @@ pub(crate) struct Consent {
     parted: bool,
 }
 
-impl Default for Consent {
+impl Default for ConsentState {
     fn default() -> Self {
         Self { due: true, parted: false }
     }
 }
 
-impl Consent {
+impl ConsentState {
     /// Schedules a full check by [`signers::run_due`], after the realm changed or the relay
     /// connected.
     pub(crate) fn mark_due(&mut self) {
@@ -89,7 +89,7 @@ pub(crate) fn judge(
 /// Whether the person has blocked a sender.
 pub(crate) fn is_blocked(
     engine: &DaemonEngine,
-    cx: &crate::turn::ctx::Ctx<'_, '_>,
+    cx: &crate::turn::ctx::TurnContext<'_, '_>,
     person: &PersonId,
 ) -> Result<bool, StoreError> {
     let Some((_, own)) = engine.own() else { return Ok(false) };
@@ -99,7 +99,7 @@ pub(crate) fn is_blocked(
 
 /// Returns the relation of `from` to this person, and the sender's permissions.
 pub(crate) fn policy(
-    realm: &Realm,
+    realm: &RealmState,
     view: &View<'_>,
     own: &PersonId,
     from: &PersonId,
@@ -120,12 +120,12 @@ pub(crate) fn policy(
 
 /// Whether a grant is in effect, which requires its signer to be a current device of the
 /// person. Spec: §6.9 "Signers"
-pub(crate) fn counts(realm: &Realm, own: &PersonId, grant: &ConsentGrant) -> bool {
+pub(crate) fn counts(realm: &RealmState, own: &PersonId, grant: &ConsentGrant) -> bool {
     is_own(realm, own, &grant.by)
 }
 
 /// Whether `machine` is a current device of the person.
-fn is_own(realm: &Realm, own: &PersonId, machine: &MachineId) -> bool {
+fn is_own(realm: &RealmState, own: &PersonId, machine: &MachineId) -> bool {
     realm.device(machine).is_some_and(|device| device.person == *own)
 }
 

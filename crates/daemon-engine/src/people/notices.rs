@@ -22,15 +22,15 @@ use messaging_store::{StoreError, View};
 
 use crate::engine::DaemonEngine;
 use crate::people::chats;
-use crate::realm::Profile;
-use crate::realm::Realm;
+use crate::realm::RealmState;
+use crate::realm::VerifiedProfile;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::notices::{self, NoticeRow};
 use crate::store::rooms::{NoticeOrigin, RoomKey};
 use crate::store::tasks::TaskRow;
 use crate::store::{channels, lines};
-use crate::turn::ctx::Ctx;
-use crate::turn::input::Out;
+use crate::turn::ctx::TurnContext;
+use crate::turn::input::DaemonEffect;
 
 pub(crate) use alarms::watch;
 pub(crate) use devices::{begin, tell};
@@ -40,7 +40,7 @@ pub(crate) use undecrypted::{rejected, unopened};
 /// Records a notification for an incoming chat message.
 pub(crate) fn line(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     id: &Ulid,
     room: RoomKey,
     from: &PersonId,
@@ -61,7 +61,7 @@ pub(crate) fn line(
 /// Records a notification for a message in one of the person's mailboxes.
 pub(crate) fn mail(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     item: &InboxRow,
 ) -> Result<(), StoreError> {
     let Some(agent) = item.from_agent.clone() else { return Ok(()) };
@@ -79,14 +79,14 @@ pub(crate) fn mail(
 }
 
 /// Acknowledges the notification of a message that the person has read.
-pub(crate) fn mail_read(cx: &mut Ctx<'_, '_>, id: &Ulid) -> Result<(), StoreError> {
+pub(crate) fn mail_read(cx: &mut TurnContext<'_, '_>, id: &Ulid) -> Result<(), StoreError> {
     notices::ack(cx.tx, &format!("m_{id}"), cx.now.wall).map(drop)
 }
 
 /// Records a notification that a task requested by the person is waiting for their input.
 pub(crate) fn question(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     task: &TaskRow,
 ) -> Result<(), StoreError> {
     let row = NoticeRow {
@@ -106,7 +106,7 @@ pub(crate) fn question(
 /// from `agent`, or a person's own contact request.
 pub(crate) fn request(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     id: &Ulid,
     from: &PersonId,
     agent: Option<&SessionName>,
@@ -131,12 +131,12 @@ pub(crate) fn request(
 /// Marks a request's notification as seen, because the person answered it.
 ///
 /// The notification of an expired request stays.
-pub(crate) fn answered(cx: &mut Ctx<'_, '_>, id: &Ulid) -> Result<(), StoreError> {
+pub(crate) fn answered(cx: &mut TurnContext<'_, '_>, id: &Ulid) -> Result<(), StoreError> {
     notices::ack(cx.tx, &format!("r_{id}"), cx.now.wall).map(drop)
 }
 
 /// A warning for the person. Its id is `a_<source>`.
-pub(crate) struct Alert {
+pub(crate) struct NewAlert {
     pub(crate) source: String,
     /// The person that the alert is about.
     pub(crate) person: Option<PersonId>,
@@ -163,8 +163,8 @@ pub(crate) fn kind(id: &str) -> Option<NoticeKind> {
 /// Records an alert.
 pub(crate) fn alert(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    alert: Alert,
+    cx: &mut TurnContext<'_, '_>,
+    alert: NewAlert,
 ) -> Result<(), StoreError> {
     let row = NoticeRow {
         id: format!("a_{}", alert.source),
@@ -179,16 +179,20 @@ pub(crate) fn alert(
     file(engine, cx, row)
 }
 
-fn file(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>, row: NoticeRow) -> Result<(), StoreError> {
+fn file(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    row: NoticeRow,
+) -> Result<(), StoreError> {
     if !notices::file(cx.tx, &row)? {
         return Ok(());
     }
     for (conn, with_lines) in engine.ipc.notice_followers(cx.now) {
         let event = Event::Notice { notice: view(engine, cx.tx, row.clone(), with_lines)? };
-        cx.emit(Out::IpcSend { conn, line: event.line(), answers: false });
+        cx.emit(DaemonEffect::IpcSend { conn, line: event.line(), answers: false });
     }
     if let Some(notification) = notify::of(engine, cx.tx, row, cx.wall())? {
-        cx.emit(Out::Notify(notification));
+        cx.emit(DaemonEffect::Notify(notification));
     }
     Ok(())
 }
@@ -232,8 +236,8 @@ fn first_line(text: &str) -> &str {
 }
 
 /// Returns a person's verified name, or else their id.
-pub(crate) fn from(realm: &Realm, person: &PersonId) -> NoticeFrom {
-    let Profile { name, email, org, .. } = realm.profile(person);
+pub(crate) fn from(realm: &RealmState, person: &PersonId) -> NoticeFrom {
+    let VerifiedProfile { name, email, org, .. } = realm.profile(person);
     // A blank name counts as none.
     let name = name.filter(|name| !name.as_untrusted().trim().is_empty());
     NoticeFrom { name: name.unwrap_or_else(|| PeerText::new(person.as_str())), email, org }

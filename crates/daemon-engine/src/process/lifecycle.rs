@@ -17,19 +17,19 @@ use crate::realm;
 use crate::realm::home::MemberStatus;
 use crate::store::{LAYOUT, kv, roster};
 use crate::transport::link;
-use crate::turn::ctx::Ctx;
-use crate::turn::input::Out;
+use crate::turn::ctx::TurnContext;
+use crate::turn::input::DaemonEffect;
 
 /// The process's lifecycle state.
 #[derive(Debug)]
-pub(crate) struct Lifecycle {
-    stage: Stage,
+pub(crate) struct DaemonLifecycle {
+    stage: DaemonLifecycleStage,
     unknown_keys: Vec<ConfigKey>,
     offers: Option<OfferKeys>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+enum DaemonLifecycleStage {
     Starting,
     Running,
     /// Waiting for the relay's outstanding acknowledgements, until `until` at the latest.
@@ -39,34 +39,38 @@ enum Stage {
     Stopped,
 }
 
-impl Lifecycle {
+impl DaemonLifecycle {
     pub(crate) fn new(unknown_keys: Vec<ConfigKey>, offers: Option<OfferKeys>) -> Self {
-        Self { stage: Stage::Starting, unknown_keys, offers }
+        Self { stage: DaemonLifecycleStage::Starting, unknown_keys, offers }
     }
 
     /// Whether a stop was requested.
     pub(crate) fn is_stopping(&self) -> bool {
-        matches!(self.stage, Stage::Stopping { .. } | Stage::Stopped)
+        matches!(self.stage, DaemonLifecycleStage::Stopping { .. } | DaemonLifecycleStage::Stopped)
     }
 
     /// Whether startup is complete and no stop was requested.
     pub(crate) fn is_running(&self) -> bool {
-        self.stage == Stage::Running
+        self.stage == DaemonLifecycleStage::Running
     }
 
     /// Whether a stop can finish, because nothing is in flight or the grace period is over.
-    pub(crate) fn run_due(&self, cx: &Ctx<'_, '_>, in_flight: usize) -> bool {
+    pub(crate) fn run_due(&self, cx: &TurnContext<'_, '_>, in_flight: usize) -> bool {
         match self.stage {
-            Stage::Stopping { until } => in_flight == 0 || until <= cx.mono(),
-            Stage::Starting | Stage::Running | Stage::Stopped => false,
+            DaemonLifecycleStage::Stopping { until } => in_flight == 0 || until <= cx.mono(),
+            DaemonLifecycleStage::Starting
+            | DaemonLifecycleStage::Running
+            | DaemonLifecycleStage::Stopped => false,
         }
     }
 
     /// Returns when a stop's grace period ends.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         match self.stage {
-            Stage::Stopping { until } => Some(until),
-            Stage::Starting | Stage::Running | Stage::Stopped => None,
+            DaemonLifecycleStage::Stopping { until } => Some(until),
+            DaemonLifecycleStage::Starting
+            | DaemonLifecycleStage::Running
+            | DaemonLifecycleStage::Stopped => None,
         }
     }
 }
@@ -75,9 +79,9 @@ impl Lifecycle {
 /// connection.
 pub(crate) fn start_once(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
-    if engine.lifecycle.stage != Stage::Starting {
+    if engine.lifecycle.stage != DaemonLifecycleStage::Starting {
         return Ok(());
     }
 
@@ -99,7 +103,7 @@ pub(crate) fn start_once(
     restore::run(engine, cx, offers.as_ref())?;
     restore_config(engine, cx)?;
     if kv::get(cx.tx, kv::AWAY)?.is_some() {
-        cx.emit(Out::StayAwake(true));
+        cx.emit(DaemonEffect::StayAwake(true));
     }
 
     flows::record_team(engine, cx);
@@ -109,7 +113,7 @@ pub(crate) fn start_once(
         engine.link.report(cx, realm::CUT_OFF);
     }
 
-    engine.lifecycle.stage = Stage::Running;
+    engine.lifecycle.stage = DaemonLifecycleStage::Running;
     link::settle(engine, cx);
     if engine.link.is_off() {
         engine.clock.unheard();
@@ -121,7 +125,10 @@ pub(crate) fn start_once(
 
 /// Writes the membership to the configuration, if the previous process joined but stopped before
 /// writing it.
-fn restore_config(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+fn restore_config(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     if engine.config.relay.is_some() || engine.standing() != MemberStatus::Member {
         return Ok(());
     }
@@ -131,13 +138,13 @@ fn restore_config(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(),
         engine.config.relay = Some(relay.clone());
         engine.config.relay_key = relay_key;
         let token = engine.save_tokens.next();
-        cx.emit(Out::SaveConfig { token, relay, relay_key, person, label });
+        cx.emit(DaemonEffect::SaveConfig { token, relay, relay_key, person, label });
     }
     Ok(())
 }
 
 /// Handles a resume from sleep: reconnects, and runs the work that was waiting on timers.
-pub(crate) fn woke(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(crate) fn woke(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     link::redial_now(engine, cx);
     engine.timers.woke(cx.mono());
     engine.presence.changed();
@@ -145,7 +152,10 @@ pub(crate) fn woke(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
 
 /// Begins a graceful stop: starts no new work, and waits for the relay's outstanding
 /// acknowledgements.
-pub(crate) fn stop(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn stop(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     if !engine.is_stopping() {
         cx.log(LogEvent::DaemonStopping {});
         snapshot::release(engine, cx);
@@ -156,18 +166,19 @@ pub(crate) fn stop(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<()
             sessions::keep_all(cx)?;
             presence::say(engine, cx)?;
         }
-        engine.lifecycle.stage = Stage::Stopping { until: cx.mono().plus(RELAY_GRACE_MS) };
+        engine.lifecycle.stage =
+            DaemonLifecycleStage::Stopping { until: cx.mono().plus(RELAY_GRACE_MS) };
     }
     Ok(())
 }
 
 /// Emits the final effect of the process.
-pub(crate) fn finish(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(crate) fn finish(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     link::hang_up(engine, cx);
-    engine.lifecycle.stage = Stage::Stopped;
+    engine.lifecycle.stage = DaemonLifecycleStage::Stopped;
     let ms = cx.mono().since(engine.facts.started.mono);
     cx.log(LogEvent::DaemonStopped { ms });
-    cx.emit(Out::Exit);
+    cx.emit(DaemonEffect::Exit);
 }
 
 /// How long a stop waits for acks in flight, in ms.

@@ -18,23 +18,23 @@ use crate::agents::tasks::requester;
 use crate::clients::sessions::key_hash;
 use crate::engine::DaemonEngine;
 use crate::people::approvers;
-use crate::people::browsers::Paired;
-use crate::people::notices::{self, Alert};
+use crate::people::browsers::PairedBrowserRecord;
+use crate::people::notices::{self, NewAlert};
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{channel_changes, kv, notices as notice_rows};
-use crate::turn::ctx::{Ctx, split_refusal};
+use crate::turn::ctx::{TurnContext, split_refusal};
 
 /// The key of each offer in `offers.json`.
 pub type OfferKeys = BTreeMap<SessionName, SessionKey>;
 
 /// Something that the person gave access to this device.
-pub(crate) enum Access<'a> {
+pub(crate) enum RestoredAccess<'a> {
     Approver(&'a MachineId),
     Browser(&'a SessionName),
     Offer(&'a SessionName),
 }
 
-impl Access<'_> {
+impl RestoredAccess<'_> {
     /// Withdraws the alert that this is off, because the person has added it again.
     pub(crate) fn clear_alert(&self, tx: &mut Tx<'_>) -> Result<(), StoreError> {
         notice_rows::forget(tx, &format!("a_{}", self.source()?))
@@ -43,14 +43,14 @@ impl Access<'_> {
     fn alert(
         &self,
         engine: &DaemonEngine,
-        cx: &mut Ctx<'_, '_>,
+        cx: &mut TurnContext<'_, '_>,
         text: String,
     ) -> Result<(), StoreError> {
         // The person may have acknowledged the same alert after an earlier restore.
         self.clear_alert(cx.tx)?;
         let source = self.source()?;
         let at = cx.wall();
-        notices::alert(engine, cx, Alert { source, person: None, device: None, text, at })
+        notices::alert(engine, cx, NewAlert { source, person: None, device: None, text, at })
     }
 
     /// Returns the alert's source. It is a hash, because an id has at most 64 characters.
@@ -69,7 +69,7 @@ impl Access<'_> {
 /// `stored` is `None` if that file is unreadable.
 pub(crate) fn run(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     stored: Option<&OfferKeys>,
 ) -> Result<(), StoreError> {
     if kv::take(cx.tx, kv::SNAPSHOT)?.is_none() {
@@ -84,16 +84,16 @@ pub(crate) fn run(
         let text = format!(
             "The approver {name} is off since a restore. To add it again, run `messaging device approver add {name}`."
         );
-        Access::Approver(&id).alert(engine, cx, text)?;
+        RestoredAccess::Approver(&id).alert(engine, cx, text)?;
     }
 
-    for Paired { view, tasks, .. } in take_list(cx.tx, kv::SNAPSHOT_BROWSERS)? {
+    for PairedBrowserRecord { view, tasks, .. } in take_list(cx.tx, kv::SNAPSHOT_BROWSERS)? {
         requester::withdraw(engine, cx, &tasks)?;
         let name = &view.name;
         let text = format!(
             "The browser {name} is unpaired since a restore. To pair it again, run `messaging web pair`."
         );
-        Access::Browser(name).alert(engine, cx, text)?;
+        RestoredAccess::Browser(name).alert(engine, cx, text)?;
     }
 
     let none = OfferKeys::new();
@@ -111,7 +111,7 @@ pub(crate) fn run(
 /// for ever. `offer add` makes a new key each time, so an equal key means equal settings.
 fn end_missing_offers(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     stored: &OfferKeys,
 ) -> Result<(), StoreError> {
     for offer in sessions::open(cx.tx)?.into_iter().filter(SessionRow::is_offer) {
@@ -126,13 +126,13 @@ fn end_missing_offers(
 
 fn alert_offer(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     name: &SessionName,
 ) -> Result<(), StoreError> {
     let text = format!(
         "The offer {name} is off, and its tasks are refused. To add it again, run `messaging offer add {name}`."
     );
-    Access::Offer(name).alert(engine, cx, text)
+    RestoredAccess::Offer(name).alert(engine, cx, text)
 }
 
 /// Deletes a JSON list and returns it. A damaged one counts as empty, so that the daemon starts.

@@ -9,33 +9,33 @@ use messaging_core::time::{Mono, Ms};
 use messaging_ipc::error::Refusal;
 use messaging_ipc::results::daemon::Snapshotted;
 
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::store::LAYOUT;
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::SaveTokens;
-use crate::turn::input::{Copied, Out, SaveToken};
+use crate::turn::input::{CompletedSnapshot, DaemonEffect, SaveToken};
 
 /// The current snapshot, complete or in progress.
 #[derive(Debug, Default)]
-pub(crate) struct Snapshot {
-    held: Option<Held>,
+pub(crate) struct HomeSnapshotState {
+    held: Option<ActiveHomeSnapshot>,
     /// The caller waiting for the snapshot's deletion.
-    leaving: Option<(SaveToken, Reply)>,
+    leaving: Option<(SaveToken, ReplyHandle)>,
 }
 
 #[derive(Debug)]
-struct Held {
+struct ActiveHomeSnapshot {
     token: SaveToken,
     at: Ms,
     until: Mono,
     /// The caller waiting for the snapshot's completion.
-    asked: Option<Reply>,
+    asked: Option<ReplyHandle>,
 }
 
-impl Snapshot {
+impl HomeSnapshotState {
     /// Returns the time at which the snapshot is released.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         self.held.as_ref().map(|held| held.until)
@@ -43,7 +43,7 @@ impl Snapshot {
 
     /// Forgets a call whose input failed, and whose effects were therefore dropped.
     pub(crate) fn forget(&mut self, call: &CallKey) {
-        let waits = |reply: &Reply| reply.is_for(call);
+        let waits = |reply: &ReplyHandle| reply.is_for(call);
         self.held.take_if(|held| held.asked.as_ref().is_some_and(waits));
         self.leaving.take_if(|(_, reply)| waits(reply));
     }
@@ -54,18 +54,18 @@ impl Snapshot {
 /// Errors: `invalid_state` while one exists.
 pub(crate) fn take(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    reply: Reply,
+    cx: &mut TurnContext<'_, '_>,
+    reply: ReplyHandle,
 ) -> CallResult<()> {
     if engine.snapshot.held.is_some() || engine.snapshot.leaving.is_some() {
         let words = "a snapshot is already held; release it first";
-        return Err(Halt::refused(Code::InvalidState, words));
+        return Err(CallError::refused(Code::InvalidState, words));
     }
     let token = engine.save_tokens.next();
     let at = cx.wall();
-    cx.emit(Out::TakeSnapshot { token, at });
+    cx.emit(DaemonEffect::TakeSnapshot { token, at });
     let until = cx.mono().plus(HOLD_MS);
-    engine.snapshot.held = Some(Held { token, at, until, asked: Some(reply) });
+    engine.snapshot.held = Some(ActiveHomeSnapshot { token, at, until, asked: Some(reply) });
     Ok(())
 }
 
@@ -74,13 +74,13 @@ pub(crate) fn take(
 /// Errors: `invalid_state` while it is being made or deleted.
 pub(crate) fn done(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    reply: Reply,
+    cx: &mut TurnContext<'_, '_>,
+    reply: ReplyHandle,
 ) -> CallResult<bool> {
     let is_under_way = engine.snapshot.held.as_ref().is_some_and(|held| held.asked.is_some());
     if is_under_way || engine.snapshot.leaving.is_some() {
         let words = "a snapshot is being created or released; wait for that to finish";
-        return Err(Halt::refused(Code::InvalidState, words));
+        return Err(CallError::refused(Code::InvalidState, words));
     }
     if engine.snapshot.held.take().is_none() {
         return Ok(false);
@@ -92,17 +92,17 @@ pub(crate) fn done(
 
 /// Handles the result of taking a snapshot.
 pub(crate) fn taken(
-    snapshot: &mut Snapshot,
-    cx: &mut Ctx<'_, '_>,
+    snapshot: &mut HomeSnapshotState,
+    cx: &mut TurnContext<'_, '_>,
     token: SaveToken,
-    copied: Option<Copied>,
+    copied: Option<CompletedSnapshot>,
 ) {
     let Some(held) = snapshot.held.as_mut().filter(|held| held.token == token) else {
         return;
     };
     let asked = held.asked.take();
     let at = held.at;
-    let Some(Copied { folder, files }) = copied else {
+    let Some(CompletedSnapshot { folder, files }) = copied else {
         snapshot.held = None;
         if let Some(reply) = asked {
             let words = "the snapshot could not be written; its partial files were deleted";
@@ -123,7 +123,12 @@ pub(crate) fn taken(
 }
 
 /// Handles the result of deleting a snapshot.
-pub(crate) fn saved(snapshot: &mut Snapshot, cx: &mut Ctx<'_, '_>, token: SaveToken, ok: bool) {
+pub(crate) fn saved(
+    snapshot: &mut HomeSnapshotState,
+    cx: &mut TurnContext<'_, '_>,
+    token: SaveToken,
+    ok: bool,
+) {
     let Some((_, reply)) = snapshot.leaving.take_if(|(leaving, _)| *leaving == token) else {
         return;
     };
@@ -136,14 +141,14 @@ pub(crate) fn saved(snapshot: &mut Snapshot, cx: &mut Ctx<'_, '_>, token: SaveTo
 }
 
 /// Releases the held snapshot once its deadline has passed.
-pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     if engine.snapshot.deadline().is_some_and(|until| until <= cx.mono()) {
         release(engine, cx);
     }
 }
 
 /// Releases the snapshot, complete or not, and fails a call that waits for it.
-pub(crate) fn release(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(crate) fn release(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     if let Some(held) = engine.snapshot.held.take() {
         if let Some(reply) = held.asked {
             let words = "the snapshot was released before it was complete";
@@ -153,10 +158,10 @@ pub(crate) fn release(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     }
 }
 
-fn drop_it(save_tokens: &mut SaveTokens, cx: &mut Ctx<'_, '_>) -> SaveToken {
+fn drop_it(save_tokens: &mut SaveTokens, cx: &mut TurnContext<'_, '_>) -> SaveToken {
     let token = save_tokens.next();
     cx.log(LogEvent::SnapshotReleased {});
-    cx.emit(Out::DropSnapshot { token });
+    cx.emit(DaemonEffect::DropSnapshot { token });
     token
 }
 

@@ -20,11 +20,11 @@ use messaging_store::StoreError;
 use crate::engine::DaemonEngine;
 use crate::membership::rotation;
 use crate::realm::home::{MemberStatus, RESTORED, TWO_HISTORIES, alarm};
-use crate::realm::{self, Device, Directory};
+use crate::realm::{self, DirectoryRealmState, RealmDevice};
 use crate::store::{LAYOUT, inbox, outbox};
-use crate::transport::link::Link;
 use crate::transport::link::LinkState;
-use crate::turn::ctx::Ctx;
+use crate::transport::link::RelayLink;
+use crate::turn::ctx::TurnContext;
 
 /// Caches what `daemon.health` needs, so that it never waits for the store.
 #[derive(Clone, Copy, Debug, Default)]
@@ -45,7 +45,10 @@ impl HealthCache {
 }
 
 /// Refreshes the cache after an input has been handled.
-pub(crate) fn refresh(engine: &mut DaemonEngine, cx: &Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn refresh(
+    engine: &mut DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let busy = &mut engine.health_cache;
     let directory = engine.realm.directory();
     busy.unchecked = directory.is_some_and(|directory| !directory.client.is_reachable(cx.now));
@@ -166,7 +169,7 @@ pub(crate) fn device(engine: &DaemonEngine, now: Ms) -> DeviceStatus {
 }
 
 /// Returns this device's status in its key directory.
-fn hosted(engine: &DaemonEngine, realm: &Directory, now: Ms) -> DeviceStatus {
+fn hosted(engine: &DaemonEngine, realm: &DirectoryRealmState, now: Ms) -> DeviceStatus {
     let client = &realm.client;
     let device = engine.home.machine.as_ref().or(client.device());
     let mut status = DeviceStatus {
@@ -240,7 +243,7 @@ fn state(engine: &DaemonEngine) -> DaemonState {
     }
 }
 
-fn identity(me: &Device) -> IdentityView {
+fn identity(me: &RealmDevice) -> IdentityView {
     IdentityView {
         device: me.machine,
         person: me.person.clone(),
@@ -249,7 +252,7 @@ fn identity(me: &Device) -> IdentityView {
     }
 }
 
-fn team(roster: &Roster, me: &Device) -> Option<TeamSummary> {
+fn team(roster: &Roster, me: &RealmDevice) -> Option<TeamSummary> {
     let head = roster.head()?;
     let admins = roster.members().filter(|member| member.role == Role::Admin).count();
     Some(TeamSummary {
@@ -276,7 +279,7 @@ fn relay(engine: &DaemonEngine) -> RelayView {
     }
 }
 
-fn relay_state(link: &Link) -> RelayState {
+fn relay_state(link: &RelayLink) -> RelayState {
     match link.state().0 {
         LinkState::Connected => RelayState::Connected,
         LinkState::Connecting => RelayState::Connecting,
@@ -284,7 +287,7 @@ fn relay_state(link: &Link) -> RelayState {
     }
 }
 
-fn divergence(alarm: &realm::Divergence) -> Divergence {
+fn divergence(alarm: &realm::DivergenceAlarm) -> Divergence {
     Divergence {
         device: alarm.device,
         person: alarm.person.clone(),

@@ -13,11 +13,11 @@ use crate::people::consent::{grants, holds, signers};
 use crate::people::{chats, notices};
 use crate::store::{seen, suggestions, sweep};
 use crate::transport::outbox;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// The schedule of the periodic sweeps.
 #[derive(Debug)]
-pub(crate) struct Timers {
+pub(crate) struct SweepTimers {
     minute: Mono,
     retention: Mono,
     /// When to run the next step of the work that is spread over several turns: deleting expired
@@ -33,7 +33,7 @@ pub(crate) struct Timers {
     told_large: bool,
 }
 
-impl Timers {
+impl SweepTimers {
     /// Creates the timers with both sweeps due immediately.
     pub(crate) fn new(now: Mono) -> Self {
         Self {
@@ -64,7 +64,10 @@ impl Timers {
 }
 
 /// Runs the sweeps that are due.
-pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn run_due(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let now = cx.mono();
     let may_expire = engine.clock.may_expire();
     if may_expire && std::mem::take(&mut engine.timers.postponed) {
@@ -117,7 +120,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 }
 
 /// Expires everything that has timed out, and resends what must not be lost.
-fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+fn expire(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     outbox::expire(engine, cx)?;
     holds::expire(cx)?;
     grants::warn(engine, cx)?;
@@ -130,14 +133,14 @@ fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreEr
 
 /// Shrinks the file and checkpoints the write-ahead log after a sweep, so that deleted data leaves the log too. If a
 /// reader blocks it, it is retried next minute.
-pub(crate) fn checkpoint(timers: &mut Timers, rows: &View<'_>) {
+pub(crate) fn checkpoint(timers: &mut SweepTimers, rows: &View<'_>) {
     // A failure, as on a full disk, leaves the file as it is until the next sweep.
     let _ = rows.shrink();
     timers.unfolded = !rows.fold_log().unwrap_or(false);
 }
 
 /// Checkpoints a large log once no reader holds it, and warns of a very large one.
-fn watch_log(timers: &mut Timers, cx: &mut Ctx<'_, '_>) {
+fn watch_log(timers: &mut SweepTimers, cx: &mut TurnContext<'_, '_>) {
     let bytes = cx.tx.log_bytes();
     timers.swept |= timers.unfolded || bytes > LARGE_LOG;
     let is_told = bytes > VERY_LARGE_LOG;

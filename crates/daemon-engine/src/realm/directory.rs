@@ -16,13 +16,13 @@ use messaging_core::time::{Mono, Ms};
 use messaging_directory_client::{AlarmKind, BindingState, DirectoryClient, Pins};
 use messaging_store::{StoreError, View};
 
-use super::{Authority, Device, Profile, Realm};
+use super::{RealmAuthority, RealmDevice, RealmState, VerifiedProfile};
 use crate::store::key_directory as stored;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// A key directory.
 #[derive(Debug)]
-pub(crate) struct Directory {
+pub(crate) struct DirectoryRealmState {
     pub(crate) client: DirectoryClient,
     /// When each device's last presence arrived.
     heard: BTreeMap<MachineId, Mono>,
@@ -34,25 +34,26 @@ pub(crate) struct Directory {
 }
 
 /// Operations of a directory realm. They do nothing in other realms.
-impl Realm {
+impl RealmState {
     /// Loads a directory realm from the database.
     pub(crate) fn of_directory(view: &View<'_>, pins: Pins, now: Ms) -> Result<Self, StoreError> {
         let client = DirectoryClient::open(pins, stored::kept(view)?, now)
             .map_err(|_| StoreError::Corrupt)?;
-        let directory = Directory { client, heard: BTreeMap::new(), begun: false, unsaved: false };
+        let directory =
+            DirectoryRealmState { client, heard: BTreeMap::new(), begun: false, unsaved: false };
         let mut realm = Self::default();
         for device in directory.devices() {
             realm.devices.insert(device.machine, device);
         }
-        realm.authority = Authority::Directory(Box::new(directory));
+        realm.authority = RealmAuthority::Directory(Box::new(directory));
         Ok(realm)
     }
 
     /// Returns the directory, if this is a directory realm.
-    pub(crate) fn directory(&self) -> Option<&Directory> {
+    pub(crate) fn directory(&self) -> Option<&DirectoryRealmState> {
         match &self.authority {
-            Authority::Directory(directory) => Some(directory),
-            Authority::None | Authority::Team(_) => None,
+            RealmAuthority::Directory(directory) => Some(directory),
+            RealmAuthority::None | RealmAuthority::Team(_) => None,
         }
     }
 
@@ -64,22 +65,22 @@ impl Realm {
     }
 
     /// Returns the directory mutably, to drive its client.
-    pub(crate) fn directory_mut(&mut self) -> Option<&mut Directory> {
+    pub(crate) fn directory_mut(&mut self) -> Option<&mut DirectoryRealmState> {
         match &mut self.authority {
-            Authority::Directory(directory) => Some(directory),
-            Authority::None | Authority::Team(_) => None,
+            RealmAuthority::Directory(directory) => Some(directory),
+            RealmAuthority::None | RealmAuthority::Team(_) => None,
         }
     }
 
     /// Applies a person's current record. Returns the added and the removed devices.
-    pub(crate) fn see(&mut self, person: &HostedPerson) -> (Vec<MachineId>, Vec<Device>) {
-        let Authority::Directory(directory) = &self.authority else {
+    pub(crate) fn see(&mut self, person: &HostedPerson) -> (Vec<MachineId>, Vec<RealmDevice>) {
+        let RealmAuthority::Directory(directory) = &self.authority else {
             return (Vec::new(), Vec::new());
         };
-        let now: BTreeMap<MachineId, Device> =
+        let now: BTreeMap<MachineId, RealmDevice> =
             directory.devices_of(person).map(|device| (device.machine, device)).collect();
         let id = PersonId::from(person);
-        let gone: Vec<Device> = self
+        let gone: Vec<RealmDevice> = self
             .devices
             .values()
             .filter(|device| device.person == id && !now.contains_key(&device.machine))
@@ -99,7 +100,7 @@ impl Realm {
 }
 
 /// The queries that every kind of realm supports.
-impl Directory {
+impl DirectoryRealmState {
     /// Records that a device's presence arrived.
     pub(crate) fn hear(&mut self, device: MachineId, now: Mono) {
         self.heard.retain(|_, at| now.since(*at) <= ONLINE_MS);
@@ -115,12 +116,12 @@ impl Directory {
         self.heard.contains_key(machine)
     }
 
-    fn devices(&self) -> impl Iterator<Item = Device> {
+    fn devices(&self) -> impl Iterator<Item = RealmDevice> {
         let persons = self.client.view().into_iter().flat_map(|view| view.persons());
         persons.flat_map(|(person, held)| devices(person, held))
     }
 
-    fn devices_of(&self, person: &HostedPerson) -> impl Iterator<Item = Device> {
+    fn devices_of(&self, person: &HostedPerson) -> impl Iterator<Item = RealmDevice> {
         let held = self.verified(person);
         held.into_iter().flat_map(move |held| devices(held.log.person(), held))
     }
@@ -199,11 +200,11 @@ impl Directory {
     }
 
     /// Returns a person's names from the newest token in their log.
-    pub(super) fn profile(&self, person: &PersonId) -> Profile {
+    pub(super) fn profile(&self, person: &PersonId) -> VerifiedProfile {
         let Some(told) = self.held(person).and_then(|held| held.log.profile()) else {
-            return Profile::default();
+            return VerifiedProfile::default();
         };
-        Profile {
+        VerifiedProfile {
             name: told.name.as_ref().map(|name| PeerText::new(name.as_str())),
             handle: told.email.as_ref().map(|email| PeerText::new(hosted_handle(email).as_str())),
             email: told.email.as_ref().map(|email| PeerText::new(email.normalized().as_str())),
@@ -212,7 +213,7 @@ impl Directory {
     }
 
     /// Returns when a device's current key was published.
-    pub(super) fn key_since(&self, device: &Device) -> Option<Ms> {
+    pub(super) fn key_since(&self, device: &RealmDevice) -> Option<Ms> {
         self.held(&device.person)?.keys.get(&device.machine).map(|statement| statement.ts)
     }
 
@@ -230,9 +231,9 @@ impl Directory {
 fn devices<'a>(
     person: &'a HostedPerson,
     held: &'a VerifiedPerson,
-) -> impl Iterator<Item = Device> + 'a {
+) -> impl Iterator<Item = RealmDevice> + 'a {
     held.log.current_devices().into_iter().filter_map(move |bound| {
-        Some(Device {
+        Some(RealmDevice {
             xwing: None,
             machine: bound.device,
             enc: held.keys.get(&bound.device)?.enc,
@@ -248,7 +249,7 @@ pub(crate) const ONLINE_MS: u64 = 150_000;
 
 /// A directory lookup that an envelope needs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Need {
+pub(crate) enum RequiredLookup {
     /// A person's devices: the sender is unknown here, or may have replaced another device.
     Person(HostedPerson),
     /// The relation of the sender's tree head to this device's.
@@ -258,7 +259,7 @@ pub(crate) enum Need {
 /// Records an exchange with a person. If very many persons are known, the directory client watches
 /// and caches only those with the most recent exchanges. This takes effect at the client's next
 /// step.
-pub(crate) fn note_contact(realm: &mut Realm, cx: &Ctx<'_, '_>, person: &PersonId) {
+pub(crate) fn note_contact(realm: &mut RealmState, cx: &TurnContext<'_, '_>, person: &PersonId) {
     if let Some(directory) = realm.directory_mut()
         && let Ok(person) = HostedPerson::parse(person.as_str())
     {
@@ -267,7 +268,7 @@ pub(crate) fn note_contact(realm: &mut Realm, cx: &Ctx<'_, '_>, person: &PersonI
 }
 
 /// Marks a device as online, because its presence arrived.
-pub(crate) fn note_presence(realm: &mut Realm, cx: &Ctx<'_, '_>, device: MachineId) {
+pub(crate) fn note_presence(realm: &mut RealmState, cx: &TurnContext<'_, '_>, device: MachineId) {
     let now = cx.mono();
     if let Some(directory) = realm.directory_mut() {
         directory.hear(device, now);

@@ -10,7 +10,7 @@ use messaging_ipc::shapes::{DeviceKind, NoticeDevice, Removal, Via, Vouch};
 
 /// One device's time in the realm.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct DeviceSpan {
+pub(crate) struct DeviceMembershipSpan {
     pub(crate) machine: MachineId,
     pub(crate) person: PersonId,
     pub(crate) label: Label,
@@ -30,15 +30,15 @@ pub(crate) struct DeviceSpan {
 
 /// A change to the devices of this home's person, for a notification.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Event {
+pub(crate) struct DeviceHistoryEvent {
     /// The event's position in the history.
     pub(crate) place: u64,
-    pub(crate) change: Change,
+    pub(crate) change: DeviceHistoryChange,
 }
 
 /// The kinds of change to a device.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Change {
+pub(crate) enum DeviceHistoryChange {
     /// The device was added or removed. Its current state is looked up when the event is shown.
     Device(NoticeDevice),
     /// The device with this label was replaced by another.
@@ -50,7 +50,7 @@ pub(crate) enum Change {
 /// Returns when each person last had a device added or removed. The device that created the realm
 /// does not count as added.
 pub(crate) fn last_changes<'s>(
-    stays: impl IntoIterator<Item = &'s DeviceSpan>,
+    stays: impl IntoIterator<Item = &'s DeviceMembershipSpan>,
 ) -> BTreeMap<&'s PersonId, Ms> {
     let mut last: BTreeMap<&PersonId, Ms> = BTreeMap::new();
     for stay in stays {

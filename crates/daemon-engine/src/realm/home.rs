@@ -9,17 +9,17 @@ use messaging_ipc::error::{NOT_BOUND, Reason, Refusal};
 use messaging_ipc::shapes::DaemonAlarm;
 
 use crate::engine::DaemonEngine;
-use crate::identity::{IdentityFile, OwnKeys};
+use crate::identity::{IdentityFile, PrivateKeyScanner};
 use crate::pairing::PairingFile;
-use crate::realm::{Device, DeviceSpan, Realm};
+use crate::realm::{DeviceMembershipSpan, RealmDevice, RealmState};
 
 /// The home's keys, and the device id recorded in its database.
 #[derive(Debug, Default)]
-pub(crate) struct Home {
+pub(crate) struct HomeIdentity {
     /// The private keys, if `identity.json` contains them.
     pub(crate) keys: Option<IdentityFile>,
     /// Finds those keys in outgoing data.
-    pub(crate) own_keys: OwnKeys,
+    pub(crate) own_keys: PrivateKeyScanner,
     /// The device that the database belongs to. Set once its keys are stored and the realm lists
     /// it.
     pub(crate) machine: Option<MachineId>,
@@ -27,9 +27,9 @@ pub(crate) struct Home {
     pub(crate) pairing: Option<PairingFile>,
 }
 
-impl Home {
+impl HomeIdentity {
     pub(crate) fn set_keys(&mut self, keys: IdentityFile) {
-        self.own_keys = OwnKeys::of(&keys);
+        self.own_keys = PrivateKeyScanner::of(&keys);
         self.keys = Some(keys);
     }
 }
@@ -49,10 +49,10 @@ pub(crate) enum MemberStatus {
 
 /// This device as a current member, with its keys.
 #[derive(Clone, Copy)]
-pub(crate) struct Ready<'e> {
+pub(crate) struct ActiveMember<'e> {
     pub(crate) keys: &'e IdentityFile,
-    pub(crate) me: &'e Device,
-    pub(crate) realm: &'e Realm,
+    pub(crate) me: &'e RealmDevice,
+    pub(crate) realm: &'e RealmState,
 }
 
 /// Queries that need both the home and the realm.
@@ -73,7 +73,7 @@ impl DaemonEngine {
 
     /// Returns this device and its keys for signing. Use this where only an error's code matters,
     /// not its message.
-    pub(crate) fn signer(&self) -> Result<Ready<'_>, Failure> {
+    pub(crate) fn signer(&self) -> Result<ActiveMember<'_>, Failure> {
         self.ready().map_err(|refusal| Failure::new(refusal.as_code(), "identity"))
     }
 
@@ -81,7 +81,7 @@ impl DaemonEngine {
     ///
     /// Errors: `no_identity` without a realm or without keys, `not_member` or `unknown_device`
     /// after a removal.
-    pub(crate) fn ready(&self) -> Result<Ready<'_>, Refusal> {
+    pub(crate) fn ready(&self) -> Result<ActiveMember<'_>, Refusal> {
         let in_directory = self.realm.directory().is_some();
         let words = if in_directory { NOT_BOUND } else { "this device is not in a team" };
         let missing = || Refusal::new(Code::NoIdentity, words);
@@ -95,13 +95,13 @@ impl DaemonEngine {
             MemberStatus::Member => {
                 let keys = self.home.keys.as_ref().ok_or_else(missing)?;
                 let me = self.realm.device(keys.machine()).ok_or_else(missing)?;
-                Ok(Ready { keys, me, realm: &self.realm })
+                Ok(ActiveMember { keys, me, realm: &self.realm })
             }
         }
     }
 
     /// Returns this device's current entry in the realm, whether or not its keys are present.
-    pub(crate) fn me(&self) -> Option<&Device> {
+    pub(crate) fn me(&self) -> Option<&RealmDevice> {
         self.realm.device(self.home.machine.as_ref()?)
     }
 
@@ -112,7 +112,7 @@ impl DaemonEngine {
 
     /// Returns a current or former device of this home's person in the directory. Cost: one scan of
     /// the cached logs.
-    pub(crate) fn own_stay(&self, device: &MachineId) -> Option<DeviceSpan> {
+    pub(crate) fn own_stay(&self, device: &MachineId) -> Option<DeviceMembershipSpan> {
         let own = PersonId::from(&self.realm.directory()?.own()?);
         self.realm.stays().remove(device).filter(|stay| stay.person == own)
     }

@@ -16,12 +16,12 @@ use messaging_core::time::Ms;
 
 use crate::turn::input::ConnId;
 
-pub(crate) use grants::Access;
+pub(crate) use grants::CallAuthorization;
 pub(crate) use tickets::{LAPSED, check_key, predecessor};
 
 /// A daemon's supervising host, as given at startup.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Host {
+pub struct SupervisingHost {
     /// The key that verifies its grants and tickets.
     pub action_key: ActionKey,
     /// This device's label, which overrides a call's.
@@ -32,15 +32,15 @@ pub struct Host {
 
 /// The host, and the connections that its grants are bound to.
 #[derive(Debug)]
-pub(crate) struct Supervisor {
-    host: Host,
+pub(crate) struct SupervisingHostState {
+    host: SupervisingHost,
     /// Host-scope grants by id, each with the connection that first presented it and its expiry. In
     /// memory only, so none is valid after a restart.
     bound: BTreeMap<String, (ConnId, Ms)>,
 }
 
-impl Supervisor {
-    pub(crate) fn new(host: Host) -> Self {
+impl SupervisingHostState {
+    pub(crate) fn new(host: SupervisingHost) -> Self {
         Self { host, bound: BTreeMap::new() }
     }
 

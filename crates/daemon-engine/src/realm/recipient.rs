@@ -2,20 +2,20 @@
 
 use messaging_core::ids::{Label, MachineId, PersonId, SessionName};
 
-use super::Device;
+use super::RealmDevice;
 
 /// The session, or the device, that an envelope is for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Recipient {
+pub(crate) struct EnvelopeRecipient {
     pub(crate) person: PersonId,
     pub(crate) device: MachineId,
     pub(crate) label: Label,
     pub(crate) agent: Option<SessionName>,
 }
 
-impl Recipient {
+impl EnvelopeRecipient {
     /// Creates a recipient for a device, or for a session on it.
-    pub(crate) fn of(device: &Device, agent: Option<SessionName>) -> Self {
+    pub(crate) fn of(device: &RealmDevice, agent: Option<SessionName>) -> Self {
         Self {
             person: device.person.clone(),
             device: device.machine,

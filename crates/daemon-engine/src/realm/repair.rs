@@ -10,7 +10,7 @@ use messaging_core::limits::ROSTER_FRAME_BYTES;
 use messaging_core::roster::Roster;
 use messaging_store::{Store, StoreError, Tx, params};
 
-use crate::realm::Realm;
+use crate::realm::RealmState;
 use crate::store::kv;
 
 /// The tables that are derived from other tables.
@@ -21,7 +21,7 @@ pub const DERIVED: &[&str] = &["lines_found", "lines_terms", "inbox_found", "sen
 pub fn is_whole(store: &Store) -> bool {
     let check = "INSERT INTO lines_found (lines_found, rank) VALUES ('integrity-check', 1)";
     kv::machine(&store.view()).is_ok()
-        && Realm::load(&store.view()).is_ok()
+        && RealmState::load(&store.view()).is_ok()
         && store.write(|tx| tx.execute(check, ())).is_ok()
 }
 

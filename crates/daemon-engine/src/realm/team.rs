@@ -15,34 +15,34 @@ use messaging_core::roster::{Member, Roster, RosterHead};
 use messaging_core::time::Mono;
 use messaging_store::{StoreError, View};
 
-use super::{Authority, Device, Realm, Rekeyed};
+use super::{DeviceRekeyInfo, RealmAuthority, RealmDevice, RealmState};
 use crate::store::roster;
 
-pub(crate) use divergence::{Divergence, raise as raise_divergence};
-pub(crate) use entries::{CUT_OFF, Entered, adopt, enter};
+pub(crate) use divergence::{DivergenceAlarm, raise as raise_divergence};
+pub(crate) use entries::{CUT_OFF, RosterEntryOutcome, adopt, enter};
 
 /// A team.
 #[derive(Debug, Default)]
-pub(super) struct Team {
+pub(super) struct TeamRealmState {
     roster: Roster,
     /// The other members that the relay says are connected.
     online: BTreeSet<MachineId>,
     /// Members that claimed a roster head that the relay did not provide. Sending is paused until
     /// this device's roster reaches that head.
-    ahead: BTreeMap<MachineId, Ahead>,
+    ahead: BTreeMap<MachineId, WithheldRosterHead>,
     /// The active alarms, as stored.
-    divergence: Vec<Divergence>,
+    divergence: Vec<DivergenceAlarm>,
 }
 
 /// A head that a member claimed and the relay did not provide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Ahead {
+struct WithheldRosterHead {
     seq: u64,
     /// When the relay last failed to provide it.
     at: Mono,
 }
 
-impl From<&Member> for Device {
+impl From<&Member> for RealmDevice {
     fn from(member: &Member) -> Self {
         Self {
             machine: member.machine,
@@ -56,7 +56,7 @@ impl From<&Member> for Device {
 }
 
 /// Operations of a team realm. They do nothing in other realms.
-impl Realm {
+impl RealmState {
     /// Returns the verified roster.
     pub(crate) fn team(&self) -> Option<&Roster> {
         self.as_team().map(|team| &team.roster)
@@ -68,7 +68,7 @@ impl Realm {
     }
 
     /// Returns the active divergence alarms, oldest first.
-    pub(crate) fn divergence(&self) -> &[Divergence] {
+    pub(crate) fn divergence(&self) -> &[DivergenceAlarm] {
         self.as_team().map_or(&[], |team| &team.divergence)
     }
 
@@ -94,7 +94,7 @@ impl Realm {
     pub(crate) fn pause_for(&mut self, signer: MachineId, seq: u64, now: Mono) {
         let Some(team) = self.as_team_mut() else { return };
         if team.roster.member(&signer).is_some() {
-            let held = team.ahead.entry(signer).or_insert(Ahead { seq, at: now });
+            let held = team.ahead.entry(signer).or_insert(WithheldRosterHead { seq, at: now });
             held.seq = held.seq.max(seq);
             held.at = now;
         }
@@ -107,23 +107,23 @@ impl Realm {
         ahead.is_some_and(|ahead| now.since(ahead.at) < ASK_AGAIN_MS)
     }
 
-    fn as_team(&self) -> Option<&Team> {
+    fn as_team(&self) -> Option<&TeamRealmState> {
         match &self.authority {
-            Authority::None | Authority::Directory(_) => None,
-            Authority::Team(team) => Some(team),
+            RealmAuthority::None | RealmAuthority::Directory(_) => None,
+            RealmAuthority::Team(team) => Some(team),
         }
     }
 
-    fn as_team_mut(&mut self) -> Option<&mut Team> {
+    fn as_team_mut(&mut self) -> Option<&mut TeamRealmState> {
         match &mut self.authority {
-            Authority::None | Authority::Directory(_) => None,
-            Authority::Team(team) => Some(team),
+            RealmAuthority::None | RealmAuthority::Directory(_) => None,
+            RealmAuthority::Team(team) => Some(team),
         }
     }
 }
 
 /// The queries that every kind of realm supports.
-impl Team {
+impl TeamRealmState {
     /// Loads the stored team, or `None` if there is none.
     pub(super) fn load(view: &View<'_>) -> Result<Option<Self>, StoreError> {
         let roster = stored(view)?;
@@ -152,12 +152,12 @@ impl Team {
         &self.roster
     }
 
-    pub(super) fn devices(&self) -> BTreeMap<MachineId, Device> {
+    pub(super) fn devices(&self) -> BTreeMap<MachineId, RealmDevice> {
         self.roster.members().map(|member| (member.machine, self.device(member))).collect()
     }
 
-    fn device(&self, member: &Member) -> Device {
-        Device { xwing: self.roster.xwing_key(&member.machine), ..member.into() }
+    fn device(&self, member: &Member) -> RealmDevice {
+        RealmDevice { xwing: self.roster.xwing_key(&member.machine), ..member.into() }
     }
 
     pub(super) fn is_online(&self, machine: &MachineId) -> bool {
@@ -169,10 +169,10 @@ impl Team {
         !self.ahead.is_empty()
     }
 
-    pub(super) fn rekeyed(&self, machine: &MachineId) -> Option<Rekeyed> {
+    pub(super) fn rekeyed(&self, machine: &MachineId) -> Option<DeviceRekeyInfo> {
         let rekey = self.roster.latest_rekey(machine)?;
         let entry = self.roster.entries().get(usize::try_from(rekey.seq).ok()?)?;
-        Some(Rekeyed { at: entry.ts(), by: rekey.by })
+        Some(DeviceRekeyInfo { at: entry.ts(), by: rekey.by })
     }
 
     pub(super) fn is_before_key(&self, anchor: &Anchor, machine: &MachineId) -> bool {

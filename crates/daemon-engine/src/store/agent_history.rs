@@ -6,12 +6,12 @@ use messaging_core::time::Ms;
 use messaging_ipc::shapes::TaskRole;
 use messaging_store::{StoreError, View, params};
 
-use super::columns::Columns;
+use super::columns::ColumnReader;
 use super::sessions::SessionId;
 
 /// The table that stores a conversation entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Source {
+pub(crate) enum AgentHistorySource {
     /// An item of the inbox.
     Inbox,
     /// A message that was sent.
@@ -22,8 +22,8 @@ pub(crate) enum Source {
 
 /// A conversation entry's source and position.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Entry {
-    pub(crate) source: Source,
+pub(crate) struct AgentHistoryRow {
+    pub(crate) source: AgentHistorySource,
     /// The envelope id. For a task, its request's envelope id.
     pub(crate) id: Ulid,
     /// The task id.
@@ -33,7 +33,7 @@ pub(crate) struct Entry {
 
 /// The page of a conversation to read.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Part<'a> {
+pub(crate) enum AgentHistoryRange<'a> {
     /// The newest entries.
     Latest,
     /// The newest entries before a position.
@@ -44,7 +44,7 @@ pub(crate) enum Part<'a> {
 
 /// An agent that a session has exchanged messages with.
 #[derive(Clone, Debug)]
-pub(crate) struct Peer {
+pub(crate) struct AgentPeerRow {
     pub(crate) person: PersonId,
     pub(crate) agent: SessionName,
     pub(crate) unread: u64,
@@ -53,7 +53,7 @@ pub(crate) struct Peer {
 
 /// Summary statistics of a session's exchanges.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Figures {
+pub(crate) struct AgentHistoryStats {
     pub(crate) peers: u64,
     pub(crate) last_at: Option<Ms>,
 }
@@ -103,13 +103,13 @@ pub(crate) fn entries(
     view: &View<'_>,
     session: SessionId,
     (person, agent): (&PersonId, &SessionName),
-    part: Part<'_>,
+    part: AgentHistoryRange<'_>,
     limit: usize,
-) -> Result<Vec<Entry>, StoreError> {
+) -> Result<Vec<AgentHistoryRow>, StoreError> {
     let (filter, order, at, id) = match part {
-        Part::Latest => ("?4 IS NULL AND ?5 IS NULL", "DESC", None, None),
-        Part::Before(at, id) => ("(at, id) < (?4, ?5)", "DESC", Some(at), Some(id)),
-        Part::After(at, id) => ("(at, id) > (?4, ?5)", "ASC", Some(at), Some(id)),
+        AgentHistoryRange::Latest => ("?4 IS NULL AND ?5 IS NULL", "DESC", None, None),
+        AgentHistoryRange::Before(at, id) => ("(at, id) < (?4, ?5)", "DESC", Some(at), Some(id)),
+        AgentHistoryRange::After(at, id) => ("(at, id) > (?4, ?5)", "ASC", Some(at), Some(id)),
     };
     let page = format!("ORDER BY at {order}, id {order} LIMIT ?6");
     // Limit each source to one page first, or SQLite would sort the whole conversation.
@@ -126,8 +126,8 @@ pub(crate) fn entries(
             i64::try_from(limit).unwrap_or(i64::MAX)
         ],
         |row| {
-            let mut c = Columns::of(row);
-            Ok(Entry {
+            let mut c = ColumnReader::of(row);
+            Ok(AgentHistoryRow {
                 source: c.word(source_of)?,
                 id: c.value()?,
                 task: c.value_or_none()?,
@@ -142,7 +142,7 @@ pub(crate) fn peers(
     view: &View<'_>,
     session: SessionId,
     limit: usize,
-) -> Result<Vec<Peer>, StoreError> {
+) -> Result<Vec<AgentPeerRow>, StoreError> {
     view.rows(
         &format!(
             "SELECT person, agent, sum(unread), max(at) FROM ({DEALINGS}) GROUP BY person, agent
@@ -150,31 +150,39 @@ pub(crate) fn peers(
         ),
         params![session.0, i64::try_from(limit).unwrap_or(i64::MAX)],
         |row| {
-            let mut c = Columns::of(row);
-            Ok(Peer { person: c.value()?, agent: c.value()?, unread: c.count()?, last_at: c.ms()? })
+            let mut c = ColumnReader::of(row);
+            Ok(AgentPeerRow {
+                person: c.value()?,
+                agent: c.value()?,
+                unread: c.count()?,
+                last_at: c.ms()?,
+            })
         },
     )
 }
 
 /// Returns a session's number of peers and the time of its last exchange.
-pub(crate) fn figures(view: &View<'_>, session: SessionId) -> Result<Figures, StoreError> {
+pub(crate) fn figures(
+    view: &View<'_>,
+    session: SessionId,
+) -> Result<AgentHistoryStats, StoreError> {
     let row = view.row(
         &format!("SELECT count(DISTINCT person || '/' || agent), max(at) FROM ({DEALINGS})"),
         params![session.0],
         |row| {
-            let mut c = Columns::of(row);
-            Ok(Figures { peers: c.count()?, last_at: c.ms_or_none()? })
+            let mut c = ColumnReader::of(row);
+            Ok(AgentHistoryStats { peers: c.count()?, last_at: c.ms_or_none()? })
         },
     )?;
     Ok(row.unwrap_or_default())
 }
 
-fn source_of(word: &str) -> Option<Source> {
+fn source_of(word: &str) -> Option<AgentHistorySource> {
     match word {
-        "inbox" => Some(Source::Inbox),
-        "sent" => Some(Source::Sent),
-        "requester" => Some(Source::Task(TaskRole::Requester)),
-        "executor" => Some(Source::Task(TaskRole::Executor)),
+        "inbox" => Some(AgentHistorySource::Inbox),
+        "sent" => Some(AgentHistorySource::Sent),
+        "requester" => Some(AgentHistorySource::Task(TaskRole::Requester)),
+        "executor" => Some(AgentHistorySource::Task(TaskRole::Executor)),
         _ => None,
     }
 }

@@ -4,7 +4,7 @@
 use messaging_core::ids::SessionName;
 use messaging_store::{StoreError, Tx, View, params};
 
-use super::columns::Columns;
+use super::columns::ColumnReader;
 use super::sessions::SessionId;
 
 /// Adds `other` to a session's list, unless it is there.
@@ -37,5 +37,5 @@ pub(crate) fn has(view: &View<'_>, id: SessionId, other: SessionId) -> Result<bo
 /// Returns a session's list, by name.
 pub(crate) fn of(view: &View<'_>, id: SessionId) -> Result<Vec<SessionName>, StoreError> {
     let sql = "SELECT name FROM allowed JOIN sessions ON id = other_id WHERE session_id = ?1 ORDER BY name";
-    view.rows(sql, params![id.0], |row| Columns::of(row).value())
+    view.rows(sql, params![id.0], |row| ColumnReader::of(row).value())
 }

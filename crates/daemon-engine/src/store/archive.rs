@@ -6,11 +6,11 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, View, params};
 use serde::{Deserialize, Serialize};
 
-use super::columns::Columns;
+use super::columns::ColumnReader;
 
 /// The table that stores a message. The variant order breaks ties between equal timestamps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum Table {
+pub(crate) enum ArchiveTable {
     /// Received mail.
     #[serde(rename = "i")]
     Inbox,
@@ -24,21 +24,22 @@ pub(crate) enum Table {
 
 /// A message's position in time order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Cursor {
+pub(crate) struct ArchiveCursor {
     /// When the message was received, sent or stored.
     pub(crate) at: Ms,
     pub(crate) id: Ulid,
-    pub(crate) table: Table,
+    pub(crate) table: ArchiveTable,
 }
 
 /// The tables of mail between agents.
-pub(crate) const MAIL: &[Table] = &[Table::Inbox, Table::Sent];
+pub(crate) const MAIL: &[ArchiveTable] = &[ArchiveTable::Inbox, ArchiveTable::Sent];
 /// All message tables.
-pub(crate) const ALL: &[Table] = &[Table::Inbox, Table::Sent, Table::Lines];
+pub(crate) const ALL: &[ArchiveTable] =
+    &[ArchiveTable::Inbox, ArchiveTable::Sent, ArchiveTable::Lines];
 
 /// A filter on messages.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Filter<'a> {
+pub(crate) struct ArchiveFilter<'a> {
     pub(crate) since: Ms,
     /// Selects only this channel's chat messages.
     pub(crate) channel: Option<Ulid>,
@@ -53,12 +54,12 @@ pub(crate) struct Filter<'a> {
 /// starting after `from` if it is set.
 pub(crate) fn places(
     view: &View<'_>,
-    tables: &[Table],
-    filter: &Filter<'_>,
+    tables: &[ArchiveTable],
+    filter: &ArchiveFilter<'_>,
     newest_first: bool,
-    from: Option<&Cursor>,
+    from: Option<&ArchiveCursor>,
     limit: usize,
-) -> Result<Vec<Cursor>, StoreError> {
+) -> Result<Vec<ArchiveCursor>, StoreError> {
     let mut places = Vec::new();
     for table in tables {
         places.extend(of_table(view, *table, filter, newest_first, from, limit)?);
@@ -73,18 +74,18 @@ pub(crate) fn places(
 
 fn of_table(
     view: &View<'_>,
-    table: Table,
-    filter: &Filter<'_>,
+    table: ArchiveTable,
+    filter: &ArchiveFilter<'_>,
     newest_first: bool,
-    from: Option<&Cursor>,
+    from: Option<&ArchiveCursor>,
     limit: usize,
-) -> Result<Vec<Cursor>, StoreError> {
+) -> Result<Vec<ArchiveCursor>, StoreError> {
     let (name, at, person, agent, label, more) = match table {
-        Table::Inbox => {
+        ArchiveTable::Inbox => {
             ("inbox", "arrived_at", "from_person", "from_agent", "from_label", "?8 IS NULL")
         }
-        Table::Sent => ("sent", "ts", "to_person", "to_agent", "to_label", SENT_BY_AGENTS),
-        Table::Lines => ("lines", "filed_at", DM_PERSON, THEIR_AGENT, "label", OF_A_ROOM),
+        ArchiveTable::Sent => ("sent", "ts", "to_person", "to_agent", "to_label", SENT_BY_AGENTS),
+        ArchiveTable::Lines => ("lines", "filed_at", DM_PERSON, THEIR_AGENT, "label", OF_A_ROOM),
     };
 
     let (order, beyond) = if newest_first { ("DESC", "<") } else { ("ASC", ">") };
@@ -122,8 +123,8 @@ fn of_table(
 filter.ids
         ],
         |row| {
-            let mut c = Columns::of(row);
-            Ok(Cursor { at: c.ms()?, id: c.value()?, table })
+            let mut c = ColumnReader::of(row);
+            Ok(ArchiveCursor { at: c.ms()?, id: c.value()?, table })
         },
     )
 }

@@ -9,18 +9,18 @@ use messaging_core::ids::PersonId;
 use messaging_core::time::Ms;
 use messaging_store::{Row, StoreError, Tx, View, params};
 
-use super::columns::{Columns, Read, stored};
+use super::columns::{ColumnReader, ColumnResult, stored};
 
 /// The direction of a card request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Asks {
+pub(crate) enum CardRequestDirection {
     /// This device requested the other person's card.
     Out,
     /// The other person requested a card from this device.
     In,
 }
 
-impl Asks {
+impl CardRequestDirection {
     const fn word(self) -> &'static str {
         match self {
             Self::Out => "out",
@@ -29,8 +29,8 @@ impl Asks {
     }
 }
 
-fn read(row: &Row<'_>) -> Read<VerifiedCard> {
-    Columns::of(row).held(VerifiedCard::held)
+fn read(row: &Row<'_>) -> ColumnResult<VerifiedCard> {
+    ColumnReader::of(row).held(VerifiedCard::held)
 }
 
 /// Returns a person's card.
@@ -63,12 +63,12 @@ pub(crate) fn delete(tx: &mut Tx<'_>, person: &PersonId) -> Result<(), StoreErro
 pub(crate) fn asked_at(
     view: &View<'_>,
     person: &PersonId,
-    asks: Asks,
+    asks: CardRequestDirection,
 ) -> Result<Option<Ms>, StoreError> {
     view.row(
         "SELECT at FROM card_asks WHERE person = ?1 AND direction = ?2",
         params![person.as_str(), asks.word()],
-        |row| Columns::of(row).ms(),
+        |row| ColumnReader::of(row).ms(),
     )
 }
 
@@ -76,7 +76,7 @@ pub(crate) fn asked_at(
 pub(crate) fn asked(
     tx: &mut Tx<'_>,
     person: &PersonId,
-    asks: Asks,
+    asks: CardRequestDirection,
     at: Ms,
 ) -> Result<(), StoreError> {
     tx.execute(

@@ -8,19 +8,19 @@ use messaging_core::ids::{MachineId, SessionName, Ulid};
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View, params};
 
-use super::columns::{Columns, Read, stored};
+use super::columns::{ColumnReader, ColumnResult, stored};
 use super::sessions::SessionId;
 
 /// A sent or received message's chain root and time.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Trace {
+pub(crate) struct MessageChainRecord {
     /// The first message of the chain, as far as this device knows.
     pub(crate) root: Ulid,
     pub(crate) at: Ms,
 }
 
 /// A message to record in its chain.
-pub(crate) struct NewTrace<'a> {
+pub(crate) struct NewMessageChainRecord<'a> {
     /// The envelope id.
     pub(crate) id: &'a Ulid,
     pub(crate) root: &'a Ulid,
@@ -35,7 +35,7 @@ pub(crate) struct NewTrace<'a> {
 /// A session's run: the time since its last human input, and the chain of the messages that it has
 /// sent on its own initiative in that time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Run {
+pub(crate) struct UnattendedRun {
     /// When a person last acted.
     pub(crate) since: Ms,
     /// The chain's root, once the session has sent a message.
@@ -43,7 +43,7 @@ pub(crate) struct Run {
 }
 
 /// Records a message. An existing row, as for mail between two local sessions, is left unchanged.
-pub(crate) fn insert(tx: &mut Tx<'_>, new: &NewTrace<'_>) -> Result<(), StoreError> {
+pub(crate) fn insert(tx: &mut Tx<'_>, new: &NewMessageChainRecord<'_>) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO ancestry (id, root, context, counts, at) VALUES (?1, ?2, ?3, ?4, ?5) ON CONFLICT DO NOTHING",
         params![new.id.as_str(), new.root.as_str(), new.context, new.counts, new.at.as_i64()],
@@ -51,18 +51,21 @@ pub(crate) fn insert(tx: &mut Tx<'_>, new: &NewTrace<'_>) -> Result<(), StoreErr
     Ok(())
 }
 
-fn read(row: &messaging_store::Row<'_>) -> Read<Trace> {
-    let mut c = Columns::of(row);
-    Ok(Trace { root: c.value()?, at: c.ms()? })
+fn read(row: &messaging_store::Row<'_>) -> ColumnResult<MessageChainRecord> {
+    let mut c = ColumnReader::of(row);
+    Ok(MessageChainRecord { root: c.value()?, at: c.ms()? })
 }
 
 /// Returns a message's trace.
-pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<Trace>, StoreError> {
+pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<MessageChainRecord>, StoreError> {
     view.row("SELECT root, at FROM ancestry WHERE id = ?1", params![id.as_str()], read)
 }
 
 /// Returns the trace of a context's newest message.
-pub(crate) fn in_context(view: &View<'_>, context: &str) -> Result<Option<Trace>, StoreError> {
+pub(crate) fn in_context(
+    view: &View<'_>,
+    context: &str,
+) -> Result<Option<MessageChainRecord>, StoreError> {
     view.row(
         "SELECT root, at FROM ancestry WHERE context = ?1 ORDER BY at DESC, id DESC LIMIT 1",
         params![context],
@@ -76,7 +79,7 @@ pub(crate) fn count(view: &View<'_>, root: &Ulid, most: u64) -> Result<u64, Stor
     let row = view.row(
         "SELECT count(*) FROM (SELECT 1 FROM ancestry WHERE root = ?1 AND counts LIMIT ?2)",
         params![root.as_str(), stored(most)],
-        |row| Columns::of(row).count(),
+        |row| ColumnReader::of(row).count(),
     )?;
     Ok(row.unwrap_or_default())
 }
@@ -86,7 +89,7 @@ pub(crate) fn last_shown(
     view: &View<'_>,
     session: SessionId,
     since: Ms,
-) -> Result<Option<Trace>, StoreError> {
+) -> Result<Option<MessageChainRecord>, StoreError> {
     view.row(
         "SELECT a.root, a.at FROM inbox AS i JOIN ancestry AS a ON a.id = i.id
          WHERE i.session_id = ?1 AND i.stage <> 'delivered' AND i.arrived_at > ?2 ORDER BY i.seq DESC LIMIT 1",
@@ -104,27 +107,31 @@ pub(crate) fn author(
         "SELECT from_device, from_agent FROM inbox WHERE id = ?1",
         params![id.as_str()],
         |row| {
-            let mut c = Columns::of(row);
+            let mut c = ColumnReader::of(row);
             Ok((c.value()?, c.value_or_none()?))
         },
     )
 }
 
 /// Returns a session's current run.
-pub(crate) fn run(view: &View<'_>, session: SessionId) -> Result<Run, StoreError> {
+pub(crate) fn run(view: &View<'_>, session: SessionId) -> Result<UnattendedRun, StoreError> {
     let found = view.row(
         "SELECT since, root FROM acts WHERE session_id = ?1",
         params![session.0],
         |row| {
-            let mut c = Columns::of(row);
-            Ok(Run { since: c.ms()?, root: c.value_or_none()? })
+            let mut c = ColumnReader::of(row);
+            Ok(UnattendedRun { since: c.ms()?, root: c.value_or_none()? })
         },
     )?;
     Ok(found.unwrap_or_default())
 }
 
 /// Stores a session's current run.
-pub(crate) fn set_run(tx: &mut Tx<'_>, session: SessionId, run: &Run) -> Result<(), StoreError> {
+pub(crate) fn set_run(
+    tx: &mut Tx<'_>,
+    session: SessionId,
+    run: &UnattendedRun,
+) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO acts (session_id, since, root) VALUES (?1, ?2, ?3)
          ON CONFLICT (session_id) DO UPDATE SET since = excluded.since, root = excluded.root",

@@ -6,10 +6,10 @@ use messaging_core::ids::{EncKey, MachineId, Ulid};
 use messaging_core::time::Ms;
 use messaging_store::{Row, StoreError, Tx, View, params};
 
-use super::columns::{Columns, Read};
+use super::columns::{ColumnReader, ColumnResult};
 
 /// One device's copy of a change.
-pub(crate) struct ChangeRow {
+pub(crate) struct ChannelChangeRow {
     pub(crate) envelope: Ulid,
     pub(crate) device: MachineId,
     pub(crate) conv: Conv,
@@ -25,9 +25,9 @@ pub(crate) struct ChangeRow {
 
 const COLUMNS: &str = "envelope_id, device, conv, made_at, sent_at, enc, rejected";
 
-fn read(row: &Row<'_>) -> Read<ChangeRow> {
-    let mut c = Columns::of(row);
-    Ok(ChangeRow {
+fn read(row: &Row<'_>) -> ColumnResult<ChannelChangeRow> {
+    let mut c = ColumnReader::of(row);
+    Ok(ChannelChangeRow {
         envelope: c.value()?,
         device: c.value()?,
         conv: c.json()?,
@@ -39,7 +39,7 @@ fn read(row: &Row<'_>) -> Read<ChangeRow> {
 }
 
 /// Records a change.
-pub(crate) fn insert(tx: &mut Tx<'_>, row: &ChangeRow) -> Result<(), StoreError> {
+pub(crate) fn insert(tx: &mut Tx<'_>, row: &ChannelChangeRow) -> Result<(), StoreError> {
     let conv = serde_json::to_string(&row.conv).map_err(|_| StoreError::Other)?;
     tx.execute(
         &format!("INSERT INTO channel_changes ({COLUMNS}) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)"),
@@ -57,7 +57,10 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &ChangeRow) -> Result<(), StoreError>
 }
 
 /// Returns the change that an envelope carries.
-pub(crate) fn get(view: &View<'_>, envelope: &Ulid) -> Result<Option<ChangeRow>, StoreError> {
+pub(crate) fn get(
+    view: &View<'_>,
+    envelope: &Ulid,
+) -> Result<Option<ChannelChangeRow>, StoreError> {
     let sql = format!("SELECT {COLUMNS} FROM channel_changes WHERE envelope_id = ?1");
     view.row(&sql, params![envelope.as_str()], read)
 }
@@ -69,7 +72,7 @@ pub(crate) fn set_rejected(tx: &mut Tx<'_>, envelope: &Ulid) -> Result<(), Store
 }
 
 /// Returns the changes that were rejected, or sent at or before `before`, oldest first.
-pub(crate) fn failed(view: &View<'_>, before: Ms) -> Result<Vec<ChangeRow>, StoreError> {
+pub(crate) fn failed(view: &View<'_>, before: Ms) -> Result<Vec<ChannelChangeRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM channel_changes WHERE rejected OR sent_at <= ?1 ORDER BY made_at, rowid"
     );

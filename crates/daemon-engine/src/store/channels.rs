@@ -9,7 +9,7 @@ use messaging_core::ids::{ChannelName, PersonId, Ulid};
 use messaging_core::time::Ms;
 use messaging_store::{Row, StoreError, Tx, View, params};
 
-use super::columns::{Columns, Read};
+use super::columns::{ColumnReader, ColumnResult};
 
 /// A channel and its local name.
 #[derive(Clone, Debug)]
@@ -21,8 +21,8 @@ pub(crate) struct ChannelRow {
 
 const COLUMNS: &str = "id, name, creator, persons, local_name, created_at";
 
-fn read(row: &Row<'_>) -> Read<ChannelRow> {
-    let mut c = Columns::of(row);
+fn read(row: &Row<'_>) -> ColumnResult<ChannelRow> {
+    let mut c = ColumnReader::of(row);
     let record =
         ChannelRecord { id: c.value()?, name: c.value()?, creator: c.value()?, persons: c.json()? };
     Ok(ChannelRow { record, local: c.value()?, created_at: c.ms()? })
@@ -83,20 +83,21 @@ pub(crate) fn all(view: &View<'_>) -> Result<Vec<ChannelRow>, StoreError> {
 
 /// Returns the local names of all channels.
 pub(crate) fn local_names(view: &View<'_>) -> Result<BTreeSet<ChannelName>, StoreError> {
-    let names = view.rows("SELECT local_name FROM channels", (), |row| Columns::of(row).value())?;
+    let names =
+        view.rows("SELECT local_name FROM channels", (), |row| ColumnReader::of(row).value())?;
     Ok(names.into_iter().collect())
 }
 
 /// Returns a channel's local name.
 pub(crate) fn local_name(view: &View<'_>, id: &Ulid) -> Result<Option<ChannelName>, StoreError> {
     view.row("SELECT local_name FROM channels WHERE id = ?1", params![id.as_str()], |row| {
-        Columns::of(row).value()
+        ColumnReader::of(row).value()
     })
 }
 
 /// Returns the ids of all channels.
 pub(crate) fn ids(view: &View<'_>) -> Result<BTreeSet<Ulid>, StoreError> {
-    let ids = view.rows("SELECT id FROM channels", (), |row| Columns::of(row).value())?;
+    let ids = view.rows("SELECT id FROM channels", (), |row| ColumnReader::of(row).value())?;
     Ok(ids.into_iter().collect())
 }
 

@@ -12,20 +12,20 @@ use serde_json::Value;
 use super::rooms::RoomKey;
 
 /// The result of reading one column.
-pub(super) type Read<T> = rusqlite::Result<T>;
+pub(super) type ColumnResult<T> = rusqlite::Result<T>;
 
 /// A cursor over a row's columns.
-pub(super) struct Columns<'r, 's> {
+pub(super) struct ColumnReader<'r, 's> {
     row: &'r Row<'s>,
     next: usize,
 }
 
-impl<'r, 's> Columns<'r, 's> {
+impl<'r, 's> ColumnReader<'r, 's> {
     pub(super) fn of(row: &'r Row<'s>) -> Self {
         Self { row, next: 0 }
     }
 
-    fn take<T: rusqlite::types::FromSql>(&mut self) -> Read<T> {
+    fn take<T: rusqlite::types::FromSql>(&mut self) -> ColumnResult<T> {
         let at = self.next;
         self.next += 1;
         self.row.get(at)
@@ -37,23 +37,23 @@ impl<'r, 's> Columns<'r, 's> {
     }
 
     /// Reads a text column.
-    pub(super) fn text(&mut self) -> Read<String> {
+    pub(super) fn text(&mut self) -> ColumnResult<String> {
         self.take()
     }
 
     /// Reads a nullable text column.
-    pub(super) fn text_or_none(&mut self) -> Read<Option<String>> {
+    pub(super) fn text_or_none(&mut self) -> ColumnResult<Option<String>> {
         self.take()
     }
 
     /// Reads and parses a text column.
-    pub(super) fn value<T: FromStr>(&mut self) -> Read<T> {
+    pub(super) fn value<T: FromStr>(&mut self) -> ColumnResult<T> {
         let text = self.take::<String>()?;
         text.parse().map_err(|_| self.damaged())
     }
 
     /// Reads and parses a nullable text column.
-    pub(super) fn value_or_none<T: FromStr>(&mut self) -> Read<Option<T>> {
+    pub(super) fn value_or_none<T: FromStr>(&mut self) -> ColumnResult<Option<T>> {
         match self.take::<Option<String>>()? {
             Some(text) => text.parse().map(Some).map_err(|_| self.damaged()),
             None => Ok(None),
@@ -61,7 +61,7 @@ impl<'r, 's> Columns<'r, 's> {
     }
 
     /// Reads an enum value stored by name.
-    pub(super) fn word<T>(&mut self, read: impl FnOnce(&str) -> Option<T>) -> Read<T> {
+    pub(super) fn word<T>(&mut self, read: impl FnOnce(&str) -> Option<T>) -> ColumnResult<T> {
         let text = self.take::<String>()?;
         read(&text).ok_or_else(|| self.damaged())
     }
@@ -70,7 +70,7 @@ impl<'r, 's> Columns<'r, 's> {
     pub(super) fn word_or_none<T>(
         &mut self,
         read: impl FnOnce(&str) -> Option<T>,
-    ) -> Read<Option<T>> {
+    ) -> ColumnResult<Option<T>> {
         match self.take::<Option<String>>()? {
             Some(text) => read(&text).map(Some).ok_or_else(|| self.damaged()),
             None => Ok(None),
@@ -78,20 +78,20 @@ impl<'r, 's> Columns<'r, 's> {
     }
 
     /// Reads a room from two columns.
-    pub(super) fn room(&mut self) -> Read<RoomKey> {
+    pub(super) fn room(&mut self) -> ColumnResult<RoomKey> {
         let kind = self.take::<String>()?;
         let id = self.take::<String>()?;
         format!("{kind}:{id}").parse().map_err(|_| self.damaged())
     }
 
     /// Deserializes a JSON column.
-    pub(super) fn json<T: DeserializeOwned>(&mut self) -> Read<T> {
+    pub(super) fn json<T: DeserializeOwned>(&mut self) -> ColumnResult<T> {
         let text = self.take::<String>()?;
         serde_json::from_str(&text).map_err(|_| self.damaged())
     }
 
     /// Deserializes a nullable JSON column.
-    pub(super) fn json_or_none<T: DeserializeOwned>(&mut self) -> Read<Option<T>> {
+    pub(super) fn json_or_none<T: DeserializeOwned>(&mut self) -> ColumnResult<Option<T>> {
         match self.take::<Option<String>>()? {
             Some(text) => serde_json::from_str(&text).map(Some).map_err(|_| self.damaged()),
             None => Ok(None),
@@ -99,50 +99,53 @@ impl<'r, 's> Columns<'r, 's> {
     }
 
     /// Deserializes a JSON column. Returns `None` if the JSON is damaged or `null`.
-    pub(super) fn json_if_whole<T: DeserializeOwned>(&mut self) -> Read<Option<T>> {
+    pub(super) fn json_if_whole<T: DeserializeOwned>(&mut self) -> ColumnResult<Option<T>> {
         let text = self.take::<String>()?;
         Ok(serde_json::from_str(&text).ok().flatten())
     }
 
     /// Reads a column of arbitrary JSON.
-    pub(super) fn any_json(&mut self) -> Read<Value> {
+    pub(super) fn any_json(&mut self) -> ColumnResult<Value> {
         self.json()
     }
 
     /// Reads JSON that was verified before it was stored.
-    pub(super) fn held<T>(&mut self, read: impl FnOnce(Value) -> Result<T, Failure>) -> Read<T> {
+    pub(super) fn held<T>(
+        &mut self,
+        read: impl FnOnce(Value) -> Result<T, Failure>,
+    ) -> ColumnResult<T> {
         let value = self.any_json()?;
         read(value).map_err(|_| self.damaged())
     }
 
     /// Reads a count. A negative number means that the database is damaged.
-    pub(super) fn count(&mut self) -> Read<u64> {
+    pub(super) fn count(&mut self) -> ColumnResult<u64> {
         let number = self.take::<i64>()?;
         u64::try_from(number).map_err(|_| self.damaged())
     }
 
     /// Reads a row id.
-    pub(super) fn row_id(&mut self) -> Read<i64> {
+    pub(super) fn row_id(&mut self) -> ColumnResult<i64> {
         self.take()
     }
 
     /// Reads a nullable row id.
-    pub(super) fn row_id_or_none(&mut self) -> Read<Option<i64>> {
+    pub(super) fn row_id_or_none(&mut self) -> ColumnResult<Option<i64>> {
         self.take()
     }
 
     /// Reads a boolean.
-    pub(super) fn flag(&mut self) -> Read<bool> {
+    pub(super) fn flag(&mut self) -> ColumnResult<bool> {
         self.take()
     }
 
     /// Reads a timestamp.
-    pub(super) fn ms(&mut self) -> Read<Ms> {
+    pub(super) fn ms(&mut self) -> ColumnResult<Ms> {
         self.count().map(Ms)
     }
 
     /// Reads a nullable timestamp.
-    pub(super) fn ms_or_none(&mut self) -> Read<Option<Ms>> {
+    pub(super) fn ms_or_none(&mut self) -> ColumnResult<Option<Ms>> {
         match self.take::<Option<i64>>()? {
             Some(number) => {
                 u64::try_from(number).map(|ms| Some(Ms(ms))).map_err(|_| self.damaged())

@@ -7,7 +7,7 @@ use messaging_core::time::Ms;
 use messaging_store::{Row, StoreError, Tx, View, params};
 use serde_json::Value;
 
-use super::columns::{Columns, Read};
+use super::columns::{ColumnReader, ColumnResult};
 
 /// A pending message request. Each person has at most one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,8 +26,8 @@ pub(crate) struct ContactRow {
 
 const COLUMNS: &str = "device, id, person, at, exp";
 
-fn read(row: &Row<'_>) -> Read<ContactRow> {
-    let mut c = Columns::of(row);
+fn read(row: &Row<'_>) -> ColumnResult<ContactRow> {
+    let mut c = ColumnReader::of(row);
     Ok(ContactRow {
         device: c.value()?,
         id: c.value()?,
@@ -85,7 +85,7 @@ pub(crate) fn open(view: &View<'_>, now: Ms) -> Result<Vec<ContactRow>, StoreErr
 /// Counts the unexpired requests.
 pub(crate) fn count(view: &View<'_>, now: Ms) -> Result<u64, StoreError> {
     let sql = "SELECT count(*) FROM contact_requests WHERE exp > ?1";
-    let count = view.row(sql, params![now.as_i64()], |row| Columns::of(row).count())?;
+    let count = view.row(sql, params![now.as_i64()], |row| ColumnReader::of(row).count())?;
     Ok(count.unwrap_or_default())
 }
 
@@ -99,7 +99,7 @@ pub(crate) fn contents(
         "SELECT envelope, payload FROM contact_requests WHERE device = ?1 AND id = ?2",
         params![row.device.as_str(), row.id.as_str()],
         |row| {
-            let mut c = Columns::of(row);
+            let mut c = ColumnReader::of(row);
             Ok((c.json_if_whole()?, c.json_if_whole()?))
         },
     )?;
@@ -132,7 +132,7 @@ pub(crate) fn asked(
 /// Returns when a person was last sent a request, if they have not written since.
 pub(crate) fn unanswered(view: &View<'_>, person: &PersonId) -> Result<Option<Ms>, StoreError> {
     let sql = "SELECT at FROM contact_sent WHERE person = ?1 AND answered_at IS NULL";
-    view.row(sql, params![person.as_str()], |row| Columns::of(row).ms())
+    view.row(sql, params![person.as_str()], |row| ColumnReader::of(row).ms())
 }
 
 /// Counts the persons other than `except` who were sent a request between `since` and `now`.
@@ -145,7 +145,7 @@ pub(crate) fn asked_since(
     let count = view.row(
         "SELECT count(*) FROM contact_sent WHERE person <> ?1 AND at BETWEEN ?2 AND ?3",
         params![except.as_str(), since.as_i64(), now.as_i64()],
-        |row| Columns::of(row).count(),
+        |row| ColumnReader::of(row).count(),
     )?;
     Ok(count.unwrap_or_default())
 }

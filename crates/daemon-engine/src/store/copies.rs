@@ -7,11 +7,11 @@ use messaging_core::ids::{MachineId, PersonId, Ulid};
 use messaging_core::time::Ms;
 use messaging_store::{Row, StoreError, Tx, View, params};
 
-use super::columns::{Columns, Read};
+use super::columns::{ColumnReader, ColumnResult};
 
 /// A copy's delivery state. It settles only once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CopyState {
+pub(crate) enum ChatCopyState {
     /// In transit.
     Sent,
     /// Waiting for the recipient's approval.
@@ -24,7 +24,7 @@ pub(crate) enum CopyState {
     Expired,
 }
 
-impl CopyState {
+impl ChatCopyState {
     const ALL: [Self; 5] = [Self::Sent, Self::Held, Self::Delivered, Self::Rejected, Self::Expired];
 
     const fn word(self) -> &'static str {
@@ -54,33 +54,33 @@ impl CopyState {
 
 /// A chat message's copy for one device.
 #[derive(Clone, Debug)]
-pub(crate) struct CopyRow {
+pub(crate) struct ChatCopyRow {
     pub(crate) envelope: Ulid,
     pub(crate) line: Ulid,
     pub(crate) person: PersonId,
     pub(crate) device: MachineId,
-    pub(crate) state: CopyState,
+    pub(crate) state: ChatCopyState,
     pub(crate) code: Option<Code>,
     pub(crate) exp: Ms,
 }
 
 const COLUMNS: &str = "envelope_id, line_id, person, device, state, code, exp";
 
-fn read(row: &Row<'_>) -> Read<CopyRow> {
-    let mut c = Columns::of(row);
-    Ok(CopyRow {
+fn read(row: &Row<'_>) -> ColumnResult<ChatCopyRow> {
+    let mut c = ColumnReader::of(row);
+    Ok(ChatCopyRow {
         envelope: c.value()?,
         line: c.value()?,
         person: c.value()?,
         device: c.value()?,
-        state: c.word(CopyState::of)?,
+        state: c.word(ChatCopyState::of)?,
         code: c.word_or_none(Code::parse)?,
         exp: c.ms()?,
     })
 }
 
 /// Records a copy.
-pub(crate) fn insert(tx: &mut Tx<'_>, row: &CopyRow) -> Result<(), StoreError> {
+pub(crate) fn insert(tx: &mut Tx<'_>, row: &ChatCopyRow) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO line_copies (envelope_id, line_id, person, device, state, code, exp)
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
@@ -98,7 +98,7 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &CopyRow) -> Result<(), StoreError> {
 }
 
 /// Returns the copy that an envelope carries.
-pub(crate) fn get(view: &View<'_>, envelope: &Ulid) -> Result<Option<CopyRow>, StoreError> {
+pub(crate) fn get(view: &View<'_>, envelope: &Ulid) -> Result<Option<ChatCopyRow>, StoreError> {
     view.row(
         &format!("SELECT {COLUMNS} FROM line_copies WHERE envelope_id = ?1"),
         params![envelope.as_str()],
@@ -107,7 +107,7 @@ pub(crate) fn get(view: &View<'_>, envelope: &Ulid) -> Result<Option<CopyRow>, S
 }
 
 /// Stores a copy's delivery state.
-pub(crate) fn set_state(tx: &mut Tx<'_>, row: &CopyRow) -> Result<(), StoreError> {
+pub(crate) fn set_state(tx: &mut Tx<'_>, row: &ChatCopyRow) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE line_copies SET state = ?2, code = ?3 WHERE envelope_id = ?1",
         params![row.envelope.as_str(), row.state.word(), row.code.map(Code::as_str)],
@@ -116,7 +116,7 @@ pub(crate) fn set_state(tx: &mut Tx<'_>, row: &CopyRow) -> Result<(), StoreError
 }
 
 /// Returns a chat message's copies, grouped by person.
-pub(crate) fn of_line(view: &View<'_>, line: &Ulid) -> Result<Vec<CopyRow>, StoreError> {
+pub(crate) fn of_line(view: &View<'_>, line: &Ulid) -> Result<Vec<ChatCopyRow>, StoreError> {
     view.rows(
         &format!(
             "SELECT {COLUMNS} FROM line_copies WHERE line_id = ?1 ORDER BY person, envelope_id"
@@ -127,7 +127,7 @@ pub(crate) fn of_line(view: &View<'_>, line: &Ulid) -> Result<Vec<CopyRow>, Stor
 }
 
 /// Returns the unsettled copies addressed to a device.
-pub(crate) fn open_to(view: &View<'_>, device: &MachineId) -> Result<Vec<CopyRow>, StoreError> {
+pub(crate) fn open_to(view: &View<'_>, device: &MachineId) -> Result<Vec<ChatCopyRow>, StoreError> {
     view.rows(
         &format!(
             "SELECT {COLUMNS} FROM line_copies WHERE state IN ('sent', 'held') AND device = ?1 ORDER BY envelope_id"
@@ -138,7 +138,11 @@ pub(crate) fn open_to(view: &View<'_>, device: &MachineId) -> Result<Vec<CopyRow
 }
 
 /// Returns the unconfirmed copies that expired at or before `before`, oldest first.
-pub(crate) fn overdue(view: &View<'_>, before: Ms, limit: u32) -> Result<Vec<CopyRow>, StoreError> {
+pub(crate) fn overdue(
+    view: &View<'_>,
+    before: Ms,
+    limit: u32,
+) -> Result<Vec<ChatCopyRow>, StoreError> {
     view.rows(
         &format!(
             "SELECT {COLUMNS} FROM line_copies WHERE state IN ('sent', 'held') AND exp <= ?1 ORDER BY exp LIMIT ?2"

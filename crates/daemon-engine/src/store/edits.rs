@@ -11,7 +11,7 @@ use messaging_ipc::shapes::{Action, Change, Edit, EditedFile};
 use messaging_store::{StoreError, Tx, View, params};
 use rusqlite::Row;
 
-use super::columns::{Columns, stored};
+use super::columns::{ColumnReader, stored};
 use super::sessions::SessionId;
 
 /// Selects the edits of running agents. Sessions come first in the join, so that no edit rows are
@@ -20,7 +20,7 @@ const RUNNING: &str = "SELECT edits.id, name, repository, worktree, path, head, 
     FROM sessions CROSS JOIN edits USING (key_hash) WHERE closed_at IS NULL AND kept_at IS NULL";
 
 fn read(row: &Row<'_>) -> rusqlite::Result<Edit> {
-    let mut columns = Columns::of(row);
+    let mut columns = ColumnReader::of(row);
     Ok(Edit {
         id: columns.count()?,
         agent: columns.value()?,

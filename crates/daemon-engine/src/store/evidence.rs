@@ -11,7 +11,7 @@ const KEPT: u32 = 84;
 
 /// The kind of fault that a row proves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum RosterEvidenceKind {
     /// A member claims a head that the relay did not provide.
     Ahead,
     /// A member claims an entry that differs from this chain's.
@@ -20,7 +20,7 @@ pub(crate) enum Kind {
     Fork,
 }
 
-impl Kind {
+impl RosterEvidenceKind {
     fn as_str(self) -> &'static str {
         match self {
             Self::Ahead => "ahead",
@@ -32,7 +32,12 @@ impl Kind {
 
 /// Stores a proof unless it is already stored, and returns its row id. Deletes the oldest proofs to
 /// keep at most a hundred.
-pub(crate) fn keep(tx: &mut Tx<'_>, kind: Kind, at: Ms, envelope: &str) -> Result<i64, StoreError> {
+pub(crate) fn keep(
+    tx: &mut Tx<'_>,
+    kind: RosterEvidenceKind,
+    at: Ms,
+    envelope: &str,
+) -> Result<i64, StoreError> {
     let held = tx.row(
         "SELECT id FROM evidence WHERE kind = ?1 AND envelope = ?2",
         params![kind.as_str(), envelope],
@@ -63,10 +68,10 @@ pub(crate) fn get(view: &View<'_>, id: i64) -> Result<Option<String>, StoreError
 
 /// Counts the stored proofs of a kind.
 #[cfg(test)]
-pub(crate) fn count(view: &View<'_>, kind: Kind) -> Result<u64, StoreError> {
+pub(crate) fn count(view: &View<'_>, kind: RosterEvidenceKind) -> Result<u64, StoreError> {
     let count =
         view.row("SELECT count(*) FROM evidence WHERE kind = ?1", params![kind.as_str()], |row| {
-            super::columns::Columns::of(row).count()
+            super::columns::ColumnReader::of(row).count()
         })?;
     Ok(count.unwrap_or(0))
 }

@@ -10,11 +10,11 @@ use messaging_core::time::Ms;
 use messaging_store::{Row, StoreError, Tx, View, params};
 use serde::{Deserialize, Serialize};
 
-use super::columns::{Columns, Read};
+use super::columns::{ColumnReader, ColumnResult};
 
 /// Levels that lapsed when their signing device was removed, and that await the person's review.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Lapsed {
+pub(crate) struct LapsedGrantRow {
     pub(crate) subject: Subject,
     pub(crate) said: LapsedLevels,
     pub(crate) at: Ms,
@@ -30,8 +30,8 @@ pub(crate) struct LapsedLevels {
     pub(crate) levels: Levels,
 }
 
-fn read(row: &Row<'_>) -> Read<VerifiedGrant> {
-    Columns::of(row).held(VerifiedGrant::held)
+fn read(row: &Row<'_>) -> ColumnResult<VerifiedGrant> {
+    ColumnReader::of(row).held(VerifiedGrant::held)
 }
 
 /// Returns the grant for a subject.
@@ -89,7 +89,7 @@ pub(crate) fn of_channels(
         "SELECT c.persons, g.grant FROM grants AS g JOIN channels AS c ON g.subject = 'channel:' || c.id",
         (),
         |row| {
-            let mut c = Columns::of(row);
+            let mut c = ColumnReader::of(row);
             Ok((c.json::<Vec<PersonId>>()?, c.held(VerifiedGrant::held)?))
         },
     )?;
@@ -99,7 +99,7 @@ pub(crate) fn of_channels(
 
 /// Counts the grants.
 pub(crate) fn count(view: &View<'_>) -> Result<u64, StoreError> {
-    let count = view.row("SELECT count(*) FROM grants", (), |row| Columns::of(row).count())?;
+    let count = view.row("SELECT count(*) FROM grants", (), |row| ColumnReader::of(row).count())?;
     Ok(count.unwrap_or_default())
 }
 
@@ -128,7 +128,7 @@ pub(crate) fn delete(tx: &mut Tx<'_>, subject: &Subject) -> Result<(), StoreErro
 
 /// Adds a lapsed grant to the review list, replacing an earlier one. A grant without levels is
 /// stored too: it is hidden, but keeps older grants from coming back.
-pub(crate) fn review(tx: &mut Tx<'_>, lapsed: &Lapsed) -> Result<(), StoreError> {
+pub(crate) fn review(tx: &mut Tx<'_>, lapsed: &LapsedGrantRow) -> Result<(), StoreError> {
     let held = last_lapsed(tx, &lapsed.subject)?;
     if held.is_some_and(|held| (held.ts, held.id) > (lapsed.said.ts, lapsed.said.id)) {
         return Ok(());
@@ -148,26 +148,26 @@ pub(crate) fn last_lapsed(
     subject: &Subject,
 ) -> Result<Option<LapsedLevels>, StoreError> {
     view.row("SELECT levels FROM grant_review WHERE subject = ?1", params![key(subject)], |row| {
-        Columns::of(row).json()
+        ColumnReader::of(row).json()
     })
 }
 
 /// Returns each subject's last lapsed grant, including those with nothing to review.
 pub(crate) fn lapsed(view: &View<'_>) -> Result<Vec<(Subject, LapsedLevels)>, StoreError> {
     view.rows("SELECT subject, levels FROM grant_review ORDER BY subject", (), |row| {
-        let mut c = Columns::of(row);
+        let mut c = ColumnReader::of(row);
         Ok((c.word(subject)?, c.json()?))
     })
 }
 
 /// Returns the review list, newest first.
-pub(crate) fn reviews(view: &View<'_>) -> Result<Vec<Lapsed>, StoreError> {
+pub(crate) fn reviews(view: &View<'_>) -> Result<Vec<LapsedGrantRow>, StoreError> {
     let lapsed = view.rows(
         "SELECT subject, levels, lapsed_at FROM grant_review ORDER BY lapsed_at DESC, subject",
         (),
         |row| {
-            let mut c = Columns::of(row);
-            Ok(Lapsed { subject: c.word(subject)?, said: c.json()?, at: c.ms()? })
+            let mut c = ColumnReader::of(row);
+            Ok(LapsedGrantRow { subject: c.word(subject)?, said: c.json()?, at: c.ms()? })
         },
     )?;
     Ok(lapsed.into_iter().filter(|lapsed| !lapsed.said.levels.is_empty()).collect())
@@ -185,7 +185,7 @@ pub(crate) fn reviewed(tx: &mut Tx<'_>, grant: &VerifiedGrant) -> Result<(), Sto
 /// Returns when each of the person's devices was last sent all grants.
 pub(crate) fn peers(view: &View<'_>) -> Result<Vec<(MachineId, Ms)>, StoreError> {
     view.rows("SELECT device, snapshot_at FROM grant_peers", (), |row| {
-        let mut c = Columns::of(row);
+        let mut c = ColumnReader::of(row);
         Ok((c.value()?, c.ms()?))
     })
 }

@@ -4,7 +4,7 @@
 use messaging_core::ids::{GroupName, SessionName};
 use messaging_store::{StoreError, Tx, View, params};
 
-use super::columns::Columns;
+use super::columns::ColumnReader;
 use super::sessions::SessionId;
 
 /// Adds a session to a group, unless it is a member already.
@@ -26,7 +26,7 @@ pub(crate) fn remove(
 /// Lists a session's groups by name.
 pub(crate) fn of(view: &View<'_>, id: SessionId) -> Result<Vec<GroupName>, StoreError> {
     let sql = "SELECT name FROM group_members WHERE session_id = ?1 ORDER BY name";
-    view.rows(sql, params![id.0], |row| Columns::of(row).value())
+    view.rows(sql, params![id.0], |row| ColumnReader::of(row).value())
 }
 
 /// Lists every membership, by group and then by member.
@@ -36,7 +36,7 @@ pub(crate) fn all(view: &View<'_>) -> Result<Vec<(GroupName, SessionName)>, Stor
          WHERE closed_at IS NULL ORDER BY 1, 2",
         (),
         |row| {
-            let mut c = Columns::of(row);
+            let mut c = ColumnReader::of(row);
             Ok((c.value()?, c.value()?))
         },
     )

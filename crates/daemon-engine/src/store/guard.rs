@@ -7,7 +7,7 @@ use messaging_ipc::latest::{GuardExemption, GuardedSender};
 use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, Tx, View, params};
 
-use super::columns::Columns;
+use super::columns::ColumnReader;
 use super::inbox::{self, COLUMNS, InboxRow};
 use super::sessions::SessionId;
 use super::stalled::OPEN;
@@ -31,7 +31,7 @@ pub(crate) fn of_item(view: &View<'_>, id: &Ulid) -> Result<Option<GuardFacts>, 
          FROM inbox WHERE id = ?1 AND consent = 'guarded'"
     );
     view.row(&sql, params![id.as_str()], |row| {
-        let mut columns = Columns::of(row);
+        let mut columns = ColumnReader::of(row);
         let may_wake = columns.flag()?;
         let acts = columns.flag()?.then_some(GuardExemption::Act);
         let is_awaited = columns.flag()?;
@@ -117,7 +117,7 @@ pub(crate) fn latest_shown(
 /// Returns the call that the guard last denied for an item, until the person answers.
 pub(crate) fn denied_call(view: &View<'_>, id: &Ulid) -> Result<Option<String>, StoreError> {
     let sql = "SELECT denied FROM inbox WHERE id = ?1";
-    Ok(view.row(sql, params![id.as_str()], |row| Columns::of(row).text_or_none())?.flatten())
+    Ok(view.row(sql, params![id.as_str()], |row| ColumnReader::of(row).text_or_none())?.flatten())
 }
 
 pub(crate) fn set_denied_call(

@@ -11,13 +11,13 @@ use messaging_store::{Row, StoreError, Tx, View, params};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::columns::{Columns, Read};
+use super::columns::{ColumnReader, ColumnResult};
 use super::inbox::ItemKind;
 use super::sessions::SessionId;
 
 /// A held request, without its contents.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct HeldRow {
+pub(crate) struct HeldRequestRow {
     /// The sending device.
     pub(crate) device: MachineId,
     /// The envelope id.
@@ -30,7 +30,7 @@ pub(crate) struct HeldRow {
     /// The task that the message requests or follows up.
     pub(crate) task: Option<Ulid>,
     /// The summary shown to the person. `None` if it is damaged.
-    pub(crate) shown: Option<Shown>,
+    pub(crate) shown: Option<HeldRequestSummary>,
     /// When the request arrived.
     pub(crate) at: Ms,
     /// When the request expires.
@@ -42,7 +42,7 @@ pub(crate) struct HeldRow {
 
 /// A held request's summary, stored so that listing requests needs no payloads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Shown {
+pub(crate) struct HeldRequestSummary {
     /// The sending agent.
     pub(crate) from: SessionName,
     /// The receiving agent.
@@ -69,9 +69,9 @@ pub(crate) struct Shown {
 
 const COLUMNS: &str = "device, id, session_id, person, kind, task, shown, at, exp, judged_in";
 
-fn read(row: &Row<'_>) -> Read<HeldRow> {
-    let mut c = Columns::of(row);
-    Ok(HeldRow {
+fn read(row: &Row<'_>) -> ColumnResult<HeldRequestRow> {
+    let mut c = ColumnReader::of(row);
+    Ok(HeldRequestRow {
         device: c.value()?,
         id: c.value()?,
         session: c.row_id_or_none()?.map(SessionId),
@@ -88,7 +88,7 @@ fn read(row: &Row<'_>) -> Read<HeldRow> {
 /// Stores a held request.
 pub(crate) fn insert(
     tx: &mut Tx<'_>,
-    row: &HeldRow,
+    row: &HeldRequestRow,
     envelope: &Value,
     payload: &Value,
 ) -> Result<(), StoreError> {
@@ -116,7 +116,7 @@ pub(crate) fn insert(
 
 /// Returns the held request with envelope `id`, from any sender. Ids are random, and a duplicate id
 /// is rejected.
-pub(crate) fn by_id(view: &View<'_>, id: &Ulid) -> Result<Option<HeldRow>, StoreError> {
+pub(crate) fn by_id(view: &View<'_>, id: &Ulid) -> Result<Option<HeldRequestRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM held WHERE id = ?1"), params![id.as_str()], read)
 }
 
@@ -125,7 +125,7 @@ pub(crate) fn of_task(
     view: &View<'_>,
     device: &MachineId,
     task: &Ulid,
-) -> Result<Vec<HeldRow>, StoreError> {
+) -> Result<Vec<HeldRequestRow>, StoreError> {
     view.rows(
         &format!("SELECT {COLUMNS} FROM held WHERE device = ?1 AND task = ?2"),
         params![device.as_str(), task.as_str()],
@@ -134,7 +134,10 @@ pub(crate) fn of_task(
 }
 
 /// Lists the requests held for a session.
-pub(crate) fn for_session(view: &View<'_>, session: SessionId) -> Result<Vec<HeldRow>, StoreError> {
+pub(crate) fn for_session(
+    view: &View<'_>,
+    session: SessionId,
+) -> Result<Vec<HeldRequestRow>, StoreError> {
     view.rows(
         &format!("SELECT {COLUMNS} FROM held WHERE session_id = ?1"),
         params![session.0],
@@ -145,13 +148,13 @@ pub(crate) fn for_session(view: &View<'_>, session: SessionId) -> Result<Vec<Hel
 /// Returns a held request's envelope and payload.
 pub(crate) fn contents(
     view: &View<'_>,
-    row: &HeldRow,
+    row: &HeldRequestRow,
 ) -> Result<Option<(Value, Value)>, StoreError> {
     view.row(
         "SELECT envelope, payload FROM held WHERE device = ?1 AND id = ?2",
         params![row.device.as_str(), row.id.as_str()],
         |row| {
-            let mut c = Columns::of(row);
+            let mut c = ColumnReader::of(row);
             Ok((c.any_json()?, c.any_json()?))
         },
     )
@@ -162,7 +165,7 @@ pub(crate) fn open(
     view: &View<'_>,
     person: Option<&PersonId>,
     now: Ms,
-) -> Result<Vec<HeldRow>, StoreError> {
+) -> Result<Vec<HeldRequestRow>, StoreError> {
     view.rows(
         &format!(
             "SELECT {COLUMNS} FROM held WHERE exp > ?1 AND judged_in IS NULL
@@ -179,7 +182,7 @@ pub(crate) fn counts(view: &View<'_>, person: &PersonId) -> Result<(u64, u64), S
         "SELECT count(*) FILTER (WHERE person = ?1), count(*) FROM held WHERE judged_in IS NULL",
         params![person.as_str()],
         |row| {
-            let mut c = Columns::of(row);
+            let mut c = ColumnReader::of(row);
             Ok((c.count()?, c.count()?))
         },
     )?;
@@ -187,7 +190,7 @@ pub(crate) fn counts(view: &View<'_>, person: &PersonId) -> Result<(u64, u64), S
 }
 
 /// Deletes an answered request.
-pub(crate) fn delete(tx: &mut Tx<'_>, row: &HeldRow) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut Tx<'_>, row: &HeldRequestRow) -> Result<(), StoreError> {
     tx.execute(
         "DELETE FROM held WHERE device = ?1 AND id = ?2",
         params![row.device.as_str(), row.id.as_str()],

@@ -4,11 +4,11 @@
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View, params};
 
-use super::columns::Columns;
+use super::columns::ColumnReader;
 
 /// The first use of an idempotency key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Used {
+pub(crate) struct IdempotencyRecord {
     /// The hash of the call's parameters.
     pub(crate) hash: String,
     /// The result, as JSON text.
@@ -21,13 +21,13 @@ pub(crate) fn get(
     scope: &str,
     key: &str,
     now: Ms,
-) -> Result<Option<Used>, StoreError> {
+) -> Result<Option<IdempotencyRecord>, StoreError> {
     view.row(
         "SELECT hash, result FROM idempotency WHERE scope = ?1 AND key = ?2 AND until > ?3",
         params![scope, key, now.as_i64()],
         |row| {
-            let mut c = Columns::of(row);
-            Ok(Used { hash: c.text()?, result: c.text()? })
+            let mut c = ColumnReader::of(row);
+            Ok(IdempotencyRecord { hash: c.text()?, result: c.text()? })
         },
     )
 }
@@ -37,7 +37,7 @@ pub(crate) fn put(
     tx: &mut Tx<'_>,
     scope: &str,
     key: &str,
-    used: &Used,
+    used: &IdempotencyRecord,
     until: Ms,
 ) -> Result<(), StoreError> {
     tx.execute(

@@ -11,7 +11,7 @@ use messaging_ipc::shapes::{Approved, Kinship, TypedIn};
 use messaging_store::{Row, StoreError, Tx, View, params};
 use serde_json::Value;
 
-use super::columns::{Columns, Read, stored};
+use super::columns::{ColumnReader, ColumnResult, stored};
 use super::sessions::SessionId;
 
 /// The kind of an inbox item.
@@ -91,8 +91,8 @@ pub(super) const COLUMNS: &str = "seq, id, from_device, from_person, from_label,
   exp, wake_hint, relation, steer_key, require_reply, flags,
   (SELECT state FROM tasks WHERE tasks.id = inbox.task_id AND role = 'executor')";
 
-pub(super) fn read(row: &Row<'_>) -> Read<InboxRow> {
-    let mut c = Columns::of(row);
+pub(super) fn read(row: &Row<'_>) -> ColumnResult<InboxRow> {
+    let mut c = ColumnReader::of(row);
     Ok(InboxRow {
         seq: c.row_id()?,
         id: c.value()?,
@@ -190,7 +190,7 @@ pub(crate) fn waits_for(
 /// Returns an item's message.
 pub(crate) fn message(view: &View<'_>, seq: i64) -> Result<Option<Value>, StoreError> {
     view.row("SELECT message FROM inbox WHERE seq = ?1", params![seq], |row| {
-        Columns::of(row).any_json()
+        ColumnReader::of(row).any_json()
     })
 }
 
@@ -205,7 +205,7 @@ pub(crate) fn latest_messages(
            SELECT seq FROM inbox WHERE session_id = ?1 ORDER BY seq DESC LIMIT ?2)
          AND NOT (kind = 'task' AND task_id IN (SELECT task FROM workers WHERE session_id = ?1))",
         params![session.0, stored(limit as u64)],
-        |row| Columns::of(row).any_json(),
+        |row| ColumnReader::of(row).any_json(),
     )
 }
 
@@ -244,8 +244,8 @@ pub(crate) fn unread_from(
     Ok(row.unwrap_or_default())
 }
 
-fn items_and_bytes(row: &Row<'_>) -> Read<(u64, u64)> {
-    let mut c = Columns::of(row);
+fn items_and_bytes(row: &Row<'_>) -> ColumnResult<(u64, u64)> {
+    let mut c = ColumnReader::of(row);
     Ok((c.count()?, c.count()?))
 }
 
@@ -290,14 +290,14 @@ pub(crate) fn unread(view: &View<'_>, session: SessionId) -> Result<u64, StoreEr
     let row = view.row(
         "SELECT count(*) FROM inbox WHERE session_id = ?1 AND stage IN ('delivered', 'handed_to_agent')",
         params![session.0],
-        |row| Columns::of(row).count(),
+        |row| ColumnReader::of(row).count(),
     )?;
     Ok(row.unwrap_or_default())
 }
 
 /// Which of a session's unseen items a query covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Audience<'a> {
+pub(crate) enum UnseenItemFilter<'a> {
     /// All unseen items.
     All,
     /// The items that are not reserved for a peer turn, which is a separate turn for a guarded
@@ -307,7 +307,7 @@ pub(crate) enum Audience<'a> {
     Peer(&'a PersonId),
 }
 
-impl<'a> Audience<'a> {
+impl<'a> UnseenItemFilter<'a> {
     /// Returns the audience for a peer's turn if `peer` is set. Otherwise it depends on whether the
     /// session has peer turns.
     pub(crate) const fn of(peer: Option<&'a PersonId>, peer_turns: bool) -> Self {
@@ -331,7 +331,7 @@ impl<'a> Audience<'a> {
 /// Selects the items that session `?1` has not been shown.
 const UNSEEN: &str = "session_id = ?1 AND stage = 'delivered' AND NOT pointed";
 
-/// Selects the items of an [`Audience`]. A guarded sender's tasks and new mail are for a peer
+/// Selects the items of an [`UnseenItemFilter`]. A guarded sender's tasks and new mail are for a peer
 /// turn; an answer is for the session that asked, and so is a request that the person wants done.
 pub(super) const AUDIENCE: &str =
     "(?2 IS NULL OR ?2 = (consent IS 'guarded' AND approved < 2 AND (task_id IS NOT NULL OR (reply_to IS NULL AND wake_hint))))
@@ -342,7 +342,7 @@ pub(super) const AUDIENCE: &str =
 pub(crate) fn unseen(
     view: &View<'_>,
     session: SessionId,
-    audience: Audience<'_>,
+    audience: UnseenItemFilter<'_>,
     terminals: &str,
     limit: u64,
 ) -> Result<Vec<InboxRow>, StoreError> {
@@ -362,11 +362,12 @@ pub(crate) fn unseen(
 pub(crate) fn count_unseen(
     view: &View<'_>,
     session: SessionId,
-    audience: Audience<'_>,
+    audience: UnseenItemFilter<'_>,
 ) -> Result<u64, StoreError> {
     let (peer_turn, person) = audience.values();
     let sql = format!("SELECT count(*) FROM inbox WHERE {UNSEEN} AND {AUDIENCE}");
-    let row = view.row(&sql, params![session.0, peer_turn, person], |row| Columns::of(row).count());
+    let row =
+        view.row(&sql, params![session.0, peer_turn, person], |row| ColumnReader::of(row).count());
     Ok(row?.unwrap_or_default())
 }
 
@@ -387,7 +388,7 @@ pub(crate) fn wakers(
              GROUP BY from_person ORDER BY min(seq)"
         ),
         params![session.0, peer_turn, None::<&str>],
-        |row| Columns::of(row).value(),
+        |row| ColumnReader::of(row).value(),
     )
 }
 

@@ -5,18 +5,18 @@
 use messaging_core::ids::{MachineId, Ulid};
 use messaging_store::{Row, StoreError, Tx, View, params};
 
-use super::columns::{Columns, Read, stored};
+use super::columns::{ColumnReader, ColumnResult, stored};
 
 /// The direction of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Side {
+pub(crate) enum JudgedMailDirection {
     /// From another person.
     In,
     /// To another person.
     Out,
 }
 
-impl Side {
+impl JudgedMailDirection {
     pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::In => "in",
@@ -27,13 +27,13 @@ impl Side {
 
 /// The judge's decision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum JudgeDecision {
     Pass,
     Hold,
     Refuse,
 }
 
-impl Verdict {
+impl JudgeDecision {
     pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::Pass => "pass",
@@ -49,35 +49,39 @@ impl Verdict {
 
 /// A case: one question to the judge, without its text.
 #[derive(Clone, Debug)]
-pub(crate) struct Case {
+pub(crate) struct JudgeCaseRow {
     pub(crate) seq: i64,
     /// The message's envelope id.
     pub(crate) id: Ulid,
-    pub(crate) side: Side,
+    pub(crate) side: JudgedMailDirection,
     /// The other person's device.
     pub(crate) device: MachineId,
     /// Whether the message waits for the verdict.
     pub(crate) waits: bool,
     /// The verdict and its reason, kept until the device's earlier messages have verdicts too.
-    pub(crate) verdict: Option<(Verdict, String)>,
+    pub(crate) verdict: Option<(JudgeDecision, String)>,
 }
 
 const COLUMNS: &str = "seq, id, side = 'in', device, waits, verdict, reason";
 
-fn read(row: &Row<'_>) -> Read<Case> {
-    let mut c = Columns::of(row);
-    Ok(Case {
+fn read(row: &Row<'_>) -> ColumnResult<JudgeCaseRow> {
+    let mut c = ColumnReader::of(row);
+    Ok(JudgeCaseRow {
         seq: c.row_id()?,
         id: c.value()?,
-        side: if c.flag()? { Side::In } else { Side::Out },
+        side: if c.flag()? { JudgedMailDirection::In } else { JudgedMailDirection::Out },
         device: c.value()?,
         waits: c.flag()?,
-        verdict: c.word_or_none(Verdict::parse)?.zip(c.text_or_none()?),
+        verdict: c.word_or_none(JudgeDecision::parse)?.zip(c.text_or_none()?),
     })
 }
 
 /// Appends a case, ignoring its `seq` and `verdict`.
-pub(crate) fn insert(tx: &mut Tx<'_>, case: &Case, question: &str) -> Result<(), StoreError> {
+pub(crate) fn insert(
+    tx: &mut Tx<'_>,
+    case: &JudgeCaseRow,
+    question: &str,
+) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO judging (id, side, device, waits, bytes, question) VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
         params![
@@ -93,26 +97,26 @@ pub(crate) fn insert(tx: &mut Tx<'_>, case: &Case, question: &str) -> Result<(),
 }
 
 /// Lists the cases, oldest first.
-pub(crate) fn all(view: &View<'_>) -> Result<Vec<Case>, StoreError> {
+pub(crate) fn all(view: &View<'_>) -> Result<Vec<JudgeCaseRow>, StoreError> {
     view.rows(&format!("SELECT {COLUMNS} FROM judging ORDER BY seq"), (), read)
 }
 
 /// Returns one case.
-pub(crate) fn get(view: &View<'_>, seq: i64) -> Result<Option<Case>, StoreError> {
+pub(crate) fn get(view: &View<'_>, seq: i64) -> Result<Option<JudgeCaseRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM judging WHERE seq = ?1"), params![seq], read)
 }
 
 /// Returns the JSON line for the judge's command.
 pub(crate) fn question(view: &View<'_>, seq: i64) -> Result<String, StoreError> {
     let sql = "SELECT question FROM judging WHERE seq = ?1";
-    view.row(sql, params![seq], |row| Columns::of(row).text())?.ok_or(StoreError::Other)
+    view.row(sql, params![seq], |row| ColumnReader::of(row).text())?.ok_or(StoreError::Other)
 }
 
 /// Counts the cases of a device, and their bytes.
 pub(crate) fn load(view: &View<'_>, device: &MachineId) -> Result<(u64, u64), StoreError> {
     let sql = "SELECT count(*), coalesce(sum(bytes), 0) FROM judging WHERE device = ?1";
     let found = view.row(sql, params![device.as_str()], |row| {
-        let mut c = Columns::of(row);
+        let mut c = ColumnReader::of(row);
         Ok((c.count()?, c.count()?))
     })?;
     Ok(found.unwrap_or_default())
@@ -123,7 +127,7 @@ pub(crate) fn first_unsent(view: &View<'_>) -> Result<Vec<(MachineId, i64)>, Sto
     let sql = "SELECT device, min(outbox.seq) FROM judging CROSS JOIN outbox USING (id)
                WHERE side = 'out' AND waits GROUP BY device";
     view.rows(sql, (), |row| {
-        let mut c = Columns::of(row);
+        let mut c = ColumnReader::of(row);
         Ok((c.value()?, c.row_id()?))
     })
 }
@@ -132,7 +136,7 @@ pub(crate) fn first_unsent(view: &View<'_>) -> Result<Vec<(MachineId, i64)>, Sto
 pub(crate) fn decide(
     tx: &mut Tx<'_>,
     seq: i64,
-    verdict: Verdict,
+    verdict: JudgeDecision,
     reason: &str,
 ) -> Result<(), StoreError> {
     let sql = "UPDATE judging SET verdict = ?2, reason = ?3, question = '' WHERE seq = ?1";

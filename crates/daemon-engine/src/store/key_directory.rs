@@ -5,7 +5,7 @@
 use messaging_directory_client::{Kept, PersonRow, Record};
 use messaging_store::{StoreError, Tx, View, params};
 
-use super::columns::{Columns, stored};
+use super::columns::{ColumnReader, stored};
 use super::kv;
 
 /// The adopted tree head, and the keys that are trusted.
@@ -22,7 +22,7 @@ pub(crate) fn kept(view: &View<'_>) -> Result<Kept, StoreError> {
     let columns = "person, log, keys, size, verified_at, tombstone";
     let persons =
         view.rows(&format!("SELECT {columns} FROM dir_persons ORDER BY person"), (), |row| {
-            let mut c = Columns::of(row);
+            let mut c = ColumnReader::of(row);
             Ok(PersonRow {
                 person: c.value()?,
                 log: c.text()?,

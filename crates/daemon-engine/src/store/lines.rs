@@ -15,17 +15,17 @@ use messaging_core::time::Ms;
 use messaging_ipc::shapes::{Direction, LineState};
 use messaging_store::{Row, StoreError, Tx, View, params};
 
-use super::columns::{Columns, Read, stored};
+use super::columns::{ColumnReader, ColumnResult, stored};
 use super::kv;
 use super::rooms::RoomKey;
 
 pub(crate) use end::{bound, forget_left, forget_old, forget_room};
-pub(crate) use pages::{Paging, changed_after, page, thread_of};
-pub(crate) use search::{Looks, Terms, find};
+pub(crate) use pages::{ChatPageStart, changed_after, page, thread_of};
+pub(crate) use search::{ChatScanBudget, ChatSearchTerms, find};
 
 /// A chat message.
 #[derive(Clone, Debug)]
-pub(crate) struct LineRow {
+pub(crate) struct ChatMessageRow {
     pub(crate) id: Ulid,
     /// The message's local sequence number.
     pub(crate) seq: u64,
@@ -53,9 +53,9 @@ pub(crate) struct LineRow {
 const COLUMNS: &str = "id, seq, change_seq, room_kind, room_id, person, device, label, agent, direction, text, thread,
   notice, truncated, state, refused, at, filed_at, files";
 
-fn read(row: &Row<'_>) -> Read<LineRow> {
-    let mut c = Columns::of(row);
-    Ok(LineRow {
+fn read(row: &Row<'_>) -> ColumnResult<ChatMessageRow> {
+    let mut c = ColumnReader::of(row);
+    Ok(ChatMessageRow {
         id: c.value()?,
         seq: c.count()?,
         change_seq: c.count()?,
@@ -85,7 +85,7 @@ pub(crate) fn next_seq(tx: &mut Tx<'_>) -> Result<u64, StoreError> {
 }
 
 /// Inserts a chat message, and indexes it under the folded text `fold`.
-pub(crate) fn insert(tx: &mut Tx<'_>, row: &LineRow, fold: &str) -> Result<(), StoreError> {
+pub(crate) fn insert(tx: &mut Tx<'_>, row: &ChatMessageRow, fold: &str) -> Result<(), StoreError> {
     let fold = search::indexed(fold);
     let files = list_text(&row.files)?;
     tx.execute(
@@ -124,12 +124,12 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &LineRow, fold: &str) -> Result<(), S
 }
 
 /// Returns the chat message with this `id`.
-pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<LineRow>, StoreError> {
+pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<ChatMessageRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM lines WHERE id = ?1"), params![id.as_str()], read)
 }
 
 /// Stores a chat message's delivery state and its new change number.
-pub(crate) fn set_state(tx: &mut Tx<'_>, row: &LineRow) -> Result<(), StoreError> {
+pub(crate) fn set_state(tx: &mut Tx<'_>, row: &ChatMessageRow) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE lines SET state = ?2, refused = ?3, change_seq = ?4 WHERE id = ?1",
         params![
@@ -143,7 +143,10 @@ pub(crate) fn set_state(tx: &mut Tx<'_>, row: &LineRow) -> Result<(), StoreError
 }
 
 /// Returns the channel notes that contain a person's id.
-pub(crate) fn notices_with(view: &View<'_>, person: &PersonId) -> Result<Vec<LineRow>, StoreError> {
+pub(crate) fn notices_with(
+    view: &View<'_>,
+    person: &PersonId,
+) -> Result<Vec<ChatMessageRow>, StoreError> {
     view.rows(
         &format!(
             "SELECT {COLUMNS} FROM lines
@@ -155,7 +158,11 @@ pub(crate) fn notices_with(view: &View<'_>, person: &PersonId) -> Result<Vec<Lin
 }
 
 /// Stores a chat message's new text and change number, and reindexes it under `fold`.
-pub(crate) fn set_text(tx: &mut Tx<'_>, row: &LineRow, fold: &str) -> Result<(), StoreError> {
+pub(crate) fn set_text(
+    tx: &mut Tx<'_>,
+    row: &ChatMessageRow,
+    fold: &str,
+) -> Result<(), StoreError> {
     let seq = stored(row.seq);
     let fold = search::indexed(fold);
     tx.execute(

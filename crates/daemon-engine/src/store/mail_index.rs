@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use messaging_store::{StoreError, Tx, View, params};
 
-use super::columns::{Columns, stored};
+use super::columns::{ColumnReader, stored};
 
 const TABLES: [&str; 2] = ["inbox", "sent_text"];
 /// The maximum messages and bytes indexed in one step.
@@ -35,7 +35,7 @@ pub(crate) fn catch_up(
         let sql =
             format!("SELECT rowid, message FROM {table} WHERE rowid > ?1 ORDER BY rowid LIMIT ?2");
         tx.each(&sql, params![indexed_up_to(tx, table)?, most_rows], |row| {
-            let mut columns = Columns::of(row);
+            let mut columns = ColumnReader::of(row);
             let rowid = columns.row_id()?;
             let message = columns.text().unwrap_or_default();
             bytes += message.len();

@@ -8,12 +8,12 @@ use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::stage::Stage;
 use messaging_store::{Row, StoreError, Tx, View, params};
 
-use super::columns::{Columns, Read, stored};
+use super::columns::{ColumnReader, ColumnResult, stored};
 use super::sessions::SessionId;
 
 /// The kind of object that a row's id refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum NewsRowKind {
     /// An inbox item.
     Item,
     /// A task that the session requested.
@@ -26,7 +26,7 @@ pub(crate) enum Kind {
     Line,
 }
 
-impl Kind {
+impl NewsRowKind {
     const fn as_str(self) -> &'static str {
         match self {
             Self::Item => "item",
@@ -48,7 +48,7 @@ impl Kind {
 pub(crate) struct NewsRow {
     /// Increases with every insert. 0 in a row that is not stored yet.
     pub(crate) seq: u64,
-    pub(crate) kind: Kind,
+    pub(crate) kind: NewsRowKind,
     pub(crate) id: Ulid,
     /// For an offered item: its previous stage, and the stage of the pending receipt. `None` if the
     /// agent was only told that the item exists.
@@ -58,16 +58,16 @@ pub(crate) struct NewsRow {
 }
 
 impl NewsRow {
-    pub(crate) const fn new(kind: Kind, id: Ulid) -> Self {
+    pub(crate) const fn new(kind: NewsRowKind, id: Ulid) -> Self {
         Self { seq: 0, kind, id, stages: None, guarded_from: None }
     }
 }
 
-fn read(row: &Row<'_>) -> Read<NewsRow> {
-    let mut c = Columns::of(row);
+fn read(row: &Row<'_>) -> ColumnResult<NewsRow> {
+    let mut c = ColumnReader::of(row);
     Ok(NewsRow {
         seq: c.count()?,
-        kind: c.word(Kind::parse)?,
+        kind: c.word(NewsRowKind::parse)?,
         id: c.value()?,
         stages: c.word_or_none(Stage::parse)?.zip(c.word_or_none(Stage::parse)?),
         guarded_from: c.value_or_none()?,
@@ -79,7 +79,7 @@ fn read(row: &Row<'_>) -> Read<NewsRow> {
 pub(crate) fn add(
     tx: &mut Tx<'_>,
     session: SessionId,
-    kind: Kind,
+    kind: NewsRowKind,
     id: Ulid,
 ) -> Result<(), StoreError> {
     tx.execute(
@@ -144,7 +144,7 @@ fn of_session(
 /// Returns the highest `seq` in the table. Later rows get a higher one.
 pub(crate) fn mark(view: &View<'_>) -> Result<u64, StoreError> {
     let sql = "SELECT coalesce(max(seq), 0) FROM news";
-    Ok(view.row(sql, (), |row| Columns::of(row).count())?.unwrap_or_default())
+    Ok(view.row(sql, (), |row| ColumnReader::of(row).count())?.unwrap_or_default())
 }
 
 /// Deletes one entry.

@@ -6,14 +6,14 @@ use messaging_ipc::results::peek::Note;
 use messaging_ipc::shapes::WorkState;
 use messaging_store::{StoreError, Tx, View, params};
 
-use super::columns::Columns;
+use super::columns::ColumnReader;
 use super::sessions::SessionId;
 
 /// Returns a session's title and status.
 pub(crate) fn get(view: &View<'_>, id: SessionId) -> Result<Note, StoreError> {
     let sql = "SELECT title, work_state, work_note FROM sessions WHERE id = ?1";
     let found = view.row(sql, params![id.0], |row| {
-        let mut c = Columns::of(row);
+        let mut c = ColumnReader::of(row);
         Ok(Note {
             title: c.text_or_none()?.map(PeerText::new),
             state: c.word_or_none(WorkState::parse)?,

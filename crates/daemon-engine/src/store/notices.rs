@@ -7,7 +7,7 @@ use messaging_ipc::shapes::{NoticeCategory, NoticeDevice};
 use messaging_store::{Row, StoreError, Tx, View, params};
 use serde_json::Value;
 
-use super::columns::{Columns, Read};
+use super::columns::{ColumnReader, ColumnResult};
 use super::rooms::{NoticeOrigin, RoomKey};
 
 /// A notification.
@@ -30,8 +30,8 @@ pub(crate) struct NoticeRow {
 
 const COLUMNS: &str = "id, category, room, person, line_id, device, text, at";
 
-fn read(row: &Row<'_>) -> Read<NoticeRow> {
-    let mut c = Columns::of(row);
+fn read(row: &Row<'_>) -> ColumnResult<NoticeRow> {
+    let mut c = ColumnReader::of(row);
     Ok(NoticeRow {
         id: c.text()?,
         category: c.word(category_of)?,
@@ -123,7 +123,7 @@ pub(crate) fn requests(view: &View<'_>, now: Ms) -> Result<u64, StoreError> {
         "SELECT (SELECT count(*) FROM held WHERE exp > ?1 AND judged_in IS NULL)
            + (SELECT count(*) FROM contact_requests WHERE exp > ?1) + (SELECT count(*) FROM suggestions)",
         params![now.as_i64()],
-        |row| Columns::of(row).count(),
+        |row| ColumnReader::of(row).count(),
     )?;
     Ok(count.unwrap_or_default())
 }
@@ -139,7 +139,7 @@ pub(crate) fn mail_questions_alerts(view: &View<'_>) -> Result<[u64; 3], StoreEr
            (SELECT count(*) FROM notices WHERE category = 'alert' AND acked_at IS NULL)",
         (),
         |row| {
-            let mut c = Columns::of(row);
+            let mut c = ColumnReader::of(row);
             Ok([c.count()?, c.count()?, c.count()?])
         },
     )?;

@@ -11,7 +11,7 @@ use messaging_core::ids::{EncKey, MachineId, PersonId, Ulid};
 use messaging_core::time::Ms;
 use messaging_store::{Row, StoreError, Tx, View, params};
 
-use super::columns::{Columns, Read, stored};
+use super::columns::{ColumnReader, ColumnResult, stored};
 
 /// A queued envelope, without its text.
 #[derive(Clone, Debug)]
@@ -58,7 +58,7 @@ impl SealKeys {
 }
 
 /// A new envelope.
-pub(crate) struct NewOutbox<'a> {
+pub(crate) struct NewOutboxRow<'a> {
     pub(crate) id: &'a Ulid,
     pub(crate) to_device: &'a MachineId,
     pub(crate) to_person: &'a PersonId,
@@ -76,8 +76,8 @@ pub(crate) struct NewOutbox<'a> {
 
 const COLUMNS: &str = "seq, id, to_device, to_person, class = 'request', bytes, attempts, code, exp, fresh_needed, misdated, resealed";
 
-fn read(row: &Row<'_>) -> Read<OutboxRow> {
-    let mut c = Columns::of(row);
+fn read(row: &Row<'_>) -> ColumnResult<OutboxRow> {
+    let mut c = ColumnReader::of(row);
     Ok(OutboxRow {
         seq: c.row_id()?,
         id: c.value()?,
@@ -95,7 +95,7 @@ fn read(row: &Row<'_>) -> Read<OutboxRow> {
 }
 
 /// Appends an envelope.
-pub(crate) fn insert(tx: &mut Tx<'_>, new: &NewOutbox<'_>) -> Result<(), StoreError> {
+pub(crate) fn insert(tx: &mut Tx<'_>, new: &NewOutboxRow<'_>) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO outbox (id, to_device, to_person, type, class, bytes, created_at, exp, envelope, fresh_needed,
            misdated, seal_keys)
@@ -129,7 +129,9 @@ pub(crate) fn since_misdated(view: &View<'_>, latest: Ms) -> Result<Vec<OutboxRo
 /// Returns the keys that decrypt the envelope at `seq`, or `None` for a row from an older version.
 pub(crate) fn seal_keys(view: &View<'_>, seq: i64) -> Result<Option<SealKeys>, StoreError> {
     let sql = "SELECT seal_keys FROM outbox WHERE seq = ?1";
-    Ok(view.row(sql, params![seq], |row| Columns::of(row).word_or_none(SealKeys::parse))?.flatten())
+    Ok(view
+        .row(sql, params![seq], |row| ColumnReader::of(row).word_or_none(SealKeys::parse))?
+        .flatten())
 }
 
 /// Sets whether a row must be sealed again.
@@ -168,7 +170,7 @@ pub(crate) fn previous_update(
                WHERE task_id = (SELECT task_id FROM sent WHERE id = ?1) AND type IN ('task.status', 'task.artifact')
                  AND id NOT IN (SELECT id FROM outbox WHERE seq >= ?2) ORDER BY ts DESC LIMIT 1";
     view.row(sql, params![row.id.as_str(), row.seq], |row| {
-        let mut c = Columns::of(row);
+        let mut c = ColumnReader::of(row);
         Ok((c.value()?, c.ms()?))
     })
 }
@@ -181,7 +183,7 @@ pub(crate) fn task_updates(
     let sql = "SELECT o.id, s.task_id FROM outbox AS o JOIN sent AS s ON s.id = o.id
                WHERE o.to_person = ?1 AND o.type IN ('task.status', 'task.artifact') ORDER BY o.seq";
     view.rows(sql, params![person.as_str()], |row| {
-        let mut c = Columns::of(row);
+        let mut c = ColumnReader::of(row);
         Ok((c.value()?, c.value()?))
     })
 }
@@ -220,7 +222,7 @@ pub(crate) fn next_retry(view: &View<'_>, now: Ms) -> Result<Option<Ms>, StoreEr
     let at = view.row(
         "SELECT min(next_at) FROM outbox WHERE next_at > ?1",
         params![now.as_i64()],
-        |row| Columns::of(row).ms_or_none(),
+        |row| ColumnReader::of(row).ms_or_none(),
     )?;
     Ok(at.flatten())
 }
@@ -228,7 +230,7 @@ pub(crate) fn next_retry(view: &View<'_>, now: Ms) -> Result<Option<Ms>, StoreEr
 /// Returns the number and total size of the queued rows.
 pub(crate) fn load(view: &View<'_>) -> Result<(u64, u64), StoreError> {
     let row = view.row("SELECT count(*), coalesce(sum(bytes), 0) FROM outbox", (), |row| {
-        let mut c = Columns::of(row);
+        let mut c = ColumnReader::of(row);
         Ok((c.count()?, c.count()?))
     })?;
     Ok(row.unwrap_or_default())
@@ -273,7 +275,7 @@ pub(crate) fn put_off_all(tx: &mut Tx<'_>, code: Code, next_at: Ms) -> Result<()
 
 /// A selection of the queued envelopes.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Among<'a> {
+pub(crate) enum OutboxFilter<'a> {
     All,
     To(&'a PersonId),
     /// The envelopes of a message or a chat message.
@@ -281,17 +283,20 @@ pub(crate) enum Among<'a> {
 }
 
 /// Returns the devices that some queued envelopes are for.
-pub(crate) fn recipients(view: &View<'_>, among: Among<'_>) -> Result<Vec<MachineId>, StoreError> {
+pub(crate) fn recipients(
+    view: &View<'_>,
+    among: OutboxFilter<'_>,
+) -> Result<Vec<MachineId>, StoreError> {
     let (filter, key) = match among {
-        Among::All => ("?1 = ''", ""),
-        Among::To(person) => ("to_person = ?1", person.as_str()),
-        Among::Of(id) => (
+        OutboxFilter::All => ("?1 = ''", ""),
+        OutboxFilter::To(person) => ("to_person = ?1", person.as_str()),
+        OutboxFilter::Of(id) => (
             "id IN (SELECT ?1 UNION ALL SELECT envelope_id FROM line_copies WHERE line_id = ?1)",
             id.as_str(),
         ),
     };
     let sql = format!("SELECT DISTINCT to_device FROM outbox WHERE {filter}");
-    view.rows(&sql, [key], |row| Columns::of(row).value())
+    view.rows(&sql, [key], |row| ColumnReader::of(row).value())
 }
 
 /// Makes the rows deferred with `code` due now.
@@ -327,7 +332,7 @@ pub(crate) fn holds(
                  SELECT min(seq) FROM outbox WHERE to_device = o.to_device AND seq <= o.seq AND next_at > ?2)
                WHERE o.id IN (SELECT ?1 UNION ALL SELECT envelope_id FROM line_copies WHERE line_id = ?1)";
     view.rows(sql, params![id.as_str(), now.as_i64()], |row| {
-        let mut c = Columns::of(row);
+        let mut c = ColumnReader::of(row);
         Ok(c.word_or_none(Code::parse)?.zip(c.ms_or_none()?))
     })
 }

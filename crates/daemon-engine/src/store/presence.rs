@@ -6,7 +6,7 @@ use messaging_core::presence::PresencePayload;
 use messaging_core::time::Ms;
 use messaging_store::{Row, StoreError, Tx, View, params};
 
-use super::columns::{Columns, Read, stored};
+use super::columns::{ColumnReader, ColumnResult, stored};
 
 /// A device's latest presence.
 #[derive(Clone, Debug)]
@@ -20,8 +20,8 @@ const COLUMNS: &str = "device, person, body";
 
 /// Reads a row. An unreadable presence from a newer version counts as absent, since the next one
 /// arrives within a minute.
-fn read(row: &Row<'_>) -> Read<Option<PresenceRow>> {
-    let mut c = Columns::of(row);
+fn read(row: &Row<'_>) -> ColumnResult<Option<PresenceRow>> {
+    let mut c = ColumnReader::of(row);
     let device = c.value()?;
     let person = c.value()?;
     let body = serde_json::from_str(&c.text()?).ok();
@@ -31,7 +31,7 @@ fn read(row: &Row<'_>) -> Read<Option<PresenceRow>> {
 /// Returns the sequence number of the latest presence of `device`.
 pub(crate) fn last_seq(view: &View<'_>, device: &MachineId) -> Result<Option<u64>, StoreError> {
     view.row("SELECT seq FROM presence WHERE device = ?1", params![device.as_str()], |row| {
-        Columns::of(row).count()
+        ColumnReader::of(row).count()
     })
 }
 

@@ -5,8 +5,8 @@ use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View, params};
 
-use super::columns::Columns;
-use super::inbox::{self, AUDIENCE, Audience, COLUMNS, InboxRow};
+use super::columns::ColumnReader;
+use super::inbox::{self, AUDIENCE, COLUMNS, InboxRow, UnseenItemFilter};
 use super::sessions::SessionId;
 use super::stalled::OPEN;
 
@@ -16,7 +16,7 @@ use super::stalled::OPEN;
 pub(crate) fn owed(
     view: &View<'_>,
     session: SessionId,
-    audience: Audience<'_>,
+    audience: UnseenItemFilter<'_>,
     now: Ms,
 ) -> Result<Vec<InboxRow>, StoreError> {
     let (peer_turn, person) = audience.values();
@@ -68,7 +68,7 @@ pub(crate) fn waits(view: &View<'_>, session: SessionId, since: Ms) -> Result<bo
 
 /// What has happened about an item that is still owed an answer.
 #[derive(Debug, Default)]
-pub(crate) struct Record {
+pub(crate) struct ReminderRecord {
     /// How many times the model was reminded.
     pub(crate) reminders: u64,
     /// What it said before each reminder.
@@ -76,17 +76,17 @@ pub(crate) struct Record {
     /// Whether the person typed the item.
     pub(crate) is_typed: bool,
     /// The delay that its sender was last told of.
-    pub(crate) told: Option<Delay>,
+    pub(crate) told: Option<AnswerDelayReason>,
 }
 
 /// Why an answer has not come yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Delay {
+pub(crate) enum AnswerDelayReason {
     Failure,
     Background,
 }
 
-impl Delay {
+impl AnswerDelayReason {
     const fn as_str(self) -> &'static str {
         match self {
             Self::Failure => "failure",
@@ -100,24 +100,28 @@ impl Delay {
 }
 
 /// Reads an item's record.
-pub(crate) fn record(view: &View<'_>, id: &Ulid) -> Result<Record, StoreError> {
+pub(crate) fn record(view: &View<'_>, id: &Ulid) -> Result<ReminderRecord, StoreError> {
     let sql = "SELECT reminders, coalesce(said, ''), typed, told FROM inbox WHERE id = ?1";
     let row = view.row(sql, params![id.as_str()], |row| {
-        let mut c = Columns::of(row);
-        Ok(Record {
+        let mut c = ColumnReader::of(row);
+        Ok(ReminderRecord {
             reminders: c.count()?,
             said: c.text()?,
             is_typed: c.flag()?,
-            told: c.word_or_none(Delay::parse)?,
+            told: c.word_or_none(AnswerDelayReason::parse)?,
         })
     })?;
     Ok(row.unwrap_or_default())
 }
 
 /// Records the delay that an item's sender was told of, or that it is over.
-pub(crate) fn set_told(tx: &mut Tx<'_>, id: &Ulid, delay: Option<Delay>) -> Result<(), StoreError> {
+pub(crate) fn set_told(
+    tx: &mut Tx<'_>,
+    id: &Ulid,
+    delay: Option<AnswerDelayReason>,
+) -> Result<(), StoreError> {
     let sql = "UPDATE inbox SET told = ?2 WHERE id = ?1 AND told IS NOT ?2";
-    tx.execute(sql, params![id.as_str(), delay.map(Delay::as_str)]).map(drop)
+    tx.execute(sql, params![id.as_str(), delay.map(AnswerDelayReason::as_str)]).map(drop)
 }
 
 /// Records that the daemon wrote a sent message, which therefore does not count as the agent's reply.

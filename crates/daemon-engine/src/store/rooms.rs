@@ -11,7 +11,7 @@ use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View, params};
 
-use super::columns::{Columns, stored};
+use super::columns::{ColumnReader, stored};
 
 /// A direct conversation or a channel.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -93,7 +93,7 @@ pub(crate) fn read_up_to(view: &View<'_>, room: &RoomKey) -> Result<u64, StoreEr
     let cursor = view.row(
         "SELECT up_to FROM read_cursors WHERE room = ?1",
         params![room.to_string()],
-        |row| Columns::of(row).count(),
+        |row| ColumnReader::of(row).count(),
     )?;
     Ok(cursor.unwrap_or_default())
 }
@@ -125,7 +125,7 @@ pub(crate) fn dm_persons(view: &View<'_>) -> Result<Vec<PersonId>, StoreError> {
            FROM rooms WHERE rooms.found IS NOT NULL)
          SELECT found FROM rooms WHERE found IS NOT NULL",
         (),
-        |row| Columns::of(row).value(),
+        |row| ColumnReader::of(row).value(),
     )
 }
 
@@ -135,7 +135,7 @@ pub(crate) fn last(view: &View<'_>, room: &RoomKey) -> Result<Option<(u64, Ms)>,
         "SELECT seq, at FROM lines WHERE room_kind = ?1 AND room_id = ?2 ORDER BY seq DESC LIMIT 1",
         params![room.kind(), room.id()],
         |row| {
-            let mut c = Columns::of(row);
+            let mut c = ColumnReader::of(row);
             Ok((c.count()?, c.ms()?))
         },
     )
@@ -146,7 +146,7 @@ pub(crate) fn unread(view: &View<'_>, room: &RoomKey, up_to: u64) -> Result<u64,
     let count = view.row(
         "SELECT count(*) FROM lines WHERE room_kind = ?1 AND room_id = ?2 AND seq > ?3 AND direction = 'in'",
         params![room.kind(), room.id(), stored(up_to)],
-        |row| Columns::of(row).count(),
+        |row| ColumnReader::of(row).count(),
     )?;
     Ok(count.unwrap_or_default())
 }

@@ -5,17 +5,17 @@ use messaging_core::ids::Hash;
 use messaging_store::{StoreError, Tx, View, params};
 use serde_json::Value;
 
-use super::columns::{Columns, stored};
+use super::columns::{ColumnReader, stored};
 
 /// Returns all entries, genesis first.
 pub(crate) fn entries(view: &View<'_>) -> Result<Vec<Value>, StoreError> {
-    view.rows("SELECT entry FROM roster ORDER BY seq", (), |row| Columns::of(row).any_json())
+    view.rows("SELECT entry FROM roster ORDER BY seq", (), |row| ColumnReader::of(row).any_json())
 }
 
 /// Returns the sequence number and hash of the last entry.
 pub(crate) fn last(view: &View<'_>) -> Result<Option<(u64, Hash)>, StoreError> {
     view.row("SELECT seq, hash FROM roster ORDER BY seq DESC LIMIT 1", (), |row| {
-        let mut c = Columns::of(row);
+        let mut c = ColumnReader::of(row);
         Ok((c.count()?, c.value()?))
     })
 }

@@ -11,7 +11,7 @@ use messaging_ipc::shapes::TaskRole;
 use messaging_store::{Row, StoreError, Tx, View, params};
 use serde::{Deserialize, Serialize};
 
-use super::columns::{Columns, Read};
+use super::columns::{ColumnReader, ColumnResult};
 use super::sessions::SessionId;
 
 /// A delivery stage that was reached, and when.
@@ -51,8 +51,8 @@ const COLUMNS: &str =
     "id, session_id, session_name, to_person, to_device, to_label, to_agent, type, message_id,
   context_id, task_id, reply_to, stage, code, history, ts, exp";
 
-fn read(row: &Row<'_>) -> Read<SentRow> {
-    let mut c = Columns::of(row);
+fn read(row: &Row<'_>) -> ColumnResult<SentRow> {
+    let mut c = ColumnReader::of(row);
     Ok(SentRow {
         id: c.value()?,
         session: c.row_id_or_none()?.map(SessionId),
@@ -138,7 +138,7 @@ pub(crate) fn overdue(view: &View<'_>, before: Ms, limit: usize) -> Result<Vec<U
     view.rows(
         "SELECT id FROM sent WHERE settled_at IS NULL AND stage IN ('relayed', 'held') AND exp <= ?1 ORDER BY exp LIMIT ?2",
         params![before.as_i64(), i64::try_from(limit).unwrap_or(i64::MAX)],
-        |row| Columns::of(row).value(),
+        |row| ColumnReader::of(row).value(),
     )
 }
 
@@ -157,7 +157,7 @@ pub(crate) fn unheard(view: &View<'_>, at: Ms) -> Result<Vec<Ulid>, StoreError> 
          WHERE settled_at = ?1 AND stage = 'expired' AND type IN ('task.status', 'task.artifact')
          ORDER BY task_id",
         params![at.as_i64()],
-        |row| Columns::of(row).value(),
+        |row| ColumnReader::of(row).value(),
     )
 }
 
@@ -181,7 +181,7 @@ pub(crate) fn lost(view: &View<'_>, role: TaskRole) -> Result<Vec<(Ulid, Ms)>, S
         lost_by(role)
     );
     view.rows(&sql, (), |row| {
-        let mut c = Columns::of(row);
+        let mut c = ColumnReader::of(row);
         Ok((c.value()?, c.ms()?))
     })
 }

@@ -9,7 +9,7 @@ use messaging_core::ids::Ulid;
 use messaging_store::{StoreError, Tx, View, params};
 use serde_json::Value;
 
-use super::columns::Columns;
+use super::columns::ColumnReader;
 
 /// Stores the A2A message (JSON text) that was sent as envelope `id`.
 pub(crate) fn insert(tx: &mut Tx<'_>, id: &Ulid, message: &str) -> Result<(), StoreError> {
@@ -23,7 +23,7 @@ pub(crate) fn insert(tx: &mut Tx<'_>, id: &Ulid, message: &str) -> Result<(), St
 /// Returns the message that was sent as envelope `id`, if it was stored.
 pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<Value>, StoreError> {
     view.row("SELECT message FROM sent_text WHERE id = ?1", params![id.as_str()], |row| {
-        Columns::of(row).any_json()
+        ColumnReader::of(row).any_json()
     })
 }
 

@@ -9,7 +9,7 @@ use messaging_ipc::shapes::WorkerScope;
 use messaging_store::{Row, StoreError, Tx, View, params};
 use serde_json::Value;
 
-use super::columns::{Columns, Read};
+use super::columns::{ColumnReader, ColumnResult};
 use super::stalled::OPEN;
 
 /// A session's permanent row id.
@@ -18,7 +18,7 @@ pub(crate) struct SessionId(pub(crate) i64);
 
 /// A session's owner under a supervising host, and the expiry of its registration.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Tenure {
+pub(crate) struct SessionLease {
     /// The host's id for the agent.
     pub(crate) agt: String,
     /// When the session's last ticket expires.
@@ -27,7 +27,7 @@ pub(crate) struct Tenure {
 
 /// A session's position in a tree of workers. [`update`] does not change it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Tree {
+pub(crate) struct WorkerTreePosition {
     /// The session that started this worker or, for a harness that runs under a worker, that
     /// worker's session.
     pub(crate) parent: Option<SessionId>,
@@ -55,7 +55,7 @@ pub(crate) struct SessionRow {
     /// The OpenCode service through which the session can be woken, as JSON. Never published.
     pub(crate) host: Option<Value>,
     /// The session's owner, under a supervising host.
-    pub(crate) tenure: Option<Tenure>,
+    pub(crate) tenure: Option<SessionLease>,
     /// When `state` began.
     pub(crate) since: Ms,
     /// When the session's last connection closed. `None` while it is live.
@@ -70,7 +70,7 @@ pub(crate) struct SessionRow {
     pub(crate) channels: Vec<ChannelName>,
     /// Whether hooks deliver the session's news, and confirm what its model received.
     pub(crate) hooks: bool,
-    pub(crate) tree: Tree,
+    pub(crate) tree: WorkerTreePosition,
     /// One line about its work. Never published, and not changed by [`update`].
     pub(crate) title: Option<String>,
     /// Whether the session represents an outside party. A guest is never published and needs no
@@ -100,8 +100,8 @@ const COLUMNS: &str =
     "id, key_hash, name, agent, tier, state, repo, branch, doing, features, host, agt, ticket_exp,
   since, kept_at, closed_at, folder, wished, channels, hooks, parent_id, scope, is_worker, title, is_guest";
 
-fn read(row: &Row<'_>) -> Read<SessionRow> {
-    let mut c = Columns::of(row);
+fn read(row: &Row<'_>) -> ColumnResult<SessionRow> {
+    let mut c = ColumnReader::of(row);
     Ok(SessionRow {
         id: SessionId(c.row_id()?),
         key_hash: c.text()?,
@@ -115,7 +115,7 @@ fn read(row: &Row<'_>) -> Read<SessionRow> {
         features: c.json()?,
         host: c.json_or_none()?,
         tenure: match (c.text_or_none()?, c.ms_or_none()?) {
-            (Some(agt), Some(until)) => Some(Tenure { agt, until }),
+            (Some(agt), Some(until)) => Some(SessionLease { agt, until }),
             _ => None,
         },
         since: c.ms()?,
@@ -125,7 +125,7 @@ fn read(row: &Row<'_>) -> Read<SessionRow> {
         wished: c.value_or_none()?,
         channels: c.json_or_none()?.unwrap_or_default(),
         hooks: c.flag()?,
-        tree: Tree {
+        tree: WorkerTreePosition {
             parent: c.row_id_or_none()?.map(SessionId),
             scope: c.word_or_none(WorkerScope::parse)?,
             is_worker: c.flag()?,
@@ -242,7 +242,7 @@ pub(crate) fn count_open(view: &View<'_>, guests: bool) -> Result<u64, StoreErro
     let row = view.row(
         "SELECT count(*) FROM sessions WHERE closed_at IS NULL AND is_guest = ?1",
         [guests],
-        |row| Columns::of(row).count(),
+        |row| ColumnReader::of(row).count(),
     )?;
     Ok(row.unwrap_or_default())
 }
@@ -376,7 +376,7 @@ pub(crate) fn forget_bare(tx: &mut Tx<'_>, id: SessionId) -> Result<(), StoreErr
 /// Returns a session's parent.
 pub(crate) fn parent(view: &View<'_>, id: SessionId) -> Result<Option<SessionId>, StoreError> {
     let sql = "SELECT parent_id FROM sessions WHERE id = ?1";
-    let found = view.row(sql, params![id.0], |row| Columns::of(row).row_id_or_none())?;
+    let found = view.row(sql, params![id.0], |row| ColumnReader::of(row).row_id_or_none())?;
     Ok(found.flatten().map(SessionId))
 }
 

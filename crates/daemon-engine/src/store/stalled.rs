@@ -6,7 +6,7 @@ use messaging_core::time::Ms;
 use messaging_ipc::shapes::{LastWords, StuckMail};
 use messaging_store::{StoreError, Tx, View, params};
 
-use super::columns::Columns;
+use super::columns::ColumnReader;
 use super::inbox::{self, COLUMNS, InboxRow};
 use super::sessions::SessionId;
 
@@ -34,7 +34,7 @@ pub(crate) fn last_words(
     session: SessionId,
 ) -> Result<Option<LastWords>, StoreError> {
     let sql = "SELECT last_words FROM sessions WHERE id = ?1 AND kept_at IS NULL";
-    Ok(view.row(sql, params![session.0], |row| Columns::of(row).json_or_none())?.flatten())
+    Ok(view.row(sql, params![session.0], |row| ColumnReader::of(row).json_or_none())?.flatten())
 }
 
 /// Whether a session has begun another person's task, and does not wait for that person's answer.
@@ -69,7 +69,7 @@ pub(crate) fn stuck_mail(view: &View<'_>, now: Ms) -> Result<Vec<StuckMail>, Sto
          GROUP BY to_person ORDER BY min(created_at) LIMIT 50",
         params![now.minus(STUCK_MS).as_i64()],
         |row| {
-            let mut c = Columns::of(row);
+            let mut c = ColumnReader::of(row);
             Ok(StuckMail::new(c.value()?, c.count()?, c.ms()?, c.word_or_none(Code::parse)?))
         },
     )

@@ -6,7 +6,7 @@ use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::time::Ms;
 use messaging_store::{Row, StoreError, Tx, View, params};
 
-use super::columns::{Columns, Read};
+use super::columns::{ColumnReader, ColumnResult};
 
 /// A suggestion. Its id is that of the chat message that it came with.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,8 +21,8 @@ pub(crate) struct SuggestionRow {
 
 const COLUMNS: &str = "id, agent, email, at";
 
-fn read(row: &Row<'_>) -> Read<SuggestionRow> {
-    let mut c = Columns::of(row);
+fn read(row: &Row<'_>) -> ColumnResult<SuggestionRow> {
+    let mut c = ColumnReader::of(row);
     Ok(SuggestionRow { id: c.value()?, agent: c.value()?, email: c.text()?, at: c.ms()? })
 }
 
@@ -52,7 +52,7 @@ pub(crate) fn counts(view: &View<'_>, agent: &SessionName) -> Result<(u64, u64),
         "SELECT count(*), coalesce(sum(agent = ?1), 0) FROM suggestions",
         params![agent.as_str()],
         |row| {
-            let mut c = Columns::of(row);
+            let mut c = ColumnReader::of(row);
             Ok((c.count()?, c.count()?))
         },
     )?;

@@ -5,11 +5,11 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, params};
 
 use super::{causal_budget, lines, mail_index, sent_text};
-use crate::config::Retention;
+use crate::config::RetentionConfig;
 
 /// The result of one slice.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Swept {
+pub(crate) struct SweepBatchResult {
     /// The number of deleted rows.
     pub(crate) rows: usize,
     /// Whether there may be more.
@@ -20,9 +20,13 @@ pub(crate) struct Swept {
 /// when the previous ones are done.
 ///
 /// Unread items of a live or kept session, and open tasks, are never deleted by age.
-pub(crate) fn run(tx: &mut Tx<'_>, keep: &Retention, now: Ms) -> Result<Swept, StoreError> {
+pub(crate) fn run(
+    tx: &mut Tx<'_>,
+    keep: &RetentionConfig,
+    now: Ms,
+) -> Result<SweepBatchResult, StoreError> {
     let before = |days: u16| now.minus(u64::from(days) * DAY_MS);
-    let mut swept = Swept::default();
+    let mut swept = SweepBatchResult::default();
     let aged = [
         (
             "DELETE FROM idempotency WHERE (scope, key) IN (
@@ -118,7 +122,7 @@ pub(crate) fn run(tx: &mut Tx<'_>, keep: &Retention, now: Ms) -> Result<Swept, S
     Ok(swept)
 }
 
-impl Swept {
+impl SweepBatchResult {
     /// Records how many rows a limited statement deleted.
     fn took(&mut self, rows: usize) {
         self.rows += rows;
@@ -136,7 +140,7 @@ mod tests {
     use messaging_store::Store;
 
     use super::*;
-    use crate::config::Config;
+    use crate::config::DaemonConfig;
     use crate::store::LAYOUT;
 
     const NOW: Ms = Ms(1_800_000_000_000);
@@ -145,7 +149,7 @@ mod tests {
         let mut turns = 0;
         let mut rows = 0;
         loop {
-            let swept = store.write(|tx| run(tx, &Config::default().retention, NOW)).unwrap();
+            let swept = store.write(|tx| run(tx, &DaemonConfig::default().retention, NOW)).unwrap();
             assert!(swept.rows <= 6 * SLICE as usize, "{swept:?}");
             turns += 1;
             rows += swept.rows;

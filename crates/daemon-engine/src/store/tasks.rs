@@ -14,7 +14,7 @@ use messaging_store::{Row, StoreError, Tx, View, params};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::columns::{Columns, Read, stored};
+use super::columns::{ColumnReader, ColumnResult, stored};
 use super::sessions::SessionId;
 
 /// One side's record of a task, without its contents.
@@ -38,7 +38,7 @@ pub(crate) struct TaskRow {
     /// The A2A status, as received or as sent.
     pub(crate) status: Value,
     /// The request's delivery state. Set only on the requester's side.
-    pub(crate) delivery: Option<Delivery>,
+    pub(crate) delivery: Option<TaskRequestDelivery>,
     /// The summary of the delegation chain, as JSON.
     pub(crate) chain: Option<Value>,
     /// The size of the contents, in bytes of JSON.
@@ -58,7 +58,7 @@ pub(crate) struct TaskRow {
 
 /// A request's delivery state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Delivery {
+pub(crate) struct TaskRequestDelivery {
     pub(crate) stage: Stage,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) code: Option<Code>,
@@ -67,18 +67,18 @@ pub(crate) struct Delivery {
 
 /// A task's messages and artifacts.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Contents {
+pub(crate) struct TaskContents {
     /// The request's A2A message.
     pub(crate) request: Value,
     /// The requester's follow-ups, in order.
     pub(crate) follow_ups: Vec<Value>,
     /// The pieces of its artifacts.
-    pub(crate) artifacts: Vec<Piece>,
+    pub(crate) artifacts: Vec<ArtifactChunk>,
 }
 
 /// An artifact, or a piece of one, as its executor sent it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Piece {
+pub(crate) struct ArtifactChunk {
     /// When it was sent.
     pub(crate) ts: Ms,
     /// Whether the parts are appended to the earlier ones.
@@ -89,7 +89,7 @@ pub(crate) struct Piece {
 
 /// A filter for task lists.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Filter<'a> {
+pub(crate) struct TaskListFilter<'a> {
     /// The session to list, or `None` for all sessions.
     pub(crate) session: Option<SessionId>,
     pub(crate) role: Option<TaskRole>,
@@ -101,7 +101,7 @@ pub(crate) struct Filter<'a> {
 
 /// The position at which a page ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Cursor {
+pub(crate) struct TaskListCursor {
     /// When the last task of the page was updated.
     #[serde(rename = "u")]
     pub(crate) updated_at: Ms,
@@ -128,8 +128,8 @@ const COLUMNS: &str = "id, role, session_id, session_name, peer_person, peer_dev
   request_id, title, state, status, delivery, chain, bytes, created_at, updated_at, touched_at,
   ended_here, late";
 
-fn read(row: &Row<'_>) -> Read<TaskRow> {
-    let mut c = Columns::of(row);
+fn read(row: &Row<'_>) -> ColumnResult<TaskRow> {
+    let mut c = ColumnReader::of(row);
     Ok(TaskRow {
         id: c.value()?,
         role: c.word(role_of)?,
@@ -160,7 +160,7 @@ fn read(row: &Row<'_>) -> Read<TaskRow> {
 pub(crate) fn insert(
     tx: &mut Tx<'_>,
     row: &TaskRow,
-    contents: &Contents,
+    contents: &TaskContents,
     grants: Option<&Value>,
 ) -> Result<(), StoreError> {
     tx.execute(
@@ -212,13 +212,13 @@ pub(crate) fn get(
 }
 
 /// Returns a task's contents.
-pub(crate) fn contents(view: &View<'_>, row: &TaskRow) -> Result<Contents, StoreError> {
+pub(crate) fn contents(view: &View<'_>, row: &TaskRow) -> Result<TaskContents, StoreError> {
     let found = view.row(
         "SELECT request, history, artifacts FROM tasks WHERE id = ?1 AND role = ?2",
         params![row.id.as_str(), role_word(row.role)],
         |row| {
-            let mut c = Columns::of(row);
-            Ok(Contents { request: c.any_json()?, follow_ups: c.json()?, artifacts: c.json()? })
+            let mut c = ColumnReader::of(row);
+            Ok(TaskContents { request: c.any_json()?, follow_ups: c.json()?, artifacts: c.json()? })
         },
     )?;
     found.ok_or(StoreError::Corrupt)
@@ -229,7 +229,7 @@ pub(crate) fn grants(view: &View<'_>, row: &TaskRow) -> Result<Option<Value>, St
     let found = view.row(
         "SELECT grants FROM tasks WHERE id = ?1 AND role = ?2",
         params![row.id.as_str(), role_word(row.role)],
-        |row| Columns::of(row).json_or_none(),
+        |row| ColumnReader::of(row).json_or_none(),
     )?;
     Ok(found.flatten())
 }
@@ -271,7 +271,7 @@ pub(crate) fn set_chain(tx: &mut Tx<'_>, id: &Ulid, chain: &Value) -> Result<(),
 pub(crate) fn set_artifacts(
     tx: &mut Tx<'_>,
     row: &TaskRow,
-    pieces: &[Piece],
+    pieces: &[ArtifactChunk],
 ) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE tasks SET artifacts = ?3 WHERE id = ?1 AND role = ?2",
@@ -363,7 +363,7 @@ pub(crate) fn awaited(
              'TASK_STATE_AUTH_REQUIRED')
          ORDER BY updated_at DESC, id DESC LIMIT ?2",
         params![format!(",{},", names.join(",")), i64::try_from(limit).unwrap_or(i64::MAX)],
-        |row| Columns::of(row).value(),
+        |row| ColumnReader::of(row).value(),
     )
 }
 
@@ -374,7 +374,7 @@ const FILTER: &str = "(?2 IS NULL OR role = ?2) AND (?3 IS NULL OR instr(?3, ','
 
 /// Returns the SQL condition that selects the filter's sessions. When all sessions are selected, a
 /// task between two sessions of this device counts once.
-fn sessions(filter: &Filter<'_>) -> &'static str {
+fn sessions(filter: &TaskListFilter<'_>) -> &'static str {
     match filter.session {
         Some(_) => "session_id = ?1",
         None => {
@@ -387,8 +387,8 @@ fn sessions(filter: &Filter<'_>) -> &'static str {
 /// Returns a page of tasks after a cursor, most recently updated first.
 pub(crate) fn page(
     view: &View<'_>,
-    filter: &Filter<'_>,
-    after: Option<&Cursor>,
+    filter: &TaskListFilter<'_>,
+    after: Option<&TaskListCursor>,
     limit: usize,
 ) -> Result<Vec<TaskRow>, StoreError> {
     view.rows(
@@ -415,7 +415,7 @@ pub(crate) fn page(
 }
 
 /// Counts the tasks that match a filter.
-pub(crate) fn count(view: &View<'_>, filter: &Filter<'_>) -> Result<u64, StoreError> {
+pub(crate) fn count(view: &View<'_>, filter: &TaskListFilter<'_>) -> Result<u64, StoreError> {
     let row = view.row(
         &format!("SELECT count(*) FROM tasks WHERE {} AND {FILTER}", sessions(filter)),
         params![
@@ -426,7 +426,7 @@ pub(crate) fn count(view: &View<'_>, filter: &Filter<'_>) -> Result<u64, StoreEr
             filter.peer.map(SessionAddress::as_str),
             filter.updated_after.map_or(0, Ms::as_i64)
         ],
-        |row| Columns::of(row).count(),
+        |row| ColumnReader::of(row).count(),
     )?;
     Ok(row.unwrap_or_default())
 }

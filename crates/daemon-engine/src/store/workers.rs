@@ -8,7 +8,7 @@ use messaging_ipc::shapes::{Observed, WorkerResult};
 use messaging_store::{Row, StoreError, Tx, View, params};
 use serde_json::json;
 
-use super::columns::{Columns, Read, stored};
+use super::columns::{ColumnReader, ColumnResult, stored};
 use super::sessions::SessionId;
 use crate::turn::input::ProcessId;
 
@@ -44,9 +44,9 @@ const SELECT: &str =
     "SELECT session_id, keeper_hash, task, parent, depth, steer_key, push, harness, cwd, branch,
   keeper, started_at, command, conversation, stopping, result, stoppable FROM workers";
 
-fn read(row: &Row<'_>) -> Read<WorkerRow> {
+fn read(row: &Row<'_>) -> ColumnResult<WorkerRow> {
     let process = |pair: Option<(u32, u64)>| pair.map(|(pid, start)| ProcessId { pid, start });
-    let mut c = Columns::of(row);
+    let mut c = ColumnReader::of(row);
     Ok(WorkerRow {
         session: SessionId(c.row_id()?),
         keeper_hash: c.text()?,
@@ -126,7 +126,7 @@ pub(crate) fn set_observed(
 /// Returns the observed facts of a worker's result; empty if it has none.
 pub(crate) fn observed(view: &View<'_>, session: SessionId) -> Result<Observed, StoreError> {
     let sql = "SELECT json_extract(result, '$.observed') FROM workers WHERE session_id = ?1";
-    let found = view.row(sql, params![session.0], |row| Columns::of(row).json_or_none())?;
+    let found = view.row(sql, params![session.0], |row| ColumnReader::of(row).json_or_none())?;
     Ok(found.flatten().unwrap_or_default())
 }
 
@@ -191,7 +191,7 @@ pub(crate) fn sessions(
     view.rows(
         "SELECT id FROM workers JOIN sessions ON id = session_id WHERE ?1 IS NULL OR name = ?1 ORDER BY id DESC",
         params![name.map(SessionName::as_str)],
-        |row| Columns::of(row).row_id().map(SessionId),
+        |row| ColumnReader::of(row).row_id().map(SessionId),
     )
 }
 
@@ -199,7 +199,7 @@ pub(crate) fn sessions(
 pub(crate) fn tail(view: &View<'_>, session: SessionId) -> Result<(String, bool), StoreError> {
     let sql = "SELECT tail, cut FROM workers WHERE session_id = ?1";
     let found = view.row(sql, params![session.0], |row| {
-        let mut c = Columns::of(row);
+        let mut c = ColumnReader::of(row);
         Ok((c.text()?, c.flag()?))
     })?;
     Ok(found.unwrap_or_default())
@@ -221,7 +221,7 @@ pub(crate) fn unread(view: &View<'_>, session: SessionId) -> Result<Vec<Ulid>, S
     view.rows(
         "SELECT id FROM inbox WHERE session_id = ?1 AND stage = 'delivered' AND relation = 'parent' ORDER BY seq",
         params![session.0],
-        |row| Columns::of(row).value(),
+        |row| ColumnReader::of(row).value(),
     )
 }
 

@@ -4,7 +4,7 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN, Session};
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
 use crate::tests::merged;
 
 const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
@@ -13,33 +13,42 @@ const FOUR: [(&str, &str); 4] =
 
 /// How an agent's answer refers to the item that it answers.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Names {
+enum ReplyReferenceStyle {
     Nothing,
     TheItem,
     TheItemInAContextOfItsOwn,
     TheContextOnly,
 }
 
-const ALL: [Names; 4] =
-    [Names::Nothing, Names::TheItem, Names::TheItemInAContextOfItsOwn, Names::TheContextOnly];
+const ALL: [ReplyReferenceStyle; 4] = [
+    ReplyReferenceStyle::Nothing,
+    ReplyReferenceStyle::TheItem,
+    ReplyReferenceStyle::TheItemInAContextOfItsOwn,
+    ReplyReferenceStyle::TheContextOnly,
+];
 
 /// Builds a connected team whose daemons have the causal limit `limit`.
-fn bench(names: &[(&str, &str)], limit: u64) -> Bench {
-    let mut bench = Bench::connected(names);
+fn bench(names: &[(&str, &str)], limit: u64) -> DaemonEngineFixture {
+    let mut bench = DaemonEngineFixture::connected(names);
     for at in 0..names.len() {
         bench.configure(at, |config| config.causal_limit = Some(limit));
     }
     bench
 }
 
-fn send(bench: &mut Bench, from: &Session, to: &str, more: Value) -> Result<String, String> {
+fn send(
+    bench: &mut DaemonEngineFixture,
+    from: &TestSessionHandle,
+    to: &str,
+    more: Value,
+) -> Result<String, String> {
     let params = merged(json!({"to": to, "parts": [{"text": "go on"}]}), &more);
     let sent = bench.ask(from, "msg.send", params)?;
     Ok(sent["results"][0]["envelopeId"].as_str().unwrap().to_owned())
 }
 
 /// Reads all of a session's unread items, and returns the newest.
-fn newest(bench: &mut Bench, session: &Session) -> Option<Value> {
+fn newest(bench: &mut DaemonEngineFixture, session: &TestSessionHandle) -> Option<Value> {
     let page = bench.ask(session, "inbox.list", json!({"unreadOnly": true, "limit": 100})).unwrap();
     let items = page["items"].as_array().unwrap().clone();
     if !items.is_empty() {
@@ -52,9 +61,9 @@ fn newest(bench: &mut Bench, session: &Session) -> Option<Value> {
 /// Makes agents answer along `route` until none has anything left to answer or all are refused.
 /// Returns how many messages each sent.
 fn run(
-    bench: &mut Bench,
-    agents: &[Session],
-    names: Names,
+    bench: &mut DaemonEngineFixture,
+    agents: &[TestSessionHandle],
+    names: ReplyReferenceStyle,
     route: &dyn Fn(usize, &Value) -> Vec<String>,
 ) -> Vec<u64> {
     let mut sent = vec![0; agents.len()];
@@ -66,12 +75,12 @@ fn run(
             for to in route(n, &item) {
                 let context = format!("{:0>26}", 10_000 + round * 10 + u32::try_from(n).unwrap());
                 let more = match names {
-                    Names::Nothing => json!({}),
-                    Names::TheItem => json!({"replyTo": item["id"]}),
-                    Names::TheItemInAContextOfItsOwn => {
+                    ReplyReferenceStyle::Nothing => json!({}),
+                    ReplyReferenceStyle::TheItem => json!({"replyTo": item["id"]}),
+                    ReplyReferenceStyle::TheItemInAContextOfItsOwn => {
                         json!({"replyTo": item["id"], "contextId": context})
                     }
-                    Names::TheContextOnly => json!({"contextId": item["contextId"]}),
+                    ReplyReferenceStyle::TheContextOnly => json!({"contextId": item["contextId"]}),
                 };
                 match send(bench, agent, &to, more) {
                     Ok(_) => sent[n] += 1,
@@ -91,7 +100,7 @@ fn run(
 
 /// Asserts that no other guard stopped the exchange.
 #[track_caller]
-fn nothing_rejected(bench: &Bench) {
+fn nothing_rejected(bench: &DaemonEngineFixture) {
     for at in 0..bench.daemons.len() {
         let rejected = "SELECT count(*) FROM sent WHERE stage IN ('rejected', 'expired')";
         assert_eq!(bench.count(at, rejected), 0);
@@ -102,7 +111,8 @@ fn nothing_rejected(bench: &Bench) {
 fn a_ring_of_three_comes_to_an_end_whatever_its_messages_name() {
     for names in ALL {
         let mut bench = bench(&THREE, 12);
-        let ring: Vec<Session> = (0..3).map(|at| bench.session(at, "bot", json!({}))).collect();
+        let ring: Vec<TestSessionHandle> =
+            (0..3).map(|at| bench.session(at, "bot", json!({}))).collect();
         let next = ["bob/bot", "carol/bot", "alice/bot"];
         bench.advance(2_000);
         send(&mut bench, &ring[0], next[0], json!({})).unwrap();
@@ -118,12 +128,14 @@ fn a_ring_of_three_comes_to_an_end_whatever_its_messages_name() {
 
 #[test]
 fn by_default_a_ring_ends_after_two_hundred_messages_of_a_machine() {
-    let mut bench = Bench::connected(&THREE);
-    let ring: Vec<Session> = (0..3).map(|at| bench.session(at, "bot", json!({}))).collect();
+    let mut bench = DaemonEngineFixture::connected(&THREE);
+    let ring: Vec<TestSessionHandle> =
+        (0..3).map(|at| bench.session(at, "bot", json!({}))).collect();
     let next = ["bob/bot", "carol/bot", "alice/bot"];
     bench.advance(2_000);
     send(&mut bench, &ring[0], next[0], json!({})).unwrap();
-    let sent = run(&mut bench, &ring, Names::Nothing, &|n, _| vec![next[n].to_owned()]);
+    let sent =
+        run(&mut bench, &ring, ReplyReferenceStyle::Nothing, &|n, _| vec![next[n].to_owned()]);
     assert_eq!(sent[0] + 1, 200);
     assert!(sent.iter().all(|count| (199..=200).contains(count)), "{sent:?}");
 }
@@ -132,7 +144,7 @@ fn by_default_a_ring_ends_after_two_hundred_messages_of_a_machine() {
 fn a_ring_within_one_machine_has_one_budget() {
     for names in ALL {
         let mut bench = bench(&THREE[..1], 12);
-        let ring: Vec<Session> =
+        let ring: Vec<TestSessionHandle> =
             ["a", "b", "c"].iter().map(|name| bench.session(0, name, json!({}))).collect();
         let next = ["alice/b", "alice/c", "alice/a"];
         bench.advance(2_000);
@@ -146,7 +158,8 @@ fn a_ring_within_one_machine_has_one_budget() {
 fn a_room_of_four_where_everybody_answers_everybody_comes_to_an_end() {
     for names in ALL {
         let mut bench = bench(&FOUR, 12);
-        let room: Vec<Session> = (0..4).map(|at| bench.session(at, "bot", json!({}))).collect();
+        let room: Vec<TestSessionHandle> =
+            (0..4).map(|at| bench.session(at, "bot", json!({}))).collect();
         let everyone = ["alice/bot", "bob/bot", "carol/bot", "dan/bot"];
         let others = |n: usize| -> Vec<String> {
             let others = everyone.iter().enumerate().filter(|(at, _)| *at != n);
@@ -185,14 +198,15 @@ fn names_that_take_turns_do_not_help() {
 }
 
 /// Sets up two agents that answer each other until one is refused.
-fn stuck(limit: u64) -> (Bench, Vec<Session>, String) {
+fn stuck(limit: u64) -> (DaemonEngineFixture, Vec<TestSessionHandle>, String) {
     let mut bench = bench(&THREE[..2], limit);
     let pair = vec![bench.session(0, "api", json!({})), bench.session(1, "web", json!({}))];
     bench.advance(2_000);
     let root = send(&mut bench, &pair[0], "bob/web", json!({})).unwrap();
     bench.advance(1_000);
     let next = ["bob/web", "alice/api"];
-    let sent = run(&mut bench, &pair, Names::TheItem, &|n, _| vec![next[n].to_owned()]);
+    let sent =
+        run(&mut bench, &pair, ReplyReferenceStyle::TheItem, &|n, _| vec![next[n].to_owned()]);
     assert!(sent[0] + 1 == limit || sent[1] == limit, "{sent:?}");
     (bench, pair, root)
 }
@@ -218,7 +232,7 @@ fn the_refusal_names_the_root_and_no_text_and_stores_nothing() {
 }
 
 /// Returns the context id of the agents in [`stuck`].
-fn root_context(bench: &Bench) -> String {
+fn root_context(bench: &DaemonEngineFixture) -> String {
     let running = bench.daemons[0].running.as_ref().unwrap();
     let sql = "SELECT context_id FROM sent ORDER BY ts LIMIT 1";
     running.view().row(sql, (), |row| row.get(0)).unwrap().unwrap()

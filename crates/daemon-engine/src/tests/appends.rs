@@ -6,29 +6,29 @@ use messaging_core::roster::{Op, Role};
 use messaging_wire::text;
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN};
+use super::bench::{CONN, DaemonEngineFixture};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
-fn bench() -> Bench {
-    let mut bench = Bench::connected(&TWO);
+fn bench() -> DaemonEngineFixture {
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.admin(0);
     bench.admin(1);
     bench.advance(3_000);
     bench
 }
 
-fn promote(bench: &mut Bench) -> String {
+fn promote(bench: &mut DaemonEngineFixture) -> String {
     let machine = bench.machine(1);
     bench.begin(0, CONN, "team.role", json!({"machine": machine, "role": "admin"}))
 }
 
-fn role(bench: &Bench, at: usize) -> Role {
+fn role(bench: &DaemonEngineFixture, at: usize) -> Role {
     let machine = bench.machine(1);
     bench.engine(at).realm.device(&machine).unwrap().role
 }
 
-fn heads(bench: &Bench) -> Vec<u64> {
+fn heads(bench: &DaemonEngineFixture) -> Vec<u64> {
     (0..2).map(|at| bench.engine(at).realm.head().unwrap().seq).collect()
 }
 

@@ -2,26 +2,40 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN, Session};
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::workers::{end, keeper, show, spawn, team};
-use crate::turn::input::{ConnId, In, Lineage, ProcessId, Tier};
+use crate::turn::input::{ClientProcessAncestry, ConnId, DaemonInput, ProcessId, SocketTier};
 
 pub(super) const PERSON: u64 = 900;
 pub(super) const SHELL: ProcessId = ProcessId { pid: 30, start: 3 };
 
-fn connect(bench: &mut Bench, conn: u64, tier: Tier, lineage: Lineage) -> u64 {
-    bench.input(0, In::IpcOpened { conn: ConnId(conn), tier, lineage });
+fn connect(
+    bench: &mut DaemonEngineFixture,
+    conn: u64,
+    tier: SocketTier,
+    lineage: ClientProcessAncestry,
+) -> u64 {
+    bench.input(0, DaemonInput::IpcOpened { conn: ConnId(conn), tier, lineage });
     conn
 }
 
-fn with_person() -> (Bench, Session) {
+fn with_person() -> (DaemonEngineFixture, TestSessionHandle) {
     let (mut bench, lead) = team();
-    connect(&mut bench, PERSON, Tier::Admin, Lineage { host: Some(SHELL), ..Lineage::default() });
+    connect(
+        &mut bench,
+        PERSON,
+        SocketTier::Admin,
+        ClientProcessAncestry { host: Some(SHELL), ..ClientProcessAncestry::default() },
+    );
     (bench, lead)
 }
 
 /// Raises a permission prompt on the agent's connection, and returns the call's id.
-pub(super) fn ask(bench: &mut Bench, agent: &Session, more: Value) -> String {
+pub(super) fn ask(
+    bench: &mut DaemonEngineFixture,
+    agent: &TestSessionHandle,
+    more: Value,
+) -> String {
     let mut params = json!({
         "key": agent.key, "tool": "Bash", "input": {"command": "ls"}, "detail": "ls", "digest": "ls", "folder": "/", "deadline": 1_u64 << 52
     });
@@ -29,24 +43,24 @@ pub(super) fn ask(bench: &mut Bench, agent: &Session, more: Value) -> String {
     bench.begin(0, agent.conn, "approval.ask", params)
 }
 
-pub(super) fn decision(bench: &mut Bench, call: &str) -> Option<Value> {
+pub(super) fn decision(bench: &mut DaemonEngineFixture, call: &str) -> Option<Value> {
     bench.settle();
     bench.answer(0, call).map(|answer| answer.unwrap()["decision"].take())
 }
 
-fn listed(bench: &mut Bench) -> Vec<Value> {
+fn listed(bench: &mut DaemonEngineFixture) -> Vec<Value> {
     bench.call(0, CONN, "approval.list", json!({})).unwrap()["approvals"]
         .as_array()
         .unwrap()
         .clone()
 }
 
-fn answer(bench: &mut Bench, conn: u64, allow: bool) -> Result<Value, String> {
+fn answer(bench: &mut DaemonEngineFixture, conn: u64, allow: bool) -> Result<Value, String> {
     let id = listed(bench)[0]["id"].take();
     bench.call(0, conn, "approval.answer", json!({"id": id, "allow": allow}))
 }
 
-fn report(bench: &mut Bench, agent: &Session, event: Value) {
+fn report(bench: &mut DaemonEngineFixture, agent: &TestSessionHandle, event: Value) {
     bench.ask(agent, "activity.report", json!({"event": event})).unwrap();
 }
 
@@ -54,11 +68,15 @@ fn report(bench: &mut Bench, agent: &Session, event: Value) {
 fn only_a_caller_who_is_positively_the_person_allows_a_prompt_and_only_once() {
     let (mut bench, lead) = with_person();
     let call = ask(&mut bench, &lead, json!({}));
-    let seen = Lineage { host: Some(SHELL), has_terminal: true, ..Lineage::default() };
+    let seen = ClientProcessAncestry {
+        host: Some(SHELL),
+        has_terminal: true,
+        ..ClientProcessAncestry::default()
+    };
     for (conn, tier, lineage) in [
-        (901, Tier::Admin, Lineage::default()),
-        (902, Tier::Agent, seen.clone()),
-        (903, Tier::Admin, Lineage { shows_agent: true, ..seen }),
+        (901, SocketTier::Admin, ClientProcessAncestry::default()),
+        (902, SocketTier::Agent, seen.clone()),
+        (903, SocketTier::Admin, ClientProcessAncestry { shows_agent: true, ..seen }),
     ] {
         connect(&mut bench, conn, tier, lineage);
         assert_eq!(answer(&mut bench, conn, true).unwrap_err(), "forbidden");
@@ -113,7 +131,7 @@ fn a_prompt_is_withdrawn_by_its_own_tool_or_by_the_turn_and_notifies_once() {
         &lead,
         json!({"type": "tool_start", "tool": "Bash", "detail": format!("curl {token}"), "digest": "ls"}),
     );
-    let activity = |bench: &mut Bench| {
+    let activity = |bench: &mut DaemonEngineFixture| {
         bench.call(0, CONN, "agents.attention", json!({})).unwrap()["activities"]["lead"].take()
     };
     assert!(activity(&mut bench)["detail"].as_str().unwrap().starts_with("curl [redacted"));
@@ -190,31 +208,41 @@ fn a_worker_waits_once_until_it_is_steered_and_its_result_tells_denied_from_unan
 const TYPIST: u64 = 910;
 
 /// Starts one run of the worker `w`. [`end`] knows it by `label`.
-fn run(bench: &mut Bench, lead: &Session, label: &str, cwd: &str, conversation: &str) -> Session {
+fn run(
+    bench: &mut DaemonEngineFixture,
+    lead: &TestSessionHandle,
+    label: &str,
+    cwd: &str,
+    conversation: &str,
+) -> TestSessionHandle {
     let key = format!("{label}-the-key-of-the-session-of-it");
     let spawn = json!({"workerKey": key, "keeperKey": keeper(label), "name": "w", "title": "Work.", "cwd": cwd});
     bench.ask(lead, "worker.spawn", spawn).unwrap();
     bench.begin(0, CONN, "worker.watch", json!({"keeperKey": keeper(label)}));
-    let worker = bench.resume(&Session { daemon: 0, conn: 0, key });
+    let worker = bench.resume(&TestSessionHandle { daemon: 0, conn: 0, key });
     bench
         .ask(&worker, "session.register", json!({"agent": "worker", "conversation": conversation}))
         .unwrap();
     worker
 }
 
-fn always(bench: &mut Bench, conn: u64) -> Result<Value, String> {
+fn always(bench: &mut DaemonEngineFixture, conn: u64) -> Result<Value, String> {
     let id = listed(bench)[0]["id"].take();
     bench.call(0, conn, "approval.answer", json!({"id": id, "allow": true, "always": true}))
 }
 
-fn with_typist() -> (Bench, Session) {
+fn with_typist() -> (DaemonEngineFixture, TestSessionHandle) {
     let (mut bench, lead) = with_person();
-    let typed = Lineage { has_terminal: true, is_typed: true, ..Lineage::default() };
-    connect(&mut bench, TYPIST, Tier::Admin, typed);
+    let typed = ClientProcessAncestry {
+        has_terminal: true,
+        is_typed: true,
+        ..ClientProcessAncestry::default()
+    };
+    connect(&mut bench, TYPIST, SocketTier::Admin, typed);
     (bench, lead)
 }
 
-fn is_allowed(bench: &mut Bench, agent: &Session, more: Value) -> bool {
+fn is_allowed(bench: &mut DaemonEngineFixture, agent: &TestSessionHandle, more: Value) -> bool {
     let call = ask(bench, agent, more);
     report(bench, agent, json!({"type": "turn"}));
     decision(bench, &call).unwrap() == "allow"
@@ -289,8 +317,8 @@ fn the_computer_stays_awake_while_the_person_is_away_also_after_a_restart() {
         connect(
             &mut bench,
             PERSON,
-            Tier::Admin,
-            Lineage { host: Some(SHELL), ..Lineage::default() },
+            SocketTier::Admin,
+            ClientProcessAncestry { host: Some(SHELL), ..ClientProcessAncestry::default() },
         );
     }
     assert_eq!(bench.daemons[0].stays_awake, [true, true, false]);

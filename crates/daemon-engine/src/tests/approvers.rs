@@ -5,10 +5,10 @@ use messaging_core::jcs;
 use serde_json::{Value, json};
 
 use super::approvals::{PERSON, SHELL, ask, decision};
-use super::bench::{Bench, CONN, Session};
-use super::forge::{self, Forged};
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::forge::{self, ForgedEnvelope};
 use crate::people::approvers::EXTENSION;
-use crate::turn::input::{ConnId, In, Lineage, Tier};
+use crate::turn::input::{ClientProcessAncestry, ConnId, DaemonInput, SocketTier};
 
 const SERVER: usize = 0;
 const LAPTOP: usize = 1;
@@ -16,20 +16,27 @@ const LAPTOP: usize = 1;
 const TABLET: usize = 2;
 const BOB: usize = 3;
 
-pub(super) fn connect_person(bench: &mut Bench, at: usize) {
-    let lineage = Lineage { host: Some(SHELL), is_typed: true, ..Lineage::default() };
-    bench.input(at, In::IpcOpened { conn: ConnId(PERSON), tier: Tier::Admin, lineage });
+pub(super) fn connect_person(bench: &mut DaemonEngineFixture, at: usize) {
+    let lineage = ClientProcessAncestry {
+        host: Some(SHELL),
+        is_typed: true,
+        ..ClientProcessAncestry::default()
+    };
+    bench.input(
+        at,
+        DaemonInput::IpcOpened { conn: ConnId(PERSON), tier: SocketTier::Admin, lineage },
+    );
 }
 
-fn set(bench: &mut Bench, device: usize, listed: bool) -> Result<Value, String> {
+fn set(bench: &mut DaemonEngineFixture, device: usize, listed: bool) -> Result<Value, String> {
     let params = json!({"device": bench.machine(device), "listed": listed});
     bench.call(SERVER, PERSON, "approver.set", params)
 }
 
 /// Returns four devices, of which the laptop approves for the server, and an agent of the server.
-pub(super) fn devices() -> (Bench, Session) {
+pub(super) fn devices() -> (DaemonEngineFixture, TestSessionHandle) {
     let names = [("alice", "server"), ("alice", "laptop"), ("alice", "tablet"), ("bob", "desk")];
-    let mut bench = Bench::connected(&names);
+    let mut bench = DaemonEngineFixture::connected(&names);
     for at in 0..names.len() {
         bench.admin(at);
         connect_person(&mut bench, at);
@@ -40,18 +47,18 @@ pub(super) fn devices() -> (Bench, Session) {
     (bench, agent)
 }
 
-fn listed(bench: &mut Bench, at: usize) -> Vec<Value> {
+fn listed(bench: &mut DaemonEngineFixture, at: usize) -> Vec<Value> {
     bench.settle();
     let mut found = bench.call(at, PERSON, "approval.list", json!({})).unwrap();
     serde_json::from_value(found["approvals"].take()).unwrap()
 }
 
-fn answer(bench: &mut Bench, prompt: &Value, allow: bool) -> Result<Value, String> {
+fn answer(bench: &mut DaemonEngineFixture, prompt: &Value, allow: bool) -> Result<Value, String> {
     bench.call(LAPTOP, PERSON, "approval.answer", json!({"id": prompt["id"], "allow": allow}))
 }
 
 /// Returns the error for allowing `prompt` on the laptop.
-fn refusal(bench: &mut Bench, prompt: &Value) -> String {
+fn refusal(bench: &mut DaemonEngineFixture, prompt: &Value) -> String {
     let call =
         bench.begin(LAPTOP, PERSON, "approval.answer", json!({"id": prompt["id"], "allow": true}));
     bench.settle();
@@ -59,21 +66,21 @@ fn refusal(bench: &mut Bench, prompt: &Value) -> String {
 }
 
 /// Builds an answer that allows `prompt`, as a changed daemon could.
-fn allowing(prompt: &Value) -> Forged {
+fn allowing(prompt: &Value) -> ForgedEnvelope {
     let call =
         json!({"tool": prompt["tool"], "input": prompt["input"], "folder": prompt["folder"]});
     let digest = jcs::canonical(&call).unwrap().hash();
     signal(json!({"type": "answer", "id": prompt["id"], "digest": digest, "allow": true}))
 }
 
-fn signal(data: Value) -> Forged {
+fn signal(data: Value) -> ForgedEnvelope {
     let mut message = forge::message("");
     message["parts"] = json!([{"data": data}]);
     message["metadata"] = json!({EXTENSION: {"type": "signal"}});
     forge::personal(SealedType::Message, json!({"kind": "message", "message": message}))
 }
 
-fn deliver(bench: &mut Bench, from: usize, to: usize, forged: Forged) {
+fn deliver(bench: &mut DaemonEngineFixture, from: usize, to: usize, forged: ForgedEnvelope) {
     let env = bench.forge(from, to, forged);
     bench.frame(to, &json!({"t": "deliver", "env": env}).to_string());
     bench.settle();
@@ -117,7 +124,7 @@ fn no_answer_counts_from_another_sender_for_other_input_or_after_the_deadline() 
     for (from, forged) in [
         (TABLET, allowing(&prompt)),
         (BOB, allowing(&prompt)),
-        (LAPTOP, Forged { from_agent: Some("web"), ..allowing(&prompt) }),
+        (LAPTOP, ForgedEnvelope { from_agent: Some("web"), ..allowing(&prompt) }),
         (LAPTOP, allowing(&other)),
     ] {
         deliver(&mut bench, from, SERVER, forged);
@@ -256,8 +263,10 @@ fn only_what_the_person_types_on_an_approver_is_marked_as_their_words() {
 
 #[test]
 fn a_prompt_is_answered_on_an_approver_in_a_key_directory_too() {
-    let mut bench =
-        Bench::of_directory(&[("ada@a.example", "server"), ("ada@a.example", "laptop")]);
+    let mut bench = DaemonEngineFixture::of_directory(&[
+        ("ada@a.example", "server"),
+        ("ada@a.example", "laptop"),
+    ]);
     for at in [SERVER, LAPTOP] {
         connect_person(&mut bench, at);
     }
@@ -283,7 +292,7 @@ fn a_removed_approver_drops_its_prompts_and_says_why() {
 #[test]
 fn a_restore_turns_an_approver_off_until_it_is_added_again_and_a_restart_does_not() {
     let (mut bench, _) = devices();
-    let approvers = |bench: &mut Bench| {
+    let approvers = |bench: &mut DaemonEngineFixture| {
         connect_person(bench, SERVER);
         let listed = bench.call(SERVER, PERSON, "approver.list", json!({})).unwrap();
         listed["approvers"].as_array().unwrap().len()

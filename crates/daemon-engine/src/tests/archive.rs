@@ -3,11 +3,12 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN, Session};
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
 use crate::tests::merged;
 
-fn bench() -> (Bench, Session, Session) {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
+fn bench() -> (DaemonEngineFixture, TestSessionHandle, TestSessionHandle) {
+    let mut bench =
+        DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
     let api = bench.session(0, "api", json!({}));
     let web = bench.session(1, "web", json!({}));
     bench.session(2, "db", json!({}));
@@ -16,7 +17,7 @@ fn bench() -> (Bench, Session, Session) {
     (bench, api, web)
 }
 
-fn search(bench: &mut Bench, params: Value) -> Value {
+fn search(bench: &mut DaemonEngineFixture, params: Value) -> Value {
     bench.call(0, CONN, "mail.search", params).unwrap()
 }
 
@@ -26,7 +27,7 @@ fn ids(hits: &Value) -> Vec<&str> {
 }
 
 /// Returns every entry of an export, fetched in pages of `limit`.
-fn export(bench: &mut Bench, limit: u64, more: Value) -> Vec<Value> {
+fn export(bench: &mut DaemonEngineFixture, limit: u64, more: Value) -> Vec<Value> {
     let mut entries = Vec::new();
     let mut params = merged(json!({"limit": limit}), &more);
     loop {
@@ -48,7 +49,7 @@ fn mail_is_found_by_its_words_whichever_way_it_went() {
     bench.send(&api, "carol/db", "nothing of that");
     bench.advance(1_000);
 
-    let found = |bench: &mut Bench, query: &str| -> Vec<String> {
+    let found = |bench: &mut DaemonEngineFixture, query: &str| -> Vec<String> {
         let result = search(bench, json!({"query": query}));
         assert!(result.get("cursor").is_none());
         ids(&result["hits"]).into_iter().map(ToOwned::to_owned).collect()
@@ -110,7 +111,7 @@ fn the_index_finds_what_a_scan_finds_and_forgets_deleted_mail() {
 
     let indexed =
         "SELECT (SELECT count(*) FROM inbox_found) + (SELECT count(*) FROM sent_text_found)";
-    let found = |bench: &mut Bench| {
+    let found = |bench: &mut DaemonEngineFixture| {
         queries.map(|query| ids(&search(bench, json!({"query": query}))["hits"]).len())
     };
 
@@ -216,7 +217,7 @@ fn an_export_holds_everything_once_and_to_the_byte() {
 fn an_export_holds_the_lines_of_direct_conversations_and_channels_too() {
     let (mut bench, api, web) = bench();
     bench.admin(1);
-    let say = |bench: &mut Bench, at: usize, room: &str, text: &str| {
+    let say = |bench: &mut DaemonEngineFixture, at: usize, room: &str, text: &str| {
         let line = json!({"conversation": room, "text": text});
         bench.call(at, CONN, "person.send", line).unwrap();
         bench.advance(1_000);

@@ -17,15 +17,17 @@ use serde_json::{Value, json};
 use self::stores::empty_store;
 pub(crate) use self::stores::{home, opened, write};
 use super::forge::mail;
-use super::key_directory::Directory;
-use super::relay::Relay;
-use crate::config::Config;
-use crate::engine::{Boot, DaemonEngine};
+use super::key_directory::InMemoryDirectory;
+use super::relay::MockRelay;
+use crate::config::DaemonConfig;
+use crate::engine::{DaemonEngine, EngineStartParams};
 use crate::events::LogEvent;
 use crate::identity::IdentityFile;
 use crate::pairing::PairingFile;
-use crate::realm::host::Host;
-use crate::turn::input::{In, LinkFault, LinkId, Out, SaveToken, WakeHost, WakeId};
+use crate::realm::host::SupervisingHost;
+use crate::turn::input::{
+    DaemonEffect, DaemonInput, LinkId, RelayLinkError, SaveToken, WakeHost, WakeId,
+};
 
 /// The start time of every test.
 pub(crate) const START: Now = Now { wall: Ms(1_800_000_000_000), mono: Mono(1_000_000) };
@@ -37,16 +39,16 @@ pub(crate) const URL: &str = "ws://127.0.0.1:8080/v1/connect";
 pub(crate) const CONN: u64 = 5_000_000;
 
 /// Several daemons with their team's relay, or with a key directory.
-pub(crate) struct Bench {
+pub(crate) struct DaemonEngineFixture {
     pub(crate) now: Now,
-    pub(crate) daemons: Vec<Daemon>,
-    pub(crate) relay: Relay,
+    pub(crate) daemons: Vec<TestDaemonEngine>,
+    pub(crate) relay: MockRelay,
     /// If set, the key directory that replaces the relay.
-    pub(crate) directory: Option<Directory>,
+    pub(crate) directory: Option<InMemoryDirectory>,
 }
 
 /// A daemon and the effects that it emitted.
-pub(crate) struct Daemon {
+pub(crate) struct TestDaemonEngine {
     pub(crate) running: Option<Loop<DaemonEngine>>,
     pub(crate) keys: IdentityFile,
     /// Whether `identity.json` exists.
@@ -57,17 +59,17 @@ pub(crate) struct Daemon {
     pub(crate) offers: Option<crate::OfferKeys>,
     /// Whether files can be written.
     pub(crate) can_save: bool,
-    pub(crate) config: Config,
+    pub(crate) config: DaemonConfig,
     /// The supervising host that the daemon starts under.
-    pub(crate) host: Option<Host>,
+    pub(crate) host: Option<SupervisingHost>,
     pub(crate) link: Option<LinkId>,
-    wishes: VecDeque<Out>,
+    wishes: VecDeque<DaemonEffect>,
     pub(crate) answers: BTreeMap<String, Result<Value, Value>>,
     pub(crate) events: Vec<Value>,
     pub(crate) log: Vec<LogEvent>,
     /// The wake calls that the daemon emitted.
     pub(crate) wakes: Vec<(WakeId, WakeHost, Vec<Ulid>)>,
-    pub(crate) notified: Vec<crate::Notification>,
+    pub(crate) notified: Vec<crate::UserNotification>,
     pub(crate) stays_awake: Vec<bool>,
     /// The questions for which the judge's command was started.
     pub(crate) questions: Vec<(crate::JudgeId, Value)>,
@@ -83,7 +85,7 @@ pub(crate) struct Daemon {
 
 /// A test's handle to a session.
 #[derive(Clone)]
-pub(crate) struct Session {
+pub(crate) struct TestSessionHandle {
     pub(crate) daemon: usize,
     pub(crate) conn: u64,
     pub(crate) key: String,
@@ -112,7 +114,7 @@ pub(crate) fn team(names: &[(&str, &str)]) -> (Roster, Vec<IdentityFile>) {
     (roster, keys)
 }
 
-impl Bench {
+impl DaemonEngineFixture {
     /// Builds a team whose daemons are started, connected and up to date.
     pub(crate) fn connected(names: &[(&str, &str)]) -> Self {
         let mut bench = Self::offline(names);
@@ -147,8 +149,11 @@ impl Bench {
             if open {
                 store = opened(store, &roster, &keys);
             }
-            let config = Config { relay: Some(RelayUrl::parse(URL).unwrap()), ..Config::default() };
-            bench.daemons.push(Daemon::new(keys, config, seed as u64));
+            let config = DaemonConfig {
+                relay: Some(RelayUrl::parse(URL).unwrap()),
+                ..DaemonConfig::default()
+            };
+            bench.daemons.push(TestDaemonEngine::new(keys, config, seed as u64));
             bench.start(seed, store);
         }
         bench.settle();
@@ -164,23 +169,28 @@ impl Bench {
     }
 
     /// Starts one daemon on an existing home, with a relay that does not answer.
-    pub(crate) fn of_home(now: Now, keys: IdentityFile, config: Config, store: Store) -> Self {
+    pub(crate) fn of_home(
+        now: Now,
+        keys: IdentityFile,
+        config: DaemonConfig,
+        store: Store,
+    ) -> Self {
         let mut bench = Self { now, ..Self::over(Roster::new()) };
-        bench.daemons.push(Daemon::new(keys, config, 0));
+        bench.daemons.push(TestDaemonEngine::new(keys, config, 0));
         bench.start(0, store);
         bench.settle();
         bench
     }
 
     fn over(roster: Roster) -> Self {
-        Self { now: START, daemons: Vec::new(), relay: Relay::new(roster), directory: None }
+        Self { now: START, daemons: Vec::new(), relay: MockRelay::new(roster), directory: None }
     }
 
     /// Adds a daemon without a team, and returns its index.
     pub(crate) fn newcomer(&mut self) -> usize {
         let at = self.daemons.len();
         let keys = IdentityFile::generate(&mut SeededRandom::new(99 + at as u64));
-        self.daemons.push(Daemon::new(keys, Config::default(), at as u64));
+        self.daemons.push(TestDaemonEngine::new(keys, DaemonConfig::default(), at as u64));
         self.daemons[at].has_keys = false;
         self.start(at, empty_store());
         self.settle();
@@ -191,7 +201,7 @@ impl Bench {
     pub(crate) fn start(&mut self, at: usize, store: Store) {
         let daemon = &mut self.daemons[at];
         daemon.seed += 1_000;
-        let boot = Boot {
+        let boot = EngineStartParams {
             config: daemon.config.clone(),
             unknown_keys: Vec::new(),
             identity: daemon.has_keys.then(|| daemon.keys.clone()),
@@ -237,7 +247,7 @@ impl Bench {
     }
 
     /// Changes a daemon's configuration and restarts it.
-    pub(crate) fn configure(&mut self, at: usize, change: impl FnOnce(&mut Config)) {
+    pub(crate) fn configure(&mut self, at: usize, change: impl FnOnce(&mut DaemonConfig)) {
         change(&mut self.daemons[at].config);
         let store = self.kill(at);
         self.start(at, store);
@@ -260,7 +270,7 @@ impl Bench {
 
     pub(crate) fn person(&self, at: usize) -> PersonId {
         if let Some(email) = &self.daemons[at].email {
-            return Directory::person(email);
+            return InMemoryDirectory::person(email);
         }
         let machine = self.machine(at);
         PersonId::from(&self.relay.roster.member(&machine).unwrap().person)
@@ -272,12 +282,12 @@ impl Bench {
     }
 
     /// Feeds one input to a daemon, and runs all resulting effects until the bench is idle.
-    pub(crate) fn input(&mut self, at: usize, input: In) {
+    pub(crate) fn input(&mut self, at: usize, input: DaemonInput) {
         self.turn(at, [input]);
         self.settle();
     }
 
-    pub(crate) fn turn(&mut self, at: usize, inputs: impl IntoIterator<Item = In>) {
+    pub(crate) fn turn(&mut self, at: usize, inputs: impl IntoIterator<Item = DaemonInput>) {
         let daemon = &mut self.daemons[at];
         let now = Now { wall: Ms(self.now.wall.0.saturating_add_signed(daemon.clock)), ..self.now };
         if let Some(running) = &mut daemon.running {
@@ -288,7 +298,7 @@ impl Bench {
     /// Delivers an arbitrary frame as if from the relay.
     pub(crate) fn frame(&mut self, at: usize, text: &str) {
         let link = self.daemons[at].link.expect("a link");
-        self.input(at, In::LinkFrame { link, text: text.to_owned() });
+        self.input(at, DaemonInput::LinkFrame { link, text: text.to_owned() });
     }
 
     /// Carries out effects until none is left.
@@ -312,12 +322,19 @@ impl Bench {
                 self.skip(1);
             }
             if self.daemons[to].link == Some(link) {
-                self.turn(to, [In::LinkFrame { link, text }]);
+                self.turn(to, [DaemonInput::LinkFrame { link, text }]);
             }
         } else if let Some((to, link, close)) = self.next_hang_up() {
             if self.daemons[to].link == Some(link) {
                 self.daemons[to].link = None;
-                self.turn(to, [In::LinkDown { link, close: Some(close), why: LinkFault::Closed }]);
+                self.turn(
+                    to,
+                    [DaemonInput::LinkDown {
+                        link,
+                        close: Some(close),
+                        why: RelayLinkError::Closed,
+                    }],
+                );
             }
         } else {
             return false;
@@ -325,87 +342,91 @@ impl Bench {
         true
     }
 
-    fn carry_out(&mut self, at: usize, wish: Out) {
+    fn carry_out(&mut self, at: usize, wish: DaemonEffect) {
         match wish {
-            Out::IpcSend { line, .. } => self.daemons[at].hear(&line),
-            Out::IpcClose { .. } | Out::CheckKeeper { .. } | Out::Exit => {}
-            Out::Dial { link, .. } if self.relay.up => {
+            DaemonEffect::IpcSend { line, .. } => self.daemons[at].hear(&line),
+            DaemonEffect::IpcClose { .. }
+            | DaemonEffect::CheckKeeper { .. }
+            | DaemonEffect::Exit => {}
+            DaemonEffect::Dial { link, .. } if self.relay.up => {
                 self.daemons[at].link = Some(link);
-                self.turn(at, [In::LinkUp { link, tls_group: None }]);
+                self.turn(at, [DaemonInput::LinkUp { link, tls_group: None }]);
                 self.dialled(at, link);
             }
-            Out::Dial { link, .. } => {
-                let why = LinkFault::Refused;
-                self.turn(at, [In::LinkDown { link, close: None, why }]);
+            DaemonEffect::Dial { link, .. } => {
+                let why = RelayLinkError::Refused;
+                self.turn(at, [DaemonInput::LinkDown { link, close: None, why }]);
             }
-            Out::LinkSend { link, text } => {
+            DaemonEffect::LinkSend { link, text } => {
                 if self.daemons[at].link == Some(link) {
                     self.sent_frame(at, link, &text);
                 }
             }
-            Out::LinkClose { link } => {
+            DaemonEffect::LinkClose { link } => {
                 if self.daemons[at].link == Some(link) {
                     self.daemons[at].link = None;
                     self.hung_up(at, link);
                 }
             }
-            Out::SaveIdentity { token, identity } => {
+            DaemonEffect::SaveIdentity { token, identity } => {
                 let ok = self.daemons[at].can_save;
                 if ok {
                     self.daemons[at].keys = *identity;
                     self.daemons[at].has_keys = true;
                 }
-                self.turn(at, [In::Saved { token, ok }]);
+                self.turn(at, [DaemonInput::Saved { token, ok }]);
             }
-            Out::SavePairing { token, pairing } => {
+            DaemonEffect::SavePairing { token, pairing } => {
                 let ok = self.daemons[at].can_save;
                 if ok {
                     self.daemons[at].pairing = Some(*pairing);
                 }
-                self.turn(at, [In::Saved { token, ok }]);
+                self.turn(at, [DaemonInput::Saved { token, ok }]);
             }
-            Out::ErasePairing { token } => {
+            DaemonEffect::ErasePairing { token } => {
                 let ok = self.daemons[at].can_save;
                 if ok {
                     self.daemons[at].pairing = None;
                 }
-                self.turn(at, [In::Saved { token, ok }]);
+                self.turn(at, [DaemonInput::Saved { token, ok }]);
             }
-            Out::SaveConfig { token, relay, relay_key, .. } => {
+            DaemonEffect::SaveConfig { token, relay, relay_key, .. } => {
                 let ok = self.daemons[at].can_save;
                 if ok {
                     self.daemons[at].config.relay = Some(relay);
                     self.daemons[at].config.relay_key = relay_key;
                 }
-                self.turn(at, [In::Saved { token, ok }]);
+                self.turn(at, [DaemonInput::Saved { token, ok }]);
             }
-            Out::SaveNames { token, .. } => {
-                self.turn(at, [In::Saved { token, ok: self.daemons[at].can_save }]);
+            DaemonEffect::SaveNames { token, .. } => {
+                self.turn(at, [DaemonInput::Saved { token, ok: self.daemons[at].can_save }]);
             }
-            Out::ReloadTau | Out::ReloadRelay => panic!("no bench runs a server"),
-            Out::Reload(_) => {}
-            Out::StayAwake(on) => self.daemons[at].stays_awake.push(on),
-            Out::Notify(notification) => self.daemons[at].notified.push(notification),
-            Out::Judge { call, question, .. } => {
+            DaemonEffect::ReloadTau | DaemonEffect::ReloadRelay => panic!("no bench runs a server"),
+            DaemonEffect::Reload(_) => {}
+            DaemonEffect::StayAwake(on) => self.daemons[at].stays_awake.push(on),
+            DaemonEffect::Notify(notification) => self.daemons[at].notified.push(notification),
+            DaemonEffect::Judge { call, question, .. } => {
                 let question = serde_json::from_str(question.as_untrusted()).unwrap();
                 self.daemons[at].questions.push((call, question));
             }
-            Out::Wake { call, host, ids } => self.daemons[at].wakes.push((call, host, ids)),
-            Out::Web { id, .. } => {
-                let answer = self.directory.as_ref().expect("a team has no directory").web();
-                self.turn(at, [In::Answered { id, answer: Some(answer) }]);
+            DaemonEffect::Wake { call, host, ids } => {
+                self.daemons[at].wakes.push((call, host, ids))
             }
-            Out::SaveTeam { team } => self.daemons[at].config.team_id = Some(team),
-            Out::SaveRealm { .. } => panic!("every home of a test has its realm"),
-            Out::TakeSnapshot { token, .. } => {
+            DaemonEffect::Web { id, .. } => {
+                let answer = self.directory.as_ref().expect("a team has no directory").web();
+                self.turn(at, [DaemonInput::Answered { id, answer: Some(answer) }]);
+            }
+            DaemonEffect::SaveTeam { team } => self.daemons[at].config.team_id = Some(team),
+            DaemonEffect::SaveRealm { .. } => panic!("every home of a test has its realm"),
+            DaemonEffect::TakeSnapshot { token, .. } => {
                 // A snapshot takes time, so the test decides when it is complete.
                 self.daemons[at].copying = Some(token);
             }
-            Out::DropSnapshot { token } => {
+            DaemonEffect::DropSnapshot { token } => {
                 self.daemons[at].copying = None;
-                self.turn(at, [In::Saved { token, ok: true }]);
+                self.turn(at, [DaemonInput::Saved { token, ok: true }]);
             }
-            Out::Log(event) => self.daemons[at].log.push(event),
+            DaemonEffect::Log(event) => self.daemons[at].log.push(event),
         }
     }
 
@@ -418,7 +439,7 @@ impl Bench {
     pub(crate) fn close(&mut self, at: usize, close: Option<u16>) {
         if let Some(link) = self.daemons[at].link.take() {
             self.hung_up(at, link);
-            self.input(at, In::LinkDown { link, close, why: LinkFault::Closed });
+            self.input(at, DaemonInput::LinkDown { link, close, why: RelayLinkError::Closed });
         }
     }
 
@@ -438,7 +459,7 @@ impl Bench {
                 .enumerate()
                 .filter_map(|(at, daemon)| Some((daemon.running.as_ref()?.deadline()?, at)))
                 .min();
-            let theirs = self.directory.as_ref().and_then(Directory::deadline);
+            let theirs = self.directory.as_ref().and_then(InMemoryDirectory::deadline);
             match due {
                 // The directory runs first, and even its immediate work advances the clock.
                 due if theirs.is_some_and(|at| at <= due.map_or(end, |due| due.0.min(end))) => {
@@ -452,7 +473,7 @@ impl Bench {
                     let step = mono.since(self.now.mono);
                     self.now =
                         Now { wall: self.now.wall.plus(step), mono: mono.max(self.now.mono) };
-                    self.input(at, In::Tick);
+                    self.input(at, DaemonInput::Tick);
                 }
                 _ => break,
             }
@@ -496,8 +517,8 @@ impl Bench {
     }
 }
 
-impl Daemon {
-    fn new(keys: IdentityFile, config: Config, seed: u64) -> Self {
+impl TestDaemonEngine {
+    fn new(keys: IdentityFile, config: DaemonConfig, seed: u64) -> Self {
         Self {
             running: None,
             keys,

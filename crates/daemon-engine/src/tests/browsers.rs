@@ -3,43 +3,51 @@
 use serde_json::{Value, json};
 
 use super::approvals::{PERSON, SHELL};
-use super::bench::{Bench, CONN};
-use crate::turn::input::{ConnId, In, Lineage, Service, Tier};
+use super::bench::{CONN, DaemonEngineFixture};
+use crate::turn::input::{
+    ClientProcessAncestry, ConnId, DaemonInput, SocketTier, SupervisedService,
+};
 
 const PAGE: u64 = 9_000;
 const DAY_MS: u64 = 86_400_000;
 
-fn serving(mut bench: Bench) -> Bench {
+fn serving(mut bench: DaemonEngineFixture) -> DaemonEngineFixture {
     bench.admin(0);
-    let person = Lineage { host: Some(SHELL), ..Lineage::default() };
-    let page = Lineage { service: Some(Service::Page), ..Lineage::default() };
+    let person = ClientProcessAncestry { host: Some(SHELL), ..ClientProcessAncestry::default() };
+    let page = ClientProcessAncestry {
+        service: Some(SupervisedService::Page),
+        ..ClientProcessAncestry::default()
+    };
     for (conn, lineage) in [(PERSON, person), (PAGE, page)] {
-        bench.input(0, In::IpcOpened { conn: ConnId(conn), tier: Tier::Admin, lineage });
+        bench.input(
+            0,
+            DaemonInput::IpcOpened { conn: ConnId(conn), tier: SocketTier::Admin, lineage },
+        );
     }
     bench.call(0, PAGE, "web.report", json!({})).unwrap();
     bench
 }
 
-fn code(bench: &mut Bench) -> String {
+fn code(bench: &mut DaemonEngineFixture) -> String {
     bench.call(0, PERSON, "web.pair", json!({})).unwrap()["code"].as_str().unwrap().to_owned()
 }
 
-fn redeem(bench: &mut Bench, code: &str) -> Result<Value, String> {
+fn redeem(bench: &mut DaemonEngineFixture, code: &str) -> Result<Value, String> {
     bench.call(0, PAGE, "web.redeem", json!({"code": code, "name": "phone"}))
 }
 
-fn pair(bench: &mut Bench) -> Value {
+fn pair(bench: &mut DaemonEngineFixture) -> Value {
     let code = code(bench);
     redeem(bench, &code).unwrap()
 }
 
-fn is_paired(bench: &mut Bench, token: &Value) -> bool {
+fn is_paired(bench: &mut DaemonEngineFixture, token: &Value) -> bool {
     bench.call(0, PAGE, "web.authenticate", token.clone()).is_ok()
 }
 
 #[test]
 fn a_code_is_good_for_two_minutes_one_use_and_five_tries() {
-    let mut bench = serving(Bench::homeless());
+    let mut bench = serving(DaemonEngineFixture::homeless());
     for (wrong_tries, wait_ms, pairs) in [(4, 119_000, true), (5, 0, false), (0, 120_000, false)] {
         let code = code(&mut bench);
         (0..wrong_tries).for_each(|_| assert!(redeem(&mut bench, "wrong").is_err()));
@@ -52,7 +60,7 @@ fn a_code_is_good_for_two_minutes_one_use_and_five_tries() {
 
 #[test]
 fn only_the_person_makes_a_code_and_only_the_server_uses_one() {
-    let mut bench = serving(Bench::homeless());
+    let mut bench = serving(DaemonEngineFixture::homeless());
     assert_eq!(bench.call(0, CONN, "web.pair", json!({})).unwrap_err(), "forbidden");
     let token = pair(&mut bench);
     for (method, params) in [
@@ -68,7 +76,7 @@ fn only_the_person_makes_a_code_and_only_the_server_uses_one() {
 
 #[test]
 fn a_token_is_stored_as_a_hash_and_ends_unused_removed_or_with_a_taken_port() {
-    let mut bench = serving(Bench::homeless());
+    let mut bench = serving(DaemonEngineFixture::homeless());
     let used = pair(&mut bench);
     let unused = pair(&mut bench);
     let text = used["token"].as_str().unwrap();
@@ -98,7 +106,7 @@ fn a_token_is_stored_as_a_hash_and_ends_unused_removed_or_with_a_taken_port() {
 
 #[test]
 fn what_the_server_sends_is_marked_as_typed_in_a_browser() {
-    let mut bench = serving(Bench::connected(&[("alice", "desk")]));
+    let mut bench = serving(DaemonEngineFixture::connected(&[("alice", "desk")]));
     let agent = bench.session(0, "api", json!({}));
     let key = "k".repeat(32);
     bench.call(0, PAGE, "session.register", json!({"key": key, "agent": "cli"})).unwrap();
@@ -109,7 +117,7 @@ fn what_the_server_sends_is_marked_as_typed_in_a_browser() {
 }
 
 /// Gives a task as the page's server does for a browser, and returns its id.
-fn give(bench: &mut Bench, token: &Value, to: &str) -> Result<Value, String> {
+fn give(bench: &mut DaemonEngineFixture, token: &Value, to: &str) -> Result<Value, String> {
     is_paired(bench, token);
     let key = "k".repeat(32);
     bench.call(0, PAGE, "session.register", json!({"key": key, "agent": "cli"})).unwrap();
@@ -122,7 +130,8 @@ fn give(bench: &mut Bench, token: &Value, to: &str) -> Result<Value, String> {
 #[test]
 fn however_a_browser_is_unpaired_its_tasks_are_canceled_on_every_device() {
     for how in ["removed", "port taken", "restored"] {
-        let mut bench = serving(Bench::connected(&[("alice", "desk"), ("alice", "server")]));
+        let mut bench =
+            serving(DaemonEngineFixture::connected(&[("alice", "desk"), ("alice", "server")]));
         let agents = [bench.session(0, "api", json!({})), bench.session(1, "ci", json!({}))];
         bench.advance(10_000);
         let phone = pair(&mut bench);
@@ -154,7 +163,7 @@ fn however_a_browser_is_unpaired_its_tasks_are_canceled_on_every_device() {
 
 #[test]
 fn a_browser_that_is_removed_during_its_request_sends_nothing() {
-    let mut bench = serving(Bench::connected(&[("alice", "desk")]));
+    let mut bench = serving(DaemonEngineFixture::connected(&[("alice", "desk")]));
     bench.session(0, "api", json!({}));
     let phone = pair(&mut bench);
     assert!(is_paired(&mut bench, &phone));
@@ -164,7 +173,7 @@ fn a_browser_that_is_removed_during_its_request_sends_nothing() {
 
 #[test]
 fn a_restore_unpairs_every_browser_until_it_is_paired_again_and_a_restart_does_not() {
-    let mut bench = serving(Bench::homeless());
+    let mut bench = serving(DaemonEngineFixture::homeless());
     for _ in 0..2 {
         let phone = pair(&mut bench);
         bench.configure(0, |_| ());

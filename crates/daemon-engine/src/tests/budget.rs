@@ -7,22 +7,26 @@ use messaging_core::limits::TTL_MS;
 use messaging_core::presence::{Draft, PresenceSeq};
 use serde_json::{Value, json};
 
-use super::bench::Bench;
-use super::forge::{Forged, mail, message, personal, receipt};
-use crate::config::Quota;
+use super::bench::DaemonEngineFixture;
+use super::forge::{ForgedEnvelope, mail, message, personal, receipt};
+use crate::config::InboxQuota;
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
 /// Builds a bench in which Bob has a session and full budgets.
-fn bench() -> Bench {
-    let mut bench = Bench::connected(&TWO);
+fn bench() -> DaemonEngineFixture {
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     // Use a terminal, which the loop guard ignores.
     bench.session(1, "web", json!({"agent": "cli"}));
     bench.advance(61_000);
     bench
 }
 
-fn flood(bench: &mut Bench, count: usize, make: impl Fn(usize) -> Forged) -> Vec<Value> {
+fn flood(
+    bench: &mut DaemonEngineFixture,
+    count: usize,
+    make: impl Fn(usize) -> ForgedEnvelope,
+) -> Vec<Value> {
     (0..count)
         .map(|n| {
             let env = bench.forge(0, 1, make(n));
@@ -32,7 +36,7 @@ fn flood(bench: &mut Bench, count: usize, make: impl Fn(usize) -> Forged) -> Vec
         .collect()
 }
 
-fn filed(bench: &Bench) -> i64 {
+fn filed(bench: &DaemonEngineFixture) -> i64 {
     bench.count(1, "SELECT count(*) FROM inbox")
 }
 
@@ -61,7 +65,7 @@ fn a_backlog_is_taken_at_the_budgets_pace_in_order_and_none_of_it_refused() {
 #[test]
 fn what_does_not_fit_into_memory_is_taken_when_the_relay_sends_it_again() {
     let mut bench = bench();
-    bench.configure(1, |config| config.quota = Quota { items: None, bytes: None });
+    bench.configure(1, |config| config.quota = InboxQuota { items: None, bytes: None });
     let sent = flood(&mut bench, 1_100, |_| mail("web", "x"));
     assert_eq!(filed(&bench), 60);
     bench.advance(1_100_000);
@@ -76,7 +80,7 @@ fn what_does_not_fit_into_memory_is_taken_when_the_relay_sends_it_again() {
 fn a_flood_of_ten_thousand_is_taken_in_order_at_the_budgets_pace_and_none_of_it_is_lost() {
     const FLOOD: usize = 10_000;
     let mut bench = bench();
-    bench.configure(1, |config| config.quota = Quota { items: None, bytes: None });
+    bench.configure(1, |config| config.quota = InboxQuota { items: None, bytes: None });
     // The flooding sender reads no receipts.
     bench.kill(0);
     bench.advance(61_000);
@@ -131,7 +135,7 @@ fn a_cancel_and_an_unknown_type_count_as_mail() {
     let cancel = json!({"taskId": "01HF7YAT00CCCCCCCCCCCCCCCC"});
     let cancels = flood(&mut bench, 1, |_| personal(SealedType::TaskCancel, cancel.clone()));
     assert!(bench.acked(1, &cancels[0]));
-    let unknown = |bench: &mut Bench| {
+    let unknown = |bench: &mut DaemonEngineFixture| {
         let mut env = bench.forge(0, 1, mail("web", "x"));
         env["type"] = json!("hologram");
         let env = bench.sign(0, env);
@@ -149,19 +153,20 @@ fn a_cancel_and_an_unknown_type_count_as_mail() {
 fn what_would_expire_first_is_dropped_and_told_once_a_minute() {
     let mut bench = bench();
     flood(&mut bench, 60, |_| mail("web", "x"));
-    let old = || Forged { age_ms: TTL_MS - 60_000, ..mail("web", "x") };
+    let old = || ForgedEnvelope { age_ms: TTL_MS - 60_000, ..mail("web", "x") };
     let dropped = flood(&mut bench, 3, |_| old());
     // The rejection receipts wait behind the receipts for the first sixty messages.
     bench.advance(10_000);
     assert!(dropped.iter().all(|env| bench.acked(1, env) && bench.is_seen(1, env)));
-    let told = |bench: &Bench, sent: &[Value]| {
+    let told = |bench: &DaemonEngineFixture, sent: &[Value]| {
         sent.iter().filter(|env| bench.answer_to(1, 0, env).is_some()).count()
     };
     assert_eq!(told(&bench, &dropped), 1);
     assert_eq!(bench.answer_to(1, 0, &dropped[0]).as_deref(), Some("rejected rate_limited"));
     // There is time for a redelivery before expiry, so the envelope waits.
     flood(&mut bench, 10, |_| mail("web", "x"));
-    let waits = flood(&mut bench, 1, |_| Forged { age_ms: TTL_MS - 62_000, ..mail("web", "x") });
+    let waits =
+        flood(&mut bench, 1, |_| ForgedEnvelope { age_ms: TTL_MS - 62_000, ..mail("web", "x") });
     assert!(!bench.acked(1, &waits[0]));
 }
 
@@ -170,7 +175,10 @@ fn chat_that_would_expire_first_is_told_each_time() {
     let mut bench = bench();
     let line = json!({"kind": "message", "message": message("hi")});
     flood(&mut bench, 60, |_| personal(SealedType::Message, line.clone()));
-    let old = |_| Forged { age_ms: TTL_MS - 60_000, ..personal(SealedType::Message, line.clone()) };
+    let old = |_| ForgedEnvelope {
+        age_ms: TTL_MS - 60_000,
+        ..personal(SealedType::Message, line.clone())
+    };
     let dropped = flood(&mut bench, 5, old);
     bench.advance(10_000);
     for env in &dropped {
@@ -183,7 +191,7 @@ fn answers_that_would_expire_first_are_dropped_in_silence() {
     let mut bench = bench();
     let about = "01HF7YAT00AAAAAAAAAAAAAAAA";
     flood(&mut bench, 240, |_| receipt(about, "read"));
-    let old = |_| Forged { age_ms: TTL_MS - 60_000, ..receipt(about, "read") };
+    let old = |_| ForgedEnvelope { age_ms: TTL_MS - 60_000, ..receipt(about, "read") };
     let dropped = flood(&mut bench, 1, old);
     assert!(bench.acked(1, &dropped[0]));
     assert!(bench.receipts(1, 0).is_empty());
@@ -204,7 +212,7 @@ fn a_duplicate_costs_nothing() {
 fn presence_over_its_budget_is_dropped() {
     let mut bench = bench();
     let mut seq = 0;
-    let mut send = |bench: &mut Bench| {
+    let mut send = |bench: &mut DaemonEngineFixture| {
         seq += 1;
         let draft = Draft {
             seq: PresenceSeq(bench.now.wall.0 * 2 + seq),
@@ -229,9 +237,9 @@ fn presence_over_its_budget_is_dropped() {
 #[test]
 fn a_senders_share_of_the_inbox_is_bounded() {
     for (quota, taken) in [
-        (Quota { items: Some(2), bytes: None }, 2),
-        (Quota { items: None, bytes: Some(1_000) }, 1),
-        (Quota { items: None, bytes: None }, 4),
+        (InboxQuota { items: Some(2), bytes: None }, 2),
+        (InboxQuota { items: None, bytes: Some(1_000) }, 1),
+        (InboxQuota { items: None, bytes: None }, 4),
     ] {
         let mut bench = bench();
         bench.configure(1, |config| config.quota = quota);
@@ -246,7 +254,7 @@ fn a_senders_share_of_the_inbox_is_bounded() {
 
 #[test]
 fn local_mail_is_budgeted_per_sending_session() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.configure(1, |config| config.local.per_minute = Some(6));
     bench.session(1, "web", json!({}));
     let [busy, other] = ["busy", "other"].map(|name| bench.session(1, name, json!({})));
@@ -269,7 +277,7 @@ fn fifty_agents_exchange_200_messages_a_minute_for_longer_than_any_window() {
     // Each agent writes to its neighbour, or to the first agent.
     let shapes: [fn(usize) -> usize; 2] = [|n| (n + 1) % 50, |n| usize::from(n == 0)];
     for to in shapes {
-        let mut bench = Bench::connected(&TWO);
+        let mut bench = DaemonEngineFixture::connected(&TWO);
         let agents: Vec<_> =
             (0..50).map(|n| bench.session(1, &format!("a{n}"), json!({}))).collect();
         for round in 0..44 {
@@ -290,7 +298,7 @@ fn fifty_agents_exchange_200_messages_a_minute_for_longer_than_any_window() {
 
 #[test]
 fn a_local_pair_is_stopped_by_the_pair_limit_the_quota_or_else_the_causal_budget() {
-    type Change = fn(&mut crate::config::Config);
+    type Change = fn(&mut crate::config::DaemonConfig);
     let cases: [(Change, usize, &str); 4] = [
         (|_| {}, 60, "loop_guard"),
         (|config| config.local.per_pair = Some(3), 3, "loop_guard"),
@@ -298,7 +306,7 @@ fn a_local_pair_is_stopped_by_the_pair_limit_the_quota_or_else_the_causal_budget
         (|config| config.local.per_pair = None, 200, "loop_guard"),
     ];
     for (change, most, code) in cases {
-        let mut bench = Bench::connected(&TWO);
+        let mut bench = DaemonEngineFixture::connected(&TWO);
         bench.configure(1, change);
         let [api, other, _] = ["api", "other", "web"].map(|name| bench.session(1, name, json!({})));
         let mut refusal = |from| {
@@ -316,13 +324,13 @@ fn a_local_pair_is_stopped_by_the_pair_limit_the_quota_or_else_the_causal_budget
 
 #[test]
 fn two_agents_that_answer_each_other_are_stopped_and_a_terminal_is_not() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.session(1, "web", json!({}));
     bench.session(0, "api", json!({}));
     bench.session(0, "me", json!({"agent": "cli"}));
     bench.advance(61_000);
-    let from = |agent: &'static str| Forged { from_agent: Some(agent), ..mail("web", "x") };
-    let refused = |bench: &mut Bench, agent: &'static str, count: usize| {
+    let from = |agent: &'static str| ForgedEnvelope { from_agent: Some(agent), ..mail("web", "x") };
+    let refused = |bench: &mut DaemonEngineFixture, agent: &'static str, count: usize| {
         let mut refused = 0;
         for _ in 0..count {
             let env = bench.forge(0, 1, from(agent));

@@ -18,9 +18,9 @@ use messaging_ipc::shapes::Direction;
 use messaging_store::StoreError;
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN, Session};
-use super::forge::{Forged, personal};
-use crate::store::lines::{self as rows, LineRow};
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::forge::{ForgedEnvelope, personal};
+use crate::store::lines::{self as rows, ChatMessageRow};
 
 /// Two persons with two devices each, and one person with one device.
 const TEAM: [(&str, &str); 5] =
@@ -32,8 +32,8 @@ const BOB: usize = 2;
 const BOB_PHONE: usize = 3;
 const CAROL: usize = 4;
 
-fn bench() -> Bench {
-    let mut bench = Bench::connected(&TEAM);
+fn bench() -> DaemonEngineFixture {
+    let mut bench = DaemonEngineFixture::connected(&TEAM);
     for at in 0..TEAM.len() {
         bench.admin(at);
     }
@@ -41,27 +41,37 @@ fn bench() -> Bench {
 }
 
 /// Sends a chat message as a daemon's person.
-fn say(bench: &mut Bench, at: usize, room: &str, text: &str) -> Result<Value, String> {
+fn say(
+    bench: &mut DaemonEngineFixture,
+    at: usize,
+    room: &str,
+    text: &str,
+) -> Result<Value, String> {
     bench.call(at, CONN, "person.send", json!({"conversation": room, "text": text}))
 }
 
 /// Sends a chat message as a session.
-fn agent_says(bench: &mut Bench, from: &Session, to: &str, text: &str) -> Result<Value, String> {
+fn agent_says(
+    bench: &mut DaemonEngineFixture,
+    from: &TestSessionHandle,
+    to: &str,
+    text: &str,
+) -> Result<Value, String> {
     bench.ask(from, "msg.send", json!({"to": to, "parts": [{"text": text}]}))
 }
 
 /// Returns a room's messages, oldest first.
-fn lines(bench: &mut Bench, at: usize, room: &str) -> Vec<Value> {
+fn lines(bench: &mut DaemonEngineFixture, at: usize, room: &str) -> Vec<Value> {
     let page = bench.call(at, CONN, "conv.read", json!({"conversation": room, "limit": 100}));
     page.map(|page| page["lines"].as_array().unwrap().clone()).unwrap_or_default()
 }
 
-fn texts(bench: &mut Bench, at: usize, room: &str) -> Vec<String> {
+fn texts(bench: &mut DaemonEngineFixture, at: usize, room: &str) -> Vec<String> {
     lines(bench, at, room).iter().map(|line| line["text"].as_str().unwrap().to_owned()).collect()
 }
 
 /// Returns one conversation from `conv.list`.
-fn room(bench: &mut Bench, at: usize, room: &str) -> Value {
+fn room(bench: &mut DaemonEngineFixture, at: usize, room: &str) -> Value {
     let list = bench.call(at, CONN, "conv.list", json!({})).unwrap();
     let rooms = list["conversations"].as_array().unwrap();
     rooms.iter().find(|found| found["conversation"] == room).cloned().unwrap_or(Value::Null)
@@ -69,7 +79,7 @@ fn room(bench: &mut Bench, at: usize, room: &str) -> Value {
 
 /// Returns the messages that a daemon sent, without receipts and presence: each with its
 /// recipient's label and decrypted payload.
-fn said(bench: &Bench, at: usize) -> Vec<(String, Value, Value)> {
+fn said(bench: &DaemonEngineFixture, at: usize) -> Vec<(String, Value, Value)> {
     let sent = bench.relay.sent_by(at).into_iter();
     sent.filter(|env| env["type"] == "message")
         .map(|env| {
@@ -90,7 +100,7 @@ fn labels(said: &[(String, Value, Value)]) -> Vec<&str> {
 }
 
 /// Creates a channel as a daemon's person.
-fn found(bench: &mut Bench, at: usize, name: &str, persons: &[&str]) -> Value {
+fn found(bench: &mut DaemonEngineFixture, at: usize, name: &str, persons: &[&str]) -> Value {
     let params = json!({"name": name, "persons": persons});
     let channel = bench.call(at, CONN, "channel.create", params).unwrap();
     bench.advance(1_000);
@@ -117,13 +127,13 @@ fn id(n: u64) -> Ulid {
 
 /// Delivers a payload forged by a member's device, and returns the answer.
 fn arrives(
-    bench: &mut Bench,
+    bench: &mut DaemonEngineFixture,
     from: usize,
     to: usize,
     agent: Option<&'static str>,
     payload: Value,
 ) -> String {
-    let forged = Forged { from_agent: agent, ..personal(SealedType::Message, payload) };
+    let forged = ForgedEnvelope { from_agent: agent, ..personal(SealedType::Message, payload) };
     let env = bench.forge(from, to, forged);
     bench.deliver(to, &env);
     bench.answer_to(to, from, &env).unwrap_or_default()
@@ -143,7 +153,7 @@ fn filed_in(
     fold: &str,
 ) -> Result<(), StoreError> {
     let seq = rows::next_seq(tx)?;
-    let row = LineRow {
+    let row = ChatMessageRow {
         files: Vec::new(),
         id: id(n),
         seq,

@@ -1,7 +1,7 @@
 //! A wrong clock that is corrected loses no mail. The simulation checks the same against the real relay.
 //! Spec: §5
 
-use super::bench::Bench;
+use super::bench::DaemonEngineFixture;
 
 const HOUR: i64 = 3_600_000;
 
@@ -9,7 +9,7 @@ const HOUR: i64 = 3_600_000;
 fn mail_arrives_once_whichever_clock_was_wrong_for_a_while() {
     for wrong in [0, 1] {
         for by in [-HOUR, HOUR, -30 * 24 * HOUR, 30 * 24 * HOUR] {
-            let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+            let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
             let (alice, bob) = bench.api_and_web();
             bench.daemons[wrong].clock = by;
             let id = bench.send(&alice, "bob/web@desk", "one");

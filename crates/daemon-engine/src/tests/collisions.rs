@@ -2,18 +2,22 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN, Session};
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::workers::team;
-use crate::config::Collisions;
+use crate::config::CollisionPolicy;
 
-fn pair() -> (Bench, Session, Session) {
+fn pair() -> (DaemonEngineFixture, TestSessionHandle, TestSessionHandle) {
     let (mut bench, lead) = team();
     let other = bench.session(0, "other", json!({}));
     (bench, lead, other)
 }
 
 /// Records edits in the worktree `/w`, and returns the collisions reported to the agent.
-fn edit(bench: &mut Bench, agent: &Session, paths: &[String]) -> Vec<Value> {
+fn edit(
+    bench: &mut DaemonEngineFixture,
+    agent: &TestSessionHandle,
+    paths: &[String],
+) -> Vec<Value> {
     let edited = Vec::from_iter(
         paths.iter().map(|path| json!({"repository": "/r", "worktree": "/w", "path": path})),
     );
@@ -24,7 +28,12 @@ fn edit(bench: &mut Bench, agent: &Session, paths: &[String]) -> Vec<Value> {
 }
 
 /// Does what the hook does when git confirms every overlap. Returns whether the call is refused.
-fn is_refused(bench: &mut Bench, agent: &Session, worktree: &str, action: Value) -> bool {
+fn is_refused(
+    bench: &mut DaemonEngineFixture,
+    agent: &TestSessionHandle,
+    worktree: &str,
+    action: Value,
+) -> bool {
     let change = json!({"repository": "/r", "worktree": worktree, "action": action});
     let event = json!({"type": "tool_start", "tool": "t", "detail": "", "digest": "d", "changes": [change]});
     let reported = bench.ask(agent, "activity.report", json!({"event": event})).unwrap();
@@ -34,7 +43,7 @@ fn is_refused(bench: &mut Bench, agent: &Session, worktree: &str, action: Value)
     bench.ask(agent, "collision.confirm", confirm).unwrap()["collisions"] != json!([])
 }
 
-fn files(bench: &mut Bench) -> Vec<Value> {
+fn files(bench: &mut DaemonEngineFixture) -> Vec<Value> {
     bench.call(0, CONN, "agents.files", json!({})).unwrap()["edits"].as_array().unwrap().clone()
 }
 
@@ -63,9 +72,9 @@ fn an_agent_is_refused_once_in_ten_minutes_for_each_file_and_git_command() {
 #[test]
 fn another_worktree_and_the_setting_tell_only_inform_and_off_records_nothing() {
     for (setting, worktree, told) in [
-        (Collisions::Stop, "/elsewhere", [0, 1]),
-        (Collisions::Tell, "/w", [1, 1]),
-        (Collisions::Off, "/w", [0, 0]),
+        (CollisionPolicy::Stop, "/elsewhere", [0, 1]),
+        (CollisionPolicy::Tell, "/w", [1, 1]),
+        (CollisionPolicy::Off, "/w", [0, 0]),
     ] {
         let (mut bench, lead, other) = pair();
         bench.configure(0, |config| config.collisions = setting);

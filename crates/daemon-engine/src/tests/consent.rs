@@ -12,25 +12,25 @@ mod judge;
 
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN, Session};
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
 
 /// A team without grants, with Alice's `api`, Bob's `web`, and the persons' own connections.
-struct Town {
-    bench: Bench,
-    alice: Session,
-    bob: Session,
+struct ConsentFixture {
+    bench: DaemonEngineFixture,
+    alice: TestSessionHandle,
+    bob: TestSessionHandle,
 }
 
-impl Town {
+impl ConsentFixture {
     fn new() -> Self {
         Self::of(&TWO)
     }
 
     fn of(names: &[(&str, &str)]) -> Self {
-        let mut bench = Bench::reserved(names);
+        let mut bench = DaemonEngineFixture::reserved(names);
         for at in 0..names.len() {
             bench.admin(at);
         }
@@ -123,7 +123,7 @@ impl Town {
 }
 
 /// Removes a device from the team.
-fn remove(bench: &mut Bench, at: usize) {
+fn remove(bench: &mut DaemonEngineFixture, at: usize) {
     let op = messaging_core::roster::Op::MemberRemove { machine: bench.machine(at) };
     let entry = super::roster::entry(bench, &op, bench.now.wall);
     bench.relay.append(&entry);

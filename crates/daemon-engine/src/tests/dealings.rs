@@ -4,20 +4,21 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN, Session};
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
 use crate::tests::merged;
 
 /// Alice's `api` and Bob's `web`, which have exchanged messages and each requested a task from the
 /// other.
-struct Talk {
-    bench: Bench,
-    api: Session,
-    web: Session,
+struct AgentHistoryFixture {
+    bench: DaemonEngineFixture,
+    api: TestSessionHandle,
+    web: TestSessionHandle,
 }
 
-impl Talk {
+impl AgentHistoryFixture {
     fn new() -> Self {
-        let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("bob", "pc")]);
+        let mut bench =
+            DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("bob", "pc")]);
         let api = bench.session(0, "api", json!({}));
         let web = bench.session(1, "web", json!({}));
         bench.session(2, "web", json!({}));
@@ -62,7 +63,7 @@ impl Talk {
 
 #[test]
 fn a_conversation_with_an_agent_shows_mail_both_ways_and_each_task_once() {
-    let mut talk = Talk::new();
+    let mut talk = AgentHistoryFixture::new();
 
     talk.send(true, "bob/web@desk", "one", json!({}));
     talk.send(false, "alice/api", "two", json!({}));
@@ -83,7 +84,7 @@ fn a_conversation_with_an_agent_shows_mail_both_ways_and_each_task_once() {
     assert_eq!(page["conversation"], "agent:bob/web");
     assert_eq!(page["more"], false);
     assert_eq!(
-        Talk::words(&page),
+        AgentHistoryFixture::words(&page),
         [
             "mail out -",
             "mail in two",
@@ -112,7 +113,7 @@ fn a_conversation_with_an_agent_shows_mail_both_ways_and_each_task_once() {
 
 #[test]
 fn looking_at_a_conversation_changes_no_stage_and_tells_nobody() {
-    let mut talk = Talk::new();
+    let mut talk = AgentHistoryFixture::new();
     let id = talk.send(false, "alice/api", "two", json!({}))["envelopeId"].clone();
     let before = talk.bench.receipts(0, 1).len();
     talk.read("bob/web", json!({})).unwrap();
@@ -128,7 +129,7 @@ fn looking_at_a_conversation_changes_no_stage_and_tells_nobody() {
 
 #[test]
 fn pages_go_back_and_on_from_an_entry_and_meet_nothing_twice() {
-    let mut talk = Talk::new();
+    let mut talk = AgentHistoryFixture::new();
     for n in 0..35 {
         talk.send(
             n % 2 == 0,
@@ -173,7 +174,7 @@ fn pages_go_back_and_on_from_an_entry_and_meet_nothing_twice() {
 
 #[test]
 fn agents_are_listed_with_their_figures_the_most_recent_first() {
-    let mut talk = Talk::new();
+    let mut talk = AgentHistoryFixture::new();
     let quiet = talk.bench.session(0, "quiet", json!({}));
     talk.bench.leave(&quiet);
     talk.bench.session(0, "busy", json!({"state": "busy"}));
@@ -188,7 +189,7 @@ fn agents_are_listed_with_their_figures_the_most_recent_first() {
     assert_eq!((&agents[1]["state"], &agents[2]["state"]), (&json!("busy"), &json!("kept")));
     assert!(agents[1].get("lastAt").is_none());
 
-    let read = |talk: &mut Talk, more: Value| {
+    let read = |talk: &mut AgentHistoryFixture, more: Value| {
         let params = merged(json!({"agent": "api"}), &more);
         talk.bench.call(0, CONN, "agents.read", params)
     };

@@ -5,24 +5,24 @@
 use messaging_store::{Fault, FaultPlan, How, StoreError};
 use serde_json::json;
 
-use super::bench::{Bench, Session};
+use super::bench::{DaemonEngineFixture, TestSessionHandle};
 use crate::events::LogEvent;
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
-struct Scene {
-    bench: Bench,
-    alice: Session,
-    bob: Session,
+struct WriteFailureFixture {
+    bench: DaemonEngineFixture,
+    alice: TestSessionHandle,
+    bob: TestSessionHandle,
 }
 
-fn scene() -> Scene {
-    let mut bench = Bench::connected(&TWO);
+fn scene() -> WriteFailureFixture {
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
-    Scene { bench, alice, bob }
+    WriteFailureFixture { bench, alice, bob }
 }
 
-impl Scene {
+impl WriteFailureFixture {
     /// Sends one message, retrying with its idempotency key until it is accepted, then reads and
     /// answers it.
     fn play(&mut self) {
@@ -139,7 +139,7 @@ fn a_store_that_fails_for_a_while_stops_nothing_for_good() {
         scene.bench.set_faults(who, plan);
         scene.play();
         scene.check();
-        let told = |bench: &Bench, wanted: fn(&LogEvent) -> bool| {
+        let told = |bench: &DaemonEngineFixture, wanted: fn(&LogEvent) -> bool| {
             bench.daemons[who].log.iter().filter(|event| wanted(event)).count()
         };
         let failing = told(&scene.bench, |e| matches!(e, LogEvent::StoreFailing { .. }));
@@ -194,8 +194,9 @@ fn a_daemon_killed_at_any_step_loses_nothing() {
 fn a_failed_write_does_not_have_the_whole_chain_verified_again() {
     let mut scene = scene();
     let bench = &mut scene.bench;
-    let first =
-        |bench: &Bench| std::sync::Arc::as_ptr(&bench.engine(0).realm.team().unwrap().entries()[0]);
+    let first = |bench: &DaemonEngineFixture| {
+        std::sync::Arc::as_ptr(&bench.engine(0).realm.team().unwrap().entries()[0])
+    };
     let before = first(bench);
     bench.set_faults(0, FaultPlan::nth(0, How::Lost, StoreError::Full));
     let ask = json!({"to": "bob/web", "parts": [{"text": "x"}]});
@@ -221,7 +222,7 @@ fn a_failed_write_does_not_have_the_whole_chain_verified_again() {
 fn health_says_of_the_inbox_what_the_store_holds_whichever_write_failed() {
     for how in [How::Lost, How::AppliedButReportedLost, How::EndsTransaction] {
         for step in 0..12 {
-            let Scene { mut bench, alice, bob } = scene();
+            let WriteFailureFixture { mut bench, alice, bob } = scene();
             bench.set_faults(1, FaultPlan::nth(step, how, StoreError::Full));
             bench.send(&alice, "bob/web", "ping");
             bench.call(1, bob.conn, "daemon.status", json!({})).unwrap();

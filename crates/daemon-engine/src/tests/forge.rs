@@ -13,10 +13,10 @@ use messaging_core::testing::SeededRandom;
 use messaging_wire::text;
 use serde_json::{Value, json};
 
-use super::bench::Bench;
+use super::bench::DaemonEngineFixture;
 
 /// The contents of a forged envelope.
-pub(crate) struct Forged {
+pub(crate) struct ForgedEnvelope {
     pub(crate) kind: SealedType,
     pub(crate) from_agent: Option<&'static str>,
     pub(crate) to_agent: Option<&'static str>,
@@ -27,8 +27,8 @@ pub(crate) struct Forged {
 }
 
 /// Builds mail between two agents.
-pub(crate) fn mail(to: &'static str, text: &str) -> Forged {
-    Forged {
+pub(crate) fn mail(to: &'static str, text: &str) -> ForgedEnvelope {
+    ForgedEnvelope {
         kind: SealedType::Message,
         from_agent: Some("api"),
         to_agent: Some(to),
@@ -39,8 +39,8 @@ pub(crate) fn mail(to: &'static str, text: &str) -> Forged {
 }
 
 /// Builds an envelope with no agent at either end.
-pub(crate) fn personal(kind: SealedType, payload: Value) -> Forged {
-    Forged { kind, from_agent: None, to_agent: None, reply_to: None, payload, age_ms: 0 }
+pub(crate) fn personal(kind: SealedType, payload: Value) -> ForgedEnvelope {
+    ForgedEnvelope { kind, from_agent: None, to_agent: None, reply_to: None, payload, age_ms: 0 }
 }
 
 pub(crate) fn message(text: &str) -> Value {
@@ -48,13 +48,13 @@ pub(crate) fn message(text: &str) -> Value {
 }
 
 /// Builds a receipt for `id`.
-pub(crate) fn receipt(id: &str, stage: &str) -> Forged {
+pub(crate) fn receipt(id: &str, stage: &str) -> ForgedEnvelope {
     personal(SealedType::Receipt, json!({"ref": id, "stage": stage}))
 }
 
-impl Bench {
+impl DaemonEngineFixture {
     /// Seals and signs an envelope from one member's device to another's, with a unique id.
-    pub(crate) fn forge(&mut self, from: usize, to: usize, forged: Forged) -> Value {
+    pub(crate) fn forge(&mut self, from: usize, to: usize, forged: ForgedEnvelope) -> Value {
         self.relay.forged += 1;
         let mut rng = SeededRandom::new(900 + self.relay.forged);
         let agent = |name: Option<&str>| name.map(|name| SessionName::parse(name).unwrap());

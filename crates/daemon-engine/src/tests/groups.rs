@@ -3,26 +3,29 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN, Session};
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
 
 /// One device with the person's terminal, the agents `lead` and `other`, and `lead`'s worker `w`.
-struct Desk {
-    bench: Bench,
-    person: Session,
-    lead: Session,
-    other: Session,
-    worker: Session,
+struct AgentGroupFixture {
+    bench: DaemonEngineFixture,
+    person: TestSessionHandle,
+    lead: TestSessionHandle,
+    other: TestSessionHandle,
+    worker: TestSessionHandle,
 }
 
 const KEEPER: &str = "the-key-of-the-workers-keeper";
 const PROMPT: &str = "Port the parser to the new grammar, and keep its tests green.";
 
-impl Desk {
+impl AgentGroupFixture {
     fn new() -> Self {
-        let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+        let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
         bench.admin(0);
-        let person =
-            Session { daemon: 0, conn: CONN, key: "the-key-of-the-persons-terminal".into() };
+        let person = TestSessionHandle {
+            daemon: 0,
+            conn: CONN,
+            key: "the-key-of-the-persons-terminal".into(),
+        };
         bench.ask(&person, "session.register", json!({"agent": "cli"})).unwrap();
         let [lead, other] = ["lead", "other"].map(|name| bench.session(0, name, json!({})));
         let key = "the-key-of-the-workers-session".to_owned();
@@ -31,7 +34,7 @@ impl Desk {
         });
         bench.ask(&lead, "worker.spawn", spawn).unwrap();
         bench.begin(0, CONN, "worker.watch", json!({"keeperKey": KEEPER}));
-        let worker = bench.resume(&Session { daemon: 0, conn: 0, key });
+        let worker = bench.resume(&TestSessionHandle { daemon: 0, conn: 0, key });
         Self { bench, person, lead, other, worker }
     }
 
@@ -52,21 +55,30 @@ impl Desk {
     }
 }
 
-fn add(bench: &mut Bench, by: &Session, group: &str, agents: Value) -> Result<Value, String> {
+fn add(
+    bench: &mut DaemonEngineFixture,
+    by: &TestSessionHandle,
+    group: &str,
+    agents: Value,
+) -> Result<Value, String> {
     bench.ask(by, "group.change", json!({"action": "add", "group": group, "agents": agents}))
 }
 
-fn resolve(bench: &mut Bench, from: &Session, to: &str) -> Result<Value, String> {
+fn resolve(
+    bench: &mut DaemonEngineFixture,
+    from: &TestSessionHandle,
+    to: &str,
+) -> Result<Value, String> {
     Ok(bench.ask(from, "group.resolve", json!({"to": to}))?["members"].clone())
 }
 
-fn post(bench: &mut Bench, by: &Session, role: &str, text: &str) {
+fn post(bench: &mut DaemonEngineFixture, by: &TestSessionHandle, role: &str, text: &str) {
     bench.ask(by, "session.turn", json!({"role": role, "text": text})).unwrap();
 }
 
 #[test]
 fn an_agent_groups_itself_and_its_workers_and_the_person_anybody() {
-    let Desk { mut bench, person, lead, worker, .. } = Desk::new();
+    let AgentGroupFixture { mut bench, person, lead, worker, .. } = AgentGroupFixture::new();
     for (by, group, agents, code) in [
         (&lead, "g", json!(["w", "other"]), "forbidden"),
         (&worker, "g", json!(["lead"]), "forbidden"),
@@ -86,7 +98,7 @@ fn an_agent_groups_itself_and_its_workers_and_the_person_anybody() {
 
 #[test]
 fn a_broadcast_has_1_to_32_recipients_without_its_sender() {
-    let Desk { mut bench, lead, other, worker, .. } = Desk::new();
+    let AgentGroupFixture { mut bench, lead, other, worker, .. } = AgentGroupFixture::new();
     let w = "alice/w@laptop";
     assert_eq!(resolve(&mut bench, &lead, "group:all"), Ok(json!(["alice/other@laptop", w])));
     bench.leave(&other);
@@ -104,7 +116,7 @@ fn a_broadcast_has_1_to_32_recipients_without_its_sender() {
 
 #[test]
 fn a_note_is_one_line_without_credentials_and_stays_on_the_device() {
-    let mut desk = Desk::new();
+    let mut desk = AgentGroupFixture::new();
     let mut note = |params| desk.bench.ask(&desk.lead, "session.note", params);
     note(json!({"title": "Quartz", "state": "blocked", "now": "old"})).unwrap();
     assert_eq!(note(json!({"now": "a\nb"})).unwrap_err(), "invalid_request");
@@ -132,7 +144,7 @@ fn a_note_is_one_line_without_credentials_and_stays_on_the_device() {
 
 #[test]
 fn a_successor_gets_the_groups_and_the_title_but_not_the_status_or_the_turns() {
-    let mut desk = Desk::new();
+    let mut desk = AgentGroupFixture::new();
     add(&mut desk.bench, &desk.other, "g", json!(["other"])).unwrap();
     desk.bench.ask(&desk.other, "session.note", json!({"title": "T", "state": "done"})).unwrap();
     desk.bench.ask(&desk.other, "agents.peek", json!({"agent": "other", "set": true})).unwrap();
@@ -147,7 +159,7 @@ fn a_successor_gets_the_groups_and_the_title_but_not_the_status_or_the_turns() {
 
 #[test]
 fn only_the_person_ancestors_and_the_agent_peek_and_an_ancestor_cannot_turn_it_on() {
-    let Desk { mut bench, person, lead, other, worker } = Desk::new();
+    let AgentGroupFixture { mut bench, person, lead, other, worker } = AgentGroupFixture::new();
     let mut peek = |by, params| {
         bench.ask(by, "agents.peek", params).map(|peeked| peeked["turns"].as_array().unwrap().len())
     };
@@ -167,7 +179,7 @@ fn only_the_person_ancestors_and_the_agent_peek_and_an_ancestor_cannot_turn_it_o
 
 #[test]
 fn twenty_turns_are_kept_without_mail_and_go_with_the_worker() {
-    let mut desk = Desk::new();
+    let mut desk = AgentGroupFixture::new();
     let mail = "The launch is on the first of March, so do not tell anybody";
     desk.bench.send(&desk.lead, "alice/w", mail);
     post(

@@ -5,14 +5,15 @@ use messaging_core::random::below;
 use messaging_core::testing::SeededRandom;
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN, Session};
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
 
 const NAME: &str = "tau.stranger.example";
 const GUEST: &str = "alice/tau.stranger.example@laptop";
 
-fn register(bench: &mut Bench) -> Session {
+fn register(bench: &mut DaemonEngineFixture) -> TestSessionHandle {
     bench.admin(0);
-    let guest = Session { daemon: 0, conn: CONN, key: "the-key-of-a-guest-session".into() };
+    let guest =
+        TestSessionHandle { daemon: 0, conn: CONN, key: "the-key-of-a-guest-session".into() };
     assert_eq!(bench.ask(&guest, "guest.register", json!({"name": NAME})).unwrap()["name"], NAME);
     guest
 }
@@ -33,7 +34,7 @@ fn classes(value: &Value, found: &mut Vec<Value>) {
 fn on_every_path_a_guests_mail_is_guarded_and_the_relay_never_hears_its_name() {
     for seed in 0..12 {
         let mut rng = SeededRandom::new(seed);
-        let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+        let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
         let mut guest = register(&mut bench);
         let names = ["api", "term"];
         let mut readers =
@@ -89,7 +90,7 @@ fn on_every_path_a_guests_mail_is_guarded_and_the_relay_never_hears_its_name() {
 
 #[test]
 fn a_guests_mail_wakes_no_agent_and_starts_no_peer_turn() {
-    let mut bench = Bench::connected(&[("alice", "laptop")]);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
     let guest = register(&mut bench);
     let api = bench.session(0, "api", json!({}));
     let waiting = bench.begin(0, CONN, "news.wait", json!({"key": api.key, "peerTurns": true}));
@@ -106,7 +107,8 @@ fn a_guests_mail_wakes_no_agent_and_starts_no_peer_turn() {
 
 #[test]
 fn a_guest_exchanges_only_mail_and_only_on_its_device() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("alice", "desk"), ("bob", "desk")]);
+    let mut bench =
+        DaemonEngineFixture::connected(&[("alice", "laptop"), ("alice", "desk"), ("bob", "desk")]);
     let guest = register(&mut bench);
     let [api, own, web] =
         [(0, "api"), (1, "own"), (2, "web")].map(|(at, name)| bench.session(at, name, json!({})));

@@ -6,7 +6,7 @@ use messaging_core::roster::{Op, Roster};
 use messaging_core::time::Ms;
 use serde_json::json;
 
-use super::bench::Bench;
+use super::bench::DaemonEngineFixture;
 use super::forge::mail;
 use super::roster::{entry, evidence_rows, invite, seq};
 use crate::store::evidence;
@@ -15,7 +15,7 @@ const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol"
 
 #[test]
 fn an_envelope_ahead_is_applied_after_a_sync_and_in_order() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let bob = bench.session(1, "web", json!({}));
     bench.advance(3_000);
     let op = invite(&mut bench);
@@ -54,7 +54,7 @@ fn an_envelope_ahead_is_applied_after_a_sync_and_in_order() {
 
 #[test]
 fn a_withheld_entry_leaves_the_envelope_unacknowledged_kept_and_sends_paused() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let bob = bench.session(1, "web", json!({}));
     let alice = bench.session(0, "api", json!({}));
     bench.advance(3_000);
@@ -67,7 +67,7 @@ fn a_withheld_entry_leaves_the_envelope_unacknowledged_kept_and_sends_paused() {
     bench.relay.shows = Some(head);
     bench.deliver(1, &env);
     assert!(!bench.acked(1, &env) && !bench.is_seen(1, &env));
-    assert_eq!(evidence_rows(&bench, 1, evidence::Kind::Ahead), 1);
+    assert_eq!(evidence_rows(&bench, 1, evidence::RosterEvidenceKind::Ahead), 1);
     assert_eq!(
         bench.last_error(1),
         Some("the relay withholds roster entries that a member has seen")
@@ -75,7 +75,7 @@ fn a_withheld_entry_leaves_the_envelope_unacknowledged_kept_and_sends_paused() {
 
     // On redelivery the entries are still withheld, and the evidence is stored only once.
     bench.deliver(1, &env);
-    assert_eq!(evidence_rows(&bench, 1, evidence::Kind::Ahead), 1);
+    assert_eq!(evidence_rows(&bench, 1, evidence::RosterEvidenceKind::Ahead), 1);
 
     let before = bench.relay.sent_by(1).len();
     let id = bench.send(&bob, "alice/api", "paused");
@@ -96,7 +96,7 @@ fn a_withheld_entry_leaves_the_envelope_unacknowledged_kept_and_sends_paused() {
 
 #[test]
 fn a_pause_ends_when_its_signer_is_gone() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let bob = bench.session(1, "web", json!({}));
     let alice = bench.session(0, "api", json!({}));
     bench.advance(3_000);
@@ -118,7 +118,7 @@ fn a_pause_ends_when_its_signer_is_gone() {
 
 #[test]
 fn nobody_but_its_signer_can_claim_to_have_seen_more() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let mut env = bench.forge(0, 1, mail("web", "x"));
     env["anchor"]["seq"] = json!(99);
     bench.deliver(1, &env);
@@ -128,7 +128,7 @@ fn nobody_but_its_signer_can_claim_to_have_seen_more() {
 }
 
 /// Builds a second history of the team, which Carol was shown.
-pub(super) fn other_history(bench: &Bench) -> Roster {
+pub(super) fn other_history(bench: &DaemonEngineFixture) -> Roster {
     let signing = &bench.daemons[0].keys.identity.signing;
     let mut other = Roster::new();
     let entries = bench.relay.roster.entries();
@@ -144,7 +144,7 @@ pub(super) fn other_history(bench: &Bench) -> Roster {
 
 #[test]
 fn a_contradicting_head_raises_an_alarm_that_survives_a_restart() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     bench.session(1, "web", json!({}));
     bench.advance(3_000);
     let theirs = other_history(&bench).head().unwrap();
@@ -155,7 +155,7 @@ fn a_contradicting_head_raises_an_alarm_that_survives_a_restart() {
     assert!(bench.acked(1, &env));
     assert_eq!(bench.answer_to(1, 2, &env).as_deref(), Some("rejected roster_conflict"));
     assert_eq!(bench.count(1, "SELECT count(*) FROM inbox"), 0, "not applied");
-    let alarm = |bench: &Bench| {
+    let alarm = |bench: &DaemonEngineFixture| {
         let alarms = bench.engine(1).realm.divergence();
         assert_eq!(alarms.len(), 1);
         (alarms[0].device, alarms[0].seq, alarms[0].theirs, alarms[0].envelope_id.to_string())
@@ -177,7 +177,7 @@ fn a_contradicting_head_raises_an_alarm_that_survives_a_restart() {
 
 #[test]
 fn an_alarm_ends_when_its_evidence_proves_nothing_any_more() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let theirs = other_history(&bench).head().unwrap();
     let mut env = bench.forge(2, 1, mail("web", "x"));
     env["anchor"]["hash"] = json!(theirs.hash);
@@ -196,7 +196,7 @@ fn an_alarm_ends_when_its_evidence_proves_nothing_any_more() {
 
 #[test]
 fn a_contradicting_receipt_or_presence_is_not_answered() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let theirs = other_history(&bench).head().unwrap();
     let mut env = bench.forge(2, 1, super::forge::receipt("01HF7YAT00AAAAAAAAAAAAAAAA", "read"));
     env["anchor"]["hash"] = json!(theirs.hash);
@@ -209,10 +209,10 @@ fn a_contradicting_receipt_or_presence_is_not_answered() {
 
 #[test]
 fn a_member_that_claims_to_have_seen_more_makes_this_machine_ask_now_and_then() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     bench.session(1, "web", json!({}));
     bench.advance(3_000);
-    let claim = |bench: &mut Bench| {
+    let claim = |bench: &mut DaemonEngineFixture| {
         let mut env = bench.forge(2, 1, mail("web", "x"));
         env["anchor"]["seq"] = json!(99);
         let env = bench.sign(2, env);
@@ -223,7 +223,7 @@ fn a_member_that_claims_to_have_seen_more_makes_this_machine_ask_now_and_then() 
         claim(&mut bench);
     }
     assert_eq!(bench.relay.heard_from(1, "roster.sync"), 1);
-    assert_eq!(evidence_rows(&bench, 1, evidence::Kind::Ahead), 1);
+    assert_eq!(evidence_rows(&bench, 1, evidence::RosterEvidenceKind::Ahead), 1);
     bench.advance(5_000);
     claim(&mut bench);
     assert_eq!(bench.relay.heard_from(1, "roster.sync"), 2);
@@ -232,9 +232,9 @@ fn a_member_that_claims_to_have_seen_more_makes_this_machine_ask_now_and_then() 
 
 #[test]
 fn one_signer_cannot_take_up_the_room_for_alarms() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     bench.advance(3_000);
-    let claim = |bench: &mut Bench, by: usize, hash: &str| {
+    let claim = |bench: &mut DaemonEngineFixture, by: usize, hash: &str| {
         let mut env = bench.forge(by, 1, mail("web", "x"));
         env["anchor"]["hash"] = json!(hash);
         let env = bench.sign(by, env);
@@ -250,5 +250,5 @@ fn one_signer_cannot_take_up_the_room_for_alarms() {
     let signers: Vec<_> =
         bench.engine(1).realm.divergence().iter().map(|alarm| alarm.device).collect();
     assert_eq!(signers.last(), Some(&bench.machine(0)), "another's proof still counts");
-    assert_eq!(evidence_rows(&bench, 1, evidence::Kind::Diverged), 3);
+    assert_eq!(evidence_rows(&bench, 1, evidence::RosterEvidenceKind::Diverged), 3);
 }

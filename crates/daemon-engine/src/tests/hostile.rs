@@ -7,13 +7,13 @@ use messaging_core::testing::SeededRandom;
 use messaging_wire::text;
 use serde_json::{Map, Value, json};
 
-use super::bench::{Bench, Session};
+use super::bench::{DaemonEngineFixture, TestSessionHandle};
 use super::forge::{mail, receipt};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
 /// Returns plausible relay frames, to be mutated.
-fn frames(bench: &mut Bench) -> Vec<Value> {
+fn frames(bench: &mut DaemonEngineFixture) -> Vec<Value> {
     let env = bench.forge(0, 1, mail("web", "x"));
     let about = env["id"].as_str().unwrap().to_owned();
     let answer = bench.forge(0, 1, receipt(&about, "read"));
@@ -86,7 +86,7 @@ fn bend(value: &mut Value, rng: &mut SeededRandom) {
     }
 }
 
-fn is_well(bench: &mut Bench, alice: &Session, bob: &Session) {
+fn is_well(bench: &mut DaemonEngineFixture, alice: &TestSessionHandle, bob: &TestSessionHandle) {
     bench.advance(120_000);
     assert!(bench.engine(1).link.is_ready());
     let before = bench.texts(bob).len();
@@ -98,7 +98,7 @@ fn is_well(bench: &mut Bench, alice: &Session, bob: &Session) {
 #[test]
 fn bent_frames_break_nothing() {
     let mut rng = SeededRandom::new(11);
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     let head = bench.engine(1).realm.head();
     for round in 0..1_000 {
@@ -124,7 +124,7 @@ fn bent_frames_break_nothing() {
 #[test]
 fn bytes_at_random_break_nothing() {
     let mut rng = SeededRandom::new(12);
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     for _ in 0..300 {
         let mut bytes = vec![0; 40];
@@ -140,7 +140,7 @@ fn bytes_at_random_break_nothing() {
 #[test]
 fn signed_envelopes_bent_by_their_sender_break_nothing() {
     let mut rng = SeededRandom::new(13);
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     for round in 0..500 {
         let mut env = bench.forge(0, 1, mail("web", "x"));
@@ -167,7 +167,7 @@ fn signed_envelopes_bent_by_their_sender_break_nothing() {
 #[test]
 fn payloads_bent_under_a_good_seal_break_nothing() {
     let mut rng = SeededRandom::new(14);
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     for round in 0..300 {
         let forged = mail("web", "x");

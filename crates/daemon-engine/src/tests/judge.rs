@@ -11,14 +11,14 @@ use messaging_core::testing::SeededRandom;
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::bench::Bench;
-use super::forge::{Forged, mail, message, personal, receipt};
+use super::bench::DaemonEngineFixture;
+use super::forge::{ForgedEnvelope, mail, message, personal, receipt};
 use crate::identity::RetainedKey;
 
 const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
 
-fn bench() -> Bench {
-    let mut bench = Bench::connected(&THREE);
+fn bench() -> DaemonEngineFixture {
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     bench.session(1, "web", json!({}));
     bench.advance(3_000);
     bench
@@ -26,7 +26,7 @@ fn bench() -> Bench {
 
 /// Delivers to Bob an envelope that claims to be from Alice, and checks the outcome.
 #[track_caller]
-fn check(bench: &mut Bench, env: &Value, answer: Option<&str>, seen: bool) {
+fn check(bench: &mut DaemonEngineFixture, env: &Value, answer: Option<&str>, seen: bool) {
     bench.deliver(1, env);
     assert!(bench.acked(1, env), "not acknowledged");
     assert_eq!(bench.answer_to(1, 0, env).as_deref(), answer);
@@ -239,7 +239,8 @@ fn task_traffic_about_no_known_task_is_not_found() {
     let status =
         json!({"taskId": task, "contextId": "c", "status": {"state": "TASK_STATE_WORKING"}});
     let request = Ulid::from_parts(bench.now.wall, [2; 10]);
-    let update = Forged { reply_to: Some(request), ..personal(SealedType::TaskStatus, status) };
+    let update =
+        ForgedEnvelope { reply_to: Some(request), ..personal(SealedType::TaskStatus, status) };
     let env = bench.forge(0, 1, update);
     check(&mut bench, &env, Some("rejected not_found"), true);
     let env = bench.forge(0, 1, personal(SealedType::TaskCancel, json!({"taskId": task})));

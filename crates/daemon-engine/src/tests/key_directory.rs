@@ -29,7 +29,7 @@ use crate::turn::input::LinkId;
 pub(crate) const ORG: &str = "example.org";
 
 /// A test key directory.
-pub(crate) struct Directory {
+pub(crate) struct InMemoryDirectory {
     pub(crate) engine: Loop<RelayEngine>,
     issuer: Issuer,
     jwks: Option<String>,
@@ -45,7 +45,7 @@ pub(crate) struct Directory {
     pub(crate) refuses: VecDeque<(&'static str, Code)>,
 }
 
-impl Directory {
+impl InMemoryDirectory {
     /// Creates a directory, before its first epoch.
     pub(crate) fn new(now: Now) -> Self {
         let own = origin(URL).unwrap();

@@ -9,20 +9,20 @@ use messaging_core::roster::Op;
 use messaging_wire::text;
 use serde_json::json;
 
-use super::bench::{Bench, CONN};
+use super::bench::{CONN, DaemonEngineFixture};
 use crate::events::LogEvent;
-use crate::turn::input::{In, LinkFault};
+use crate::turn::input::{DaemonInput, RelayLinkError};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
-fn dials(bench: &Bench, at: usize) -> usize {
+fn dials(bench: &DaemonEngineFixture, at: usize) -> usize {
     let dial = |event: &&LogEvent| matches!(event, LogEvent::RelayConnecting { .. });
     bench.daemons[at].log.iter().filter(dial).count()
 }
 
 #[test]
 fn a_relay_that_names_another_origin_gets_no_hello() {
-    let mut bench = Bench::offline(&TWO);
+    let mut bench = DaemonEngineFixture::offline(&TWO);
     bench.relay.up = true;
     bench.relay.origin = Some("ws://127.0.0.1:8081".to_owned());
     bench.advance(60_000);
@@ -41,7 +41,7 @@ fn a_relay_that_names_another_origin_gets_no_hello() {
 
 #[test]
 fn backoff_doubles_to_its_bound_and_starts_again_after_a_welcome_that_lasted() {
-    let mut bench = Bench::offline(&TWO);
+    let mut bench = DaemonEngineFixture::offline(&TWO);
     bench.advance(10_000);
     let early = dials(&bench, 0);
     assert!((4..40).contains(&early), "{early}");
@@ -60,7 +60,7 @@ fn backoff_doubles_to_its_bound_and_starts_again_after_a_welcome_that_lasted() {
 
 #[test]
 fn an_absence_of_the_relay_is_counted_from_its_beginning_over_all_tries() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.admin(0);
     bench.relay.up = false;
     bench.cut(0);
@@ -78,7 +78,7 @@ fn an_absence_of_the_relay_is_counted_from_its_beginning_over_all_tries() {
 #[test]
 fn a_close_that_would_only_repeat_itself_waits_longer() {
     for code in [4001, 4003, 4004] {
-        let mut bench = Bench::connected(&TWO);
+        let mut bench = DaemonEngineFixture::connected(&TWO);
         let before = dials(&bench, 0);
         bench.close(0, Some(code));
         bench.advance(14_999);
@@ -87,7 +87,7 @@ fn a_close_that_would_only_repeat_itself_waits_longer() {
         assert_eq!(dials(&bench, 0), before + 1, "{code}");
         assert!(bench.engine(0).link.is_ready(), "{code} is a hint, and no more");
     }
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let before = dials(&bench, 0);
     bench.close(0, Some(1013));
     bench.advance(2_000);
@@ -96,7 +96,7 @@ fn a_close_that_would_only_repeat_itself_waits_longer() {
 
 #[test]
 fn a_refused_hello_is_told_in_our_own_words() {
-    let mut bench = Bench::offline(&TWO);
+    let mut bench = DaemonEngineFixture::offline(&TWO);
     bench.relay.up = true;
     bench.relay.silent = true;
     bench.advance(2_000);
@@ -108,19 +108,22 @@ fn a_refused_hello_is_told_in_our_own_words() {
 
 #[test]
 fn a_late_word_about_an_old_link_changes_nothing() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let old = bench.daemons[0].link.unwrap();
     bench.cut(0);
     bench.advance(2_000);
     assert!(bench.engine(0).link.is_ready());
-    bench.input(0, In::LinkDown { link: old, close: Some(4003), why: LinkFault::Closed });
-    bench.input(0, In::LinkFrame { link: old, text: "{".to_owned() });
+    bench.input(
+        0,
+        DaemonInput::LinkDown { link: old, close: Some(4003), why: RelayLinkError::Closed },
+    );
+    bench.input(0, DaemonInput::LinkFrame { link: old, text: "{".to_owned() });
     assert!(bench.engine(0).link.is_ready());
 }
 
 #[test]
 fn mail_waits_for_a_machine_that_is_away_and_arrives_in_order() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     bench.cut(1);
     bench.cut(0);
@@ -140,7 +143,7 @@ fn mail_waits_for_a_machine_that_is_away_and_arrives_in_order() {
 
 #[test]
 fn what_was_in_flight_is_sent_again_byte_for_byte() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     bench.relay.silent = true;
     let id = bench.send(&alice, "bob/web", "once");
@@ -156,7 +159,7 @@ fn what_was_in_flight_is_sent_again_byte_for_byte() {
 
 #[test]
 fn a_relay_that_answers_nothing_is_given_up() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, _) = bench.api_and_web();
     bench.relay.silent = true;
     bench.send(&alice, "bob/web", "x");
@@ -171,7 +174,7 @@ fn a_relay_that_answers_nothing_is_given_up() {
 
 #[test]
 fn a_burst_leaves_at_once_and_the_relay_owes_at_most_64_answers() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, _) = bench.api_and_web();
     bench.relay.silent = true;
     for n in 0..100 {
@@ -184,8 +187,12 @@ fn a_burst_leaves_at_once_and_the_relay_owes_at_most_64_answers() {
 
 /// Sends one message whose first `nacks` attempts are rejected with `code`. Returns the bench, the
 /// sender and the message id.
-fn nacked(code: Code, after: Option<u64>, nacks: usize) -> (Bench, super::bench::Session, String) {
-    let mut bench = Bench::connected(&TWO);
+fn nacked(
+    code: Code,
+    after: Option<u64>,
+    nacks: usize,
+) -> (DaemonEngineFixture, super::bench::TestSessionHandle, String) {
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, _) = bench.api_and_web();
     bench.relay.nacks.extend(vec![(code, after); nacks]);
     let id = bench.send(&alice, "bob/web", "x");
@@ -225,7 +232,8 @@ fn mail_refused_for_the_relays_own_sake_goes_as_soon_as_the_relay_is_well() {
     assert_eq!(bench.stage(&alice, &id), "delivered");
 
     // The relay could not write, and has since recovered.
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
+    let mut bench =
+        DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
     let alice = bench.session(0, "api", json!({}));
     let bob = bench.session(1, "web", json!({}));
     bench.session(2, "web", json!({}));
@@ -239,7 +247,8 @@ fn mail_refused_for_the_relays_own_sake_goes_as_soon_as_the_relay_is_well() {
 
 #[test]
 fn what_the_relay_alone_cannot_store_does_not_go_again_with_all_other_mail() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
+    let mut bench =
+        DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
     let alice = bench.session(0, "api", json!({}));
     let bob = bench.session(1, "web", json!({}));
     bench.session(2, "web", json!({}));
@@ -259,7 +268,8 @@ fn what_the_relay_alone_cannot_store_does_not_go_again_with_all_other_mail() {
 
 #[test]
 fn mail_behind_mail_that_waits_keeps_its_order_and_holds_up_nobody_else() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
+    let mut bench =
+        DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
     let alice = bench.session(0, "api", json!({}));
     let bob = bench.session(1, "web", json!({}));
     let carol = bench.session(2, "web", json!({}));
@@ -302,7 +312,7 @@ fn a_refused_head_is_synced_and_tried_once_more() {
 
 #[test]
 fn mail_that_nobody_took_in_time_expires() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, _) = bench.api_and_web();
     bench.cut(0);
     bench.relay.up = false;
@@ -318,7 +328,7 @@ fn mail_that_nobody_took_in_time_expires() {
 
 #[test]
 fn the_outbox_survives_the_process_and_holds_no_plaintext() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     bench.cut(0);
     bench.relay.up = false;
@@ -346,7 +356,7 @@ fn the_outbox_survives_the_process_and_holds_no_plaintext() {
 
 #[test]
 fn a_full_outbox_refuses_new_mail_and_keeps_the_old() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, _) = bench.api_and_web();
     let store = bench.kill(0);
     let store = super::bench::write(store, |tx| {
@@ -369,7 +379,7 @@ fn a_full_outbox_refuses_new_mail_and_keeps_the_old() {
 
 #[test]
 fn a_member_that_went_is_told_nothing_and_costs_nothing() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     let id = bench.send(&alice, "bob/web", "x");
     let op = Op::MemberRemove { machine: bench.machine(0) };
@@ -388,7 +398,7 @@ fn a_member_that_went_is_told_nothing_and_costs_nothing() {
 
 #[test]
 fn requests_have_names_of_their_own() {
-    let mut link = crate::transport::link::Link::default();
+    let mut link = crate::transport::link::RelayLink::default();
     let names: BTreeSet<String> = (0..1_000).map(|_| link.req().to_string()).collect();
     assert_eq!(names.len(), 1_000);
 }
@@ -405,7 +415,7 @@ fn no_refusal_puts_mail_off_for_more_than_an_hour() {
 #[test]
 fn mail_put_off_while_the_clock_was_ahead_goes_when_it_is_right_again() {
     let year = 365 * 86_400_000;
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     let right = bench.now.wall;
     // Only this device's clock is wrong. The envelope that it sealed before the clock jumps is
@@ -423,7 +433,7 @@ fn mail_put_off_while_the_clock_was_ahead_goes_when_it_is_right_again() {
 
 #[test]
 fn a_machine_that_woke_dials_at_once_and_sends_again_what_was_in_flight() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     bench.admin(0);
     // The link died during sleep, and the daemon has not noticed.
@@ -446,7 +456,7 @@ fn a_machine_that_woke_dials_at_once_and_sends_again_what_was_in_flight() {
 
 #[test]
 fn a_refusal_that_cannot_be_sent_does_not_fill_the_disk() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.advance(3_000);
     let store = bench.kill(1);
     let store = super::bench::write(store, |tx| {
@@ -468,7 +478,7 @@ fn a_refusal_that_cannot_be_sent_does_not_fill_the_disk() {
 
 #[test]
 fn a_home_that_runs_twice_stops_fighting_for_the_link_and_says_so() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.admin(1);
     for _ in 0..3 {
         assert!(bench.engine(1).link.is_ready());
@@ -499,7 +509,7 @@ fn a_home_that_runs_twice_stops_fighting_for_the_link_and_says_so() {
 
 #[test]
 fn a_presence_of_this_machine_that_this_home_never_sent_is_a_twins() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.admin(1);
     bench.advance(3_000);
     let own = bench.relay.presence_by(1).pop().unwrap();
@@ -525,7 +535,7 @@ fn a_presence_of_this_machine_that_this_home_never_sent_is_a_twins() {
 
 #[test]
 fn a_presence_from_before_this_home_was_restored_is_no_twins() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.advance(3_000);
     let seq = bench.relay.presence_by(1).pop().unwrap()["body"]["seq"].as_u64().unwrap();
     let earlier = bench.forge_presence(1, &super::presence::payload(seq + 60_000, "desk"));
@@ -539,7 +549,7 @@ fn a_presence_from_before_this_home_was_restored_is_no_twins() {
 
 #[test]
 fn an_envelope_of_this_machine_that_this_home_never_sent_is_a_twins_and_is_taken_once() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.session(1, "desk", json!({}));
     bench.advance(3_000);
     let env = bench.forge(1, 1, super::forge::mail("desk", "from the other copy"));

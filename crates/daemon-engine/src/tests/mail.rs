@@ -5,14 +5,14 @@ use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use serde_json::json;
 
-use super::bench::Bench;
-use super::forge::{Forged, mail};
+use super::bench::DaemonEngineFixture;
+use super::forge::{ForgedEnvelope, mail};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
 #[test]
 fn mail_goes_from_one_agent_to_another_and_is_read() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let alice = bench.session(0, "api", json!({}));
     let bob = bench.session(1, "web", json!({"tier": "push"}));
     bench.advance(3_000);
@@ -42,11 +42,12 @@ fn mail_goes_from_one_agent_to_another_and_is_read() {
 
 #[test]
 fn a_reply_marks_what_it_answers_only_from_the_machine_that_was_written_to() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
+    let mut bench =
+        DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
     let (alice, bob) = bench.api_and_web();
     let id = bench.send(&alice, "bob/web", "question");
     let of = Ulid::parse(&id).unwrap();
-    let stranger = Forged { reply_to: Some(of), ..mail("api", "not yours") };
+    let stranger = ForgedEnvelope { reply_to: Some(of), ..mail("api", "not yours") };
     let env = bench.forge(2, 0, stranger);
     bench.deliver(0, &env);
     assert_eq!(bench.stage(&alice, &id), "delivered", "only the stage is left alone");
@@ -67,14 +68,15 @@ fn a_reply_marks_what_it_answers_only_from_the_machine_that_was_written_to() {
 #[test]
 fn what_its_recipient_has_answered_is_not_sent_again_though_the_relays_ack_was_lost() {
     for (word, stage) in [("receipt", "delivered"), ("reply", "replied")] {
-        let mut bench = Bench::connected(&TWO);
+        let mut bench = DaemonEngineFixture::connected(&TWO);
         let (alice, _) = bench.api_and_web();
         bench.relay.loses_ack = true;
         bench.relay.holds_back = word == "reply";
         let id = bench.send(&alice, "bob/web", "hello");
         if word == "reply" {
             assert_eq!(bench.stage(&alice, &id), "accepted");
-            let reply = Forged { reply_to: Some(Ulid::parse(&id).unwrap()), ..mail("api", "yes") };
+            let reply =
+                ForgedEnvelope { reply_to: Some(Ulid::parse(&id).unwrap()), ..mail("api", "yes") };
             let env = bench.forge(1, 0, reply);
             bench.deliver(0, &env);
         }
@@ -90,11 +92,13 @@ fn what_its_recipient_has_answered_is_not_sent_again_though_the_relays_ack_was_l
 
 #[test]
 fn a_word_of_somebody_else_takes_nothing_out_of_the_outbox() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
+    let mut bench =
+        DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
     let (alice, bob) = bench.api_and_web();
     bench.relay.nacks.push_back((Code::Internal, None));
     let id = bench.send(&alice, "bob/web", "hello");
-    let reply = Forged { reply_to: Some(Ulid::parse(&id).unwrap()), ..mail("api", "not yours") };
+    let reply =
+        ForgedEnvelope { reply_to: Some(Ulid::parse(&id).unwrap()), ..mail("api", "not yours") };
     let env = bench.forge(2, 0, reply);
     bench.deliver(0, &env);
     bench.advance(3_000);
@@ -103,7 +107,7 @@ fn a_word_of_somebody_else_takes_nothing_out_of_the_outbox() {
 
 #[test]
 fn provenance_is_the_realms_word_over_the_peers() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let bob = bench.session(1, "web", json!({}));
     bench.advance(3_000);
     let mut forged = mail("web", "hi");
@@ -126,7 +130,7 @@ fn provenance_is_the_realms_word_over_the_peers() {
 
 #[test]
 fn receipts_go_out_in_the_order_of_their_stages() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     let id = bench.send(&alice, "bob/web", "x");
     for stage in ["handed_to_agent", "handed_to_agent", "read", "handed_to_agent"] {
@@ -138,7 +142,7 @@ fn receipts_go_out_in_the_order_of_their_stages() {
 
 #[test]
 fn a_preview_is_cut_and_counts_what_is_no_text() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     let parts = json!([
         {"text": "😀".repeat(139)}, {"data": {"k": 1}}, {"text": "tail"}, {"url": "https://a.example/"},
@@ -151,7 +155,7 @@ fn a_preview_is_cut_and_counts_what_is_no_text() {
 
 #[test]
 fn a_wake_needs_the_senders_hint_and_a_push_session() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let alice = bench.session(0, "api", json!({}));
     bench.session(1, "pushed", json!({"tier": "push"}));
     bench.session(1, "pulled", json!({"tier": "pull"}));
@@ -168,7 +172,7 @@ fn a_wake_needs_the_senders_hint_and_a_push_session() {
 
 #[test]
 fn mail_between_machines_of_one_person_is_of_class_self() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("alice", "desk")]);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("alice", "desk")]);
     let (first, second) = bench.api_and_web();
     bench.send(&first, "alice/web@desk", "mine");
     let items = bench.ask(&second, "inbox.list", json!({})).unwrap();

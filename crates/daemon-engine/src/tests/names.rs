@@ -4,11 +4,11 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{Bench, Session};
-use crate::turn::input::{ConnId, In, Lineage, Tier};
+use super::bench::{DaemonEngineFixture, TestSessionHandle};
+use crate::turn::input::{ClientProcessAncestry, ConnId, DaemonInput, SocketTier};
 
-fn bench() -> Bench {
-    Bench::connected(&[("bob", "desk")])
+fn bench() -> DaemonEngineFixture {
+    DaemonEngineFixture::connected(&[("bob", "desk")])
 }
 
 #[test]
@@ -60,9 +60,9 @@ fn mail_for_the_person_waits_until_their_mailbox_is_opened() {
 /// that the delivered mail carries for that claim.
 fn mark(agent: &str, is_typed: bool) -> Value {
     let mut bench = bench();
-    let web: Session = bench.session(0, "web", json!({}));
-    let lineage = Lineage { is_typed, ..Lineage::default() };
-    bench.input(0, In::IpcOpened { conn: ConnId(900), tier: Tier::Admin, lineage });
+    let web: TestSessionHandle = bench.session(0, "web", json!({}));
+    let lineage = ClientProcessAncestry { is_typed, ..ClientProcessAncestry::default() };
+    bench.input(0, DaemonInput::IpcOpened { conn: ConnId(900), tier: SocketTier::Admin, lineage });
     let key = "k".repeat(32);
     bench.call(0, 900, "session.register", json!({"key": key, "agent": agent})).unwrap();
     let claim = json!({"urn:messaging:ext:provenance:v1": {"typedIn": "terminal"}});

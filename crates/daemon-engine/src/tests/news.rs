@@ -4,22 +4,22 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN, Session};
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
 
 /// Alice's `api` writes to Bob's `web`, which has hooks and works in `/shop`.
-struct Scene {
-    bench: Bench,
-    alice: Session,
-    bob: Session,
+struct AgentNewsFixture {
+    bench: DaemonEngineFixture,
+    alice: TestSessionHandle,
+    bob: TestSessionHandle,
 }
 
 fn hooked() -> Value {
     json!({"hooks": true, "folder": "/shop"})
 }
 
-impl Scene {
+impl AgentNewsFixture {
     fn new() -> Self {
-        let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+        let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
         bench.admin(0);
         bench.admin(1);
         let alice = bench.session(0, "api", json!({}));
@@ -93,7 +93,7 @@ fn every_kind_of_acknowledgement_waits_for_its_confirmation_and_is_undone_withou
     ];
 
     for (ack, stage) in acks {
-        let mut scene = Scene::new();
+        let mut scene = AgentNewsFixture::new();
         let id = scene.writes("x");
         let (method, params) = ack(&id);
         for loss in ["retracted", "harness killed", "daemon and harness killed", "none"] {
@@ -124,7 +124,7 @@ fn every_kind_of_acknowledgement_waits_for_its_confirmation_and_is_undone_withou
 
 #[test]
 fn a_confirmation_covers_only_the_offers_up_to_its_mark() {
-    let mut scene = Scene::new();
+    let mut scene = AgentNewsFixture::new();
     let first = scene.writes("1");
     let second = scene.writes("2");
     let mark = scene.bob("news.ack", json!({"ids": [first], "read": [first]}))["mark"].clone();
@@ -135,7 +135,7 @@ fn a_confirmation_covers_only_the_offers_up_to_its_mark() {
 
 #[test]
 fn mail_that_was_answered_is_not_shown_again() {
-    let mut scene = Scene::new();
+    let mut scene = AgentNewsFixture::new();
     let id = scene.writes("x");
     scene.bob("item.read", json!({"id": id}));
     scene.bob("msg.send", json!({"to": "alice/api", "replyTo": id, "parts": [{"text": "y"}]}));
@@ -145,7 +145,7 @@ fn mail_that_was_answered_is_not_shown_again() {
 
 #[test]
 fn the_persons_terminal_comes_first_by_its_kind_and_not_by_its_name() {
-    let mut scene = Scene::new();
+    let mut scene = AgentNewsFixture::new();
     scene.writes("guarded");
     let namesake = scene.bench.session(1, "cli", json!({}));
     let terminal = scene.bench.session(1, "desk", json!({"agent": "cli"}));
@@ -157,7 +157,7 @@ fn the_persons_terminal_comes_first_by_its_kind_and_not_by_its_name() {
 
 #[test]
 fn a_cancelled_task_is_news_once_seen_and_no_live_request_before() {
-    let mut scene = Scene::new();
+    let mut scene = AgentNewsFixture::new();
     let seen = scene.asks();
     let unseen = scene.asks();
     scene.bob("news.ack", json!({"ids": [seen["envelopeId"]]}));
@@ -172,7 +172,7 @@ fn a_cancelled_task_is_news_once_seen_and_no_live_request_before() {
 
 #[test]
 fn a_send_that_fails_later_is_news_also_for_the_sessions_successor() {
-    let mut scene = Scene::new();
+    let mut scene = AgentNewsFixture::new();
     let mail = json!({"to": "alice/nobody@laptop", "parts": [{"text": "x"}]});
     let id = scene.bob("msg.send", mail)["results"][0]["envelopeId"].clone();
     scene.bench.leave(&scene.bob);
@@ -185,7 +185,7 @@ fn a_send_that_fails_later_is_news_also_for_the_sessions_successor() {
 
 #[test]
 fn only_trusted_news_wakes_and_only_an_idle_session_and_the_sender_is_told_so() {
-    let mut scene = Scene::new();
+    let mut scene = AgentNewsFixture::new();
     assert_eq!(scene.expect(), "next_prompt");
     let call = scene.wait(false);
     assert_eq!(scene.expect(), "next_prompt", "a guarded sender");
@@ -208,7 +208,7 @@ fn only_trusted_news_wakes_and_only_an_idle_session_and_the_sender_is_told_so() 
 
 #[test]
 fn the_wake_budget_holds_the_eleventh_wake_back_and_the_sender_is_told_so() {
-    let mut scene = Scene::new();
+    let mut scene = AgentNewsFixture::new();
     scene.grants(json!({"ask": "open", "trust": true}));
     scene.writes("x");
     for _ in 0..10 {
@@ -223,7 +223,7 @@ fn the_wake_budget_holds_the_eleventh_wake_back_and_the_sender_is_told_so() {
 
 #[test]
 fn a_guarded_request_is_for_a_peer_turn_unless_its_person_is_muted() {
-    let mut scene = Scene::new();
+    let mut scene = AgentNewsFixture::new();
     let call = scene.wait(true);
     assert_eq!(scene.expect(), "wake");
     scene.asks();
@@ -238,7 +238,7 @@ fn a_guarded_request_is_for_a_peer_turn_unless_its_person_is_muted() {
 
 #[test]
 fn a_waiter_ends_with_its_successor_and_with_its_session() {
-    let mut scene = Scene::new();
+    let mut scene = AgentNewsFixture::new();
     let first = scene.wait(false);
     let second = scene.wait(false);
     assert_eq!(scene.woken(&first), Some(json!({"outcome": "replaced"})));
@@ -248,7 +248,7 @@ fn a_waiter_ends_with_its_successor_and_with_its_session() {
 
 #[test]
 fn a_kept_session_is_taken_over_only_from_its_folder_under_its_exact_name() {
-    let mut scene = Scene::new();
+    let mut scene = AgentNewsFixture::new();
     let fix = scene.bench.session(1, "web", json!({"folder": "/fix"}));
     scene.bench.send(&scene.bob, "bob/web-2", "for the fix");
     scene.writes("for the shop");
@@ -269,7 +269,7 @@ fn a_kept_session_is_taken_over_only_from_its_folder_under_its_exact_name() {
 
 #[test]
 fn a_session_beside_another_lives_as_long_as_that_ones_connection() {
-    let mut scene = Scene::new();
+    let mut scene = AgentNewsFixture::new();
     let hook = scene.bench.session(1, "web", json!({"beside": scene.bob.key}));
     let kept = "SELECT count(*) FROM sessions WHERE kept_at IS NOT NULL";
     scene.bench.leave(&hook);
@@ -281,7 +281,7 @@ fn a_session_beside_another_lives_as_long_as_that_ones_connection() {
 #[test]
 fn a_request_wakes_when_the_person_approves_it_and_stays_guarded() {
     for answer in ["once", "always"] {
-        let mut scene = Scene::new();
+        let mut scene = AgentNewsFixture::new();
         scene.grants(json!({"ask": "request"}));
         let call = scene.wait(false);
         let id = scene.writes("x");
@@ -294,7 +294,7 @@ fn a_request_wakes_when_the_person_approves_it_and_stays_guarded() {
 
 #[test]
 fn a_dismissed_waiter_promises_no_wake() {
-    let mut scene = Scene::new();
+    let mut scene = AgentNewsFixture::new();
     scene.grants(json!({"ask": "open", "trust": true}));
     let call = scene.wait(false);
     assert_eq!(scene.expect(), "wake");

@@ -5,14 +5,14 @@
 use messaging_core::roster::{Member, Op, Role};
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN};
+use super::bench::{CONN, DaemonEngineFixture};
 use super::roster::{entry, invite};
 use crate::identity::IdentityFile;
 
 const TEAM: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("bob", "pad")];
 
 /// Returns a daemon's unseen notifications, newest first.
-pub(super) fn notices(bench: &mut Bench, at: usize) -> Vec<Value> {
+pub(super) fn notices(bench: &mut DaemonEngineFixture, at: usize) -> Vec<Value> {
     let list = bench.call(at, CONN, "notice.list", json!({"lines": true})).unwrap();
     list["notices"].as_array().unwrap().clone()
 }
@@ -22,7 +22,7 @@ fn lines(notices: &[Value]) -> Vec<&str> {
 }
 
 /// Admits another device of Bob's, in an entry signed by the team's creator.
-fn admit(bench: &mut Bench, label: &str, seed: u64) -> Member {
+fn admit(bench: &mut DaemonEngineFixture, label: &str, seed: u64) -> Member {
     let keys = IdentityFile::generate(&mut messaging_core::testing::SeededRandom::new(seed));
     let member = Member {
         machine: *keys.machine(),
@@ -35,7 +35,7 @@ fn admit(bench: &mut Bench, label: &str, seed: u64) -> Member {
     member
 }
 
-fn append(bench: &mut Bench, op: &Op) {
+fn append(bench: &mut DaemonEngineFixture, op: &Op) {
     let entry = entry(bench, op, bench.now.wall);
     bench.relay.append(&entry);
     bench.settle();
@@ -43,7 +43,7 @@ fn append(bench: &mut Bench, op: &Op) {
 
 #[test]
 fn a_device_that_comes_or_goes_is_told_to_the_persons_others_and_to_nobody_else() {
-    let mut bench = Bench::connected(&TEAM);
+    let mut bench = DaemonEngineFixture::connected(&TEAM);
     (0..3).for_each(|at| bench.admin(at));
     let added = admit(&mut bench, "phone", 71);
     append(&mut bench, &Op::MemberRemove { machine: added.machine });
@@ -67,7 +67,8 @@ fn a_device_that_comes_or_goes_is_told_to_the_persons_others_and_to_nobody_else(
 
 #[test]
 fn a_change_of_this_device_or_by_it_is_not_told() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("alice", "pad"), ("bob", "desk")]);
+    let mut bench =
+        DaemonEngineFixture::connected(&[("alice", "laptop"), ("alice", "pad"), ("bob", "desk")]);
     (0..3).for_each(|at| bench.admin(at));
     let machine = bench.machine(1);
     bench.call(0, CONN, "team.remove", json!({"machine": machine})).unwrap();
@@ -79,19 +80,21 @@ fn a_change_of_this_device_or_by_it_is_not_told() {
 
 #[test]
 fn the_teams_admin_can_remove_a_device_and_another_member_cannot() {
-    let mut bench = Bench::connected(&TEAM);
+    let mut bench = DaemonEngineFixture::connected(&TEAM);
     (0..3).for_each(|at| bench.admin(at));
     let machine = bench.machine(1);
     append(&mut bench, &Op::MemberRole { machine, role: Role::Admin });
     admit(&mut bench, "phone", 71);
-    let how = |bench: &mut Bench, at: usize| notices(bench, at)[0]["device"]["remove"].clone();
+    let how = |bench: &mut DaemonEngineFixture, at: usize| {
+        notices(bench, at)[0]["device"]["remove"].clone()
+    };
     assert_eq!(how(&mut bench, 1), "team");
     assert_eq!(how(&mut bench, 2), Value::Null);
 }
 
 #[test]
 fn what_changed_while_a_device_was_away_is_told_once_when_it_learns_of_it() {
-    let mut bench = Bench::connected(&TEAM);
+    let mut bench = DaemonEngineFixture::connected(&TEAM);
     (0..3).for_each(|at| bench.admin(at));
     bench.relay.up = false;
     bench.cut(1);
@@ -109,7 +112,7 @@ fn what_changed_while_a_device_was_away_is_told_once_when_it_learns_of_it() {
 
 #[test]
 fn what_happened_long_ago_is_kept_from_when_it_was_told() {
-    let mut bench = Bench::connected(&TEAM);
+    let mut bench = DaemonEngineFixture::connected(&TEAM);
     (0..3).for_each(|at| bench.admin(at));
     bench.relay.up = false;
     bench.cut(1);
@@ -127,7 +130,7 @@ fn what_happened_long_ago_is_kept_from_when_it_was_told() {
 
 #[test]
 fn a_home_that_never_told_begins_with_its_roster_as_it_is() {
-    let bench = Bench::connected(&TEAM);
+    let bench = DaemonEngineFixture::connected(&TEAM);
     for at in 0..3 {
         assert_eq!(bench.count(at, "SELECT count(*) FROM notices"), 0, "{at}");
         let cursor = "SELECT CAST(value AS INTEGER) FROM kv WHERE key = 'notice.deviceCursor'";
@@ -137,7 +140,7 @@ fn a_home_that_never_told_begins_with_its_roster_as_it_is() {
 
 #[test]
 fn a_new_home_is_told_what_happened_after_it_was_admitted() {
-    let mut bench = Bench::homeless();
+    let mut bench = DaemonEngineFixture::homeless();
     bench.admin(0);
     let founder =
         json!({"relay": super::bench::URL, "team": "demo", "person": "bob", "label": "a"});
@@ -168,7 +171,7 @@ fn a_new_home_is_told_what_happened_after_it_was_admitted() {
 
 #[test]
 fn another_role_is_told_on_all_devices_of_the_person_but_the_one_that_gave_it() {
-    let mut bench = Bench::connected(&TEAM);
+    let mut bench = DaemonEngineFixture::connected(&TEAM);
     (0..3).for_each(|at| bench.admin(at));
     let machine = bench.machine(1);
     for role in [Role::Admin, Role::Member] {
@@ -187,8 +190,8 @@ fn another_role_is_told_on_all_devices_of_the_person_but_the_one_that_gave_it() 
 
 #[test]
 fn missing_keys_are_an_alert_once_for_as_long_as_they_are_missing() {
-    let mut bench = Bench::connected(&TEAM);
-    let restart = |bench: &mut Bench, has_keys: bool| {
+    let mut bench = DaemonEngineFixture::connected(&TEAM);
+    let restart = |bench: &mut DaemonEngineFixture, has_keys: bool| {
         let store = bench.kill(1);
         bench.daemons[1].has_keys = has_keys;
         bench.start(1, store);
@@ -214,12 +217,12 @@ fn missing_keys_are_an_alert_once_for_as_long_as_they_are_missing() {
 
 #[test]
 fn a_subscription_replays_what_was_not_seen_oldest_first_and_goes_on_live() {
-    let mut bench = Bench::connected(&TEAM);
+    let mut bench = DaemonEngineFixture::connected(&TEAM);
     bench.admin(1);
     for n in 0..3 {
         admit(&mut bench, &format!("phone{n}"), 80 + n);
     }
-    let ids = |bench: &mut Bench| -> Vec<String> {
+    let ids = |bench: &mut DaemonEngineFixture| -> Vec<String> {
         let events = bench.daemons[1].events_of("notice");
         let ids = events.iter().map(|e| e["notice"]["id"].as_str().unwrap().to_owned()).collect();
         bench.daemons[1].events.clear();
@@ -240,7 +243,7 @@ fn a_subscription_replays_what_was_not_seen_oldest_first_and_goes_on_live() {
 
 #[test]
 fn a_subscription_replays_at_most_500_from_the_oldest_on() {
-    let mut bench = Bench::connected(&TEAM);
+    let mut bench = DaemonEngineFixture::connected(&TEAM);
     let store = bench.kill(1);
     let store = super::bench::write(store, |tx| {
         for n in 0..600 {
@@ -277,10 +280,10 @@ fn a_subscription_replays_at_most_500_from_the_oldest_on() {
 
 #[test]
 fn acknowledging_takes_unknown_ids_and_counts_what_was_new() {
-    let mut bench = Bench::connected(&TEAM);
+    let mut bench = DaemonEngineFixture::connected(&TEAM);
     bench.admin(1);
     admit(&mut bench, "phone", 71);
-    let ack = |bench: &mut Bench, ids: Value| {
+    let ack = |bench: &mut DaemonEngineFixture, ids: Value| {
         bench.call(1, CONN, "notice.ack", json!({"ids": ids})).unwrap()["acked"].clone()
     };
     assert_eq!(ack(&mut bench, json!(["m_nothing", "a_dev3", "a_dev3"])), 1);
@@ -290,13 +293,13 @@ fn acknowledging_takes_unknown_ids_and_counts_what_was_new() {
 
 #[test]
 fn seen_notices_go_with_the_read_mail_and_the_others_with_the_transcript() {
-    let mut bench = Bench::connected(&TEAM);
+    let mut bench = DaemonEngineFixture::connected(&TEAM);
     bench.admin(1);
     admit(&mut bench, "phone", 71);
     admit(&mut bench, "pad2", 72);
     bench.call(1, CONN, "notice.ack", json!({"ids": ["a_dev3"]})).unwrap();
     let rows = "SELECT count(*) FROM notices";
-    let days = |bench: &mut Bench, days: u64| {
+    let days = |bench: &mut DaemonEngineFixture, days: u64| {
         bench.now.wall = bench.now.wall.plus(days * 86_400_000);
         bench.advance(6 * 3_600_000);
         bench.count(1, rows)
@@ -309,7 +312,7 @@ fn seen_notices_go_with_the_read_mail_and_the_others_with_the_transcript() {
 
 #[test]
 fn an_entry_about_nobodys_device_tells_nothing() {
-    let mut bench = Bench::connected(&TEAM);
+    let mut bench = DaemonEngineFixture::connected(&TEAM);
     bench.admin(1);
     let op = invite(&mut bench);
     append(&mut bench, &op);

@@ -3,9 +3,11 @@
 use serde_json::{Value, json};
 
 use super::approvals::{PERSON, SHELL};
-use super::bench::{Bench, CONN, Session};
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::workers::end;
-use crate::turn::input::{ConnId, In, Lineage, Service, Tier};
+use crate::turn::input::{
+    ClientProcessAncestry, ConnId, DaemonInput, SocketTier, SupervisedService,
+};
 
 const SERVER: usize = 0;
 const LAPTOP: usize = 1;
@@ -17,45 +19,63 @@ const SERVICE: u64 = 9_000;
 const KEY: &str = "the-key-of-the-offer-named-tests";
 const OFFER: &str = "alice/tests@server";
 
-fn open(bench: &mut Bench, conn: u64, lineage: Lineage) {
-    bench.input(SERVER, In::IpcOpened { conn: ConnId(conn), tier: Tier::Admin, lineage });
+fn open(bench: &mut DaemonEngineFixture, conn: u64, lineage: ClientProcessAncestry) {
+    bench.input(
+        SERVER,
+        DaemonInput::IpcOpened { conn: ConnId(conn), tier: SocketTier::Admin, lineage },
+    );
 }
 
-fn set(bench: &mut Bench, devices: &[usize], agents: bool) -> Result<Value, String> {
+fn set(bench: &mut DaemonEngineFixture, devices: &[usize], agents: bool) -> Result<Value, String> {
     let devices = Vec::from_iter(devices.iter().map(|at| bench.machine(*at)));
     let params =
         json!({"offerKey": KEY, "name": "tests", "devices": devices, "agents": agents, "max": 1});
     bench.call(SERVER, PERSON, "offer.set", params)
 }
 
-fn attach(bench: &mut Bench, conn: u64) -> Result<Value, String> {
+fn attach(bench: &mut DaemonEngineFixture, conn: u64) -> Result<Value, String> {
     let params = json!({"key": KEY, "agent": "offer", "tier": "push"});
     bench.call(SERVER, conn, "session.register", params)
 }
 
-fn serve(bench: &mut Bench) -> Session {
-    open(bench, SERVICE, Lineage { service: Some(Service::Offers), ..Lineage::default() });
+fn serve(bench: &mut DaemonEngineFixture) -> TestSessionHandle {
+    open(
+        bench,
+        SERVICE,
+        ClientProcessAncestry {
+            service: Some(SupervisedService::Offers),
+            ..ClientProcessAncestry::default()
+        },
+    );
     attach(bench, SERVICE).unwrap();
-    Session { daemon: SERVER, conn: SERVICE, key: KEY.to_owned() }
+    TestSessionHandle { daemon: SERVER, conn: SERVICE, key: KEY.to_owned() }
 }
 
-fn terminal(bench: &mut Bench, at: usize) -> Session {
+fn terminal(bench: &mut DaemonEngineFixture, at: usize) -> TestSessionHandle {
     bench.session(at, "cli", json!({"agent": "cli"}))
 }
 
 /// Returns four devices, and an offer of the server for the laptop and for Bob.
-fn devices(agents: bool) -> (Bench, Session) {
+fn devices(agents: bool) -> (DaemonEngineFixture, TestSessionHandle) {
     let names = [("alice", "server"), ("alice", "laptop"), ("alice", "tablet"), ("bob", "desk")];
-    let mut bench = Bench::connected(&names);
+    let mut bench = DaemonEngineFixture::connected(&names);
     (0..names.len()).for_each(|at| bench.admin(at));
-    open(&mut bench, PERSON, Lineage { host: Some(SHELL), ..Lineage::default() });
+    open(
+        &mut bench,
+        PERSON,
+        ClientProcessAncestry { host: Some(SHELL), ..ClientProcessAncestry::default() },
+    );
     set(&mut bench, &[LAPTOP, BOB], agents).unwrap();
     let offer = serve(&mut bench);
     bench.advance(10_000);
     (bench, offer)
 }
 
-fn request(bench: &mut Bench, from: &Session, mut params: Value) -> Result<Value, String> {
+fn request(
+    bench: &mut DaemonEngineFixture,
+    from: &TestSessionHandle,
+    mut params: Value,
+) -> Result<Value, String> {
     params["kind"] = json!("task");
     params["parts"] = json!([{"text": "Fix it."}]);
     let sent = bench.ask(from, "msg.send", params)?;
@@ -63,23 +83,23 @@ fn request(bench: &mut Bench, from: &Session, mut params: Value) -> Result<Value
     Ok(sent["results"][0]["taskId"].clone())
 }
 
-fn give(bench: &mut Bench, from: &Session) -> Value {
+fn give(bench: &mut DaemonEngineFixture, from: &TestSessionHandle) -> Value {
     request(bench, from, json!({"to": OFFER})).unwrap()
 }
 
-fn screen(bench: &mut Bench, offer: &Session) -> Value {
+fn screen(bench: &mut DaemonEngineFixture, offer: &TestSessionHandle) -> Value {
     let tasks = bench.ask(offer, "offer.tasks", json!({})).unwrap();
     bench.settle();
     tasks
 }
 
 /// Returns a task's state and status text, as its requester sees them.
-fn status(bench: &mut Bench, from: &Session, task: &Value) -> String {
+fn status(bench: &mut DaemonEngineFixture, from: &TestSessionHandle, task: &Value) -> String {
     let status = &bench.ask(from, "task.get", json!({"taskId": task})).unwrap()["task"]["status"];
     format!("{} {}", status["state"], status["message"]["parts"][0]["text"])
 }
 
-fn start(bench: &mut Bench, task: &Value, name: &str) -> Result<Value, String> {
+fn start(bench: &mut DaemonEngineFixture, task: &Value, name: &str) -> Result<Value, String> {
     let key = format!("{} {}", task["id"].as_str().unwrap(), task["device"].as_str().unwrap());
     let params = json!({
         "key": KEY, "workerKey": format!("{name}-the-key-of-the-session-of-it"),
@@ -90,7 +110,13 @@ fn start(bench: &mut Bench, task: &Value, name: &str) -> Result<Value, String> {
 }
 
 #[track_caller]
-fn assert_rejected(bench: &mut Bench, offer: &Session, from: &Session, task: &Value, why: &str) {
+fn assert_rejected(
+    bench: &mut DaemonEngineFixture,
+    offer: &TestSessionHandle,
+    from: &TestSessionHandle,
+    task: &Value,
+    why: &str,
+) {
     let id = json!({"id": task, "device": bench.machine(from.daemon)});
     assert_eq!(start(bench, &id, "forced").unwrap_err(), "invalid_state");
     assert_eq!(screen(bench, offer)["ready"], json!([]));
@@ -163,7 +189,7 @@ fn a_listed_device_cannot_pass_on_the_task_of_an_unlisted_one() {
 fn a_listed_teammate_must_be_trusted_even_after_an_approval() {
     let (mut bench, offer) = devices(true);
     let bob = terminal(&mut bench, BOB);
-    let grant = |bench: &mut Bench, mut params: Value| {
+    let grant = |bench: &mut DaemonEngineFixture, mut params: Value| {
         params["subject"] = json!({"person": "bob"});
         bench.call(SERVER, PERSON, "grant.set", params).unwrap();
     };
@@ -185,7 +211,7 @@ fn twenty_tasks_wait_in_order_and_thirty_workers_start_in_an_hour() {
     let (mut bench, offer) = devices(true);
     let laptop = terminal(&mut bench, LAPTOP);
     let mut waiting = std::collections::VecDeque::new();
-    let add = |bench: &mut Bench| {
+    let add = |bench: &mut DaemonEngineFixture| {
         bench.advance(2_000);
         give(bench, &laptop)
     };
@@ -222,7 +248,7 @@ fn plain_mail_and_anything_from_below_an_offer_are_refused() {
     let ready = screen(&mut bench, &offer)["ready"][0].clone();
     start(&mut bench, &ready, "w").unwrap();
     let key = "w-the-key-of-the-session-of-it".to_owned();
-    let worker = bench.resume(&Session { daemon: SERVER, conn: 0, key });
+    let worker = bench.resume(&TestSessionHandle { daemon: SERVER, conn: 0, key });
     let below = super::workers::spawn(&mut bench, &worker, "below", Some("own")).unwrap();
     bench.session(LAPTOP, "api", json!({}));
     bench.advance(10_000);
@@ -271,7 +297,7 @@ fn a_replaced_offer_has_its_new_key_and_list_and_keeps_its_tasks() {
         bench.call(SERVER, PERSON, "offer.set", params).unwrap();
         let register = json!({"key": key, "agent": "offer", "tier": "push"});
         bench.call(SERVER, SERVICE, "session.register", register).unwrap();
-        let offer = Session { daemon: SERVER, conn: SERVICE, key: key.to_owned() };
+        let offer = TestSessionHandle { daemon: SERVER, conn: SERVICE, key: key.to_owned() };
         assert_eq!(screen(&mut bench, &offer)["started"].as_array().unwrap().len(), started);
     }
     assert!(status(&mut bench, &laptop, &task).contains("CANCELED"));
@@ -283,8 +309,11 @@ fn only_the_person_makes_an_offer_and_no_agent_poses_as_a_terminal() {
     let (mut bench, _) = devices(false);
     let params = json!({"offerKey": KEY, "name": "x", "devices": [bench.machine(TABLET)], "agents": true, "max": 1});
     assert_eq!(bench.call(SERVER, CONN, "offer.set", params).unwrap_err(), "forbidden");
-    let lineage = Lineage::default();
-    bench.input(LAPTOP, In::IpcOpened { conn: ConnId(SERVICE), tier: Tier::Agent, lineage });
+    let lineage = ClientProcessAncestry::default();
+    bench.input(
+        LAPTOP,
+        DaemonInput::IpcOpened { conn: ConnId(SERVICE), tier: SocketTier::Agent, lineage },
+    );
     for kind in ["cli", "offer"] {
         let params = json!({"key": "k".repeat(22), "agent": kind});
         let refused = bench.call(LAPTOP, SERVICE, "session.register", params);
@@ -353,7 +382,11 @@ fn an_offer_that_the_file_lacks_is_named_and_its_tasks_are_refused() {
         let waits = next.is_ok_and(|task| status(&mut bench, &laptop, &task).contains("SUBMITTED"));
         assert_eq!(waits, !is_off, "{case}");
 
-        open(&mut bench, PERSON, Lineage { host: Some(SHELL), ..Lineage::default() });
+        open(
+            &mut bench,
+            PERSON,
+            ClientProcessAncestry { host: Some(SHELL), ..ClientProcessAncestry::default() },
+        );
         let key = "n".repeat(32);
         let devices = [bench.machine(LAPTOP)];
         let again =

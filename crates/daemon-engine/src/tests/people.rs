@@ -13,7 +13,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN};
+use super::bench::{CONN, DaemonEngineFixture};
 use super::forge::mail;
 
 /// Two colleagues, and one person without an organisation.
@@ -24,12 +24,17 @@ const BOB: usize = 1;
 const CAROL: usize = 2;
 
 /// Returns a daemon's details for a person.
-fn get(bench: &mut Bench, at: usize, person: &PersonId) -> Result<Value, String> {
+fn get(bench: &mut DaemonEngineFixture, at: usize, person: &PersonId) -> Result<Value, String> {
     bench.wait(at, CONN, "people.get", json!({"person": person}))
 }
 
 /// Sends a chat message to a person.
-fn write(bench: &mut Bench, at: usize, to: usize, text: &str) -> Result<Value, String> {
+fn write(
+    bench: &mut DaemonEngineFixture,
+    at: usize,
+    to: usize,
+    text: &str,
+) -> Result<Value, String> {
     let conversation = format!("dm:{}", bench.person(to));
     let line = json!({"conversation": conversation, "text": text});
     let sent = bench.wait(at, CONN, "person.send", line);
@@ -38,7 +43,7 @@ fn write(bench: &mut Bench, at: usize, to: usize, text: &str) -> Result<Value, S
 }
 
 /// Returns the text and delivery state of a conversation's last message.
-fn last(bench: &mut Bench, at: usize, with: usize) -> (String, Value) {
+fn last(bench: &mut DaemonEngineFixture, at: usize, with: usize) -> (String, Value) {
     let conversation = format!("dm:{}", bench.person(with));
     let read = bench.call(at, CONN, "conv.read", json!({"conversation": conversation})).unwrap();
     let line = read["lines"].as_array().unwrap().last().cloned().unwrap_or_default();
@@ -47,7 +52,7 @@ fn last(bench: &mut Bench, at: usize, with: usize) -> (String, Value) {
 
 #[test]
 fn whoever_is_not_known_is_read_before_they_are_shown() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let [alice, bob, carol] = [ALICE, BOB, CAROL].map(|at| bench.person(at));
     let shown = get(&mut bench, ALICE, &bob).unwrap();
     assert_eq!(
@@ -78,7 +83,7 @@ fn whoever_is_not_known_is_read_before_they_are_shown() {
 
 #[test]
 fn strangers_are_refused_until_something_was_said_about_them() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let carol = bench.person(CAROL);
     write(&mut bench, ALICE, BOB, "hello").unwrap();
     assert_eq!(last(&mut bench, ALICE, BOB), ("hello".to_owned(), json!("delivered")));
@@ -93,7 +98,7 @@ fn strangers_are_refused_until_something_was_said_about_them() {
 
 #[test]
 fn sentences_name_a_person_as_the_directory_verified_them() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let [alice, bob, carol] = [ALICE, BOB, CAROL].map(|at| bench.person(at));
     let mut says = |subject: &PersonId, levels: Value| {
         let mut set = json!({"subject": {"person": subject}});
@@ -132,12 +137,12 @@ fn sentences_name_a_person_as_the_directory_verified_them() {
 
 #[test]
 fn a_channel_tells_who_did_what_by_name() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let [bob, carol] = [BOB, CAROL].map(|at| bench.person(at));
     let found = json!({"name": "ops", "persons": [bob, carol]});
     bench.wait(ALICE, CONN, "channel.create", found).unwrap();
     bench.advance(10_000);
-    let read = |bench: &mut Bench, at| {
+    let read = |bench: &mut DaemonEngineFixture, at| {
         let read = bench.call(at, CONN, "conv.read", json!({"conversation": "channel:ops"}));
         let lines = read.unwrap()["lines"].as_array().unwrap().clone();
         lines.iter().map(|line| line["text"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
@@ -156,7 +161,7 @@ fn a_channel_tells_who_did_what_by_name() {
 
 #[test]
 fn whoever_could_not_be_looked_up_is_when_the_directory_is_back() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let [bob, carol] = [BOB, CAROL].map(|at| bench.person(at));
     let hello = json!({"subject": {"person": carol}, "chat": "open"});
     bench.wait(ALICE, CONN, "grant.set", hello).unwrap();
@@ -177,7 +182,7 @@ fn whoever_could_not_be_looked_up_is_when_the_directory_is_back() {
 
 #[test]
 fn whoever_was_erased_is_in_no_channel_any_more() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let [alice, bob, carol] = [ALICE, BOB, CAROL].map(|at| bench.person(at));
     let found = json!({"name": "ops", "persons": [bob, carol]});
     bench.wait(ALICE, CONN, "channel.create", found).unwrap();
@@ -195,7 +200,7 @@ fn whoever_was_erased_is_in_no_channel_any_more() {
 
 #[test]
 fn agents_are_listed_with_their_persons_names() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let agent = bench.session(BOB, "web", json!({}));
     write(&mut bench, ALICE, BOB, "hello").unwrap();
     bench.advance(60_000);
@@ -209,7 +214,7 @@ fn agents_are_listed_with_their_persons_names() {
 
 #[test]
 fn a_block_holds_on_every_device_also_while_the_one_that_set_it_is_removed() {
-    let mut bench = Bench::of_directory(&THREE[..2]);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
     let alice = bench.person(ALICE);
     let phone = bench.join("bob@example.org", "phone");
     bench.session(BOB, "web", json!({"agent": "cli"}));

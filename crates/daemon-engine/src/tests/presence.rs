@@ -6,13 +6,13 @@ use messaging_core::presence::{Draft, PresencePayload, PresenceSeq};
 use messaging_ipc::hello::Deployment;
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN};
-use crate::config::Share;
+use super::bench::{CONN, DaemonEngineFixture};
+use crate::config::PresenceSharing;
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
 /// Returns the body of the last presence that a daemon sent.
-fn last(bench: &Bench, at: usize) -> Value {
+fn last(bench: &DaemonEngineFixture, at: usize) -> Value {
     bench.relay.presence_by(at).pop().expect("a presence")["body"].clone()
 }
 
@@ -30,9 +30,9 @@ pub(crate) fn payload(seq: u64, label: &str) -> PresencePayload {
 
 #[test]
 fn it_goes_on_change_at_most_each_2_s_and_at_least_each_60_s_while_connected() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.advance(5_000);
-    let sent = |bench: &Bench| bench.relay.presence_by(0).len();
+    let sent = |bench: &DaemonEngineFixture| bench.relay.presence_by(0).len();
     let quiet = sent(&bench);
     let alice = bench.session(0, "api", json!({}));
     assert_eq!(sent(&bench), quiet + 1, "a change goes at once after a quiet time");
@@ -60,7 +60,7 @@ fn it_goes_on_change_at_most_each_2_s_and_at_least_each_60_s_while_connected() {
 
 #[test]
 fn its_number_rises_across_restarts_and_a_store_from_the_past() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let first = last(&bench, 0)["seq"].as_u64().unwrap();
     bench.advance(3_000);
     bench.configure(0, |_| {});
@@ -80,11 +80,11 @@ fn its_number_rises_across_restarts_and_a_store_from_the_past() {
 fn details_are_told_only_where_they_are_shared() {
     let details = json!({"repo": "r", "branch": "b", "doing": "d", "tier": "push"});
     for share in [
-        Share::default(),
-        Share { repo: true, branch: false, doing: true },
-        Share { repo: true, branch: true, doing: true },
+        PresenceSharing::default(),
+        PresenceSharing { repo: true, branch: false, doing: true },
+        PresenceSharing { repo: true, branch: true, doing: true },
     ] {
-        let mut bench = Bench::connected(&TWO);
+        let mut bench = DaemonEngineFixture::connected(&TWO);
         bench.configure(0, |config| config.share = share);
         bench.session(0, "api", details.clone());
         bench.advance(3_000);
@@ -105,8 +105,8 @@ fn details_are_told_only_where_they_are_shared() {
 
 #[test]
 fn kept_sessions_come_last_idle_and_without_what_they_did() {
-    let mut bench = Bench::connected(&TWO);
-    let all = Share { repo: true, branch: true, doing: true };
+    let mut bench = DaemonEngineFixture::connected(&TWO);
+    let all = PresenceSharing { repo: true, branch: true, doing: true };
     bench.configure(0, |config| config.share = all);
     let gone = bench.session(0, "gone", json!({"doing": "x", "state": "busy", "tier": "push"}));
     bench.session(0, "here", json!({"doing": "y"}));
@@ -123,9 +123,10 @@ fn kept_sessions_come_last_idle_and_without_what_they_did() {
 
 #[test]
 fn the_highest_number_counts_and_another_label_does_not() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let base = bench.now.wall.0 * 2;
-    let stored = |bench: &Bench| bench.count(1, "SELECT coalesce(max(seq), 0) FROM presence");
+    let stored =
+        |bench: &DaemonEngineFixture| bench.count(1, "SELECT coalesce(max(seq), 0) FROM presence");
     for (seq, label, expected) in [
         (base + 5, "laptop", base + 5),
         (base + 4, "laptop", base + 5),
@@ -143,7 +144,7 @@ fn the_highest_number_counts_and_another_label_does_not() {
 
 #[test]
 fn a_body_over_64_kib_is_dropped() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let mut env = bench.forge_presence(0, &payload(bench.now.wall.0 * 2, "laptop"));
     env["body"]["later"] = json!("x".repeat(70_000));
     let env = bench.sign(0, env);
@@ -153,7 +154,7 @@ fn a_body_over_64_kib_is_dropped() {
     env_is_told(&bench, "too_large");
 }
 
-fn env_is_told(bench: &Bench, code: &str) {
+fn env_is_told(bench: &DaemonEngineFixture, code: &str) {
     let told = bench.daemons[1].log.iter().any(|event| {
         matches!(event, crate::events::LogEvent::InboundDropped { code: told, .. } if told.as_str() == code)
     });
@@ -162,8 +163,8 @@ fn env_is_told(bench: &Bench, code: &str) {
 
 #[test]
 fn a_sender_cuts_its_own_to_size() {
-    let mut bench = Bench::connected(&TWO);
-    let all = Share { repo: true, branch: true, doing: true };
+    let mut bench = DaemonEngineFixture::connected(&TWO);
+    let all = PresenceSharing { repo: true, branch: true, doing: true };
     bench.configure(0, |config| config.share = all);
     let wide = "é".repeat(200);
     for n in 0..100 {
@@ -180,7 +181,7 @@ fn a_sender_cuts_its_own_to_size() {
 
 #[test]
 fn who_is_online_is_the_relays_word() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let machine = bench.machine(1);
     assert!(bench.engine(0).realm.is_online(&machine));
     bench.cut(1);
@@ -193,16 +194,16 @@ fn who_is_online_is_the_relays_word() {
 
 #[test]
 fn under_a_host_a_person_is_away_until_a_window_of_theirs_is_visible() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.configure(0, |config| config.deployment = Some(Deployment::Jelly));
     bench.admin(0);
     bench.admin(1);
 
-    let shown = |bench: &mut Bench, at| {
+    let shown = |bench: &mut DaemonEngineFixture, at| {
         let alice = bench.call(at, CONN, "people.get", json!({"person": "alice"})).unwrap();
         alice["devices"][0]["away"] == true
     };
-    let says = |bench: &mut Bench, attached| {
+    let says = |bench: &mut DaemonEngineFixture, attached| {
         bench.call(0, CONN, "person.attached", json!({"attached": attached})).unwrap();
         let own = shown(bench, 0);
         bench.advance(2_000);

@@ -6,15 +6,15 @@ use messaging_core::roster::{Member, Op, Role};
 use messaging_core::testing::SeededRandom;
 use messaging_store::{FaultPlan, How, StoreError};
 
-use super::bench::Bench;
+use super::bench::DaemonEngineFixture;
 use super::roster::entry;
 use crate::identity::IdentityFile;
-use crate::realm::Device;
+use crate::realm::RealmDevice;
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
 /// Has the team's creator append `op`, and checks both daemons after they receive it.
-fn after(bench: &mut Bench, op: &Op) {
+fn after(bench: &mut DaemonEngineFixture, op: &Op) {
     let entry = entry(bench, op, bench.now.wall);
     bench.relay.append(&entry);
     bench.settle();
@@ -22,15 +22,15 @@ fn after(bench: &mut Bench, op: &Op) {
 }
 
 /// Checks a daemon's devices against its roster, and its roster against the relay's.
-fn check(bench: &Bench, at: usize) {
+fn check(bench: &DaemonEngineFixture, at: usize) {
     let realm = &bench.engine(at).realm;
     assert_eq!(realm.head(), bench.relay.roster.head());
-    let members: Vec<Device> = bench.relay.roster.members().map(Device::from).collect();
+    let members: Vec<RealmDevice> = bench.relay.roster.members().map(RealmDevice::from).collect();
     assert_eq!(realm.devices().cloned().collect::<Vec<_>>(), members);
     let view = realm.view().unwrap();
     assert_eq!((view.kind(), realm.kind()), (RealmKind::Roster, Some(RealmKind::Roster)));
     assert_eq!((Some(view.realm()), Some(view.anchor())), (realm.id(), realm.anchor()));
-    for Device { machine, enc, person, label, .. } in &members {
+    for RealmDevice { machine, enc, person, label, .. } in &members {
         let seen = view.device(machine).unwrap();
         assert_eq!((&seen.person, &seen.label, seen.enc), (person, label, Some(*enc)));
         assert_eq!(
@@ -46,7 +46,7 @@ fn check(bench: &Bench, at: usize) {
 
 #[test]
 fn the_devices_are_those_of_the_roster_after_every_entry_and_every_failed_write() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     (0..2).for_each(|at| check(&bench, at));
 
     let keys = IdentityFile::generate(&mut SeededRandom::new(81));

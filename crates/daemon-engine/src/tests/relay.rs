@@ -15,7 +15,7 @@ use super::bench::URL;
 use crate::turn::input::LinkId;
 
 /// The mock relay.
-pub(crate) struct Relay {
+pub(crate) struct MockRelay {
     /// Whether the relay accepts connections.
     pub(crate) up: bool,
     /// The relay's roster chain.
@@ -50,12 +50,12 @@ pub(crate) struct Relay {
     /// Whether the relay stores envelopes without delivering them.
     pub(crate) holds_back: bool,
     /// Makes the relay send a page that is larger than requested or out of sequence.
-    pub(crate) page_twist: Option<PageTwist>,
+    pub(crate) page_twist: Option<RosterPageTampering>,
     /// A false origin for the relay to claim.
     pub(crate) origin: Option<String>,
-    links: BTreeMap<usize, Link>,
+    links: BTreeMap<usize, MockRelayLink>,
     frames: VecDeque<(usize, LinkId, String)>,
-    queue: Vec<Queued>,
+    queue: Vec<MockQueuedEnvelope>,
     /// Every frame that the relay received, by daemon.
     pub(crate) heard: Vec<(usize, ClientFrame)>,
     presence: BTreeMap<MachineId, String>,
@@ -67,20 +67,20 @@ pub(crate) struct Relay {
 
 /// A way for the relay to send wrong roster pages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum PageTwist {
+pub(crate) enum RosterPageTampering {
     /// Each page starts at the genesis.
     FromGenesis,
     /// Pages are empty and more are promised.
     EndlessEmpty,
 }
 
-struct Link {
+struct MockRelayLink {
     id: LinkId,
     machine: Option<MachineId>,
     frames: u32,
 }
 
-struct Queued {
+struct MockQueuedEnvelope {
     to: MachineId,
     from: MachineId,
     id: Ulid,
@@ -89,7 +89,7 @@ struct Queued {
     acked: bool,
 }
 
-impl Relay {
+impl MockRelay {
     pub(crate) fn new(roster: Roster) -> Self {
         Self {
             up: false,
@@ -125,7 +125,7 @@ impl Relay {
     }
 
     pub(crate) fn opened(&mut self, at: usize, id: LinkId) {
-        self.links.insert(at, Link { id, machine: None, frames: 0 });
+        self.links.insert(at, MockRelayLink { id, machine: None, frames: 0 });
         let own = origin(URL).unwrap();
         let relay = self.origin.clone().unwrap_or(own);
         self.say(at, text::challenge(&relay, &Nonce32::from_bytes(&[7; 32])));
@@ -133,7 +133,7 @@ impl Relay {
 
     pub(crate) fn closed(&mut self, at: usize, id: LinkId) {
         if self.links.get(&at).is_some_and(|link| link.id == id)
-            && let Some(Link { machine: Some(machine), .. }) = self.links.remove(&at)
+            && let Some(MockRelayLink { machine: Some(machine), .. }) = self.links.remove(&at)
         {
             self.tell_others(at, &text::peer(&machine, false));
         }
@@ -384,7 +384,7 @@ impl Relay {
 
     fn page_for(&self, sync: &RosterSync) -> String {
         let after = match self.page_twist {
-            Some(PageTwist::FromGenesis) => None,
+            Some(RosterPageTampering::FromGenesis) => None,
             _ => sync.after,
         };
         let head = self.head();
@@ -395,8 +395,8 @@ impl Relay {
             .map(|entry| entry.canonical().as_str().to_owned())
             .collect();
         let (texts, more) = match self.page_twist {
-            Some(PageTwist::EndlessEmpty) => (Vec::new(), true),
-            Some(PageTwist::FromGenesis) => (texts, true),
+            Some(RosterPageTampering::EndlessEmpty) => (Vec::new(), true),
+            Some(RosterPageTampering::FromGenesis) => (texts, true),
             None => (texts, more),
         };
         text::roster(Some(&sync.req), texts.iter().map(String::as_str), more)
@@ -466,7 +466,7 @@ impl Relay {
                 let text = env.to_string();
                 self.deliver(&to, &text);
                 let digest = env.clone();
-                self.queue.push(Queued { to, from, id, text, digest, acked: false });
+                self.queue.push(MockQueuedEnvelope { to, from, id, text, digest, acked: false });
             }
         }
         if !std::mem::take(&mut self.loses_ack) {

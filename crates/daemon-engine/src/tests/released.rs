@@ -12,28 +12,30 @@ use messaging_relay_engine::{
 };
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN, START, URL};
-use super::key_directory::{Directory, ORG};
-use crate::config::Config;
+use super::bench::{CONN, DaemonEngineFixture, START, URL};
+use super::key_directory::{InMemoryDirectory, ORG};
+use crate::config::DaemonConfig;
 use crate::identity::IdentityFile;
 use crate::store::LAYOUT;
-use crate::turn::input::{ConnId, In, Lineage, Service, Tier};
-use recording::{Recording, contains};
+use crate::turn::input::{
+    ClientProcessAncestry, ConnId, DaemonInput, SocketTier, SupervisedService,
+};
+use recording::{ReleasedDataFixture, contains};
 
-impl Recording {
+impl ReleasedDataFixture {
     fn now(&self) -> Now {
         Now { wall: self.time(), ..START }
     }
 
-    fn start(&self) -> Bench {
+    fn start(&self) -> DaemonEngineFixture {
         let keys = IdentityFile::read(&self.json("identity.json")).unwrap();
-        let (config, unknown) = Config::read(&self.json("config.json")).unwrap();
+        let (config, unknown) = DaemonConfig::read(&self.json("config.json")).unwrap();
         assert!(unknown.is_empty());
-        Bench::of_home(self.now(), keys, config, self.open("messaging.db", &LAYOUT))
+        DaemonEngineFixture::of_home(self.now(), keys, config, self.open("messaging.db", &LAYOUT))
     }
 
     /// Checks the home against its recorded answers, then connects it to the relay.
-    fn check(&self, relay: Directory) {
+    fn check(&self, relay: InMemoryDirectory) {
         let mut bench = self.start();
         bench.admin(0);
         for line in self.text("answers.jsonl").lines() {
@@ -57,10 +59,10 @@ fn relay_config() -> messaging_relay_engine::Config {
 }
 
 fn check_team(name: &str) {
-    let old = Recording::of(name);
+    let old = ReleasedDataFixture::of(name);
     let store = old.open("relay.db", &TEAM_RELAY);
     let engine = RelayEngine::load(relay_config(), store.view(), old.now()).unwrap();
-    old.check(Directory::over(store, engine, None, old.now()));
+    old.check(InMemoryDirectory::over(store, engine, None, old.now()));
 }
 
 #[test]
@@ -86,11 +88,14 @@ fn a_team_of_7eabbb7f_opens_whole_with_its_xwing_keys() {
 #[test]
 fn a_browser_of_f5648666_keeps_its_token_and_subscription() {
     const PAGE: u64 = 9_000;
-    let old = Recording::of("f5648666/team");
+    let old = ReleasedDataFixture::of("f5648666/team");
     let browser = old.json("browser.json");
     let mut bench = old.start();
-    let lineage = Lineage { service: Some(Service::Page), ..Lineage::default() };
-    bench.input(0, In::IpcOpened { conn: ConnId(PAGE), tier: Tier::Admin, lineage });
+    let lineage = ClientProcessAncestry {
+        service: Some(SupervisedService::Page),
+        ..ClientProcessAncestry::default()
+    };
+    bench.input(0, DaemonInput::IpcOpened { conn: ConnId(PAGE), tier: SocketTier::Admin, lineage });
     bench.call(0, PAGE, "web.report", json!({})).unwrap();
 
     let paired = bench.call(0, PAGE, "web.authenticate", json!({"token": browser["token"]}));
@@ -103,7 +108,7 @@ fn a_browser_of_f5648666_keeps_its_token_and_subscription() {
 #[test]
 #[should_panic(expected = "group_members lost a row")]
 fn a_lost_row_is_noticed() {
-    let old = Recording::of("797eb4b6/team");
+    let old = ReleasedDataFixture::of("797eb4b6/team");
     let store = old.open("messaging.db", &LAYOUT);
     store.write(|tx| tx.execute("UPDATE group_members SET name = 'other'", ())).unwrap();
     old.check_rows("messaging.db", &LAYOUT, store.view());
@@ -111,7 +116,7 @@ fn a_lost_row_is_noticed() {
 
 #[test]
 fn a_directory_of_22670d1_opens_whole() {
-    let old = Recording::of("22670d1/directory");
+    let old = ReleasedDataFixture::of("22670d1/directory");
     let store = old.open("relay.db", &DIRECTORY_RELAY);
     let kid = old.json("service.jwk")["kid"].as_str().unwrap().to_owned();
     let config = DirectoryConfig {
@@ -126,5 +131,5 @@ fn a_directory_of_22670d1_opens_whole() {
     };
     let (engine, _) =
         RelayEngine::load_directory(relay_config(), config, &store, None, old.now()).unwrap();
-    old.check(Directory::over(store, engine, Some(old.text("jwks.json")), old.now()));
+    old.check(InMemoryDirectory::over(store, engine, Some(old.text("jwks.json")), old.now()));
 }

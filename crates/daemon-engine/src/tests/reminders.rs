@@ -4,14 +4,14 @@
 use messaging_core::secrets::testing::table;
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN, Session};
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
 
 /// Bob's `web`, which gets requests from his own `api` and from Alice's.
-struct Scene {
-    bench: Bench,
-    web: Session,
-    own: Session,
-    alice: Session,
+struct ReminderFixture {
+    bench: DaemonEngineFixture,
+    web: TestSessionHandle,
+    own: TestSessionHandle,
+    alice: TestSessionHandle,
 }
 
 fn question(required: bool) -> Value {
@@ -22,9 +22,9 @@ fn task() -> Value {
     json!({"kind": "task"})
 }
 
-impl Scene {
+impl ReminderFixture {
     fn new() -> Self {
-        let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+        let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
         bench.admin(0);
         bench.admin(1);
         let alice = bench.session(0, "api", json!({}));
@@ -34,7 +34,7 @@ impl Scene {
         Self { bench, web, own, alice }
     }
 
-    fn send(&mut self, from: &Session, to: &str, mut params: Value) -> Value {
+    fn send(&mut self, from: &TestSessionHandle, to: &str, mut params: Value) -> Value {
         params["to"] = json!(to);
         params["parts"] = json!([{"text": "Which port?"}]);
         self.bench.advance(10);
@@ -58,7 +58,7 @@ impl Scene {
         self.web("news.endTurn", json!({"text": text}))["remind"].as_array().unwrap().len()
     }
 
-    fn status(&mut self, of: &Session, sent: &Value) -> Value {
+    fn status(&mut self, of: &TestSessionHandle, sent: &Value) -> Value {
         self.bench.ask(of, "task.get", json!({"taskId": sent["taskId"]})).unwrap()["task"]["status"]
             .take()
     }
@@ -66,7 +66,7 @@ impl Scene {
 
 #[test]
 fn an_own_question_is_reminded_once_and_then_gets_the_redacted_text() {
-    let mut scene = Scene::new();
+    let mut scene = ReminderFixture::new();
     let own = scene.own.clone();
     let sent = scene.send(&own, "bob/web", question(false));
     assert_eq!(scene.stop("unrelated"), 0, "it was not shown yet");
@@ -91,7 +91,7 @@ fn an_own_question_is_reminded_once_and_then_gets_the_redacted_text() {
 #[test]
 fn another_person_gets_only_the_notice_whether_trusted_or_not() {
     for levels in [json!({"ask": "open"}), json!({"ask": "open", "trust": true})] {
-        let mut scene = Scene::new();
+        let mut scene = ReminderFixture::new();
         let mut grant = levels.clone();
         grant["subject"] = json!({"person": "alice"});
         scene.bench.call(1, CONN, "grant.set", grant).unwrap();
@@ -112,7 +112,7 @@ fn another_person_gets_only_the_notice_whether_trusted_or_not() {
 
 #[test]
 fn a_task_needs_input_again_after_each_follow_up_and_can_still_be_completed() {
-    let mut scene = Scene::new();
+    let mut scene = ReminderFixture::new();
     let own = scene.own.clone();
     let sent = scene.send(&own, "bob/web", task());
     for text in ["first", "second"] {
@@ -130,7 +130,7 @@ fn a_task_needs_input_again_after_each_follow_up_and_can_still_be_completed() {
 
 #[test]
 fn what_was_answered_or_asks_nothing_is_not_reminded() {
-    let mut scene = Scene::new();
+    let mut scene = ReminderFixture::new();
     let own = scene.own.clone();
     scene.send(&own, "bob/web", json!({}));
     let asked = scene.send(&own, "bob/web", question(true));
@@ -150,7 +150,7 @@ fn what_was_answered_or_asks_nothing_is_not_reminded() {
 
 #[test]
 fn a_required_reply_is_reminded_three_times() {
-    let mut scene = Scene::new();
+    let mut scene = ReminderFixture::new();
     let own = scene.own.clone();
     scene.send(&own, "bob/web", question(true));
     scene.show();
@@ -161,7 +161,7 @@ fn a_required_reply_is_reminded_three_times() {
 #[test]
 fn an_agent_that_waits_for_its_own_request_has_not_ended() {
     for request in [question(false), task()] {
-        let mut scene = Scene::new();
+        let mut scene = ReminderFixture::new();
         let own = scene.own.clone();
         let web = scene.web.clone();
         let docs = scene.bench.session(1, "docs", json!({}));

@@ -4,10 +4,10 @@ use serde_json::{Value, json};
 
 use super::approvals::PERSON;
 use super::approvers::{connect_person, devices};
-use super::bench::{Bench, CONN, Session};
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::workers::{end, show};
 
-fn run(parent: &Session, name: &str, run: &str) -> Value {
+fn run(parent: &TestSessionHandle, name: &str, run: &str) -> Value {
     json!({
         "key": parent.key, "workerKey": format!("{run}-the-key-of-the-session-of-it"), "name": name, "title": "Work.",
         "keeperKey": format!("{run}-the-key-of-the-keeper-of-it"), "harness": "codex", "scope": "parent",
@@ -15,7 +15,11 @@ fn run(parent: &Session, name: &str, run: &str) -> Value {
 }
 
 /// Offers a keeper for the run `NAME2`, which asks for more than the last run had.
-fn rest(bench: &mut Bench, parent: &Session, name: &str) -> Result<Value, String> {
+fn rest(
+    bench: &mut DaemonEngineFixture,
+    parent: &TestSessionHandle,
+    name: &str,
+) -> Result<Value, String> {
     let mut next = run(parent, "other", &format!("{name}2"));
     next["scope"] = json!("team");
     let key = &run(parent, name, name)["keeperKey"];
@@ -23,20 +27,24 @@ fn rest(bench: &mut Bench, parent: &Session, name: &str) -> Result<Value, String
     bench.call(0, CONN, "worker.rest", params)
 }
 
-fn finished(bench: &mut Bench, parent: &Session, name: &str) {
+fn finished(bench: &mut DaemonEngineFixture, parent: &TestSessionHandle, name: &str) {
     bench.call(0, CONN, "worker.spawn", run(parent, name, name)).unwrap();
     assert_eq!(rest(bench, parent, name), Ok(json!({})));
     end(bench, name, "exited", "first");
 }
 
-fn person(bench: &mut Bench, daemon: usize) -> Session {
+fn person(bench: &mut DaemonEngineFixture, daemon: usize) -> TestSessionHandle {
     let key = "the-key-of-the-persons-mailbox".to_owned();
     let register = json!({"key": key, "agent": "cli", "name": "cli"});
     bench.call(daemon, PERSON, "session.register", register).unwrap();
-    Session { daemon, conn: PERSON, key }
+    TestSessionHandle { daemon, conn: PERSON, key }
 }
 
-fn write(bench: &mut Bench, from: &Session, name: &str) -> Result<Value, String> {
+fn write(
+    bench: &mut DaemonEngineFixture,
+    from: &TestSessionHandle,
+    name: &str,
+) -> Result<Value, String> {
     let params = json!({"to": format!("alice/{name}@server"), "parts": [{"text": "More."}], "idempotencyKey": name});
     let sent = bench.ask(from, "msg.send", params);
     bench.settle();

@@ -11,23 +11,23 @@ use messaging_core::time::Ms;
 use messaging_wire::text;
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN, Session};
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::forge::mail;
 use super::heads::other_history;
-use super::relay::PageTwist;
+use super::relay::RosterPageTampering;
 use crate::realm::home::MemberStatus;
 use crate::store::evidence;
 
 const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
 
 /// Signs an entry as the team's creator, on the relay's head.
-pub(super) fn entry(bench: &Bench, op: &Op, ts: Ms) -> Value {
+pub(super) fn entry(bench: &DaemonEngineFixture, op: &Op, ts: Ms) -> Value {
     let signing = &bench.daemons[0].keys.identity.signing;
     bench.relay.roster.sign_next(op, ts, signing).unwrap()
 }
 
 /// Builds an operation with no relevant effect.
-pub(super) fn invite(bench: &mut Bench) -> Op {
+pub(super) fn invite(bench: &mut DaemonEngineFixture) -> Op {
     bench.relay.forged += 1;
     let seed = bench.relay.forged;
     let mut rng = messaging_core::testing::SeededRandom::new(seed);
@@ -35,22 +35,26 @@ pub(super) fn invite(bench: &mut Bench) -> Op {
     messaging_core::invite::create(&person, 60_000, bench.now.wall, &mut rng).unwrap().op
 }
 
-pub(super) fn seq(bench: &Bench, at: usize) -> u64 {
+pub(super) fn seq(bench: &DaemonEngineFixture, at: usize) -> u64 {
     bench.engine(at).realm.head().unwrap().seq
 }
 
-fn broadcast(bench: &mut Bench, to: usize, entry: &Value) {
+fn broadcast(bench: &mut DaemonEngineFixture, to: usize, entry: &Value) {
     let raw = entry.to_string();
     bench.frame(to, &text::roster(None, [raw.as_str()], false));
 }
 
-pub(super) fn evidence_rows(bench: &Bench, at: usize, kind: evidence::Kind) -> u64 {
+pub(super) fn evidence_rows(
+    bench: &DaemonEngineFixture,
+    at: usize,
+    kind: evidence::RosterEvidenceKind,
+) -> u64 {
     evidence::count(&bench.daemons[at].running.as_ref().unwrap().view(), kind).unwrap()
 }
 
 #[test]
 fn a_machine_that_was_away_pages_through_a_long_roster_before_it_judges_mail() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let bob = bench.session(1, "web", json!({}));
     let alice = bench.session(0, "api", json!({}));
     bench.advance(3_000);
@@ -91,8 +95,8 @@ fn a_machine_that_was_away_pages_through_a_long_roster_before_it_judges_mail() {
 
 #[test]
 fn paging_stops_at_a_page_that_does_not_follow_and_after_the_pages_there_can_be() {
-    for twist in [PageTwist::FromGenesis, PageTwist::EndlessEmpty] {
-        let mut bench = Bench::connected(&THREE);
+    for twist in [RosterPageTampering::FromGenesis, RosterPageTampering::EndlessEmpty] {
+        let mut bench = DaemonEngineFixture::connected(&THREE);
         bench.cut(1);
         bench.relay.up = false;
         let op = invite(&mut bench);
@@ -110,7 +114,7 @@ fn paging_stops_at_a_page_that_does_not_follow_and_after_the_pages_there_can_be(
 
 #[test]
 fn a_live_entry_is_applied_within_twice_the_skew_and_not_past_it() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let old = bench.now.wall.minus(2 * CLOCK_SKEW_MS);
     let op = invite(&mut bench);
     // The chain's own rule: an entry's timestamp may precede the previous entry's by at most the
@@ -135,7 +139,7 @@ fn a_live_entry_is_applied_within_twice_the_skew_and_not_past_it() {
 
 #[test]
 fn an_entry_past_the_next_is_fetched_with_those_before_it() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let first = invite(&mut bench);
     let first = entry(&bench, &first, bench.now.wall);
     bench.relay.roster.apply(&first, None).unwrap();
@@ -148,7 +152,7 @@ fn an_entry_past_the_next_is_fetched_with_those_before_it() {
 
 #[test]
 fn two_valid_entries_of_one_number_are_a_fork_and_junk_is_ignored() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let one = invite(&mut bench);
     let one = entry(&bench, &one, bench.now.wall);
     let other = invite(&mut bench);
@@ -160,10 +164,10 @@ fn two_valid_entries_of_one_number_are_a_fork_and_junk_is_ignored() {
 
     broadcast(&mut bench, 1, &one);
     broadcast(&mut bench, 1, &junk);
-    assert_eq!(evidence_rows(&bench, 1, evidence::Kind::Fork), 0);
+    assert_eq!(evidence_rows(&bench, 1, evidence::RosterEvidenceKind::Fork), 0);
     broadcast(&mut bench, 1, &other);
     assert_eq!(bench.last_error(1), Some("the relay showed two histories of the team"));
-    assert_eq!(evidence_rows(&bench, 1, evidence::Kind::Fork), 1);
+    assert_eq!(evidence_rows(&bench, 1, evidence::RosterEvidenceKind::Fork), 1);
     assert_eq!(seq(&bench, 1), 3);
     let held = bench.engine(1).realm.team().unwrap().entries()[3].hash().to_string();
     assert_eq!(held, messaging_core::jcs::canonical(&one).unwrap().hash().to_string());
@@ -171,7 +175,7 @@ fn two_valid_entries_of_one_number_are_a_fork_and_junk_is_ignored() {
 
 #[test]
 fn a_relay_behind_or_beside_this_machines_roster_is_told_of() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let op = invite(&mut bench);
     let new = entry(&bench, &op, bench.now.wall);
     bench.relay.append(&new);
@@ -182,13 +186,13 @@ fn a_relay_behind_or_beside_this_machines_roster_is_told_of() {
     assert!(bench.engine(1).link.is_ready());
     assert_eq!(bench.last_error(1), Some("the relay's roster is behind this device's"));
 
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let other = other_history(&bench);
     bench.cut(1);
     bench.relay.roster = other;
     bench.advance(3_000);
     assert_eq!(bench.last_error(1), Some("the relay showed two histories of the team"));
-    assert_eq!(evidence_rows(&bench, 1, evidence::Kind::Fork), 1);
+    assert_eq!(evidence_rows(&bench, 1, evidence::RosterEvidenceKind::Fork), 1);
     assert!(bench.engine(1).link.is_ready());
 }
 
@@ -196,8 +200,8 @@ const BEHIND: &str = "the relay's roster is behind this device's";
 
 /// Builds a team whose relay was restored from a backup that lacks the last three roster entries,
 /// and a message that waits for the relay to catch up.
-fn restored() -> (Bench, Session, Session, String) {
-    let mut bench = Bench::connected(&THREE);
+fn restored() -> (DaemonEngineFixture, TestSessionHandle, TestSessionHandle, String) {
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let (alice, bob) = bench.api_and_web();
     let copy: Vec<Value> = bench
         .relay
@@ -272,7 +276,7 @@ fn a_relay_that_went_on_without_its_lost_entries_is_told_of() {
 
 #[test]
 fn a_removed_machine_that_is_online_sees_its_removal_and_stops() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let bob = bench.session(1, "web", json!({}));
     let alice = bench.session(0, "api", json!({}));
     bench.advance(3_000);
@@ -313,7 +317,7 @@ fn a_removed_machine_that_is_online_sees_its_removal_and_stops() {
 
 #[test]
 fn a_machine_removed_while_away_stops_only_on_its_own_verified_roster() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     bench.cut(1);
     bench.relay.up = false;
     let remove = entry(&bench, &Op::MemberRemove { machine: bench.machine(1) }, bench.now.wall);
@@ -331,7 +335,7 @@ fn a_machine_removed_while_away_stops_only_on_its_own_verified_roster() {
 
 #[test]
 fn an_admins_rekey_is_told_and_no_alarm_and_ones_own_lost_key_is_one() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let enc = *crate::identity::IdentityFile::generate(
         &mut messaging_core::testing::SeededRandom::new(3),
     )
@@ -361,7 +365,7 @@ fn an_admins_rekey_is_told_and_no_alarm_and_ones_own_lost_key_is_one() {
 
 #[test]
 fn a_relay_of_another_team_is_no_relay_of_this_one() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let keys = &bench.daemons[0].keys;
     let founder = bench.relay.roster.member(keys.machine()).unwrap().clone();
     let name: TeamName = "other".parse().unwrap();
@@ -372,12 +376,12 @@ fn a_relay_of_another_team_is_no_relay_of_this_one() {
     assert!(signing.sign_value(Domain::Roster, &genesis).is_ok());
     broadcast(&mut bench, 1, &genesis);
     assert_eq!(bench.engine(1).realm.head(), Some(head));
-    assert_eq!(evidence_rows(&bench, 1, evidence::Kind::Fork), 0);
+    assert_eq!(evidence_rows(&bench, 1, evidence::RosterEvidenceKind::Fork), 0);
 }
 
 #[test]
 fn an_entry_newer_than_the_page_that_was_asked_for_accuses_nobody() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let bob = bench.session(1, "web", json!({}));
     bench.advance(3_000);
     // Bob misses one entry, learns of it from mail, and requests it.
@@ -400,13 +404,13 @@ fn an_entry_newer_than_the_page_that_was_asked_for_accuses_nobody() {
     bench.settle();
     assert_eq!(seq(&bench, 1), 4);
     assert_eq!(bench.texts(&bob), ["early", "late"]);
-    assert_eq!(evidence_rows(&bench, 1, evidence::Kind::Ahead), 0);
+    assert_eq!(evidence_rows(&bench, 1, evidence::RosterEvidenceKind::Ahead), 0);
     assert!(!bench.engine(1).realm.sends_paused());
 }
 
 #[test]
 fn a_relay_that_went_on_from_another_entry_is_told_of_and_not_followed() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     bench.session(1, "web", json!({}));
     bench.advance(3_000);
     let mut other = other_history(&bench);
@@ -421,7 +425,7 @@ fn a_relay_that_went_on_from_another_entry_is_told_of_and_not_followed() {
     bench.relay.roster = other;
     bench.advance(3_000);
     assert_eq!(bench.last_error(1), Some("the relay showed two histories of the team"));
-    assert_eq!(evidence_rows(&bench, 1, evidence::Kind::Fork), 1);
+    assert_eq!(evidence_rows(&bench, 1, evidence::RosterEvidenceKind::Fork), 1);
     assert_eq!(bench.engine(1).realm.head(), head);
     assert!(bench.engine(1).link.is_ready(), "what members say of it can still be heard");
     // Mail from a member on the other history stays unacknowledged after one more sync, without a
@@ -435,7 +439,7 @@ fn a_relay_that_went_on_from_another_entry_is_told_of_and_not_followed() {
 
 #[test]
 fn an_entry_that_follows_and_does_not_verify_ends_the_link_for_a_while() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let signing = bench.daemons[2].keys.identity.signing.clone();
     let op = invite(&mut bench);
     // Carol is not an admin.
@@ -452,7 +456,7 @@ fn an_entry_that_follows_and_does_not_verify_ends_the_link_for_a_while() {
 
 #[test]
 fn a_stranger_cannot_have_its_presence_acknowledged() {
-    let mut bench = Bench::connected(&THREE);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let mut env = bench.relay.presence_by(0).pop().unwrap();
     env["from"]["person"] = json!("carol");
     bench.deliver(1, &env);
@@ -465,7 +469,7 @@ fn a_stranger_cannot_have_its_presence_acknowledged() {
     env_never_acked(&bench, &shapeless);
 }
 
-fn env_never_acked(bench: &Bench, env: &Value) {
+fn env_never_acked(bench: &DaemonEngineFixture, env: &Value) {
     assert!(
         !bench.acked(1, env),
         "the relay queues no presence, so there is nothing to acknowledge"

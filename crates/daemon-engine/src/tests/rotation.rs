@@ -14,7 +14,7 @@ use messaging_core::time::Ms;
 use messaging_store::{FaultPlan, How, StoreError};
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN, Session};
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
 use crate::identity::RetainedKey;
 use crate::realm::home;
 
@@ -22,8 +22,8 @@ const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 const DAY: u64 = 86_400_000;
 const WINDOW: u64 = TTL_MS + 2 * CLOCK_SKEW_MS;
 
-fn bench() -> Bench {
-    let mut bench = Bench::connected(&TWO);
+fn bench() -> DaemonEngineFixture {
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.admin(0);
     bench.admin(1);
     bench.advance(3_000);
@@ -31,7 +31,7 @@ fn bench() -> Bench {
 }
 
 /// Builds a bench in which only Bob rotates, and only on request.
-fn manual() -> Bench {
+fn manual() -> DaemonEngineFixture {
     let mut bench = bench();
     for at in 0..2 {
         bench.configure(at, |config| config.rotate_enc_days = None);
@@ -40,27 +40,27 @@ fn manual() -> Bench {
     bench
 }
 
-fn rotate(bench: &mut Bench) -> Result<Value, String> {
+fn rotate(bench: &mut DaemonEngineFixture) -> Result<Value, String> {
     bench.call(1, CONN, "identity.rotateEnc", json!({}))
 }
 
 /// Counts the roster entries that replaced Bob's key, by any signer.
-fn rekeys(bench: &Bench) -> usize {
+fn rekeys(bench: &DaemonEngineFixture) -> usize {
     let own = bench.machine(1);
     let is_rekey = |op: &Op| matches!(op, Op::MemberRekey { machine, .. } if *machine == own);
     bench.relay.roster.entries().iter().filter(|entry| is_rekey(entry.op())).count()
 }
 
-fn current(bench: &Bench) -> EncKey {
+fn current(bench: &DaemonEngineFixture) -> EncKey {
     *bench.daemons[1].keys.identity.enc.public()
 }
 
-fn named(bench: &Bench) -> EncKey {
+fn named(bench: &DaemonEngineFixture) -> EncKey {
     bench.relay.roster.member(&bench.machine(1)).unwrap().enc
 }
 
 /// Asserts that the key file and the roster agree, no rotation is pending, and no alarm is active.
-fn is_settled(bench: &Bench, about: &str) {
+fn is_settled(bench: &DaemonEngineFixture, about: &str) {
     assert_eq!(current(bench), named(bench), "{about}");
     assert!(bench.daemons[1].keys.pending.is_none(), "{about}");
     assert_eq!(home::alarm(bench.engine(1)), None, "{about}");
@@ -68,7 +68,12 @@ fn is_settled(bench: &Bench, about: &str) {
     assert_eq!(held.to_value(), bench.daemons[1].keys.to_value(), "{about}: memory is the file");
 }
 
-fn mail(bench: &mut Bench, alice: &Session, bob: &Session, text: &str) {
+fn mail(
+    bench: &mut DaemonEngineFixture,
+    alice: &TestSessionHandle,
+    bob: &TestSessionHandle,
+    text: &str,
+) {
     bench.send(alice, "bob/web", text);
     bench.advance(1_000);
     assert_eq!(bench.texts(bob).last().map(String::as_str), Some(text));
@@ -210,7 +215,7 @@ fn a_rotation_is_refused_offline_with_an_alarm_and_with_too_many_keys() {
 }
 
 /// Signs an entry in which Bob's device publishes a key.
-fn own_rekey(bench: &Bench, enc: EncKey) -> Value {
+fn own_rekey(bench: &DaemonEngineFixture, enc: EncKey) -> Value {
     let op = Op::MemberRekey { machine: bench.machine(1), enc };
     let signing = &bench.daemons[1].keys.identity.signing;
     bench.relay.roster.sign_next(&op, bench.now.wall, signing).unwrap()
@@ -322,7 +327,7 @@ fn an_admins_rekey_stops_the_schedule_until_a_manual_rotation() {
         Some("an admin replaced this device's encryption key"),
         "told at every start"
     );
-    let is_revoked = |bench: &mut Bench| {
+    let is_revoked = |bench: &mut DaemonEngineFixture| {
         bench.call(1, CONN, "daemon.status", json!({})).unwrap()["keyRevoked"] == true
     };
     assert!(is_revoked(&mut bench));

@@ -11,18 +11,19 @@ use messaging_core::roster::Op;
 use messaging_core::testing::SeededRandom;
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN, team};
-use super::forge::{Forged, mail};
-use crate::config::Config;
-use crate::engine::{Boot, DaemonEngine};
-use crate::turn::input::{ConnId, In, Out, Tier};
+use super::bench::{CONN, DaemonEngineFixture, team};
+use super::forge::{ForgedEnvelope, mail};
+use crate::config::DaemonConfig;
+use crate::engine::{DaemonEngine, EngineStartParams};
+use crate::turn::input::{ConnId, DaemonEffect, DaemonInput, SocketTier};
 use messaging_ipc::request::{Request, RequestId};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
 #[test]
 fn every_envelope_names_its_ends_its_class_its_life_and_the_head_it_was_sealed_on() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("bob", "pc")]);
+    let mut bench =
+        DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("bob", "pc")]);
     let alice = bench.session(0, "api", json!({}));
     let desk = bench.session(1, "web", json!({}));
     let pc = bench.session(2, "own", json!({}));
@@ -76,7 +77,7 @@ fn every_envelope_names_its_ends_its_class_its_life_and_the_head_it_was_sealed_o
 
 #[test]
 fn mail_is_sealed_to_a_new_key_as_soon_as_its_entry_is_known() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     // Bob rotates and throws the old key away at once: whatever was sealed to it would be lost.
     let new = Identity::generate(&mut SeededRandom::new(5)).enc;
@@ -94,11 +95,12 @@ fn mail_is_sealed_to_a_new_key_as_soon_as_its_entry_is_known() {
 
 #[test]
 fn a_reply_to_nothing_that_was_sent_is_mail_like_any_other() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let bob = bench.session(1, "web", json!({}));
     bench.advance(3_000);
     let nothing = Ulid::from_parts(bench.now.wall, [4; 10]);
-    let env = bench.forge(0, 1, Forged { reply_to: Some(nothing), ..mail("web", "re: what?") });
+    let env =
+        bench.forge(0, 1, ForgedEnvelope { reply_to: Some(nothing), ..mail("web", "re: what?") });
     bench.deliver(1, &env);
     assert_eq!(bench.answer_to(1, 0, &env).as_deref(), Some("delivered"));
     assert_eq!(bench.texts(&bob), ["re: what?"]);
@@ -107,8 +109,8 @@ fn a_reply_to_nothing_that_was_sent_is_mail_like_any_other() {
 #[test]
 fn a_home_whose_keys_are_missing_founds_joins_sends_and_opens_nothing() {
     let (roster, keys) = team(&TWO);
-    let boot = Boot {
-        config: Config::default(),
+    let boot = EngineStartParams {
+        config: DaemonConfig::default(),
         unknown_keys: Vec::new(),
         identity: None,
         pairing: None,
@@ -124,7 +126,11 @@ fn a_home_whose_keys_are_missing_founds_joins_sends_and_opens_nothing() {
     let conn = ConnId(1);
     drop(running.turn(
         now,
-        [In::IpcOpened { conn, tier: Tier::Admin, lineage: crate::Lineage::default() }],
+        [DaemonInput::IpcOpened {
+            conn,
+            tier: SocketTier::Admin,
+            lineage: crate::ClientProcessAncestry::default(),
+        }],
     ));
 
     let ticket = messaging_core::ticket::TextForm::encode(&messaging_core::ticket::InviteTicket {
@@ -169,10 +175,12 @@ fn a_home_whose_keys_are_missing_founds_joins_sends_and_opens_nothing() {
         let id = RequestId::Text(method.to_owned());
         let request = Request { id, method: method.to_owned(), params: Some(params), grant: None };
         let mut answer = Value::Null;
-        for out in running.turn(now, [In::IpcRequest { conn, request }]) {
+        for out in running.turn(now, [DaemonInput::IpcRequest { conn, request }]) {
             match out {
-                Out::IpcSend { line, .. } => answer = serde_json::from_slice(&line).unwrap(),
-                Out::SaveIdentity { .. } | Out::Dial { .. } => panic!("{method}"),
+                DaemonEffect::IpcSend { line, .. } => {
+                    answer = serde_json::from_slice(&line).unwrap()
+                }
+                DaemonEffect::SaveIdentity { .. } | DaemonEffect::Dial { .. } => panic!("{method}"),
                 _ => {}
             }
         }
@@ -182,7 +190,7 @@ fn a_home_whose_keys_are_missing_founds_joins_sends_and_opens_nothing() {
 
 #[test]
 fn no_secret_is_said_or_logged() {
-    let mut bench = Bench::homeless();
+    let mut bench = DaemonEngineFixture::homeless();
     bench.newcomer();
     bench.admin(0);
     bench.admin(1);

@@ -3,17 +3,17 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{Bench, Session};
+use super::bench::{DaemonEngineFixture, TestSessionHandle};
 
-fn bench() -> (Bench, Session, Session) {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+fn bench() -> (DaemonEngineFixture, TestSessionHandle, TestSessionHandle) {
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     let api = bench.session(0, "api", json!({}));
     let web = bench.session(1, "web", json!({}));
     bench.advance(2_000);
     (bench, api, web)
 }
 
-fn list(bench: &mut Bench, session: &Session, params: Value) -> Value {
+fn list(bench: &mut DaemonEngineFixture, session: &TestSessionHandle, params: Value) -> Value {
     bench.ask(session, "sent.list", params).unwrap()
 }
 
@@ -63,7 +63,8 @@ fn unanswered_is_what_was_shown_and_not_replied_to() {
     let (mut bench, api, web) = bench();
     let sent: Vec<String> = (0..4).map(|n| bench.send(&api, "bob/web", &format!("m{n}"))).collect();
     bench.advance(1_000);
-    let unanswered = |bench: &mut Bench| ids(&list(bench, &api, json!({"unanswered": true})));
+    let unanswered =
+        |bench: &mut DaemonEngineFixture| ids(&list(bench, &api, json!({"unanswered": true})));
     assert_eq!(unanswered(&mut bench), Vec::<String>::new(), "nobody saw them yet");
     bench.ask(&web, "inbox.ack", json!({"ids": [sent[0]], "stage": "handed_to_agent"})).unwrap();
     bench.ask(&web, "inbox.ack", json!({"ids": [sent[1], sent[2]], "stage": "read"})).unwrap();
@@ -85,9 +86,10 @@ fn what_belongs_to_a_task_is_answered_when_its_agent_says_how_it_stands() {
     bench.advance(1_000);
     bench.ask(&web, "item.read", json!({"id": id})).unwrap();
     bench.advance(1_000);
-    let unanswered = |bench: &mut Bench| ids(&list(bench, &api, json!({"unanswered": true})));
+    let unanswered =
+        |bench: &mut DaemonEngineFixture| ids(&list(bench, &api, json!({"unanswered": true})));
     assert_eq!(unanswered(&mut bench), [&*id]);
-    let say = |bench: &mut Bench, state: &str| {
+    let say = |bench: &mut DaemonEngineFixture, state: &str| {
         bench.ask(&web, "task.update", json!({"taskId": task, "state": state})).unwrap();
         bench.advance(1_000);
     };

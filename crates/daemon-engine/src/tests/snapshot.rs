@@ -6,29 +6,29 @@ use messaging_ipc::results::daemon::SnapshotFile;
 use messaging_store::{FaultPlan, How, StoreError};
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN};
-use crate::turn::input::{Copied, In};
+use super::bench::{CONN, DaemonEngineFixture};
+use crate::turn::input::{CompletedSnapshot, DaemonInput};
 
 const HOUR_MS: u64 = 3_600_000;
 
-fn bench() -> Bench {
-    let mut bench = Bench::homeless();
+fn bench() -> DaemonEngineFixture {
+    let mut bench = DaemonEngineFixture::homeless();
     bench.admin(0);
     bench
 }
 
-fn ask(bench: &mut Bench, params: Value) -> String {
+fn ask(bench: &mut DaemonEngineFixture, params: Value) -> String {
     let id = bench.begin(0, CONN, "daemon.snapshot", params);
     bench.settle();
     id
 }
 
 /// Reports to the engine that the snapshot in progress has completed or failed.
-fn ends(bench: &mut Bench, whole: bool) {
+fn ends(bench: &mut DaemonEngineFixture, whole: bool) {
     let token = bench.daemons[0].copying.expect("a copy is being made");
     let files = vec![SnapshotFile { name: "messaging.db".into(), bytes: 7, sha256: "ab".into() }];
-    let copied = whole.then(|| Copied { folder: "/home/run/snapshot".into(), files });
-    bench.input(0, In::Snapshotted { token, copied });
+    let copied = whole.then(|| CompletedSnapshot { folder: "/home/run/snapshot".into(), files });
+    bench.input(0, DaemonInput::Snapshotted { token, copied });
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn it_goes_after_an_hour_and_with_the_daemon() {
     assert!(bench.daemons[0].copying.is_none());
 
     let under_way = ask(&mut bench, json!({}));
-    bench.input(0, In::Stop);
+    bench.input(0, DaemonInput::Stop);
     assert!(bench.daemons[0].copying.is_none());
     assert_eq!(bench.answer(0, &under_way), Some(Err("daemon_unavailable".to_owned())));
 }

@@ -3,27 +3,34 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN, Session};
-use crate::turn::input::In;
-use crate::{ConnId, Lineage, Tier};
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use crate::turn::input::DaemonInput;
+use crate::{ClientProcessAncestry, ConnId, SocketTier};
 
 /// Bob's connection from a terminal.
 const TYPED: u64 = 900;
 
 /// Alice's `shop` and Bob's `billing`. Each person lets the other ask, without trust.
-struct Scene {
-    bench: Bench,
-    shop: Session,
-    billing: Session,
+struct StalledWorkFixture {
+    bench: DaemonEngineFixture,
+    shop: TestSessionHandle,
+    billing: TestSessionHandle,
 }
 
-impl Scene {
+impl StalledWorkFixture {
     fn new() -> Self {
-        let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+        let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
         bench.admin(0);
         bench.admin(1);
-        let lineage = Lineage { is_typed: true, has_terminal: true, ..Lineage::default() };
-        bench.input(1, In::IpcOpened { conn: ConnId(TYPED), tier: Tier::Admin, lineage });
+        let lineage = ClientProcessAncestry {
+            is_typed: true,
+            has_terminal: true,
+            ..ClientProcessAncestry::default()
+        };
+        bench.input(
+            1,
+            DaemonInput::IpcOpened { conn: ConnId(TYPED), tier: SocketTier::Admin, lineage },
+        );
 
         let shop = bench.session(0, "shop", json!({"hooks": true}));
         let billing = bench.session(1, "billing", json!({"hooks": true}));
@@ -40,7 +47,7 @@ impl Scene {
     }
 
     /// Sends from one agent to the other.
-    fn send(&mut self, from: &Session, mut params: Value) -> Value {
+    fn send(&mut self, from: &TestSessionHandle, mut params: Value) -> Value {
         params["to"] = json!(if from.daemon == 0 { "bob/billing" } else { "alice/shop" });
         params["parts"] = json!([{"text": "Which port?"}]);
         self.bench.advance(10);
@@ -48,7 +55,7 @@ impl Scene {
     }
 
     /// Returns whether an agent's news wakes it, and then shows it that news.
-    fn wakes(&mut self, agent: &Session) -> bool {
+    fn wakes(&mut self, agent: &TestSessionHandle) -> bool {
         let key = json!({"key": agent.key});
         let call = self.bench.begin(agent.daemon, CONN, "news.wait", key.clone());
         self.bench.settle();
@@ -91,14 +98,14 @@ impl Scene {
         found[member].as_array().unwrap().len()
     }
 
-    fn agents(&self) -> (Session, Session) {
+    fn agents(&self) -> (TestSessionHandle, TestSessionHandle) {
         (self.shop.clone(), self.billing.clone())
     }
 }
 
 #[test]
 fn a_guarded_person_wakes_an_agent_only_with_the_answer_that_it_asked_for() {
-    let mut scene = Scene::new();
+    let mut scene = StalledWorkFixture::new();
     let (shop, billing) = scene.agents();
     scene.send(&billing, json!({}));
     scene.send(&billing, json!({"kind": "task"}));
@@ -118,7 +125,7 @@ fn a_guarded_person_wakes_an_agent_only_with_the_answer_that_it_asked_for() {
 
 #[test]
 fn an_automatic_notice_leaves_the_wake_for_the_real_answer() {
-    let mut scene = Scene::new();
+    let mut scene = StalledWorkFixture::new();
     let (shop, billing) = scene.agents();
     let question = json!({"metadata": {"urn:messaging:ext:reply:v1": {"required": false}}});
     let asked = scene.send(&shop, question);
@@ -132,12 +139,12 @@ fn an_automatic_notice_leaves_the_wake_for_the_real_answer() {
 
 #[test]
 fn a_tasks_questions_and_answers_wake_in_turn() {
-    let mut scene = Scene::new();
+    let mut scene = StalledWorkFixture::new();
     let (shop, billing) = scene.agents();
     let task = scene.send(&shop, json!({"kind": "task"}));
     let answer = json!({"taskId": task["taskId"]});
     scene.wakes(&billing);
-    let ask = |scene: &mut Scene| {
+    let ask = |scene: &mut StalledWorkFixture| {
         scene.update(&task, "WORKING");
         assert!(!scene.wakes(&shop), "progress");
         scene.update(&task, "INPUT_REQUIRED");
@@ -156,7 +163,7 @@ fn a_tasks_questions_and_answers_wake_in_turn() {
 
 #[test]
 fn only_a_typed_approval_instructs_the_agent() {
-    let mut scene = Scene::new();
+    let mut scene = StalledWorkFixture::new();
     let (shop, billing) = scene.agents();
     scene.grant(1, "alice", "request");
     for (act, approved) in [(true, "act"), (false, "answer")] {
@@ -183,7 +190,7 @@ fn only_a_typed_approval_instructs_the_agent() {
 
 #[test]
 fn a_failure_is_told_once_and_its_cause_only_to_the_own_person() {
-    let mut scene = Scene::new();
+    let mut scene = StalledWorkFixture::new();
     let (shop, billing) = scene.agents();
     let task = scene.send(&shop, json!({"kind": "task"}));
     scene.wakes(&billing);
@@ -203,7 +210,7 @@ fn a_failure_is_told_once_and_its_cause_only_to_the_own_person() {
 #[test]
 fn after_a_failure_a_follow_up_wakes_only_for_an_approved_task() {
     for ask in ["request", "open"] {
-        let mut scene = Scene::new();
+        let mut scene = StalledWorkFixture::new();
         let (shop, billing) = scene.agents();
         scene.grant(1, "alice", ask);
         let task = scene.send(&shop, json!({"kind": "task"}));
@@ -223,9 +230,13 @@ fn after_a_failure_a_follow_up_wakes_only_for_an_approved_task() {
 fn a_typed_message_gets_the_last_text_without_a_reminder() {
     let question = json!({"urn:messaging:ext:reply:v1": {"required": false}});
     for (metadata, parts) in [(json!({}), 1), (question, 2)] {
-        let mut scene = Scene::new();
+        let mut scene = StalledWorkFixture::new();
         let billing = scene.billing.clone();
-        let cli = Session { daemon: 1, conn: TYPED, key: "the-key-of-the-persons-terminal".into() };
+        let cli = TestSessionHandle {
+            daemon: 1,
+            conn: TYPED,
+            key: "the-key-of-the-persons-terminal".into(),
+        };
         scene.bench.ask(&cli, "session.register", json!({"agent": "cli", "name": "cli"})).unwrap();
         let send = json!({"to": "bob/billing", "parts": [{"text": "Well?"}], "metadata": metadata});
         scene.bench.ask(&cli, "msg.send", send).unwrap();
@@ -242,7 +253,7 @@ fn a_typed_message_gets_the_last_text_without_a_reminder() {
 
 #[test]
 fn last_words_wait_for_the_own_person_until_the_next_turn() {
-    let mut scene = Scene::new();
+    let mut scene = StalledWorkFixture::new();
     let (shop, billing) = scene.agents();
     let stop = json!({"text": "May I rename it?"});
     scene.billing("news.endTurn", stop.clone());
@@ -261,7 +272,7 @@ fn last_words_wait_for_the_own_person_until_the_next_turn() {
 
 #[test]
 fn a_task_stays_working_while_its_background_command_runs() {
-    let mut scene = Scene::new();
+    let mut scene = StalledWorkFixture::new();
     let (shop, billing) = scene.agents();
     let task = scene.send(&shop, json!({"kind": "task"}));
     scene.wakes(&billing);
@@ -277,7 +288,7 @@ fn a_task_stays_working_while_its_background_command_runs() {
 
 #[test]
 fn a_request_that_woke_nobody_and_stuck_mail_are_listed() {
-    let mut scene = Scene::new();
+    let mut scene = StalledWorkFixture::new();
     let (shop, billing) = scene.agents();
     scene.send(&shop, json!({"kind": "task"}));
     assert_eq!(scene.attention(1, "unseen"), 1);

@@ -7,24 +7,24 @@ use messaging_ipc::shapes::{DaemonAlarm, DaemonState};
 use messaging_store::{FaultPlan, How, Loop, Store, StoreError};
 use serde_json::json;
 
-use super::bench::{Bench, START, home, team, write};
-use crate::config::Config;
-use crate::engine::{Boot, DaemonEngine, StartError};
+use super::bench::{DaemonEngineFixture, START, home, team, write};
+use crate::config::DaemonConfig;
+use crate::engine::{DaemonEngine, EngineStartError, EngineStartParams};
 use crate::events::{ConfigKey, LogEvent};
 use crate::identity::IdentityFile;
 use crate::process::status;
 use crate::realm::home::{self, MemberStatus};
 use crate::store::{LAYOUT, kv};
-use crate::turn::input::{In, Out};
+use crate::turn::input::{DaemonEffect, DaemonInput};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
 fn start(
     store: Store,
     identity: Option<IdentityFile>,
-    config: Config,
-) -> Result<(Loop<DaemonEngine>, Vec<Out>), StartError> {
-    let boot = Boot {
+    config: DaemonConfig,
+) -> Result<(Loop<DaemonEngine>, Vec<DaemonEffect>), EngineStartError> {
+    let boot = EngineStartParams {
         config,
         unknown_keys: vec![ConfigKey("colour".to_owned())],
         identity,
@@ -45,15 +45,15 @@ fn standing(engine: &DaemonEngine) -> MemberStatus {
 #[test]
 fn a_new_home_is_in_no_team_and_dials_nobody() {
     let store = Store::memory(&LAYOUT, &[]).unwrap();
-    let (running, first) = start(store, None, Config::default()).unwrap();
+    let (running, first) = start(store, None, DaemonConfig::default()).unwrap();
     let engine = running.machine();
     assert_eq!(standing(engine), MemberStatus::Outside);
-    assert!(!first.iter().any(|wish| matches!(wish, Out::Dial { .. })));
+    assert!(!first.iter().any(|wish| matches!(wish, DaemonEffect::Dial { .. })));
     let status = status::daemon(engine, Ms(0));
     assert!(status.identity.is_none() && status.team.is_none() && status.alarm.is_none());
     assert_eq!(engine.ready().err().unwrap().as_code().as_str(), "no_identity");
     let told = |key: &str| {
-        first.iter().any(|wish| matches!(wish, Out::Log(LogEvent::ConfigUnknownKey { key: told }) if told.0 == key))
+        first.iter().any(|wish| matches!(wish, DaemonEffect::Log(LogEvent::ConfigUnknownKey { key: told }) if told.0 == key))
     };
     assert!(told("colour"));
 }
@@ -61,20 +61,20 @@ fn a_new_home_is_in_no_team_and_dials_nobody() {
 #[test]
 fn keys_of_another_machine_than_the_stores_are_refused() {
     let (roster, keys) = team(&TWO);
-    let error = start(home(&roster, &keys[0]), Some(keys[1].clone()), Config::default());
-    assert_eq!(error.err().unwrap(), StartError::OtherMachine);
+    let error = start(home(&roster, &keys[0]), Some(keys[1].clone()), DaemonConfig::default());
+    assert_eq!(error.err().unwrap(), EngineStartError::OtherMachine);
 }
 
 #[test]
 fn a_home_without_its_keys_keeps_its_store_and_raises_the_alarm() {
     let (roster, keys) = team(&TWO);
-    let (running, first) = start(home(&roster, &keys[0]), None, Config::default()).unwrap();
+    let (running, first) = start(home(&roster, &keys[0]), None, DaemonConfig::default()).unwrap();
     let engine = running.machine();
     assert_eq!(standing(engine), MemberStatus::KeysMissing);
     assert_eq!(home::alarm(engine), Some(DaemonAlarm::KeysMissing));
     assert_eq!(engine.ready().err().unwrap().as_code().as_str(), "no_identity");
     assert!(
-        !first.iter().any(|wish| matches!(wish, Out::Dial { .. })),
+        !first.iter().any(|wish| matches!(wish, DaemonEffect::Dial { .. })),
         "nothing is opened or sent"
     );
     let rows = running.view().row("SELECT count(*) FROM roster", (), |row| row.get::<_, i64>(0));
@@ -85,7 +85,7 @@ fn a_home_without_its_keys_keeps_its_store_and_raises_the_alarm() {
 fn a_roster_that_names_no_machine_is_an_unfinished_join_and_goes() {
     let (roster, keys) = team(&TWO);
     let store = write(home(&roster, &keys[0]), |tx| kv::delete(tx, kv::IDENTITY_MACHINE));
-    let (running, _) = start(store, Some(keys[0].clone()), Config::default()).unwrap();
+    let (running, _) = start(store, Some(keys[0].clone()), DaemonConfig::default()).unwrap();
     assert_eq!(standing(running.machine()), MemberStatus::Outside);
     let rows = running.view().row("SELECT count(*) FROM roster", (), |row| row.get::<_, i64>(0));
     assert_eq!(rows.unwrap(), Some(0));
@@ -101,17 +101,17 @@ fn a_roster_that_does_not_verify_is_a_damaged_store() {
         )?;
         Ok(())
     });
-    let error = start(store, Some(keys[0].clone()), Config::default()).err().unwrap();
-    assert_eq!(error, StartError::Store(StoreError::Corrupt));
+    let error = start(store, Some(keys[0].clone()), DaemonConfig::default()).err().unwrap();
+    assert_eq!(error, EngineStartError::Store(StoreError::Corrupt));
 }
 
 #[test]
 fn what_joining_did_not_write_to_the_configuration_is_written_now() {
     let (roster, keys) = team(&TWO);
     let (running, first) =
-        start(home(&roster, &keys[1]), Some(keys[1].clone()), Config::default()).unwrap();
+        start(home(&roster, &keys[1]), Some(keys[1].clone()), DaemonConfig::default()).unwrap();
     let saved = first.iter().find_map(|wish| match wish {
-        Out::SaveConfig { relay, person, label, .. } => {
+        DaemonEffect::SaveConfig { relay, person, label, .. } => {
             Some((relay.to_string(), person.to_string(), label.to_string()))
         }
         _ => None,
@@ -119,13 +119,16 @@ fn what_joining_did_not_write_to_the_configuration_is_written_now() {
     let (relay, person, label) = saved.expect("a write");
     assert_eq!((person.as_str(), label.as_str()), ("bob", "desk"));
     assert_eq!(relay, super::bench::URL);
-    assert!(first.iter().any(|wish| matches!(wish, Out::Dial { .. })), "and the link begins");
+    assert!(
+        first.iter().any(|wish| matches!(wish, DaemonEffect::Dial { .. })),
+        "and the link begins"
+    );
     drop(running);
 }
 
 #[test]
 fn live_sessions_of_the_last_process_are_kept() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.session(0, "api", json!({"state": "busy"}));
     bench.session(0, "term", json!({"agent": "cli"}));
     let store = bench.kill(0);
@@ -138,11 +141,11 @@ fn live_sessions_of_the_last_process_are_kept() {
 
 #[test]
 fn a_stop_waits_two_seconds_for_the_relay_and_says_its_last_word() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, _) = bench.api_and_web();
     bench.relay.silent = true;
     bench.send(&alice, "bob/web", "x");
-    bench.input(0, In::Stop);
+    bench.input(0, DaemonInput::Stop);
     assert!(bench.engine(0).is_stopping());
     assert!(bench.daemons[0].link.is_some());
     bench.advance(1_999);
@@ -156,17 +159,17 @@ fn a_stop_waits_two_seconds_for_the_relay_and_says_its_last_word() {
 
 #[test]
 fn a_stop_with_nothing_owed_is_immediate() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.advance(3_000);
-    bench.input(0, In::Stop);
+    bench.input(0, DaemonInput::Stop);
     assert!(bench.daemons[0].link.is_none());
 }
 
 #[test]
 fn health_says_whether_anything_waits() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
-    let busy = |bench: &Bench, at| status::health(bench.engine(at)).busy;
+    let busy = |bench: &DaemonEngineFixture, at| status::health(bench.engine(at)).busy;
     assert!(!busy(&bench, 0) && !busy(&bench, 1));
     bench.relay.silent = true;
     bench.send(&alice, "bob/web", "x");
@@ -185,7 +188,7 @@ fn health_says_whether_anything_waits() {
 
 #[test]
 fn the_retention_sweep_keeps_what_is_unread_and_deletes_what_is_done() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     let read = bench.send(&alice, "bob/web", "read");
     bench.send(&alice, "bob/web", "unread");
@@ -207,14 +210,14 @@ fn the_retention_sweep_keeps_what_is_unread_and_deletes_what_is_done() {
 
 #[test]
 fn a_start_whose_writes_fail_is_made_good_later() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.session(0, "api", json!({}));
     bench.advance(3_000);
     let store = bench.kill(0);
     let keys = bench.daemons[0].keys.clone();
-    let config = Config::default();
-    let boot = Boot {
-        config: Config { relay: Some(super::bench::URL.parse().unwrap()), ..config },
+    let config = DaemonConfig::default();
+    let boot = EngineStartParams {
+        config: DaemonConfig { relay: Some(super::bench::URL.parse().unwrap()), ..config },
         unknown_keys: Vec::new(),
         identity: Some(keys),
         pairing: None,
@@ -227,10 +230,10 @@ fn a_start_whose_writes_fail_is_made_good_later() {
     let engine = DaemonEngine::load(store.view(), boot, bench.now).unwrap();
     let mut running = Loop::new(store, engine, SeededRandom::new(1));
     running.set_faults(FaultPlan::nth(0, How::Lost, StoreError::Full));
-    drop(running.turn(bench.now, [In::Start]));
+    drop(running.turn(bench.now, [DaemonInput::Start]));
     assert_eq!(status::health(running.machine()).state, DaemonState::Starting);
     let later = Now { wall: bench.now.wall.plus(2_000), mono: bench.now.mono.plus(2_000) };
-    drop(running.turn(later, [In::Tick]));
+    drop(running.turn(later, [DaemonInput::Tick]));
     assert_eq!(status::health(running.machine()).state, DaemonState::Running);
     let kept = "SELECT count(*) FROM sessions WHERE kept_at IS NOT NULL";
     assert_eq!(running.view().row(kept, (), |row| row.get::<_, i64>(0)).unwrap(), Some(1));
@@ -238,7 +241,7 @@ fn a_start_whose_writes_fail_is_made_good_later() {
 
 #[test]
 fn marks_are_forgotten_within_a_minute_of_their_end() {
-    let mut bench = Bench::connected(&TWO);
+    let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, _) = bench.api_and_web();
     bench.send(&alice, "bob/web", "x");
     let marks = "SELECT count(*) FROM seen";

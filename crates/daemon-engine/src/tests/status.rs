@@ -2,25 +2,25 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN};
-use super::key_directory::Directory;
+use super::bench::{CONN, DaemonEngineFixture};
+use super::key_directory::InMemoryDirectory;
 
 /// Returns the result of `daemon.status`.
-fn status(bench: &mut Bench) -> Value {
+fn status(bench: &mut DaemonEngineFixture) -> Value {
     bench.call(0, CONN, "daemon.status", json!({})).unwrap()
 }
 
 #[test]
 fn status_names_the_relay_of_a_directory() {
-    let mut bench = Bench::of_directory(&[("alice@example.org", "desk")]);
+    let mut bench = DaemonEngineFixture::of_directory(&[("alice@example.org", "desk")]);
     assert_eq!(bench.engine(0).config.relay, None, "the realm names it, and no setting");
-    assert_eq!(status(&mut bench)["relay"]["url"], Directory::pins().url.as_str());
+    assert_eq!(status(&mut bench)["relay"]["url"], InMemoryDirectory::pins().url.as_str());
 }
 
 #[test]
 fn a_directory_is_unreached_after_two_hours_and_not_when_the_link_went() {
-    let mut bench = Bench::of_directory(&[("alice@example.org", "desk")]);
-    let told = |bench: &mut Bench| {
+    let mut bench = DaemonEngineFixture::of_directory(&[("alice@example.org", "desk")]);
+    let told = |bench: &mut DaemonEngineFixture| {
         let health = bench.call(0, CONN, "daemon.health", json!({})).unwrap();
         (health["directory"].clone(), status(bench)["unchecked"].clone())
     };

@@ -14,83 +14,83 @@ mod updates;
 
 use serde_json::{Value, json};
 
-use super::bench::{Bench, Session};
+use super::bench::{DaemonEngineFixture, TestSessionHandle};
 use crate::tests::merged;
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
 
 /// Alice's `api` as the requester, and Bob's `web` as the executor.
-struct Pair {
-    bench: Bench,
-    alice: Session,
-    bob: Session,
+struct TaskFixture {
+    bench: DaemonEngineFixture,
+    alice: TestSessionHandle,
+    bob: TestSessionHandle,
 }
 
 /// A requested task.
 #[derive(Clone)]
-struct Asked {
+struct RequestedTestTask {
     task: String,
     request: String,
 }
 
-impl Pair {
+impl TaskFixture {
     fn new() -> Self {
         Self::of(&TWO)
     }
 
     fn of(names: &[(&str, &str)]) -> Self {
-        let mut bench = Bench::connected(names);
+        let mut bench = DaemonEngineFixture::connected(names);
         let (alice, bob) = bench.api_and_web();
         Self { bench, alice, bob }
     }
 
     /// Builds a pair with a task that was requested and delivered.
-    fn asked() -> (Self, Asked) {
+    fn asked() -> (Self, RequestedTestTask) {
         let mut pair = Self::new();
         let asked = pair.ask("do this");
         (pair, asked)
     }
 
-    fn ask(&mut self, text: &str) -> Asked {
+    fn ask(&mut self, text: &str) -> RequestedTestTask {
         let result = request(&mut self.bench, &self.alice, "bob/web", text, json!({}));
         self.bench.advance(1_000);
         asked(&result)
     }
 
     /// Sends an update as the executor.
-    fn update(&mut self, asked: &Asked, more: Value) -> Result<Value, String> {
+    fn update(&mut self, asked: &RequestedTestTask, more: Value) -> Result<Value, String> {
         let answer = update(&mut self.bench, &self.bob, asked, more);
         self.bench.advance(1_000);
         answer
     }
 
     /// Reports a state as the executor.
-    fn say(&mut self, asked: &Asked, state: &str) {
+    fn say(&mut self, asked: &RequestedTestTask, state: &str) {
         self.update(asked, json!({"state": format!("TASK_STATE_{state}")})).unwrap();
     }
 
-    fn cancel(&mut self, asked: &Asked) -> Value {
+    fn cancel(&mut self, asked: &RequestedTestTask) -> Value {
         let params = json!({"taskId": asked.task, "reason": "enough"});
         let answer = self.bench.ask(&self.alice, "task.cancel", params).unwrap();
         self.bench.advance(1_000);
         answer
     }
 
-    fn reply(&mut self, asked: &Asked, text: &str) -> Result<Value, String> {
+    fn reply(&mut self, asked: &RequestedTestTask, text: &str) -> Result<Value, String> {
         let params = json!({"to": "bob/web", "taskId": asked.task, "parts": [{"text": text}]});
         let answer = self.bench.ask(&self.alice, "msg.send", params);
         self.bench.advance(1_000);
         answer.map(|sent| sent["results"][0].clone())
     }
 
-    fn records(&mut self, asked: &Asked) -> [Value; 2] {
+    fn records(&mut self, asked: &RequestedTestTask) -> [Value; 2] {
         [record(&mut self.bench, &self.alice, asked), record(&mut self.bench, &self.bob, asked)]
     }
 
     /// Asserts that both sides agree, and returns the state with its status text.
     #[track_caller]
-    fn state(&mut self, asked: &Asked) -> String {
+    fn state(&mut self, asked: &RequestedTestTask) -> String {
         let [requester, executor] = self.records(asked);
         assert_eq!(requester["status"], executor["status"]);
         assert_eq!(requester["artifacts"], executor["artifacts"]);
@@ -135,29 +135,39 @@ impl Pair {
     }
 }
 
-fn request(bench: &mut Bench, from: &Session, to: &str, text: &str, more: Value) -> Value {
+fn request(
+    bench: &mut DaemonEngineFixture,
+    from: &TestSessionHandle,
+    to: &str,
+    text: &str,
+    more: Value,
+) -> Value {
     let params = merged(json!({"to": to, "kind": "task", "parts": [{"text": text}]}), &more);
     bench.ask(from, "msg.send", params).unwrap()["results"][0].clone()
 }
 
-fn asked(result: &Value) -> Asked {
-    Asked {
+fn asked(result: &Value) -> RequestedTestTask {
+    RequestedTestTask {
         task: result["taskId"].as_str().unwrap().to_owned(),
         request: result["envelopeId"].as_str().unwrap().to_owned(),
     }
 }
 
 fn update(
-    bench: &mut Bench,
-    session: &Session,
-    asked: &Asked,
+    bench: &mut DaemonEngineFixture,
+    session: &TestSessionHandle,
+    asked: &RequestedTestTask,
     mut more: Value,
 ) -> Result<Value, String> {
     more["taskId"] = json!(asked.task);
     bench.ask(session, "task.update", more).map(|answer| answer["task"].clone())
 }
 
-fn record(bench: &mut Bench, session: &Session, asked: &Asked) -> Value {
+fn record(
+    bench: &mut DaemonEngineFixture,
+    session: &TestSessionHandle,
+    asked: &RequestedTestTask,
+) -> Value {
     bench.ask(session, "task.get", json!({"taskId": asked.task})).unwrap()["task"].clone()
 }
 

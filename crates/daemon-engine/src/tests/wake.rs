@@ -5,19 +5,19 @@ use messaging_core::ids::Ulid;
 use messaging_store::{FaultPlan, How, StoreError};
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN, Session};
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::forge::mail;
 use crate::config::WakeCommand;
 use crate::events::LogEvent;
-use crate::turn::input::{In, WakeEnd, WakeHost, WakeId};
+use crate::turn::input::{DaemonInput, WakeAttemptOutcome, WakeHost, WakeId};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
 /// Alice's `api` writes to Bob's agents, whose clients have disconnected.
-struct Scene {
-    bench: Bench,
-    alice: Session,
-    bob: Session,
+struct AgentWakeFixture {
+    bench: DaemonEngineFixture,
+    alice: TestSessionHandle,
+    bob: TestSessionHandle,
 }
 
 fn host() -> Value {
@@ -28,12 +28,12 @@ fn opencode() -> Value {
     json!({"agent": "opencode", "tier": "push", "host": host()})
 }
 
-impl Scene {
+impl AgentWakeFixture {
     fn new(session: Value) -> Self {
-        Self::of(Bench::connected(&TWO), session)
+        Self::of(DaemonEngineFixture::connected(&TWO), session)
     }
 
-    fn of(mut bench: Bench, session: Value) -> Self {
+    fn of(mut bench: DaemonEngineFixture, session: Value) -> Self {
         bench.admin(1);
         let alice = bench.session(0, "api", json!({}));
         let bob = bench.session(1, "web", session);
@@ -53,7 +53,11 @@ impl Scene {
         (0..count)
             .map(|n| {
                 let from_agent = Some(AGENTS[n % AGENTS.len()]);
-                let env = self.bench.forge(0, 1, super::forge::Forged { from_agent, ..waking(to) });
+                let env = self.bench.forge(
+                    0,
+                    1,
+                    super::forge::ForgedEnvelope { from_agent, ..waking(to) },
+                );
                 self.bench.deliver(1, &env);
                 env["id"].as_str().unwrap().to_owned()
             })
@@ -77,28 +81,28 @@ impl Scene {
         (call, ids)
     }
 
-    fn ends(&mut self, call: WakeId, end: WakeEnd) {
-        self.bench.input(1, In::Woken { call, end });
+    fn ends(&mut self, call: WakeId, end: WakeAttemptOutcome) {
+        self.bench.input(1, DaemonInput::Woken { call, end });
     }
 
     /// Reconnects Bob's client with its previous settings.
-    fn back(&mut self) -> Session {
+    fn back(&mut self) -> TestSessionHandle {
         self.bench.input(
             1,
-            In::IpcOpened {
+            DaemonInput::IpcOpened {
                 conn: crate::ConnId(77),
-                tier: crate::Tier::Agent,
-                lineage: crate::Lineage::default(),
+                tier: crate::SocketTier::Agent,
+                lineage: crate::ClientProcessAncestry::default(),
             },
         );
         let mut params = opencode();
         params["key"] = json!(self.bob.key);
         self.bench.call(1, 77, "session.register", params).unwrap();
-        Session { daemon: 1, conn: 77, key: self.bob.key.clone() }
+        TestSessionHandle { daemon: 1, conn: 77, key: self.bob.key.clone() }
     }
 }
 
-fn waking(to: &'static str) -> super::forge::Forged {
+fn waking(to: &'static str) -> super::forge::ForgedEnvelope {
     let mut forged = mail(to, "x");
     forged.payload["wake"] = json!(true);
     forged
@@ -106,7 +110,7 @@ fn waking(to: &'static str) -> super::forge::Forged {
 
 #[test]
 fn mail_for_a_client_that_is_away_is_one_call_to_its_host() {
-    let mut scene = Scene::new(opencode());
+    let mut scene = AgentWakeFixture::new(opencode());
     let id = scene.writes();
     let calls = scene.calls();
     let host = WakeHost::Opencode {
@@ -115,7 +119,7 @@ fn mail_for_a_client_that_is_away_is_one_call_to_its_host() {
         session_id: "ses_1".into(),
     };
     assert_eq!(calls, [(WakeId(1), host, vec![id])]);
-    scene.ends(WakeId(1), WakeEnd::Done);
+    scene.ends(WakeId(1), WakeAttemptOutcome::Done);
     scene.bench.advance(600_000);
     assert!(scene.calls().is_empty());
     let done = LogEvent::WakeCall { outcome: "done", ids: 1 };
@@ -128,11 +132,11 @@ fn nobody_is_called_without_a_host_a_hint_a_push_tier_or_the_bridge() {
         json!({"agent": "opencode", "tier": "push"}),
         json!({"agent": "opencode", "tier": "pull", "host": host()}),
     ] {
-        let mut scene = Scene::new(session);
+        let mut scene = AgentWakeFixture::new(session);
         scene.writes();
         assert!(scene.calls().is_empty());
     }
-    let mut scene = Scene::new(opencode());
+    let mut scene = AgentWakeFixture::new(opencode());
     let quiet = json!({"to": "bob/web", "parts": [{"text": "x"}], "wake": false});
     scene.bench.ask(&scene.alice, "msg.send", quiet).unwrap();
     assert!(scene.calls().is_empty());
@@ -140,7 +144,7 @@ fn nobody_is_called_without_a_host_a_hint_a_push_tier_or_the_bridge() {
     scene.writes();
     assert!(scene.calls().is_empty());
     // A session that registers again without a host no longer has one.
-    let mut scene = Scene::new(opencode());
+    let mut scene = AgentWakeFixture::new(opencode());
     let bob = scene.back();
     let plain = json!({"agent": "opencode", "tier": "push"});
     scene.bench.ask(&bob, "session.register", plain).unwrap();
@@ -151,7 +155,7 @@ fn nobody_is_called_without_a_host_a_hint_a_push_tier_or_the_bridge() {
 
 #[test]
 fn a_client_that_is_there_is_told_and_not_called() {
-    let mut scene = Scene::new(opencode());
+    let mut scene = AgentWakeFixture::new(opencode());
     let bob = scene.back();
     scene.writes();
     assert!(scene.calls().is_empty());
@@ -162,8 +166,8 @@ fn a_client_that_is_there_is_told_and_not_called() {
 
 #[test]
 fn what_consent_holds_refuses_or_mutes_wakes_nobody() {
-    let mut scene = Scene::of(Bench::reserved(&TWO), opencode());
-    let says = |scene: &mut Scene, levels: Value| {
+    let mut scene = AgentWakeFixture::of(DaemonEngineFixture::reserved(&TWO), opencode());
+    let says = |scene: &mut AgentWakeFixture, levels: Value| {
         let mut params = levels;
         params["subject"] = json!({"person": "alice"});
         scene.bench.call(1, CONN, "grant.set", params).unwrap();
@@ -179,7 +183,7 @@ fn what_consent_holds_refuses_or_mutes_wakes_nobody() {
     let answer = json!({"id": held, "answer": "once"});
     scene.bench.call(1, CONN, "request.answer", answer).unwrap();
     assert_eq!(scene.call().1, [held]);
-    scene.ends(WakeId(1), WakeEnd::Done);
+    scene.ends(WakeId(1), WakeAttemptOutcome::Done);
 
     says(&mut scene, json!({"ask": "no"}));
     scene.writes();
@@ -200,26 +204,26 @@ fn what_consent_holds_refuses_or_mutes_wakes_nobody() {
 
 #[test]
 fn one_call_of_a_session_at_a_time_names_at_most_16_items_that_still_wait() {
-    let mut scene = Scene::new(opencode());
+    let mut scene = AgentWakeFixture::new(opencode());
     let sent = scene.many("web", 20);
     let (first, ids) = scene.call();
     assert_eq!(ids, sent[..1]);
     scene.bench.advance(300_000);
     assert!(scene.calls().is_empty(), "one at a time, however long it takes");
-    scene.ends(first, WakeEnd::Done);
+    scene.ends(first, WakeAttemptOutcome::Done);
     let (second, ids) = scene.call();
     assert_eq!(ids, sent[1..17]);
     // Items that were handed over in the meantime are omitted.
     let bob = scene.back();
     scene.bench.ask(&bob, "inbox.ack", json!({"ids": sent, "stage": "handed_to_agent"})).unwrap();
     scene.bench.leave(&bob);
-    scene.ends(second, WakeEnd::Done);
+    scene.ends(second, WakeAttemptOutcome::Done);
     assert!(scene.calls().is_empty());
 }
 
 #[test]
 fn at_most_four_sessions_are_called_at_once() {
-    let mut scene = Scene::new(opencode());
+    let mut scene = AgentWakeFixture::new(opencode());
     for (name, id) in [("two", "s2"), ("three", "s3"), ("four", "s4"), ("five", "s5")] {
         let mut more = opencode();
         more["host"]["sessionID"] = json!(id);
@@ -233,15 +237,19 @@ fn at_most_four_sessions_are_called_at_once() {
     assert_eq!(calls.len(), 4);
     scene.bench.advance(600_000);
     assert!(scene.calls().is_empty());
-    scene.ends(calls[2].0, WakeEnd::Refused);
+    scene.ends(calls[2].0, WakeAttemptOutcome::Refused);
     let (_, host, _) = scene.calls().pop().expect("the fifth");
     assert!(matches!(host, WakeHost::Opencode { session_id, .. } if session_id == "s5"));
 }
 
 #[test]
 fn what_may_pass_is_tried_again_after_1_2_and_4_s_and_everything_else_ends_it() {
-    for end in [WakeEnd::Unreachable, WakeEnd::TimedOut, WakeEnd::ServerError] {
-        let mut scene = Scene::new(opencode());
+    for end in [
+        WakeAttemptOutcome::Unreachable,
+        WakeAttemptOutcome::TimedOut,
+        WakeAttemptOutcome::ServerError,
+    ] {
+        let mut scene = AgentWakeFixture::new(opencode());
         let id = scene.writes();
         for wait in [1_000, 2_000, 4_000] {
             let (call, ids) = scene.call();
@@ -258,20 +266,20 @@ fn what_may_pass_is_tried_again_after_1_2_and_4_s_and_everything_else_ends_it() 
         assert!(scene.calls().is_empty());
 
         // A result for a call that has already ended is ignored.
-        scene.ends(call, WakeEnd::Unreachable);
+        scene.ends(call, WakeAttemptOutcome::Unreachable);
         scene.bench.advance(600_000);
         assert!(scene.calls().is_empty());
     }
 
     for end in [
-        WakeEnd::Refused,
-        WakeEnd::NoRegistration,
-        WakeEnd::NotPrivate,
-        WakeEnd::Malformed,
-        WakeEnd::OtherProcess,
-        WakeEnd::NotLoopback,
+        WakeAttemptOutcome::Refused,
+        WakeAttemptOutcome::NoRegistration,
+        WakeAttemptOutcome::NotPrivate,
+        WakeAttemptOutcome::Malformed,
+        WakeAttemptOutcome::OtherProcess,
+        WakeAttemptOutcome::NotLoopback,
     ] {
-        let mut scene = Scene::new(opencode());
+        let mut scene = AgentWakeFixture::new(opencode());
         scene.writes();
         let (call, _) = scene.call();
         scene.ends(call, end);
@@ -284,10 +292,10 @@ fn what_may_pass_is_tried_again_after_1_2_and_4_s_and_everything_else_ends_it() 
 
 #[test]
 fn a_client_that_came_back_ends_the_tries() {
-    let mut scene = Scene::new(opencode());
+    let mut scene = AgentWakeFixture::new(opencode());
     scene.writes();
     let (call, _) = scene.call();
-    scene.ends(call, WakeEnd::Unreachable);
+    scene.ends(call, WakeAttemptOutcome::Unreachable);
     let bob = scene.back();
     scene.bench.advance(10_000);
     scene.bench.leave(&bob);
@@ -298,7 +306,7 @@ fn a_client_that_came_back_ends_the_tries() {
     let (call, _) = scene.call();
     let bob = scene.back();
     scene.bench.leave(&bob);
-    scene.ends(call, WakeEnd::TimedOut);
+    scene.ends(call, WakeAttemptOutcome::TimedOut);
     scene.bench.advance(600_000);
     assert!(scene.calls().is_empty());
 }
@@ -308,7 +316,7 @@ fn what_was_not_stored_wakes_nobody() {
     for (step, how) in
         (0..40).flat_map(|step| [(step, How::Lost), (step, How::AppliedButReportedLost)])
     {
-        let mut scene = Scene::new(opencode());
+        let mut scene = AgentWakeFixture::new(opencode());
         let env = scene.bench.forge(0, 1, waking("web"));
         scene.bench.set_faults(1, FaultPlan::nth(step, how, StoreError::Full));
         scene.bench.deliver(1, &env);
@@ -323,8 +331,8 @@ fn what_was_not_stored_wakes_nobody() {
     }
 }
 
-fn with_command() -> Scene {
-    let mut scene = Scene::new(opencode());
+fn with_command() -> AgentWakeFixture {
+    let mut scene = AgentWakeFixture::new(opencode());
     let argv = vec!["/usr/local/bin/wake".to_owned(), "web".to_owned()];
     let command = WakeCommand { argv, folder: None };
     scene.bench.configure(1, |config| {
@@ -344,7 +352,7 @@ fn the_command_that_a_person_named_goes_before_the_host_and_rests_a_minute() {
         if session.as_str() == "web" && command.argv[0] == "/usr/local/bin/wake"));
     assert_eq!(calls[0].2, [id]);
     let second = scene.writes();
-    scene.ends(calls[0].0, WakeEnd::Done);
+    scene.ends(calls[0].0, WakeAttemptOutcome::Done);
     scene.bench.advance(59_999);
     let third = scene.writes();
     assert!(scene.calls().is_empty(), "the client that was started may still be starting");
@@ -352,22 +360,22 @@ fn the_command_that_a_person_named_goes_before_the_host_and_rests_a_minute() {
     let (call, ids) = scene.call();
     assert_eq!(ids, [second, third]);
     // A failed command is not retried, unless its exit status requests a retry.
-    scene.ends(call, WakeEnd::Failed);
+    scene.ends(call, WakeAttemptOutcome::Failed);
     scene.bench.advance(600_000);
     assert!(scene.calls().is_empty());
     scene.writes();
     let (call, _) = scene.call();
-    scene.ends(call, WakeEnd::AgainLater);
+    scene.ends(call, WakeAttemptOutcome::AgainLater);
     scene.bench.advance(1_000);
     let (call, _) = scene.call();
-    scene.ends(call, WakeEnd::Killed);
+    scene.ends(call, WakeAttemptOutcome::Killed);
     scene.bench.advance(600_000);
     assert!(scene.calls().is_empty());
 }
 
 #[test]
 fn a_kept_session_that_can_be_woken_says_so() {
-    let kept = |scene: &Scene| {
+    let kept = |scene: &AgentWakeFixture| {
         let presence = scene.bench.relay.presence_by(1).pop().unwrap()["body"].clone();
         let sessions = presence["sessions"].as_array().unwrap().clone();
         sessions.into_iter().find(|session| session["agent"] == "web").unwrap()

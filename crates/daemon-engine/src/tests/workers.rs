@@ -3,12 +3,13 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{Bench, CONN, Session};
-use crate::turn::input::In;
+use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use crate::turn::input::DaemonInput;
 
 /// Builds a team of Alice's laptop with her agent `lead`, her desk, and Bob.
-pub(super) fn team() -> (Bench, Session) {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("alice", "desk"), ("bob", "desk")]);
+pub(super) fn team() -> (DaemonEngineFixture, TestSessionHandle) {
+    let mut bench =
+        DaemonEngineFixture::connected(&[("alice", "laptop"), ("alice", "desk"), ("bob", "desk")]);
     bench.admin(0);
     let lead = bench.session(0, "lead", json!({}));
     (bench, lead)
@@ -20,11 +21,11 @@ pub(super) fn keeper(name: &str) -> String {
 
 /// Starts a worker, with a keeper that stays connected.
 pub(super) fn spawn(
-    bench: &mut Bench,
-    parent: &Session,
+    bench: &mut DaemonEngineFixture,
+    parent: &TestSessionHandle,
     name: &str,
     scope: Option<&str>,
-) -> Result<Session, String> {
+) -> Result<TestSessionHandle, String> {
     let key = format!("{name}-the-key-of-the-session-of-it");
     let mut params = json!({
         "key": parent.key, "workerKey": key, "keeperKey": keeper(name), "name": name, "title": "Work."
@@ -35,20 +36,29 @@ pub(super) fn spawn(
     bench.call(0, CONN, "worker.spawn", params)?;
     bench.call(0, CONN, "worker.start", json!({"keeperKey": keeper(name)}))?;
     bench.begin(0, CONN, "worker.watch", json!({"keeperKey": keeper(name)}));
-    Ok(bench.resume(&Session { daemon: 0, conn: 0, key }))
+    Ok(bench.resume(&TestSessionHandle { daemon: 0, conn: 0, key }))
 }
 
-pub(super) fn end(bench: &mut Bench, name: &str, reason: &str, output: &str) {
+pub(super) fn end(bench: &mut DaemonEngineFixture, name: &str, reason: &str, output: &str) {
     let end = json!({"reason": reason, "exit": 0, "stderr": ""});
     let report = json!({"keeperKey": keeper(name), "output": output, "cut": false, "end": end});
     bench.call(0, CONN, "worker.report", report).unwrap();
 }
 
-pub(super) fn show(bench: &mut Bench, caller: &Session, name: &str) -> Result<Value, String> {
+pub(super) fn show(
+    bench: &mut DaemonEngineFixture,
+    caller: &TestSessionHandle,
+    name: &str,
+) -> Result<Value, String> {
     Ok(bench.ask(caller, "worker.wait", json!({"names": [name]}))?["workers"][0].clone())
 }
 
-fn write(bench: &mut Bench, from: &Session, to: &str, more: Value) -> Result<Value, String> {
+fn write(
+    bench: &mut DaemonEngineFixture,
+    from: &TestSessionHandle,
+    to: &str,
+    more: Value,
+) -> Result<Value, String> {
     let mut params = json!({"to": to, "parts": [{"text": "Hi."}]});
     params.as_object_mut().unwrap().extend(more.as_object().cloned().unwrap_or_default());
     Ok(bench.ask(from, "msg.send", params)?["results"][0].clone())
@@ -69,7 +79,7 @@ fn the_first_report_is_the_result_and_it_is_news_once() {
 
     end(&mut bench, "w", "exited", "first");
     end(&mut bench, "w", "stopped", "second");
-    bench.input(0, In::KeeperLost { task: task.as_str().unwrap().parse().unwrap() });
+    bench.input(0, DaemonInput::KeeperLost { task: task.as_str().unwrap().parse().unwrap() });
     assert_eq!(bench.answer(0, &waiting), Some(Ok(json!({"outcome": "news"}))));
     let news = bench.ask(&lead, "news.list", json!({})).unwrap()["entries"].clone();
     assert_eq!(news.as_array().unwrap().len(), 1, "{news}");
@@ -187,7 +197,7 @@ fn a_relation_comes_from_the_daemons_rows_and_never_from_the_message() {
         assert_eq!(item["steerKey"] == key, relation == "parent");
     }
     // Bob is guarded, so his questions cannot keep the agent from stopping.
-    let unanswered = |bench: &mut Bench| {
+    let unanswered = |bench: &mut DaemonEngineFixture| {
         bench.ask(&b, "news.list", json!({"atStop": true})).unwrap()["unanswered"].clone()
     };
     let open = unanswered(&mut bench);
@@ -216,7 +226,7 @@ fn spawning_does_not_reset_the_causal_budget() {
 
 #[test]
 fn nothing_waits_for_a_worker_that_has_ended() {
-    let mut bench = Bench::reserved(&[("alice", "laptop"), ("bob", "desk")]);
+    let mut bench = DaemonEngineFixture::reserved(&[("alice", "laptop"), ("bob", "desk")]);
     bench.admin(0);
     let lead = bench.session(0, "lead", json!({}));
     let bob = bench.session(1, "api", json!({}));
@@ -234,8 +244,8 @@ fn nothing_waits_for_a_worker_that_has_ended() {
 }
 
 fn allow(
-    bench: &mut Bench,
-    caller: &Session,
+    bench: &mut DaemonEngineFixture,
+    caller: &TestSessionHandle,
     agent: &str,
     other: &str,
     remove: bool,
@@ -310,7 +320,7 @@ fn an_allow_list_has_at_most_64_agents() {
 
 #[test]
 fn a_check_foresees_each_guard_that_refuses_the_second_recipient() {
-    type Configure = fn(&mut crate::config::Config);
+    type Configure = fn(&mut crate::config::DaemonConfig);
     let guards: [(&str, Configure); 4] = [
         ("rate_limited", |config| config.quota.items = Some(2)),
         ("loop_guard", |config| config.local.per_pair = Some(2)),

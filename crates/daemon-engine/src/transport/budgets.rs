@@ -16,7 +16,7 @@ use messaging_core::window::Window;
 
 /// The kinds of budget. Each sending device has its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Budget {
+pub(crate) enum InboundRateLimitKind {
     /// Mail and tasks for agents, cancels, and unknown envelope types.
     Mail,
     /// Everything addressed to a person: chat messages, channel changes, cards and syncs.
@@ -33,7 +33,7 @@ pub(crate) enum Budget {
     ChatRefusals,
 }
 
-impl Budget {
+impl InboundRateLimitKind {
     /// Returns the budget of an envelope, from its header alone.
     pub(crate) fn of(envelope: &Envelope) -> Self {
         let Some(sealed) = envelope.sealed() else { return Self::Presence };
@@ -68,20 +68,20 @@ impl Budget {
 
 /// The recently used budgets.
 #[derive(Debug, Default)]
-pub(crate) struct Budgets {
-    buckets: BTreeMap<(MachineId, Budget), TokenBucket>,
+pub(crate) struct InboundRateLimits {
+    buckets: BTreeMap<(MachineId, InboundRateLimitKind), TokenBucket>,
     /// Local mail, by sending session.
     sessions: BTreeMap<SessionName, TokenBucket>,
     /// Local mail between agents, by sender and recipient.
     pairs: BTreeMap<(SessionName, SessionName), Window>,
 }
 
-impl Budgets {
+impl InboundRateLimits {
     /// Counts one envelope. Errors: the wait until the budget refills, in ms.
     pub(crate) fn take(
         &mut self,
         machine: MachineId,
-        budget: Budget,
+        budget: InboundRateLimitKind,
         now: Mono,
     ) -> Result<(), u64> {
         let fresh = || TokenBucket::new(budget.per_minute(), MINUTE_MS, now);
@@ -149,31 +149,31 @@ mod tests {
 
     #[test]
     fn each_machine_and_each_budget_counts_for_itself() {
-        let mut budgets = Budgets::default();
+        let mut budgets = InboundRateLimits::default();
         let now = Mono(5);
         for _ in 0..60 {
-            assert_eq!(budgets.take(machine(1), Budget::Mail, now), Ok(()));
+            assert_eq!(budgets.take(machine(1), InboundRateLimitKind::Mail, now), Ok(()));
         }
-        assert!(budgets.take(machine(1), Budget::Mail, now).is_err());
-        assert_eq!(budgets.take(machine(1), Budget::Chat, now), Ok(()));
-        assert_eq!(budgets.take(machine(2), Budget::Mail, now), Ok(()));
+        assert!(budgets.take(machine(1), InboundRateLimitKind::Mail, now).is_err());
+        assert_eq!(budgets.take(machine(1), InboundRateLimitKind::Chat, now), Ok(()));
+        assert_eq!(budgets.take(machine(2), InboundRateLimitKind::Mail, now), Ok(()));
         for _ in 0..240 {
-            assert_eq!(budgets.take(machine(1), Budget::Answers, now), Ok(()));
-            assert_eq!(budgets.take(machine(1), Budget::Presence, now), Ok(()));
+            assert_eq!(budgets.take(machine(1), InboundRateLimitKind::Answers, now), Ok(()));
+            assert_eq!(budgets.take(machine(1), InboundRateLimitKind::Presence, now), Ok(()));
         }
-        assert!(budgets.take(machine(1), Budget::Answers, now).is_err());
-        assert!(budgets.take(machine(1), Budget::Presence, now).is_err());
+        assert!(budgets.take(machine(1), InboundRateLimitKind::Answers, now).is_err());
+        assert!(budgets.take(machine(1), InboundRateLimitKind::Presence, now).is_err());
     }
 
     #[test]
     fn a_budget_refills_at_its_pace_and_is_then_forgotten() {
-        let mut budgets = Budgets::default();
+        let mut budgets = InboundRateLimits::default();
         for _ in 0..60 {
-            budgets.take(machine(1), Budget::Mail, Mono(0)).unwrap();
+            budgets.take(machine(1), InboundRateLimitKind::Mail, Mono(0)).unwrap();
         }
-        assert_eq!(budgets.take(machine(1), Budget::Mail, Mono(0)), Err(1_000));
-        assert_eq!(budgets.take(machine(1), Budget::Mail, Mono(1_000)), Ok(()));
-        assert!(budgets.take(machine(1), Budget::Mail, Mono(1_000)).is_err());
+        assert_eq!(budgets.take(machine(1), InboundRateLimitKind::Mail, Mono(0)), Err(1_000));
+        assert_eq!(budgets.take(machine(1), InboundRateLimitKind::Mail, Mono(1_000)), Ok(()));
+        assert!(budgets.take(machine(1), InboundRateLimitKind::Mail, Mono(1_000)).is_err());
         budgets.forget_full(Mono(30_000));
         assert_eq!(budgets.buckets.len(), 1);
         budgets.forget_full(Mono(61_000));

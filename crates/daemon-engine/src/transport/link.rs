@@ -28,8 +28,8 @@ use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::flows;
 use crate::realm::home::MemberStatus;
-use crate::turn::ctx::Ctx;
-use crate::turn::input::{LinkFault, LinkId, Out};
+use crate::turn::ctx::TurnContext;
+use crate::turn::input::{DaemonEffect, LinkId, RelayLinkError};
 
 pub(crate) use errors::NO_TEAM_ID;
 pub(crate) use errors::of_hello as hello_refused;
@@ -37,13 +37,13 @@ pub use errors::{Cause, cause_of};
 pub(crate) use frames::{frame, hello, ready};
 pub(crate) use roster::{sync_for_append, sync_for_outbox, sync_to};
 pub use twin::TWIN;
-use twin::{TWIN_WAIT_MS, Twin};
+use twin::{DuplicateInstanceDetector, TWIN_WAIT_MS};
 
 /// The connection to the relay.
 #[derive(Debug)]
-pub(crate) struct Link {
+pub(crate) struct RelayLink {
     id: LinkId,
-    phase: Phase,
+    phase: RelayLinkPhase,
     /// The TLS key exchange of the link that opened last.
     pub(crate) tls_group: Option<&'static str>,
     /// The relay of a guest connection; `None` for a member's own link.
@@ -53,9 +53,9 @@ pub(crate) struct Link {
     /// The earliest time to reconnect after a database failure, during which incoming data could
     /// not be stored.
     rest_until: Mono,
-    sync: Option<roster::Sync>,
+    sync: Option<roster::RosterPageRequest>,
     /// The roster entries that the relay is missing.
-    lack: Option<backfill::Lack>,
+    lack: Option<backfill::RosterBackfill>,
     last_req: u64,
     /// When `phase` last changed between connected, connecting and offline.
     since: Ms,
@@ -64,18 +64,18 @@ pub(crate) struct Link {
     away: Option<Ms>,
     /// Since when the relay has not even sent a challenge, across all connection attempts.
     silent_since: Option<Mono>,
-    last_error: Option<LastError>,
+    last_error: Option<LastLinkError>,
     turned_away: bool,
     /// Whether the directory has asked for a new sign-in on this link.
     pub(crate) is_sign_in_due: bool,
     /// Detects another copy of this home competing for the link.
-    twin: Twin,
-    pace: pace::Pace,
+    twin: DuplicateInstanceDetector,
+    pace: pace::RelaySendBudget,
 }
 
 /// The state of the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Phase {
+enum RelayLinkPhase {
     /// No connection is needed.
     Off,
     /// Waiting between two attempts.
@@ -97,7 +97,7 @@ enum Phase {
 
 /// The last error, as a fixed local text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct LastError {
+pub(crate) struct LastLinkError {
     pub(crate) words: &'static str,
     pub(crate) at: Ms,
 }
@@ -110,11 +110,11 @@ pub(crate) enum LinkState {
     Offline,
 }
 
-impl Default for Link {
+impl Default for RelayLink {
     fn default() -> Self {
         Self {
             id: LinkId(0),
-            phase: Phase::Off,
+            phase: RelayLinkPhase::Off,
             tls_group: None,
             guest: None,
             tries: 0,
@@ -128,23 +128,23 @@ impl Default for Link {
             last_error: None,
             turned_away: false,
             is_sign_in_due: false,
-            twin: Twin::default(),
-            pace: pace::Pace::default(),
+            twin: DuplicateInstanceDetector::default(),
+            pace: pace::RelaySendBudget::default(),
         }
     }
 }
 
-impl Link {
+impl RelayLink {
     /// Returns the link's state and its start time. A failed retry does not reset that time.
     pub(crate) fn state(&self) -> (LinkState, Ms) {
         let state = match self.phase {
-            Phase::Off | Phase::Waiting { .. } => LinkState::Offline,
-            Phase::Dialing { .. }
-            | Phase::Open { .. }
-            | Phase::Guest
-            | Phase::Visiting
-            | Phase::Greeting { .. } => LinkState::Connecting,
-            Phase::Welcomed { .. } => LinkState::Connected,
+            RelayLinkPhase::Off | RelayLinkPhase::Waiting { .. } => LinkState::Offline,
+            RelayLinkPhase::Dialing { .. }
+            | RelayLinkPhase::Open { .. }
+            | RelayLinkPhase::Guest
+            | RelayLinkPhase::Visiting
+            | RelayLinkPhase::Greeting { .. } => LinkState::Connecting,
+            RelayLinkPhase::Welcomed { .. } => LinkState::Connected,
         };
         (state, self.away.unwrap_or(self.since))
     }
@@ -157,7 +157,7 @@ impl Link {
 
     /// Whether no relay connection is needed.
     pub(crate) fn is_off(&self) -> bool {
-        self.phase == Phase::Off
+        self.phase == RelayLinkPhase::Off
     }
 
     /// Whether the relay rejected this device's last `hello` because the device is not a member.
@@ -168,19 +168,19 @@ impl Link {
     /// Whether the link is ready, and has stayed up long enough for the relay to deliver its queue.
     pub(crate) fn has_listened(&self, now: Mono) -> bool {
         const LISTEN_MS: u64 = 60_000;
-        matches!(self.phase, Phase::Welcomed { at, .. } if self.is_ready() && now.since(at) >= LISTEN_MS)
+        matches!(self.phase, RelayLinkPhase::Welcomed { at, .. } if self.is_ready() && now.since(at) >= LISTEN_MS)
     }
 
     /// Whether envelopes can be exchanged: the device is welcomed as a member, and its roster has
     /// caught up with the welcome.
     pub(crate) fn is_ready(&self) -> bool {
-        matches!(self.phase, Phase::Welcomed { roster_first: false, .. })
+        matches!(self.phase, RelayLinkPhase::Welcomed { roster_first: false, .. })
     }
 
     /// Whether the relay accepted this device's clock at the welcome, and the clock has not jumped
     /// since.
     pub(crate) fn confirms_clock(&self, now: Now) -> bool {
-        let Phase::Welcomed { at, .. } = self.phase else { return false };
+        let RelayLinkPhase::Welcomed { at, .. } = self.phase else { return false };
         let even = self.since.plus(now.mono.since(at));
         even.distance(now.wall) <= CLOCK_SKEW_MS
     }
@@ -197,7 +197,7 @@ impl Link {
 
     /// Records proof of a duplicate instance. The link stays, but yields at once if the other
     /// instance takes it.
-    pub(crate) fn heard_twin(&mut self, cx: &mut Ctx<'_, '_>) {
+    pub(crate) fn heard_twin(&mut self, cx: &mut TurnContext<'_, '_>) {
         self.twin.heard(cx.mono(), cx.wall());
         self.report(cx, twin::TWIN);
     }
@@ -215,7 +215,7 @@ impl Link {
     }
 
     /// Returns the last error.
-    pub(crate) fn last_error(&self) -> Option<LastError> {
+    pub(crate) fn last_error(&self) -> Option<LastLinkError> {
         self.last_error
     }
 
@@ -227,15 +227,15 @@ impl Link {
     }
 
     /// Logs a fixed error text, and records it as the last error.
-    pub(crate) fn report(&mut self, cx: &mut Ctx<'_, '_>, words: &'static str) {
-        self.last_error = Some(LastError { words, at: cx.wall() });
+    pub(crate) fn report(&mut self, cx: &mut TurnContext<'_, '_>, words: &'static str) {
+        self.last_error = Some(LastLinkError { words, at: cx.wall() });
         cx.log(LogEvent::RelayError { reason: words });
     }
 
     /// Sends a frame on the current link.
-    pub(crate) fn send(&mut self, cx: &mut Ctx<'_, '_>, text: String) {
+    pub(crate) fn send(&mut self, cx: &mut TurnContext<'_, '_>, text: String) {
         self.pace.said(text.len(), cx.mono());
-        cx.emit(Out::LinkSend { link: self.id, text });
+        cx.emit(DaemonEffect::LinkSend { link: self.id, text });
     }
 
     /// Returns how long an envelope of `bytes` bytes must wait for the relay's budget, in ms, or 0
@@ -253,43 +253,59 @@ impl Link {
     /// Returns the link's next deadline.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         let phase = match self.phase {
-            Phase::Off | Phase::Guest | Phase::Visiting => None,
-            Phase::Waiting { until } => Some(until.max(self.rest_until)),
-            Phase::Dialing { by } | Phase::Open { by } | Phase::Greeting { by } => Some(by),
-            Phase::Welcomed { .. } => None,
+            RelayLinkPhase::Off | RelayLinkPhase::Guest | RelayLinkPhase::Visiting => None,
+            RelayLinkPhase::Waiting { until } => Some(until.max(self.rest_until)),
+            RelayLinkPhase::Dialing { by }
+            | RelayLinkPhase::Open { by }
+            | RelayLinkPhase::Greeting { by } => Some(by),
+            RelayLinkPhase::Welcomed { .. } => None,
         };
         let sync = self.sync.as_ref().map(|sync| sync.by);
         phase.into_iter().chain(sync).chain(self.gives_back_at()).min()
     }
 
-    fn become_phase(&mut self, cx: &Ctx<'_, '_>, phase: Phase) {
+    fn become_phase(&mut self, cx: &TurnContext<'_, '_>, phase: RelayLinkPhase) {
         let before = self.state().0;
         self.phase = phase;
         if self.state().0 != before {
             self.since = cx.wall();
         }
         self.away = match self.phase {
-            Phase::Off | Phase::Welcomed { .. } => None,
+            RelayLinkPhase::Off | RelayLinkPhase::Welcomed { .. } => None,
             _ => self.away.or(Some(cx.wall())),
         };
-        let is_silent =
-            matches!(phase, Phase::Waiting { .. } | Phase::Dialing { .. } | Phase::Open { .. });
+        let is_silent = matches!(
+            phase,
+            RelayLinkPhase::Waiting { .. }
+                | RelayLinkPhase::Dialing { .. }
+                | RelayLinkPhase::Open { .. }
+        );
         self.silent_since = is_silent.then(|| self.silent_since.unwrap_or(cx.mono()));
     }
 
     /// Connects as a guest, abandoning any open link.
-    pub(crate) fn guest(&mut self, cx: &mut Ctx<'_, '_>, url: RelayUrl, relay_key: Option<Hash>) {
+    pub(crate) fn guest(
+        &mut self,
+        cx: &mut TurnContext<'_, '_>,
+        url: RelayUrl,
+        relay_key: Option<Hash>,
+    ) {
         self.sync = None;
         self.guest = Some(url.clone());
         self.dial(cx, url, relay_key);
     }
 
-    fn dial(&mut self, cx: &mut Ctx<'_, '_>, url: RelayUrl, relay_key: Option<Hash>) {
+    fn dial(&mut self, cx: &mut TurnContext<'_, '_>, url: RelayUrl, relay_key: Option<Hash>) {
         self.id = LinkId(self.id.0 + 1);
         self.tries = self.tries.saturating_add(1);
         cx.log(LogEvent::RelayConnecting { attempt: self.tries });
-        cx.emit(Out::Dial { link: self.id, url, relay_key, max_frame: ROSTER_FRAME_BYTES });
-        self.become_phase(cx, Phase::Dialing { by: cx.mono().plus(CONNECT_MS) });
+        cx.emit(DaemonEffect::Dial {
+            link: self.id,
+            url,
+            relay_key,
+            max_frame: ROSTER_FRAME_BYTES,
+        });
+        self.become_phase(cx, RelayLinkPhase::Dialing { by: cx.mono().plus(CONNECT_MS) });
     }
 
     /// Drops the link after a store failure, because its last frames may not have been sent. It
@@ -297,13 +313,13 @@ impl Link {
     pub(crate) fn drop_for_store(&mut self, until: Mono, now: Ms) -> Option<LinkId> {
         self.rest_until = until;
         self.sync = None;
-        let open = !matches!(self.phase, Phase::Off | Phase::Waiting { .. });
+        let open = !matches!(self.phase, RelayLinkPhase::Off | RelayLinkPhase::Waiting { .. });
         if open {
             self.since = now;
             self.away = self.away.or(Some(now));
         }
-        if self.phase != Phase::Off {
-            self.phase = Phase::Waiting { until };
+        if self.phase != RelayLinkPhase::Off {
+            self.phase = RelayLinkPhase::Waiting { until };
         }
         self.guest = None;
         open.then_some(self.id)
@@ -320,34 +336,34 @@ fn place(engine: &DaemonEngine) -> Option<RelayUrl> {
 }
 
 /// Sends the relay a hello as a device of a person in a key directory.
-pub(crate) fn greet(link: &mut Link, cx: &mut Ctx<'_, '_>, hello: HostedHello) {
+pub(crate) fn greet(link: &mut RelayLink, cx: &mut TurnContext<'_, '_>, hello: HostedHello) {
     let text = ClientFrame::HostedHello(hello).print();
     link.send(cx, text);
     let by = cx.mono().plus(GREETING_MS);
-    link.become_phase(cx, Phase::Greeting { by });
+    link.become_phase(cx, RelayLinkPhase::Greeting { by });
 }
 
 /// Closes this connection and reconnects at once, without counting a failure.
-pub(crate) fn dial_anew(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(crate) fn dial_anew(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     hang_up(engine, cx);
     let until = cx.mono();
-    engine.link.become_phase(cx, Phase::Waiting { until });
+    engine.link.become_phase(cx, RelayLinkPhase::Waiting { until });
 }
 
 /// Starts the member's link if the home's membership requires one. Leaves a guest connection
 /// unchanged.
-pub(crate) fn settle(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(crate) fn settle(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     if engine.link.guest.is_some() {
         return;
     }
-    if place(engine).is_some() && engine.link.phase == Phase::Off {
+    if place(engine).is_some() && engine.link.phase == RelayLinkPhase::Off {
         let until = cx.mono();
-        engine.link.become_phase(cx, Phase::Waiting { until });
+        engine.link.become_phase(cx, RelayLinkPhase::Waiting { until });
     }
 }
 
 /// Ends the guest connection, and connects as a member at once.
-pub(crate) fn join_realm(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(crate) fn join_realm(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     hang_up(engine, cx);
     engine.link.tries = 0;
     settle(engine, cx);
@@ -355,64 +371,72 @@ pub(crate) fn join_realm(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
 
 /// Reconnects at once after the computer wakes, because a connection from before the sleep is
 /// probably dead. A guest connection keeps its own timeout.
-pub(crate) fn redial_now(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(crate) fn redial_now(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     if engine.link.guest.is_some() {
         return;
     }
-    if !matches!(engine.link.phase, Phase::Off | Phase::Waiting { .. }) {
+    if !matches!(engine.link.phase, RelayLinkPhase::Off | RelayLinkPhase::Waiting { .. }) {
         hang_up(engine, cx);
         settle(engine, cx);
     }
-    if let Phase::Waiting { until } = &mut engine.link.phase {
+    if let RelayLinkPhase::Waiting { until } = &mut engine.link.phase {
         *until = cx.now.mono;
     }
 }
 
 /// Closes the guest connection or the current link, without reporting an error.
-pub(crate) fn hang_up(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
-    if !matches!(engine.link.phase, Phase::Off | Phase::Waiting { .. }) {
-        cx.emit(Out::LinkClose { link: engine.link.id });
+pub(crate) fn hang_up(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
+    if !matches!(engine.link.phase, RelayLinkPhase::Off | RelayLinkPhase::Waiting { .. }) {
+        cx.emit(DaemonEffect::LinkClose { link: engine.link.id });
     }
     engine.link.guest = None;
     engine.link.sync = None;
-    engine.link.become_phase(cx, Phase::Off);
+    engine.link.become_phase(cx, RelayLinkPhase::Off);
     forget_link(engine);
 }
 
 /// Closes the link permanently, because this device was removed.
-pub(crate) fn close_for_good(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(crate) fn close_for_good(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     hang_up(engine, cx);
     engine.link.report(cx, REMOVED);
 }
 
 /// Handles the link's timeouts and reconnects.
-pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn run_due(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let now = cx.mono();
     match engine.link.phase {
-        Phase::Off => settle(engine, cx),
+        RelayLinkPhase::Off => settle(engine, cx),
         // No connection is needed any more.
-        Phase::Visiting | Phase::Welcomed { .. }
+        RelayLinkPhase::Visiting | RelayLinkPhase::Welcomed { .. }
             if engine.realm.directory().is_some() && place(engine).is_none() =>
         {
             hang_up(engine, cx);
         }
-        Phase::Waiting { .. } | Phase::Guest | Phase::Visiting | Phase::Welcomed { .. } => {}
-        Phase::Dialing { by } | Phase::Open { by } | Phase::Greeting { by } => {
+        RelayLinkPhase::Waiting { .. }
+        | RelayLinkPhase::Guest
+        | RelayLinkPhase::Visiting
+        | RelayLinkPhase::Welcomed { .. } => {}
+        RelayLinkPhase::Dialing { by }
+        | RelayLinkPhase::Open { by }
+        | RelayLinkPhase::Greeting { by } => {
             if by <= now {
-                fail(engine, cx, "the relay did not answer in time", Wait::Usual)?;
+                fail(engine, cx, "the relay did not answer in time", ReconnectDelay::Usual)?;
             }
         }
     }
     if engine.link.sync.as_ref().is_some_and(|sync| sync.by <= now) {
-        fail(engine, cx, "the relay did not send roster entries in time", Wait::Usual)?;
+        fail(engine, cx, "the relay did not send roster entries in time", ReconnectDelay::Usual)?;
     }
     backfill::run_due(engine, cx);
-    if let Phase::Waiting { until } = engine.link.phase
+    if let RelayLinkPhase::Waiting { until } = engine.link.phase
         && until.max(engine.link.rest_until) <= now
     {
         match place(engine) {
             Some(url) => engine.link.dial(cx, url, engine.config.relay_key),
-            None => engine.link.become_phase(cx, Phase::Off),
+            None => engine.link.become_phase(cx, RelayLinkPhase::Off),
         }
     }
     Ok(())
@@ -421,26 +445,28 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 /// Handles the WebSocket opening.
 pub(crate) fn up(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     link: LinkId,
     tls_group: Option<&'static str>,
 ) {
-    if link == engine.link.id && matches!(engine.link.phase, Phase::Dialing { .. }) {
+    if link == engine.link.id && matches!(engine.link.phase, RelayLinkPhase::Dialing { .. }) {
         let by = cx.mono().plus(GREETING_MS);
         engine.link.tls_group = tls_group;
-        engine.link.become_phase(cx, Phase::Open { by });
+        engine.link.become_phase(cx, RelayLinkPhase::Open { by });
     }
 }
 
 /// Handles the loss of the link.
 pub(crate) fn down(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     link: LinkId,
     close: Option<u16>,
-    why: LinkFault,
+    why: RelayLinkError,
 ) -> Result<(), StoreError> {
-    if link != engine.link.id || matches!(engine.link.phase, Phase::Off | Phase::Waiting { .. }) {
+    if link != engine.link.id
+        || matches!(engine.link.phase, RelayLinkPhase::Off | RelayLinkPhase::Waiting { .. })
+    {
         return Ok(());
     }
     cx.log(LogEvent::RelayClosed { code: close.map(u32::from) });
@@ -455,16 +481,18 @@ pub(crate) fn down(
         engine.link.report(cx, errors::of_close(code, why));
     }
     let wait = match code {
-        Some(CloseCode::Replaced) if is_twin => Wait::Twin,
-        Some(CloseCode::AuthFailed | CloseCode::Removed | CloseCode::Replaced) => Wait::Long,
-        _ => Wait::Usual,
+        Some(CloseCode::Replaced) if is_twin => ReconnectDelay::Twin,
+        Some(CloseCode::AuthFailed | CloseCode::Removed | CloseCode::Replaced) => {
+            ReconnectDelay::Long
+        }
+        _ => ReconnectDelay::Usual,
     };
     lost(engine, cx, wait)
 }
 
 /// The delay before the next connection attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Wait {
+enum ReconnectDelay {
     /// The usual backoff.
     Usual,
     /// At least 15 s, because an earlier retry would get the same answer.
@@ -476,27 +504,31 @@ enum Wait {
 /// Closes the link because of a locally detected error.
 fn fail(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     words: &'static str,
-    wait: Wait,
+    wait: ReconnectDelay,
 ) -> Result<(), StoreError> {
     engine.link.report(cx, words);
-    cx.emit(Out::LinkClose { link: engine.link.id });
+    cx.emit(DaemonEffect::LinkClose { link: engine.link.id });
     lost(engine, cx, wait)
 }
 
 /// Closes a link on which the relay has stopped answering.
 pub(crate) fn give_up(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     words: &'static str,
 ) -> Result<(), StoreError> {
-    fail(engine, cx, words, Wait::Usual)
+    fail(engine, cx, words, ReconnectDelay::Usual)
 }
 
 /// Marks in-flight envelopes as unconfirmed, and schedules the next try.
-fn lost(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, wait: Wait) -> Result<(), StoreError> {
-    if let Phase::Welcomed { at, .. } = engine.link.phase
+fn lost(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    wait: ReconnectDelay,
+) -> Result<(), StoreError> {
+    if let RelayLinkPhase::Welcomed { at, .. } = engine.link.phase
         && cx.mono().since(at) >= STABLE_MS
     {
         engine.link.tries = 0;
@@ -506,9 +538,9 @@ fn lost(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, wait: Wait) -> Result<(
     engine.link.sync = None;
     forget_link(engine);
     let until = cx.mono().plus(backoff(engine.link.tries, wait, cx));
-    engine.link.become_phase(cx, Phase::Waiting { until });
+    engine.link.become_phase(cx, RelayLinkPhase::Waiting { until });
     if was_guest {
-        engine.link.become_phase(cx, Phase::Off);
+        engine.link.become_phase(cx, RelayLinkPhase::Off);
         flows::down(engine, cx)?;
     }
     Ok(())
@@ -526,13 +558,13 @@ pub(crate) fn forget_link(engine: &mut DaemonEngine) {
 }
 
 /// Computes an exponential backoff with full jitter. Spec: §2
-fn backoff(tries: u32, wait: Wait, cx: &mut Ctx<'_, '_>) -> u64 {
+fn backoff(tries: u32, wait: ReconnectDelay, cx: &mut TurnContext<'_, '_>) -> u64 {
     let bound = Backoff::new(BACKOFF_MIN_MS, BACKOFF_MAX_MS).nth(tries.saturating_sub(1));
     let usual = random::below(cx.rng, bound + 1);
     match wait {
-        Wait::Usual => usual,
-        Wait::Long => usual.max(LONG_WAIT_MS),
-        Wait::Twin => TWIN_WAIT_MS + random::below(cx.rng, TWIN_WAIT_MS),
+        ReconnectDelay::Usual => usual,
+        ReconnectDelay::Long => usual.max(LONG_WAIT_MS),
+        ReconnectDelay::Twin => TWIN_WAIT_MS + random::below(cx.rng, TWIN_WAIT_MS),
     }
 }
 

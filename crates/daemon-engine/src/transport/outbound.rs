@@ -22,21 +22,21 @@ use crate::clients::causal_budget::CausalPosition;
 use crate::engine::DaemonEngine;
 use crate::inbound;
 use crate::membership::key_directory;
-use crate::realm::{self, Recipient};
-use crate::store::outbox::{NewOutbox, SealKeys};
+use crate::realm::{self, EnvelopeRecipient};
+use crate::store::outbox::{NewOutboxRow, SealKeys};
 use crate::store::sent::{self, SentRow, StageChange as Stepped};
 use crate::store::sent_text;
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::TaskRow;
 use crate::transport::outbox;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// An envelope before it is sealed.
-pub(crate) struct Unsealed<'a> {
+pub(crate) struct UnsealedEnvelope<'a> {
     pub(crate) kind: SealedType,
     /// The sending session, or `None` if the device or the person sends.
     pub(crate) from_agent: Option<&'a SessionName>,
-    pub(crate) to: &'a Recipient,
+    pub(crate) to: &'a EnvelopeRecipient,
     pub(crate) reply_to: Option<Ulid>,
     pub(crate) payload: &'a Value,
     /// The send time.
@@ -44,10 +44,10 @@ pub(crate) struct Unsealed<'a> {
 }
 
 /// Mail from a session on this device to an agent.
-pub(crate) struct Mail<'a> {
+pub(crate) struct OutgoingMail<'a> {
     pub(crate) session: &'a SessionRow,
     /// The addressed session; `agent` is set.
-    pub(crate) to: &'a Recipient,
+    pub(crate) to: &'a EnvelopeRecipient,
     pub(crate) message_id: &'a str,
     pub(crate) context_id: &'a str,
     pub(crate) task_id: Option<Ulid>,
@@ -59,7 +59,7 @@ pub(crate) struct Mail<'a> {
 }
 
 /// A sealed envelope, with the fields for its outbox row.
-pub(crate) struct Sealed {
+pub(crate) struct SealedOutboxEnvelope {
     pub(crate) id: Ulid,
     pub(crate) ts: Ms,
     pub(crate) exp: Ms,
@@ -69,13 +69,13 @@ pub(crate) struct Sealed {
 }
 
 /// Mail that is sealed, and not sent yet.
-pub(crate) struct Prepared {
+pub(crate) struct PreparedMail {
     /// The delivery record, in stage `accepted`.
     pub(crate) row: SentRow,
     place: CausalPosition,
     /// The text, if sent text is stored.
     copy: Option<String>,
-    sealed: Sealed,
+    sealed: SealedOutboxEnvelope,
 }
 
 /// Seals mail; nothing is written.
@@ -84,9 +84,9 @@ pub(crate) struct Prepared {
 /// `too_large`; `rate_limited` for a full outbox, or for the session's budget of local mail; `invalid_state` for a revoked key.
 pub(crate) fn prepare(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    mail: &Mail<'_>,
-) -> CallResult<Prepared> {
+    cx: &mut TurnContext<'_, '_>,
+    mail: &OutgoingMail<'_>,
+) -> CallResult<PreparedMail> {
     if engine.realm.is_key_revoked(&mail.to.device) {
         return Err(Failure::new(Code::InvalidState, KEY_REVOKED).into());
     }
@@ -103,7 +103,7 @@ pub(crate) fn prepare(
     let sealed = seal_letter(
         engine,
         cx,
-        &Unsealed {
+        &UnsealedEnvelope {
             kind: SealedType::Message,
             from_agent: Some(&mail.session.name),
             to: mail.to,
@@ -118,13 +118,13 @@ pub(crate) fn prepare(
     let row = record(mail, sealed.id, sealed.ts, sealed.exp, (Stage::Accepted, code));
     let kept = engine.config.retention.sent_text;
     let copy = if kept { mail.payload.get("message").map(Value::to_string) } else { None };
-    Ok(Prepared { row, place: mail.place.clone(), copy, sealed })
+    Ok(PreparedMail { row, place: mail.place.clone(), copy, sealed })
 }
 
 /// Records mail that this device refuses to send. Nothing is sealed or sent.
 pub(crate) fn refused(
-    cx: &mut Ctx<'_, '_>,
-    mail: &Mail<'_>,
+    cx: &mut TurnContext<'_, '_>,
+    mail: &OutgoingMail<'_>,
     code: Code,
 ) -> Result<SentRow, StoreError> {
     let at = cx.wall();
@@ -139,10 +139,10 @@ pub(crate) fn refused(
 /// its record has the resulting stage.
 pub(crate) fn send(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    prepared: Prepared,
+    cx: &mut TurnContext<'_, '_>,
+    prepared: PreparedMail,
 ) -> CallResult<SentRow> {
-    let Prepared { row, place, copy, sealed } = prepared;
+    let PreparedMail { row, place, copy, sealed } = prepared;
     if !engine.is_me(&row.to_device) {
         place.write(cx, &row.id, &row.context_id)?;
         record_sent(cx, &row, copy.as_deref())?;
@@ -158,10 +158,14 @@ pub(crate) fn send(
         let _ = engine.budgets.take_local(from, engine.config.local.per_minute, cx.mono());
     }
     inbound::local(engine, cx, checked)?;
-    sent::get(cx.tx, &row.id)?.ok_or(Halt::Store(StoreError::Other))
+    sent::get(cx.tx, &row.id)?.ok_or(CallError::Store(StoreError::Other))
 }
 
-fn record_sent(cx: &mut Ctx<'_, '_>, row: &SentRow, copy: Option<&str>) -> Result<(), StoreError> {
+fn record_sent(
+    cx: &mut TurnContext<'_, '_>,
+    row: &SentRow,
+    copy: Option<&str>,
+) -> Result<(), StoreError> {
     sent::insert(cx.tx, row)?;
     match copy {
         Some(message) => sent_text::insert(cx.tx, &row.id, message),
@@ -173,11 +177,11 @@ fn record_sent(cx: &mut Ctx<'_, '_>, row: &SentRow, copy: Option<&str>) -> Resul
 /// delivery.
 pub(crate) fn post_about(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    to: &Recipient,
+    cx: &mut TurnContext<'_, '_>,
+    to: &EnvelopeRecipient,
     kind: SealedType,
     task: &TaskRow,
-    sealed: Sealed,
+    sealed: SealedOutboxEnvelope,
 ) -> Result<(), StoreError> {
     let stage = Stage::Accepted;
     let row = SentRow {
@@ -206,8 +210,8 @@ pub(crate) fn post_about(
 /// Seals an envelope and queues it. Errors: as [`prepare`], except for a session's sending limits.
 pub(crate) fn post(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    letter: &Unsealed<'_>,
+    cx: &mut TurnContext<'_, '_>,
+    letter: &UnsealedEnvelope<'_>,
 ) -> CallResult<Ulid> {
     let sealed = seal_letter(engine, cx, letter)?;
     queue(engine, cx, (&letter.to.device, &letter.to.person), letter.kind, &sealed)?;
@@ -215,7 +219,7 @@ pub(crate) fn post(
 }
 
 fn record(
-    mail: &Mail<'_>,
+    mail: &OutgoingMail<'_>,
     id: Ulid,
     ts: Ms,
     exp: Ms,
@@ -248,30 +252,30 @@ fn record(
 /// `invalid_request`, `too_large`.
 pub(crate) fn seal_letter(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    letter: &Unsealed<'_>,
-) -> Result<Sealed, Failure> {
+    cx: &mut TurnContext<'_, '_>,
+    letter: &UnsealedEnvelope<'_>,
+) -> Result<SealedOutboxEnvelope, Failure> {
     seal_as(engine, cx, letter, None)
 }
 
 /// Seals an envelope, reusing `id` if it replaces an earlier one.
 pub(crate) fn seal_as(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    letter: &Unsealed<'_>,
+    cx: &mut TurnContext<'_, '_>,
+    letter: &UnsealedEnvelope<'_>,
     id: Option<Ulid>,
-) -> Result<Sealed, Failure> {
+) -> Result<SealedOutboxEnvelope, Failure> {
     seal_until(engine, cx, letter, id, letter.at.plus(TTL_MS))
 }
 
 /// Seals an envelope that expires at `exp`.
 pub(crate) fn seal_until(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    letter: &Unsealed<'_>,
+    cx: &mut TurnContext<'_, '_>,
+    letter: &UnsealedEnvelope<'_>,
     id: Option<Ulid>,
     exp: Ms,
-) -> Result<Sealed, Failure> {
+) -> Result<SealedOutboxEnvelope, Failure> {
     let ready = engine.signer()?;
     let in_directory = ready.realm.directory().is_some();
     let code = if in_directory { Code::UnknownDevice } else { Code::NoRecipients };
@@ -325,20 +329,20 @@ pub(crate) fn seal_until(
     } else {
         Class::Contact
     };
-    Ok(Sealed { id, ts, exp, class, envelope, keys })
+    Ok(SealedOutboxEnvelope { id, ts, exp, class, envelope, keys })
 }
 
 /// Adds a sealed envelope to the outbox.
 pub(crate) fn queue(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     (device, person): (&MachineId, &PersonId),
     kind: SealedType,
-    sealed: &Sealed,
+    sealed: &SealedOutboxEnvelope,
 ) -> Result<(), StoreError> {
     crate::store::outbox::insert(
         cx.tx,
-        &NewOutbox {
+        &NewOutboxRow {
             id: &sealed.id,
             to_device: device,
             to_person: person,

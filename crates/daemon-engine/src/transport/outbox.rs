@@ -27,14 +27,14 @@ use crate::events::LogEvent;
 use crate::membership::key_directory;
 use crate::people::chats;
 use crate::store::judging;
-use crate::store::outbox::{self, Among, OutboxRow};
+use crate::store::outbox::{self, OutboxFilter, OutboxRow};
 use crate::transport::link;
-use crate::transport::link::Link;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::transport::link::RelayLink;
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// A summary of the outbox rows, in memory.
 #[derive(Debug)]
-pub(crate) struct Outbox {
+pub(crate) struct OutboxSendState {
     /// The envelopes that the relay has not answered on this link, with their send times.
     in_flight: BTreeMap<Ulid, Mono>,
     /// Whether a row may have become sendable.
@@ -43,10 +43,10 @@ pub(crate) struct Outbox {
     wake: Option<Mono>,
     /// Whether the relay failed to store a new envelope, and has stored nothing since.
     failing: bool,
-    pub(crate) delays: delays::Delays,
+    pub(crate) delays: delays::RelayDeferralCauses,
 }
 
-impl Outbox {
+impl OutboxSendState {
     pub(crate) fn new() -> Self {
         Self {
             in_flight: BTreeMap::new(),
@@ -83,7 +83,10 @@ impl Outbox {
 
 /// Resumes sending on a ready link. Mail that the relay deferred for its own reasons is released,
 /// because the relay may have restarted or recovered its missing entries.
-pub(crate) fn linked(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn linked(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     engine.outbox.changed = true;
     engine.outbox.delays.0.clear();
     reseal::misdated(engine, cx)?;
@@ -94,15 +97,18 @@ pub(crate) fn linked(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
 }
 
 /// Releases mail that waited for a lookup. Mail that the relay deferred keeps its retry time.
-pub(crate) fn looked_up(outbox: &mut Outbox, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn looked_up(
+    outbox: &mut OutboxSendState,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     release(outbox, cx, Code::DirectoryUnavailable)
 }
 
 /// Retries the mail to a person after they have written to this device, because their message lifts
 /// the relay's rate limit on mail to them.
 pub(crate) fn answered(
-    outbox: &mut Outbox,
-    cx: &mut Ctx<'_, '_>,
+    outbox: &mut OutboxSendState,
+    cx: &mut TurnContext<'_, '_>,
     person: &PersonId,
 ) -> Result<(), StoreError> {
     let code = Code::RateLimited;
@@ -114,19 +120,27 @@ pub(crate) fn answered(
 }
 
 /// Returns the relay's refusal that delays a message or a chat copy, if any.
-pub(crate) fn waiting(cx: &Ctx<'_, '_>, id: &Ulid) -> Result<Option<Waiting>, StoreError> {
+pub(crate) fn waiting(cx: &TurnContext<'_, '_>, id: &Ulid) -> Result<Option<Waiting>, StoreError> {
     let mut holds = outbox::holds(cx.tx, id, cx.wall())?.into_iter().flatten();
     let limit = holds.find(|(code, _)| delays::SHOWN.contains(code));
     Ok(limit.map(|(code, retry_at)| Waiting { code, retry_at }))
 }
 
 /// Whether the relay's answer to a message or a chat copy is imminent.
-pub(crate) fn is_pending(link: &Link, cx: &Ctx<'_, '_>, id: &Ulid) -> Result<bool, StoreError> {
+pub(crate) fn is_pending(
+    link: &RelayLink,
+    cx: &TurnContext<'_, '_>,
+    id: &Ulid,
+) -> Result<bool, StoreError> {
     Ok(link.takes_mail() && outbox::holds(cx.tx, id, cx.wall())?.contains(&None))
 }
 
 /// Releases the mail that was deferred with `code`.
-fn release(outbox: &mut Outbox, cx: &mut Ctx<'_, '_>, code: Code) -> Result<(), StoreError> {
+fn release(
+    outbox: &mut OutboxSendState,
+    cx: &mut TurnContext<'_, '_>,
+    code: Code,
+) -> Result<(), StoreError> {
     if outbox::has_put_off(cx.tx, code, cx.wall())? {
         outbox::release(cx.tx, code, cx.wall())?;
         outbox.changed = true;
@@ -135,7 +149,10 @@ fn release(outbox: &mut Outbox, cx: &mut Ctx<'_, '_>, code: Code) -> Result<(), 
 }
 
 /// Sends the rows that are due.
-pub(crate) fn flush(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn flush(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let now = cx.mono();
     if let Some(refusal) = engine.link.refusal()
         && std::mem::take(&mut engine.outbox.changed)
@@ -184,12 +201,12 @@ pub(crate) fn flush(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(
 
 /// Shows all rows as waiting for `wait` ms, because the relay keeps this device out.
 fn hold_all(
-    outbox: &mut Outbox,
-    cx: &mut Ctx<'_, '_>,
+    outbox: &mut OutboxSendState,
+    cx: &mut TurnContext<'_, '_>,
     (code, delay): (Code, Delay),
     wait: u64,
 ) -> Result<(), StoreError> {
-    let devices = outbox::recipients(cx.tx, Among::All)?;
+    let devices = outbox::recipients(cx.tx, OutboxFilter::All)?;
     if devices.is_empty() {
         return Ok(());
     }
@@ -198,7 +215,7 @@ fn hold_all(
 }
 
 /// Returns the oldest rows that are not in flight, as many as fit the send window.
-fn next(outbox: &Outbox, cx: &Ctx<'_, '_>) -> Result<Vec<OutboxRow>, StoreError> {
+fn next(outbox: &OutboxSendState, cx: &TurnContext<'_, '_>) -> Result<Vec<OutboxRow>, StoreError> {
     let room = WINDOW.saturating_sub(outbox.in_flight.len());
     let now = cx.wall();
     let mut rows = Vec::new();
@@ -220,7 +237,7 @@ fn next(outbox: &Outbox, cx: &Ctx<'_, '_>) -> Result<Vec<OutboxRow>, StoreError>
 /// Releases an envelope that the judge passed, or otherwise ends it as `refused`.
 pub(crate) fn judged(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     id: &Ulid,
     passed: bool,
 ) -> Result<(), StoreError> {
@@ -234,7 +251,7 @@ pub(crate) fn judged(
 /// Handles the relay's ack of an envelope.
 pub(crate) fn acked(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     id: &Ulid,
 ) -> Result<(), StoreError> {
     engine.outbox.in_flight.remove(id);
@@ -251,7 +268,7 @@ pub(crate) fn acked(
 /// `rejected` or `expired`.
 pub(crate) fn relayed(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     id: &Ulid,
 ) -> Result<(), StoreError> {
     let Some(row) = outbox::by_id(cx.tx, id)? else { return Ok(()) };
@@ -264,7 +281,7 @@ pub(crate) fn relayed(
 /// Handles the relay's temporary or permanent rejection of an envelope. Spec: §7
 pub(crate) fn nacked(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     nack: &Nack,
 ) -> Result<(), StoreError> {
     let Ok(id) = Ulid::parse(nack.id.as_str()) else { return Ok(()) };
@@ -323,12 +340,18 @@ pub(crate) fn nacked(
 
 /// Retries the envelopes that were rejected because of their roster head, after new entries were
 /// fetched.
-pub(crate) fn synced(outbox: &mut Outbox, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn synced(
+    outbox: &mut OutboxSendState,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     release(outbox, cx, Code::RosterConflict)
 }
 
 /// Releases mail whose retry time was set while the clock was ahead.
-pub(crate) fn unstick(outbox: &mut Outbox, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn unstick(
+    outbox: &mut OutboxSendState,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let latest = cx.wall().plus(LONGEST_WAIT_MS);
     if outbox::waits_past(cx.tx, latest)? {
         outbox::release_past(cx.tx, latest, cx.wall())?;
@@ -338,7 +361,10 @@ pub(crate) fn unstick(outbox: &mut Outbox, cx: &mut Ctx<'_, '_>) -> Result<(), S
 }
 
 /// Expires the rows that are past their expiry time.
-pub(crate) fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn expire(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     for row in outbox::expired(cx.tx, cx.wall())? {
         engine.outbox.in_flight.remove(&row.id);
         engine.outbox.changed = true;
@@ -349,7 +375,10 @@ pub(crate) fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
 }
 
 /// Fails every queued envelope, because this device was removed.
-pub(crate) fn abandon(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn abandon(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let code = engine.realm.stranger();
     for row in outbox::all(cx.tx)? {
         end(engine, cx, &row, Stage::Rejected, Some(code))?;
@@ -360,7 +389,7 @@ pub(crate) fn abandon(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 
 fn end(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     row: &OutboxRow,
     stage: Stage,
     code: Option<Code>,
@@ -374,8 +403,8 @@ fn end(
 
 /// Silently withdraws an envelope that the relay has not acknowledged.
 pub(crate) fn withdraw(
-    outbox: &mut Outbox,
-    cx: &mut Ctx<'_, '_>,
+    outbox: &mut OutboxSendState,
+    cx: &mut TurnContext<'_, '_>,
     id: &Ulid,
 ) -> Result<(), StoreError> {
     outbox.in_flight.remove(id);
@@ -388,9 +417,9 @@ pub(crate) fn withdraw(
 /// Refuses new mail that could not be sent.
 ///
 /// Errors: `not_member` while the relay rejects this device as a non-member; as [`check_room`].
-pub(crate) fn check_open(link: &Link, view: &View<'_>) -> CallResult<()> {
+pub(crate) fn check_open(link: &RelayLink, view: &View<'_>) -> CallResult<()> {
     if link.is_turned_away() {
-        return Err(Halt::because(Code::NotMember, Reason::TurnedAway));
+        return Err(CallError::because(Code::NotMember, Reason::TurnedAway));
     }
     check_room(view)
 }

@@ -13,12 +13,12 @@ use messaging_store::StoreError;
 use crate::agents::news::offers;
 use crate::agents::stages;
 use crate::engine::DaemonEngine;
-use crate::realm::Recipient;
+use crate::realm::EnvelopeRecipient;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::sessions::SessionRow;
-use crate::transport::outbound::{self, Unsealed};
+use crate::transport::outbound::{self, UnsealedEnvelope};
 use crate::transport::outbox;
-use crate::turn::ctx::{Ctx, split_refusal};
+use crate::turn::ctx::{TurnContext, split_refusal};
 
 /// Advances an inbox item to `handed_to_agent` or `read`, and sends its sender a receipt. Does
 /// nothing if the item has already reached that stage.
@@ -27,7 +27,7 @@ use crate::turn::ctx::{Ctx, split_refusal};
 /// stage advanced.
 pub(crate) fn advance(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     session: &SessionRow,
     item: &InboxRow,
     stage: ReceiptStage,
@@ -53,7 +53,7 @@ pub(crate) fn advance(
 /// pause could fill the disk with receipts.
 pub(crate) fn reject(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     to: &MachineId,
     id: Ulid,
     code: Code,
@@ -67,7 +67,7 @@ pub(crate) fn reject(
 /// Queues a receipt, or applies a local one at once. A removed device gets none.
 pub(crate) fn send(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     to: &MachineId,
     receipt: &Receipt,
 ) -> Result<(), StoreError> {
@@ -76,9 +76,9 @@ pub(crate) fn send(
         return Ok(());
     }
     let Some(member) = engine.realm.device(to) else { return Ok(()) };
-    let target = Recipient::of(member, None);
+    let target = EnvelopeRecipient::of(member, None);
     let Ok(payload) = jcs::to_value(receipt) else { return Ok(()) };
-    let letter = Unsealed {
+    let letter = UnsealedEnvelope {
         kind: SealedType::Receipt,
         from_agent: None,
         to: &target,

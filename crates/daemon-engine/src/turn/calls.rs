@@ -14,9 +14,9 @@ pub(crate) type CallKey = (ConnId, RequestId);
 /// A token for the obligation to answer a call. Every `Reply` holds one, so the registry can tell
 /// from the reference count whether something can still answer the call.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Duty(Arc<()>);
+pub(crate) struct ReplyObligation(Arc<()>);
 
-impl Duty {
+impl ReplyObligation {
     /// Whether a copy exists besides this one.
     fn is_shared(&self) -> bool {
         Arc::strong_count(&self.0) > 1
@@ -28,14 +28,14 @@ impl Duty {
 /// A call is *open* until the input that answers it has been handled without a failure. It is then
 /// *answered* until that turn is committed, after which it is forgotten.
 #[derive(Debug, Default)]
-pub(crate) struct Calls {
-    open: BTreeMap<CallKey, Duty>,
+pub(crate) struct OpenCallRegistry {
+    open: BTreeMap<CallKey, ReplyObligation>,
     answered: BTreeSet<CallKey>,
 }
 
-impl Calls {
+impl OpenCallRegistry {
     /// Records a call as open, so that it is answered `internal` if its turn is lost.
-    pub(crate) fn open(&mut self, key: CallKey) -> Duty {
+    pub(crate) fn open(&mut self, key: CallKey) -> ReplyObligation {
         self.open.entry(key).or_default().clone()
     }
 
@@ -62,7 +62,7 @@ impl Calls {
 
     /// Whether a `Reply` to an open call exists.
     pub(crate) fn is_held(&self, key: &CallKey) -> bool {
-        self.open.get(key).is_some_and(Duty::is_shared)
+        self.open.get(key).is_some_and(ReplyObligation::is_shared)
     }
 
     /// Takes the open calls whose every `Reply` was dropped, as happens when an input fails.
@@ -94,7 +94,7 @@ mod tests {
 
     #[test]
     fn an_answer_counts_once_its_turn_is_committed() {
-        let mut calls = Calls::default();
+        let mut calls = OpenCallRegistry::default();
         calls.open(key(1, 1));
         calls.answered(vec![key(1, 1)]);
         calls.committed();
@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn an_answer_of_a_lost_batch_is_owed_again() {
-        let mut calls = Calls::default();
+        let mut calls = OpenCallRegistry::default();
         calls.open(key(1, 1));
         calls.open(key(1, 2));
         calls.answered(vec![key(1, 1), key(1, 2)]);
@@ -115,7 +115,7 @@ mod tests {
 
     #[test]
     fn a_call_whose_replies_were_dropped_is_an_orphan() {
-        let mut calls = Calls::default();
+        let mut calls = OpenCallRegistry::default();
         calls.open(key(1, 1));
         let duty = calls.open(key(1, 2));
         calls.open(key(2, 1));

@@ -10,16 +10,16 @@ use messaging_core::time::{Mono, Now};
 
 /// The state of the wall clock check.
 #[derive(Debug)]
-pub(crate) struct Clock {
+pub(crate) struct WallClockMonitor {
     /// Both clocks' readings when the wall clock was last trusted.
     anchor: Now,
     /// When the wall clock began to differ from the time that the anchor predicts.
     stepped: Option<Mono>,
-    relay: Verdict,
+    relay: RelayClockCheck,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Verdict {
+enum RelayClockCheck {
     /// The first connection has not yet ended or been welcomed.
     Awaited,
     /// The relay refused the last `hello` for its timestamp.
@@ -28,9 +28,9 @@ enum Verdict {
     NoObjection,
 }
 
-impl Clock {
+impl WallClockMonitor {
     pub(crate) fn new(now: Now) -> Self {
-        Self { anchor: now, stepped: None, relay: Verdict::Awaited }
+        Self { anchor: now, stepped: None, relay: RelayClockCheck::Awaited }
     }
 
     /// Compares the wall clock with the monotonic clock. A jump that persists for a day is accepted
@@ -52,29 +52,29 @@ impl Clock {
 
     /// Records that the relay accepted a `hello` with this time.
     pub(crate) fn confirm(&mut self, now: Now) {
-        *self = Self { relay: Verdict::NoObjection, ..Self::new(now) };
+        *self = Self { relay: RelayClockCheck::NoObjection, ..Self::new(now) };
     }
 
     /// Records that the relay refused a `hello` for its timestamp.
     pub(crate) fn contradict(&mut self) {
-        self.relay = Verdict::Differs;
+        self.relay = RelayClockCheck::Differs;
     }
 
     /// Records that the relay is currently unreachable.
     pub(crate) fn unheard(&mut self) {
-        if self.relay == Verdict::Awaited {
-            self.relay = Verdict::NoObjection;
+        if self.relay == RelayClockCheck::Awaited {
+            self.relay = RelayClockCheck::NoObjection;
         }
     }
 
     /// Whether the wall clock has jumped, or differs from the relay's.
     pub(crate) fn is_suspect(&self) -> bool {
-        self.stepped.is_some() || self.relay == Verdict::Differs
+        self.stepped.is_some() || self.relay == RelayClockCheck::Differs
     }
 
     /// Whether records may be expired or deleted by age.
     pub(crate) fn may_expire(&self) -> bool {
-        self.stepped.is_none() && self.relay == Verdict::NoObjection
+        self.stepped.is_none() && self.relay == RelayClockCheck::NoObjection
     }
 }
 

@@ -13,23 +13,23 @@ use messaging_store::{Effects, StoreError, Turn, Tx};
 use crate::events::LogEvent;
 use crate::store::sessions::SessionId;
 use crate::turn::calls::CallKey;
-use crate::turn::input::Out;
+use crate::turn::input::DaemonEffect;
 
 /// The context of one input's turn.
-pub(crate) struct Ctx<'w, 't> {
+pub(crate) struct TurnContext<'w, 't> {
     /// The clocks, read once.
     pub(crate) now: Now,
     /// The random source.
     pub(crate) rng: &'w mut dyn Random,
     /// The turn's database transaction.
     pub(crate) tx: &'w mut Tx<'t>,
-    out: &'w mut Effects<Out>,
+    out: &'w mut Effects<DaemonEffect>,
     answered: Vec<CallKey>,
     stirred: Vec<SessionId>,
 }
 
-impl<'w, 't> Ctx<'w, 't> {
-    pub(crate) fn new(turn: &'w mut Turn<'t>, out: &'w mut Effects<Out>) -> Self {
+impl<'w, 't> TurnContext<'w, 't> {
+    pub(crate) fn new(turn: &'w mut Turn<'t>, out: &'w mut Effects<DaemonEffect>) -> Self {
         let answered = Vec::new();
         let stirred = Vec::new();
         Self { now: turn.now, rng: turn.rng, tx: &mut turn.tx, out, answered, stirred }
@@ -46,13 +46,13 @@ impl<'w, 't> Ctx<'w, 't> {
     }
 
     /// Emits an effect once this turn is committed.
-    pub(crate) fn emit(&mut self, out: Out) {
+    pub(crate) fn emit(&mut self, out: DaemonEffect) {
         self.out.push(out);
     }
 
     /// Answers a call once this turn is on disk.
     pub(crate) fn answer(&mut self, (conn, id): CallKey, line: Vec<u8>) {
-        self.out.push(Out::IpcSend { conn, line, answers: true });
+        self.out.push(DaemonEffect::IpcSend { conn, line, answers: true });
         self.answered.push((conn, id));
     }
 
@@ -79,7 +79,7 @@ impl<'w, 't> Ctx<'w, 't> {
 
     /// Writes a log line once this turn is on disk.
     pub(crate) fn log(&mut self, event: LogEvent) {
-        self.out.push(Out::Log(event));
+        self.out.push(DaemonEffect::Log(event));
     }
 
     /// Generates an id with the current time.
@@ -93,13 +93,13 @@ impl<'w, 't> Ctx<'w, 't> {
 ///
 /// A refusal undoes nothing, so a step checks everything before its first write.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Halt {
+pub(crate) enum CallError {
     /// Nothing was done; the caller gets the refusal.
     Refused(Refusal),
     /// Nothing was done. The call is retried after these persons are looked up.
     NeedsLookup(Vec<HostedPerson>, Freshness),
     /// Nothing was done. The call is retried after a directory search.
-    NeedsSearch(Query),
+    NeedsSearch(DirectorySearchQuery),
     /// Nothing was done. The call is retried once this home's first keys are written.
     NeedsKeys,
     /// A read or write failed.
@@ -107,27 +107,27 @@ pub(crate) enum Halt {
 }
 
 /// The outcome of a step.
-pub(crate) type CallResult<T> = Result<T, Halt>;
+pub(crate) type CallResult<T> = Result<T, CallError>;
 
-impl From<Failure> for Halt {
+impl From<Failure> for CallError {
     fn from(failure: Failure) -> Self {
         Self::Refused(failure.into())
     }
 }
 
-impl From<Refusal> for Halt {
+impl From<Refusal> for CallError {
     fn from(refusal: Refusal) -> Self {
         Self::Refused(refusal)
     }
 }
 
-impl From<StoreError> for Halt {
+impl From<StoreError> for CallError {
     fn from(error: StoreError) -> Self {
         Self::Store(error)
     }
 }
 
-impl Halt {
+impl CallError {
     /// Creates a refusal with a reason and its default message.
     pub(crate) fn because(code: Code, reason: Reason) -> Self {
         Self::Refused(reason.refusal(code))
@@ -143,19 +143,19 @@ impl Halt {
 pub(crate) fn split_refusal<T>(step: CallResult<T>) -> Result<Result<T, Refusal>, StoreError> {
     match step {
         Ok(value) => Ok(Ok(value)),
-        Err(Halt::Refused(refusal)) => Ok(Err(refusal)),
+        Err(CallError::Refused(refusal)) => Ok(Err(refusal)),
         // A caller that cannot wait gets a refusal.
-        Err(Halt::NeedsKeys) => Ok(Err(Refusal::code(Code::NoIdentity))),
-        Err(Halt::NeedsLookup(..) | Halt::NeedsSearch(_)) => {
+        Err(CallError::NeedsKeys) => Ok(Err(Refusal::code(Code::NoIdentity))),
+        Err(CallError::NeedsLookup(..) | CallError::NeedsSearch(_)) => {
             Ok(Err(Refusal::code(Code::DirectoryUnavailable)))
         }
-        Err(Halt::Store(error)) => Err(error),
+        Err(CallError::Store(error)) => Err(error),
     }
 }
 
 /// A directory search.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) enum Query {
+pub(crate) enum DirectorySearchQuery {
     /// A full email address.
     Email(Email),
     /// A prefix of a name, handle or address within the person's own organisation, and the maximum
@@ -163,7 +163,7 @@ pub(crate) enum Query {
     Start(Str<1, 64>, u64),
 }
 
-impl std::fmt::Debug for Query {
+impl std::fmt::Debug for DirectorySearchQuery {
     // Hide the query, because it is a name or an address.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {

@@ -19,14 +19,14 @@ pub struct ConnId(pub u64);
 
 /// Which local socket a connection came through.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Tier {
+pub enum SocketTier {
     /// `agent.sock`: only the agent methods.
     Agent,
     /// `admin.sock`: every method.
     Admin,
 }
 
-impl Tier {
+impl SocketTier {
     /// Returns the tier's name for the log.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
@@ -49,7 +49,7 @@ pub struct ProcessId {
 /// The ancestors of a client's process, as reported by the kernel rather than the client. Empty if
 /// the kernel does not report them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Lineage {
+pub struct ClientProcessAncestry {
     /// The client's own process.
     pub process: Option<ProcessId>,
     /// The program that runs the agent, if the client is an agent's server or hook: the nearest
@@ -65,12 +65,12 @@ pub struct Lineage {
     pub ancestors: Vec<ProcessId>,
     /// The service that the client is, if the daemon itself started it. The other fields are then
     /// empty, because the daemon's own ancestors say nothing about its child.
-    pub service: Option<Service>,
+    pub service: Option<SupervisedService>,
 }
 
 /// A child process that the daemon supervises, and trusts with calls that no other client may make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Service {
+pub enum SupervisedService {
     /// `messaging offer serve`.
     Offers,
     /// `messaging web serve`, which acts as the person for a paired browser.
@@ -87,7 +87,7 @@ pub struct SaveToken(pub u64);
 
 /// Why a link closed or failed to open, as classified locally.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LinkFault {
+pub enum RelayLinkError {
     /// The relay or the network closed the connection.
     Closed,
     /// The host name did not resolve.
@@ -138,7 +138,7 @@ pub enum LinkFault {
     OtherKey,
 }
 
-impl LinkFault {
+impl RelayLinkError {
     /// Returns the text for `daemon.status` and the log.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
@@ -177,7 +177,7 @@ impl LinkFault {
 
 /// The engine's inputs.
 #[derive(Debug)]
-pub enum In {
+pub enum DaemonInput {
     /// The first input: the store is open and loaded.
     Start,
     /// A client connected, and the daemon's I/O layer has sent it the hello.
@@ -185,9 +185,9 @@ pub enum In {
         /// The new connection.
         conn: ConnId,
         /// The socket that the client connected to.
-        tier: Tier,
+        tier: SocketTier,
         /// The client's ancestors.
-        lineage: Lineage,
+        lineage: ClientProcessAncestry,
     },
     /// A client sent a well-formed request.
     IpcRequest {
@@ -222,7 +222,7 @@ pub enum In {
         /// The close code, when one was received.
         close: Option<u16>,
         /// The reason.
-        why: LinkFault,
+        why: RelayLinkError,
     },
     /// A requested file write has ended.
     Saved {
@@ -236,14 +236,14 @@ pub enum In {
         /// The attempt's id.
         call: WakeId,
         /// The outcome.
-        end: WakeEnd,
+        end: WakeAttemptOutcome,
     },
     /// The judge's command has ended.
     Judged {
         /// The question's id.
         call: JudgeId,
         /// The command's output, or why it gave none.
-        output: Result<PeerText, WakeEnd>,
+        output: Result<PeerText, WakeAttemptOutcome>,
     },
     /// A worker's keeper and all processes of its command are gone.
     KeeperLost {
@@ -271,7 +271,7 @@ pub enum In {
         /// The snapshot's token.
         token: SaveToken,
         /// The snapshot, or `None` if it failed.
-        copied: Option<Copied>,
+        copied: Option<CompletedSnapshot>,
     },
     /// The deadline passed.
     Tick,
@@ -281,7 +281,7 @@ pub enum In {
 
 /// The effects that the engine can emit. The daemon's I/O layer carries them out in order.
 #[derive(Debug)]
-pub enum Out {
+pub enum DaemonEffect {
     /// Sends a line to a client.
     IpcSend {
         /// The connection.
@@ -320,27 +320,27 @@ pub enum Out {
         /// The link to close.
         link: LinkId,
     },
-    /// Writes `identity.json`, durably, and answers with [`In::Saved`].
+    /// Writes `identity.json`, durably, and answers with [`DaemonInput::Saved`].
     SaveIdentity {
         /// Identifies the write.
         token: SaveToken,
         /// The keys to write.
         identity: Box<IdentityFile>,
     },
-    /// Writes `pairing.json`, durably, and answers with [`In::Saved`].
+    /// Writes `pairing.json`, durably, and answers with [`DaemonInput::Saved`].
     SavePairing {
         /// Identifies the write.
         token: SaveToken,
         /// The keys to write, and their purpose.
         pairing: Box<PairingFile>,
     },
-    /// Erases `pairing.json`, durably, and answers with [`In::Saved`]. A missing file counts as
+    /// Erases `pairing.json`, durably, and answers with [`DaemonInput::Saved`]. A missing file counts as
     /// erased.
     ErasePairing {
         /// Identifies the operation.
         token: SaveToken,
     },
-    /// Writes these fields of `config.json`, keeps the others, and answers with [`In::Saved`].
+    /// Writes these fields of `config.json`, keeps the others, and answers with [`DaemonInput::Saved`].
     SaveConfig {
         /// Identifies the write.
         token: SaveToken,
@@ -354,7 +354,7 @@ pub enum Out {
         label: Label,
     },
     /// Writes a personal team's names into `config.json`, keeps the other fields, and answers with
-    /// [`In::Saved`].
+    /// [`DaemonInput::Saved`].
     SaveNames {
         /// Identifies the write.
         token: SaveToken,
@@ -370,14 +370,14 @@ pub enum Out {
         team: Hash,
     },
     /// Writes the directory realm into `config.json`, keeps the other fields, and answers with
-    /// [`In::Saved`].
+    /// [`DaemonInput::Saved`].
     SaveRealm {
         /// Identifies the write.
         token: SaveToken,
         /// The realm.
         realm: Box<Pins>,
     },
-    /// Asks a host to reload a client, with a 10 s timeout, and answers with [`In::Woken`].
+    /// Asks a host to reload a client, with a 10 s timeout, and answers with [`DaemonInput::Woken`].
     Wake {
         /// Identifies the attempt.
         call: WakeId,
@@ -389,12 +389,12 @@ pub enum Out {
     /// Starts, restarts or stops the relay that this device hosts.
     ReloadRelay,
     /// Starts, restarts or stops a service, as its settings say.
-    Reload(Service),
+    Reload(SupervisedService),
     /// Starts or stops preventing the computer's idle sleep.
     StayAwake(bool),
     /// Notifies the person, as the `notify` settings say.
-    Notify(Notification),
-    /// Runs the judge's command, and answers with [`In::Judged`].
+    Notify(UserNotification),
+    /// Runs the judge's command, and answers with [`DaemonInput::Judged`].
     Judge {
         /// Identifies the question.
         call: JudgeId,
@@ -406,7 +406,7 @@ pub enum Out {
         question: PeerText,
     },
     /// Checks that a worker's keeper is alive. If not, kills the command's process group, and
-    /// answers with [`In::KeeperLost`] once the group is empty.
+    /// answers with [`DaemonInput::KeeperLost`] once the group is empty.
     CheckKeeper {
         /// The worker's task.
         task: Ulid,
@@ -416,7 +416,7 @@ pub enum Out {
         command: Option<ProcessId>,
     },
     /// Sends a request to the account service, with a 10 s timeout, and answers with
-    /// [`In::Answered`].
+    /// [`DaemonInput::Answered`].
     Web {
         /// Identifies the request.
         id: WebId,
@@ -424,14 +424,14 @@ pub enum Out {
         ask: WebAsk,
     },
     /// Copies the database and the configuration into `run/snapshot` in the background, and answers
-    /// with [`In::Snapshotted`].
+    /// with [`DaemonInput::Snapshotted`].
     TakeSnapshot {
         /// Identifies the snapshot.
         token: SaveToken,
         /// The time recorded in the snapshot's manifest.
         at: Ms,
     },
-    /// Deletes the snapshot, or cancels one in progress, and answers with [`In::Saved`]. A missing
+    /// Deletes the snapshot, or cancels one in progress, and answers with [`DaemonInput::Saved`]. A missing
     /// snapshot counts as deleted.
     DropSnapshot {
         /// Identifies the operation.
@@ -447,7 +447,7 @@ pub enum Out {
 
 /// A notification for the person.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Notification {
+pub struct UserNotification {
     /// The cause of the notification.
     pub kind: NotificationKind,
     /// The id that `messaging notices` shows.
@@ -512,7 +512,7 @@ pub enum WakeHost {
 
 /// The outcome of a wake attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WakeEnd {
+pub enum WakeAttemptOutcome {
     /// The host accepted the call.
     Done,
     /// The connection failed, or broke before an answer. Retried.
@@ -545,7 +545,7 @@ pub enum WakeEnd {
     Killed,
 }
 
-impl WakeEnd {
+impl WakeAttemptOutcome {
     /// Returns the name for the log.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
@@ -576,7 +576,7 @@ impl WakeEnd {
 
 /// A complete snapshot, as listed in its manifest.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Copied {
+pub struct CompletedSnapshot {
     /// The snapshot's folder.
     pub folder: String,
     /// The snapshot's files.

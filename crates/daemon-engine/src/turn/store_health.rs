@@ -12,11 +12,11 @@ pub(crate) struct StoreHealth {
     stale: bool,
     /// Whether part of the database is unreadable, which needs a repair.
     damaged: bool,
-    failing: Option<Failing>,
+    failing: Option<StoreRetryBackoff>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Failing {
+struct StoreRetryBackoff {
     wait_ms: u64,
     until: Mono,
 }
@@ -30,7 +30,7 @@ impl StoreHealth {
         let due = self.failing.is_none_or(|failing| failing.until <= now);
         if due {
             let wait_ms = RETRY.after(self.failing.map_or(0, |failing| failing.wait_ms));
-            self.failing = Some(Failing { wait_ms, until: now.plus(wait_ms) });
+            self.failing = Some(StoreRetryBackoff { wait_ms, until: now.plus(wait_ms) });
         }
         first
     }

@@ -8,16 +8,19 @@ use serde_json::json;
 
 use super::{Account, LAYOUT, Records};
 use crate::Body;
-use recording::{Recording, contains};
+use recording::{ReleasedDataFixture, contains};
 
 #[test]
 fn an_issuer_of_797eb4b6_opens_whole() {
-    check_issuer(&Recording::of("797eb4b6/directory"), &["alice@example.org", "bob@example.org"]);
+    check_issuer(
+        &ReleasedDataFixture::of("797eb4b6/directory"),
+        &["alice@example.org", "bob@example.org"],
+    );
 }
 
 #[test]
 fn an_issuer_of_f5648666_opens_whole() {
-    let old = Recording::of("f5648666/directory");
+    let old = ReleasedDataFixture::of("f5648666/directory");
     let records = check_issuer(&old, &["alice@example.org", "bob@example.org", "dave@example.org"]);
 
     let accounts = records.accounts().unwrap();
@@ -37,7 +40,7 @@ fn an_issuer_of_f5648666_opens_whole() {
 }
 
 /// Checks the keys, the accounts and Carol's deletion.
-fn check_issuer(old: &Recording, expected: &[&str]) -> Records {
+fn check_issuer(old: &ReleasedDataFixture, expected: &[&str]) -> Records {
     let records = Records::open(&old.copy("issuer.db"), &mut SystemRandom).unwrap();
     old.check_rows("issuer.db", &LAYOUT, records.0.view());
 

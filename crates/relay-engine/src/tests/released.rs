@@ -12,10 +12,10 @@ use messaging_store::Layout;
 use super::directory::Outside;
 use super::*;
 use crate::{DIRECTORY_RELAY, DirectoryConfig, ServiceKey};
-use recording::Recording;
+use recording::ReleasedDataFixture;
 
 #[expect(clippy::disallowed_methods, reason = "the test run chooses the back end")]
-fn open(old: &Recording, shard: &str, layout: &Layout) -> Store {
+fn open(old: &ReleasedDataFixture, shard: &str, layout: &Layout) -> Store {
     let Ok(url) = std::env::var("MESSAGING_TEST_RELEASED_POSTGRES") else {
         return old.open("relay.db", layout);
     };
@@ -28,7 +28,7 @@ fn open(old: &Recording, shard: &str, layout: &Layout) -> Store {
 
 /// Connects Bob's device, and checks that it gets each envelope that waited for it.
 fn check_mail(
-    old: &Recording,
+    old: &ReleasedDataFixture,
     file: &str,
     layout: &Layout,
     mut rig: Rig,
@@ -54,23 +54,23 @@ fn check_mail(
 
 #[test]
 fn a_team_of_797eb4b6_opens_whole() {
-    let old = Recording::of("797eb4b6/team");
+    let old = ReleasedDataFixture::of("797eb4b6/team");
     check_team(&old, "relay.db", open(&old, "team", &TEAM_RELAY));
 }
 
 #[test]
 fn a_team_of_f5648666_opens_whole() {
-    let old = Recording::of("f5648666/team");
+    let old = ReleasedDataFixture::of("f5648666/team");
     check_team(&old, "relay.db", open(&old, "team", &TEAM_RELAY));
 }
 
 #[test]
 fn a_hosted_team_of_f5648666_opens_whole() {
-    let old = Recording::of("f5648666/host");
+    let old = ReleasedDataFixture::of("f5648666/host");
     check_team(&old, "relay/relay.db", old.open("relay/relay.db", &TEAM_RELAY));
 }
 
-fn check_team(old: &Recording, file: &str, store: Store) {
+fn check_team(old: &ReleasedDataFixture, file: &str, store: Store) {
     let now = Now { wall: old.time(), ..START };
     let rig = Rig::over(store, Config::new(RELAY), now);
     check_mail(old, file, &TEAM_RELAY, rig, |challenge, team, key| {
@@ -80,17 +80,17 @@ fn check_team(old: &Recording, file: &str, store: Store) {
 
 #[test]
 fn a_directory_of_797eb4b6_opens_whole() {
-    let old = Recording::of("797eb4b6/directory");
+    let old = ReleasedDataFixture::of("797eb4b6/directory");
     check_directory(&old, open(&old, "directory", &DIRECTORY_RELAY));
 }
 
 #[test]
 fn a_directory_of_f5648666_opens_whole() {
-    let old = Recording::of("f5648666/directory");
+    let old = ReleasedDataFixture::of("f5648666/directory");
     check_directory(&old, open(&old, "directory", &DIRECTORY_RELAY));
 }
 
-fn check_directory(old: &Recording, store: Store) {
+fn check_directory(old: &ReleasedDataFixture, store: Store) {
     let now = Now { wall: old.time(), ..START };
     let kid = old.json("service.jwk")["kid"].as_str().unwrap().to_owned();
     let config = DirectoryConfig {

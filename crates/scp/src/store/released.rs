@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::{Db, Delivery, Endpoint, Grant, LAYOUT, Sent};
-use recording::{Recording, contains};
+use recording::{ReleasedDataFixture, contains};
 
 /// Reads a table, and checks that `T` has every stored member: a renamed one would silently get its default.
 fn read<T: Serialize + DeserializeOwned>(db: &Db, table: &str) -> Vec<T> {
@@ -29,7 +29,7 @@ fn a_store_of_f5648666_opens_whole() {
 }
 
 fn check_store(name: &str) {
-    let old = Recording::of(name);
+    let old = ReleasedDataFixture::of(name);
     let db = Db::open(&old.copy("scp.db")).unwrap();
     old.check_rows("scp.db", &LAYOUT, db.0.view());
 

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::work::{self, Turn};
 use super::{LAYOUT, handled, mail, outbox};
 use crate::{Node, Variables};
-use recording::{Recording, contains};
+use recording::{ReleasedDataFixture, contains};
 
 #[test]
 fn a_hub_of_797eb4b6_opens_whole() {
@@ -28,7 +28,7 @@ fn a_hub_of_7eabbb7f_opens_whole() {
 }
 
 fn check_hub(name: &str) {
-    let old = Recording::of(name);
+    let old = ReleasedDataFixture::of(name);
     let folder = old.copy("tau");
     let node = Node::open(folder.parent().unwrap(), Variables::default()).unwrap().unwrap();
     let view = node.view();

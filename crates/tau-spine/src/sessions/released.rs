@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{Call, Handler};
 use crate::mailbox::{self, Arrival};
 use crate::store::LAYOUT;
-use recording::Recording;
+use recording::ReleasedDataFixture;
 
 #[tokio::test]
 async fn a_spine_of_797eb4b6_opens_whole() {
@@ -23,7 +23,7 @@ async fn a_spine_of_f5648666_opens_whole() {
 }
 
 async fn check_spine(name: &str) {
-    let old = Recording::of(name);
+    let old = ReleasedDataFixture::of(name);
     let store = old.open("spine.db", &LAYOUT);
     let bob = Identity::from_file(old.text("identity.json").as_bytes()).unwrap();
     let card = mailbox::card(&store.view()).unwrap().unwrap();

@@ -2,7 +2,7 @@
 
 use super::{DAY, HOUR, Life, MINUTE, Seat};
 use crate::world::{Crash, Party, RELAY_URL};
-use messaging_daemon_engine::Tier;
+use messaging_daemon_engine::SocketTier;
 use serde_json::json;
 
 impl Life {
@@ -107,13 +107,13 @@ impl Life {
     fn connect(&mut self, seat: usize) {
         let needs = |held: &Option<u64>| held.is_none();
         if self.seats.get(seat).is_some_and(|held| needs(&held.client)) {
-            let client = self.world.connect(seat, Tier::Admin);
+            let client = self.world.connect(seat, SocketTier::Admin);
             if let Some(held) = self.seats.get_mut(seat) {
                 held.client = client;
             }
         }
         if self.seats.get(seat).is_some_and(|held| held.is_in && needs(&held.agent))
-            && let Some(agent) = self.world.connect(seat, Tier::Agent)
+            && let Some(agent) = self.world.connect(seat, SocketTier::Agent)
         {
             if let Some(held) = self.seats.get_mut(seat) {
                 held.agent = Some(agent);

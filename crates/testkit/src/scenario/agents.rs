@@ -5,7 +5,7 @@ use super::teams::Standing;
 use super::{Asked, Reminder, Scenario};
 use crate::world::{ClientId, Party};
 use messaging_core::limits::PLAINTEXT_BYTES;
-use messaging_daemon_engine::Tier;
+use messaging_daemon_engine::SocketTier;
 use serde_json::{Value, json};
 
 /// One agent's client.
@@ -94,7 +94,7 @@ impl Scenario {
         if !held.wants_in() || !self.world.is_up(Party::Daemon(held.seat)) {
             return;
         }
-        let Some(client) = self.world.connect(held.seat, Tier::Agent) else { return };
+        let Some(client) = self.world.connect(held.seat, SocketTier::Agent) else { return };
         let tier = if held.pull { "pull" } else { "push" };
         let params = json!({
             "key": held.key, "agent": "codex", "name": held.wanted, "tier": tier

@@ -2,7 +2,7 @@
 
 use super::{Asked, Reminder, Scenario};
 use crate::world::{Party, RELAY_URL};
-use messaging_daemon_engine::Tier;
+use messaging_daemon_engine::SocketTier;
 use serde_json::{Value, json};
 
 /// A device's membership, as its person knows it.
@@ -24,7 +24,7 @@ impl Scenario {
         if held.client.is_some() || !self.world.is_up(Party::Daemon(seat)) {
             return;
         }
-        let client = self.world.connect(seat, Tier::Admin);
+        let client = self.world.connect(seat, SocketTier::Admin);
         if let Some(held) = self.seats.get_mut(seat) {
             held.client = client;
         }

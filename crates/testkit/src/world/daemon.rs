@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use messaging_daemon_engine::config::Config;
+use messaging_daemon_engine::config::DaemonConfig;
 use messaging_daemon_engine::{
-    Boot, ConnId, DaemonEngine, In, LAYOUT, LinkFault, LinkId, Out, Tier,
+    ConnId, DaemonEffect, DaemonEngine, DaemonInput, EngineStartParams, LAYOUT, LinkId,
+    RelayLinkError, SocketTier,
 };
 use messaging_directory_client::{WebAnswer, WebId};
 use messaging_ipc::request::Request;
@@ -26,7 +27,7 @@ pub struct DaemonHost {
     pub files: Files,
     pub(super) clock: Clock,
     pub(super) life: u32,
-    inbox: Vec<In>,
+    inbox: Vec<DaemonInput>,
     turn_due: bool,
     tick_at: Option<At>,
     doomed: Option<Crash>,
@@ -103,7 +104,7 @@ impl DaemonHost {
 
 impl World {
     /// Connects a client to a daemon's socket. Returns `None` if the daemon is down.
-    pub fn connect(&mut self, machine: usize, tier: Tier) -> Option<ClientId> {
+    pub fn connect(&mut self, machine: usize, tier: SocketTier) -> Option<ClientId> {
         let daemon = self.daemons.get_mut(machine)?;
         daemon.engine.as_ref()?;
         self.clients += 1;
@@ -111,10 +112,10 @@ impl World {
         daemon.clients.insert(client, Client { busy: 0, asking: 0 });
         self.daemon_input(
             machine,
-            In::IpcOpened {
+            DaemonInput::IpcOpened {
                 conn: ConnId(client),
                 tier,
-                lineage: messaging_daemon_engine::Lineage::default(),
+                lineage: messaging_daemon_engine::ClientProcessAncestry::default(),
             },
         );
         Some(client)
@@ -151,7 +152,10 @@ impl World {
         });
         match Request::parse(line.trim_ascii_end()) {
             Ok(request) => {
-                self.daemon_input(machine, In::IpcRequest { conn: ConnId(client), request });
+                self.daemon_input(
+                    machine,
+                    DaemonInput::IpcRequest { conn: ConnId(client), request },
+                );
             }
             Err(_) => self.watch.violation("a client sent a line that is no request"),
         }
@@ -162,7 +166,7 @@ impl World {
             if let Some(daemon) = self.daemons.get_mut(machine) {
                 daemon.clients.remove(&client);
             }
-            self.daemon_input(machine, In::IpcClosed { conn: ConnId(client) });
+            self.daemon_input(machine, DaemonInput::IpcClosed { conn: ConnId(client) });
         }
     }
 
@@ -176,7 +180,7 @@ impl World {
         let Some(disk) = daemon.disk.take() else { return };
         daemon.life += 1;
         daemon.clock.restart(now);
-        let boot = Boot {
+        let boot = EngineStartParams {
             config: daemon.files.config(),
             unknown_keys: Vec::new(),
             identity: daemon.files.identity(),
@@ -226,7 +230,7 @@ impl World {
         self.network.died(&mut self.agenda, End::Daemon, Some(machine), silent);
     }
 
-    pub(super) fn daemon_input(&mut self, machine: usize, input: In) {
+    pub(super) fn daemon_input(&mut self, machine: usize, input: DaemonInput) {
         let Some(daemon) = self.daemons.get_mut(machine) else { return };
         if daemon.engine.is_none() {
             return;
@@ -250,20 +254,22 @@ impl World {
             return;
         }
         match carried.what {
-            Arrival::Open => self.daemon_input(machine, In::LinkUp { link, tls_group: None }),
+            Arrival::Open => {
+                self.daemon_input(machine, DaemonInput::LinkUp { link, tls_group: None })
+            }
             Arrival::Frame(text) => {
                 self.note(|| format!("machine {machine} hears on {over}: {}", brief(&text)));
-                self.daemon_input(machine, In::LinkFrame { link, text: text.to_string() });
+                self.daemon_input(machine, DaemonInput::LinkFrame { link, text: text.to_string() });
             }
             Arrival::Closed(close) => {
                 daemon.link = None;
-                let why = LinkFault::Closed;
-                self.daemon_input(machine, In::LinkDown { link, close, why });
+                let why = RelayLinkError::Closed;
+                self.daemon_input(machine, DaemonInput::LinkDown { link, close, why });
             }
             Arrival::Refused => {
                 daemon.link = None;
-                let why = LinkFault::Refused;
-                self.daemon_input(machine, In::LinkDown { link, close: None, why });
+                let why = RelayLinkError::Refused;
+                self.daemon_input(machine, DaemonInput::LinkDown { link, close: None, why });
             }
         }
     }
@@ -276,7 +282,7 @@ impl World {
         answer: Option<WebAnswer>,
     ) {
         if self.daemons.get(machine).is_some_and(|daemon| daemon.life == life) {
-            self.daemon_input(machine, In::Answered { id, answer });
+            self.daemon_input(machine, DaemonInput::Answered { id, answer });
         }
     }
 
@@ -286,7 +292,7 @@ impl World {
             return;
         }
         if let Some((token, ok)) = daemon.files.end_write() {
-            self.daemon_input(machine, In::Saved { token, ok });
+            self.daemon_input(machine, DaemonInput::Saved { token, ok });
         }
     }
 
@@ -300,13 +306,13 @@ impl World {
         daemon.turn_due = false;
         let doomed = daemon.doomed.take();
         let take = doomed.map_or(MAX_BATCH, |crash| crash.inputs).min(daemon.inbox.len());
-        let inputs: Vec<In> = daemon.inbox.drain(..take).collect();
-        let mut released: Vec<Out> =
+        let inputs: Vec<DaemonInput> = daemon.inbox.drain(..take).collect();
+        let mut released: Vec<DaemonEffect> =
             engine.turn(daemon.clock.read(now), inputs).into_iter().collect();
         if let Some(crash) = doomed {
             released.truncate(crash.effects);
         }
-        let exits = released.iter().any(|out| matches!(out, Out::Exit));
+        let exits = released.iter().any(|out| matches!(out, DaemonEffect::Exit));
         if let Some(rows) = daemon.rows() {
             self.watch.daemon_turned(machine, &rows);
         }
@@ -344,24 +350,24 @@ impl World {
         }
     }
 
-    fn daemon_does(&mut self, machine: usize, out: Out) {
+    fn daemon_does(&mut self, machine: usize, out: DaemonEffect) {
         match out {
-            Out::IpcSend { conn, line, .. } => self.line_to_client(machine, conn.0, line),
-            Out::IpcClose { conn } => {
+            DaemonEffect::IpcSend { conn, line, .. } => self.line_to_client(machine, conn.0, line),
+            DaemonEffect::IpcClose { conn } => {
                 if let Some(daemon) = self.daemons.get_mut(machine)
                     && let Some(client) = daemon.clients.remove(&conn.0)
                 {
                     self.agenda.at(client.busy + 1, Event::Hung(conn.0));
                 }
             }
-            Out::Dial { link, url, .. } => {
+            DaemonEffect::Dial { link, url, .. } => {
                 if url.as_str() != RELAY_URL {
                     self.watch.violation(format!("machine {machine} dials another relay"));
                 }
                 self.daemon_dials(machine, link);
             }
-            Out::LinkSend { link, text } => self.daemon_says(machine, link, text),
-            Out::LinkClose { link } => {
+            DaemonEffect::LinkSend { link, text } => self.daemon_says(machine, link, text),
+            DaemonEffect::LinkClose { link } => {
                 let Some(daemon) = self.daemons.get_mut(machine) else { return };
                 if let Some((held, over)) = daemon.link
                     && held == link
@@ -370,55 +376,59 @@ impl World {
                     self.network.close(&mut self.agenda, over, End::Daemon, Some(1000));
                 }
             }
-            Out::SaveIdentity { token, identity } => {
+            DaemonEffect::SaveIdentity { token, identity } => {
                 self.save(machine, token, Write::Identity(identity.to_value()));
             }
-            Out::SavePairing { token, pairing } => {
+            DaemonEffect::SavePairing { token, pairing } => {
                 self.save(machine, token, Write::Pairing(Some(pairing.to_value())));
             }
-            Out::ErasePairing { token } => self.save(machine, token, Write::Pairing(None)),
-            Out::SaveConfig { token, relay, person, label, .. } => {
+            DaemonEffect::ErasePairing { token } => self.save(machine, token, Write::Pairing(None)),
+            DaemonEffect::SaveConfig { token, relay, person, label, .. } => {
                 let Some(daemon) = self.daemons.get(machine) else { return };
                 let held = daemon.files.config_map();
-                let config = Config::with_membership(held, &relay, &person, &label);
+                let config = DaemonConfig::with_membership(held, &relay, &person, &label);
                 self.save(machine, token, Write::Config(config));
             }
-            Out::SaveNames { token, person, label } => {
+            DaemonEffect::SaveNames { token, person, label } => {
                 let Some(daemon) = self.daemons.get(machine) else { return };
-                let config = Config::with_names(daemon.files.config_map(), &person, &label);
+                let config = DaemonConfig::with_names(daemon.files.config_map(), &person, &label);
                 self.save(machine, token, Write::Config(config));
             }
             // A daemon reads the saved team only after losing its database, which no scenario
             // simulates.
-            Out::SaveTeam { .. } => {}
-            Out::SaveRealm { token, realm } => {
+            DaemonEffect::SaveTeam { .. } => {}
+            DaemonEffect::SaveRealm { token, realm } => {
                 let Some(daemon) = self.daemons.get(machine) else { return };
-                let config = Config::with_realm(daemon.files.config_map(), &realm);
+                let config = DaemonConfig::with_realm(daemon.files.config_map(), &realm);
                 self.save(machine, token, Write::Config(config));
             }
-            Out::Web { id, ask } => self.daemon_asks_web(machine, id, &ask),
+            DaemonEffect::Web { id, ask } => self.daemon_asks_web(machine, id, &ask),
             // No scenario asks a daemon to take a snapshot of its home.
-            Out::TakeSnapshot { token, .. } => {
-                self.daemon_input(machine, In::Snapshotted { token, copied: None });
+            DaemonEffect::TakeSnapshot { token, .. } => {
+                self.daemon_input(machine, DaemonInput::Snapshotted { token, copied: None });
             }
-            Out::DropSnapshot { token } => {
-                self.daemon_input(machine, In::Saved { token, ok: true });
+            DaemonEffect::DropSnapshot { token } => {
+                self.daemon_input(machine, DaemonInput::Saved { token, ok: true });
             }
-            Out::Log(event) => {
+            DaemonEffect::Log(event) => {
                 self.note(|| format!("machine {machine} logs {event:?}"));
                 self.watch.daemon_logs(machine, &event);
             }
             // No simulated session runs a worker, so this output is a violation.
-            Out::CheckKeeper { .. } => {
+            DaemonEffect::CheckKeeper { .. } => {
                 self.watch.violation(format!("machine {machine} has a worker"))
             }
-            Out::Reload(_) | Out::ReloadTau | Out::ReloadRelay => {
+            DaemonEffect::Reload(_) | DaemonEffect::ReloadTau | DaemonEffect::ReloadRelay => {
                 self.watch.violation(format!("machine {machine} reloads a server"))
             }
-            Out::Notify(_) => self.watch.violation(format!("machine {machine} notifies")),
-            Out::Judge { .. } => self.watch.violation(format!("machine {machine} has a judge")),
-            Out::Wake { .. } => self.watch.violation(format!("machine {machine} wakes somebody")),
-            Out::StayAwake(_) | Out::Exit => {}
+            DaemonEffect::Notify(_) => self.watch.violation(format!("machine {machine} notifies")),
+            DaemonEffect::Judge { .. } => {
+                self.watch.violation(format!("machine {machine} has a judge"))
+            }
+            DaemonEffect::Wake { .. } => {
+                self.watch.violation(format!("machine {machine} wakes somebody"))
+            }
+            DaemonEffect::StayAwake(_) | DaemonEffect::Exit => {}
         }
     }
 

@@ -1,7 +1,7 @@
 //! A home's simulated files, with a disk's durability semantics.
 
 use messaging_daemon_engine::SaveToken;
-use messaging_daemon_engine::config::Config;
+use messaging_daemon_engine::config::DaemonConfig;
 use messaging_daemon_engine::identity::IdentityFile;
 use messaging_daemon_engine::pairing::PairingFile;
 use serde_json::{Map, Value};
@@ -50,9 +50,9 @@ impl Files {
 
     /// The configuration.
     #[must_use]
-    pub fn config(&self) -> Config {
+    pub fn config(&self) -> DaemonConfig {
         let value = Value::Object(self.config.clone());
-        Config::read(&value).map(|(config, _)| config).unwrap_or_default()
+        DaemonConfig::read(&value).map(|(config, _)| config).unwrap_or_default()
     }
 
     /// Copies the files as they are on disk, without pending writes.

@@ -5,7 +5,7 @@ use super::records::Records;
 use super::sealing::Mix;
 use crate::network::LinkId;
 use messaging_core::roster::Entry;
-use messaging_daemon_engine::events::{Level, LogEvent};
+use messaging_daemon_engine::events::{DaemonLogLevel, LogEvent};
 use messaging_relay_engine::Event as RelayEvent;
 use messaging_store::{View, params};
 use serde_json::Value;
@@ -201,7 +201,11 @@ impl Watch {
     }
 
     pub(super) fn daemon_logs(&mut self, machine: usize, event: &LogEvent) {
-        if event.level() == Level::Error && !self.store_faults && !self.copies && !self.lies {
+        if event.level() == DaemonLogLevel::Error
+            && !self.store_faults
+            && !self.copies
+            && !self.lies
+        {
             self.violation(format!("machine {machine} logs an error: {}", event.name()));
         }
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use messaging_core::code::Code;
 use messaging_core::ids::MachineId;
-use messaging_daemon_engine::Tier;
+use messaging_daemon_engine::SocketTier;
 use messaging_testkit::world::{ClientId, Crash, Happened, Party, World};
 use serde_json::{Value, json};
 
@@ -111,7 +111,7 @@ impl Bench {
     pub(crate) fn start(&mut self, home: usize) {
         self.world.start(Party::Daemon(home), 0);
         self.pass(1);
-        let client = self.world.connect(home, Tier::Admin).unwrap();
+        let client = self.world.connect(home, SocketTier::Admin).unwrap();
         self.clients.insert(home, client);
         // Give the daemon time to write its first keys.
         self.pass(1_000);

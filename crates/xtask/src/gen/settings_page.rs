@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use messaging_daemon_engine::config::{SETTINGS, Values};
+use messaging_daemon_engine::config::{AllowedSettingValues, SETTINGS};
 
 use super::Page;
 
@@ -25,7 +25,7 @@ pub(super) fn page() -> Page {
             json => format!("`{}`", json.trim_matches('"')),
         };
         let values = match setting.values {
-            Values::Membership => "written when the device joins".to_owned(),
+            AllowedSettingValues::Membership => "written when the device joins".to_owned(),
             values => values.describe(),
         };
         let _ = writeln!(text, "| `{}` | {default} | {values} |{} |", setting.key, setting.meaning);

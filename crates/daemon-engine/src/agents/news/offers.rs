@@ -13,15 +13,15 @@ use messaging_store::StoreError;
 
 use crate::engine::DaemonEngine;
 use crate::store::inbox::{self, InboxRow};
-use crate::store::news::{self, Kind, NewsRow};
+use crate::store::news::{self, NewsRow, NewsRowKind};
 use crate::store::sessions::{SessionId, SessionRow};
 use crate::transport::receipts;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Records an offer for an item that moved to `stage`. With `None`, only a pointer to the item is
 /// offered.
 pub(crate) fn item(
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     item: &InboxRow,
     stage: Option<Stage>,
 ) -> Result<(), StoreError> {
@@ -29,7 +29,7 @@ pub(crate) fn item(
     let row = NewsRow {
         stages: stage.map(|stage| (item.stage, stage)),
         guarded_from: is_guarded.then(|| item.from_person.clone()),
-        ..NewsRow::new(Kind::Item, item.id)
+        ..NewsRow::new(NewsRowKind::Item, item.id)
     };
     news::offer(cx.tx, item.session, &row)
 }
@@ -37,7 +37,7 @@ pub(crate) fn item(
 /// Removes these entries from the news, unless they are newer than `as_of`.
 pub(crate) fn entries(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     session: &SessionRow,
     ids: &[Ulid],
     as_of: Option<u64>,
@@ -58,16 +58,16 @@ pub(crate) fn entries(
 
 /// A filter on a session's offers. The default selects all.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Selection<'a> {
+pub(crate) struct PendingDeliveryFilter<'a> {
     pub(crate) up_to: Option<u64>,
     pub(crate) peer: Option<&'a PersonId>,
 }
 
 /// Removes the selected offers and returns them, oldest first.
 fn take(
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     session: SessionId,
-    selection: Selection<'_>,
+    selection: PendingDeliveryFilter<'_>,
 ) -> Result<Vec<NewsRow>, StoreError> {
     let mut rows = news::offered(cx.tx, session)?;
     rows.retain(|row| {
@@ -83,9 +83,9 @@ fn take(
 /// Sends the receipts for offers that the model received.
 pub(crate) fn confirm(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     session: SessionId,
-    selection: Selection<'_>,
+    selection: PendingDeliveryFilter<'_>,
 ) -> Result<(), StoreError> {
     for row in take(cx, session, selection)? {
         if let Some((_, stage)) = row.stages
@@ -101,16 +101,16 @@ pub(crate) fn confirm(
 
 /// Returns offers to the news, because the model may not have received them.
 pub(crate) fn retract(
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     session: SessionId,
-    selection: Selection<'_>,
+    selection: PendingDeliveryFilter<'_>,
 ) -> Result<(), StoreError> {
     let rows = take(cx, session, selection)?;
-    for row in rows.iter().filter(|row| row.kind != Kind::Item) {
+    for row in rows.iter().filter(|row| row.kind != NewsRowKind::Item) {
         news::add(cx.tx, session, row.kind, row.id)?;
     }
     // Newest first, so that an item that was offered twice ends at its earliest stage.
-    for row in rows.iter().rev().filter(|row| row.kind == Kind::Item) {
+    for row in rows.iter().rev().filter(|row| row.kind == NewsRowKind::Item) {
         let Some(item) = inbox::by_id(cx.tx, &row.id)? else { continue };
         match row.stages {
             // Showing it again would invite a second answer.

@@ -16,19 +16,19 @@ use messaging_ipc::results::news::{NewsEntry, Waited};
 use messaging_store::StoreError;
 
 use crate::agents::wake;
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
-use crate::store::news::{self, Kind};
+use crate::store::news::{self, NewsRowKind};
 use crate::store::sessions::{self, SessionId};
 use crate::store::{awaited, inbox, sent};
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 use crate::turn::input::ConnId;
 
 /// The open `news.wait` calls, and how often each session was woken.
 #[derive(Debug)]
-pub(crate) struct Waiters {
-    by_session: BTreeMap<SessionId, Waiter>,
+pub(crate) struct NewsWaiters {
+    by_session: BTreeMap<SessionId, NewsWaiter>,
     /// The sessions for which a waiter is starting a turn, each with the deadline for that start.
     /// The turn's prompt shows all the session's mail.
     waking: BTreeMap<SessionId, Mono>,
@@ -38,24 +38,24 @@ pub(crate) struct Waiters {
 }
 
 #[derive(Debug)]
-struct Waiter {
-    reply: Reply,
+struct NewsWaiter {
+    reply: ReplyHandle,
     peer_turns: bool,
-    reach: Reach,
+    reach: WakingSenders,
     /// When an exhausted budget next allows a wake.
     retry: Option<Mono>,
 }
 
 /// The senders whose mail would wake a session now.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Reach {
+pub(crate) struct WakingSenders {
     /// The session's own person, and trusted persons.
     pub(crate) trusted: bool,
     /// Guarded persons, in a peer turn.
     pub(crate) guarded: bool,
 }
 
-impl Default for Waiters {
+impl Default for NewsWaiters {
     fn default() -> Self {
         Self {
             by_session: BTreeMap::new(),
@@ -65,23 +65,23 @@ impl Default for Waiters {
     }
 }
 
-impl Waiters {
+impl NewsWaiters {
     /// Registers a call as the session's waiter, and ends the previous waiter.
     pub(crate) fn add(
         &mut self,
-        cx: &mut Ctx<'_, '_>,
+        cx: &mut TurnContext<'_, '_>,
         session: SessionId,
-        reply: Reply,
+        reply: ReplyHandle,
         peer_turns: bool,
     ) {
-        let waiter = Waiter { reply, peer_turns, reach: Reach::default(), retry: None };
+        let waiter = NewsWaiter { reply, peer_turns, reach: WakingSenders::default(), retry: None };
         self.dismiss(cx, session);
         self.by_session.insert(session, waiter);
         cx.stir(session);
     }
 
     /// Ends the session's waiter. Returns whether there was one.
-    pub(crate) fn dismiss(&mut self, cx: &mut Ctx<'_, '_>, session: SessionId) -> bool {
+    pub(crate) fn dismiss(&mut self, cx: &mut TurnContext<'_, '_>, session: SessionId) -> bool {
         self.waking.remove(&session);
         let old = self.by_session.remove(&session);
         old.inspect(|old| old.reply.result(cx, &Waited::Replaced)).is_some()
@@ -105,8 +105,8 @@ impl Waiters {
     }
 
     /// Returns the senders whose mail would wake the session now.
-    pub(crate) fn reach(&self, session: SessionId) -> Reach {
-        let waking = Reach { trusted: self.waking.contains_key(&session), guarded: false };
+    pub(crate) fn reach(&self, session: SessionId) -> WakingSenders {
+        let waking = WakingSenders { trusted: self.waking.contains_key(&session), guarded: false };
         self.by_session.get(&session).map_or(waking, |waiter| waiter.reach)
     }
 
@@ -150,14 +150,17 @@ impl Waiters {
         let peer = waiter.peer_turns.then(|| self.budget.wait(&(session, true), now));
         waiter.retry =
             peer.into_iter().chain([own]).filter(|ms| *ms > 0).min().map(|ms| now.plus(ms));
-        let reach = Reach { trusted: own == 0, guarded: peer == Some(0) };
+        let reach = WakingSenders { trusted: own == 0, guarded: peer == Some(0) };
         std::mem::replace(&mut waiter.reach, reach) != reach
     }
 }
 
 /// Checks the waiters of sessions that this input changed, and waiters whose budget allows a wake
 /// again.
-pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn run_due(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let now = cx.mono();
     let stirred = cx.take_stirred();
     for (session, until) in engine.waiters.waking.clone() {
@@ -197,7 +200,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 /// Returns the response for a session's waiter, or `None` if it should keep waiting.
 fn outcome(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     session: SessionId,
 ) -> Result<Option<Waited>, StoreError> {
     let row = sessions::get(cx.tx, session)?;
@@ -225,20 +228,20 @@ fn outcome(
 /// only if the agent asked for that.
 fn other_causes(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     session: SessionId,
 ) -> Result<Vec<PersonId>, StoreError> {
     let mut causes = Vec::new();
-    for row in news::waiting(cx.tx, session)?.iter().filter(|row| row.kind != Kind::Line) {
+    for row in news::waiting(cx.tx, session)?.iter().filter(|row| row.kind != NewsRowKind::Line) {
         let (person, class, is_awaited) = match super::entry(engine, cx.tx, row, cx.wall())? {
             Some(NewsEntry::Task { task, consent, .. }) => {
                 let is_repeated = !task.status.state.is_terminal()
                     && awaited::has_repeated_question(cx.tx, session, &task.id)?;
-                (task.peer.person, consent, row.kind == Kind::Requested && !is_repeated)
+                (task.peer.person, consent, row.kind == NewsRowKind::Requested && !is_repeated)
             }
             _ => {
                 let Some(sent) = sent::get(cx.tx, &row.id)? else { continue };
-                if row.kind != Kind::Undelivered {
+                if row.kind != NewsRowKind::Undelivered {
                     continue;
                 }
                 let class = super::class_of(engine, cx.tx, &sent.to_person, cx.wall())?;
@@ -254,7 +257,7 @@ fn other_causes(
 
 fn first_unmuted(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     persons: Vec<PersonId>,
 ) -> Result<Option<PersonId>, StoreError> {
     for person in persons {

@@ -4,14 +4,14 @@
 use messaging_core::time::Ms;
 use serde_json::Value;
 
-use crate::store::tasks::Piece;
+use crate::store::tasks::ArtifactChunk;
 
 /// Inserts a piece in timestamp order, and drops the pieces that it or a later piece replaces.
-pub(super) fn put(pieces: &mut Vec<Piece>, piece: Piece) {
+pub(super) fn put(pieces: &mut Vec<ArtifactChunk>, piece: ArtifactChunk) {
     let id = id(&piece.artifact).map(str::to_owned);
     let at = pieces.partition_point(|earlier| earlier.ts <= piece.ts);
     pieces.insert(at, piece);
-    let is_same = |piece: &Piece| self::id(&piece.artifact) == id.as_deref();
+    let is_same = |piece: &ArtifactChunk| self::id(&piece.artifact) == id.as_deref();
     if let Some(start) = pieces.iter().rposition(|piece| is_same(piece) && !piece.append) {
         let mut at = 0;
         pieces.retain(|piece| {
@@ -22,12 +22,12 @@ pub(super) fn put(pieces: &mut Vec<Piece>, piece: Piece) {
 }
 
 /// Returns a time after all stored pieces, even if the clock went back.
-pub(super) fn next(pieces: &[Piece], at: Ms) -> Ms {
+pub(super) fn next(pieces: &[ArtifactChunk], at: Ms) -> Ms {
     pieces.last().map_or(at, |last| at.max(last.ts.plus(1)))
 }
 
 /// Assembles the pieces into artifacts, ordered by their first piece.
-pub(super) fn whole(pieces: &[Piece]) -> Vec<Value> {
+pub(super) fn whole(pieces: &[ArtifactChunk]) -> Vec<Value> {
     let mut artifacts: Vec<Value> = Vec::new();
     for piece in pieces {
         let known = artifacts.iter_mut().find(|known| id(known) == id(&piece.artifact));
@@ -40,7 +40,7 @@ pub(super) fn whole(pieces: &[Piece]) -> Vec<Value> {
 }
 
 /// Counts the distinct artifacts among the pieces.
-pub(super) fn count(pieces: &[Piece]) -> usize {
+pub(super) fn count(pieces: &[ArtifactChunk]) -> usize {
     let mut ids: Vec<Option<&str>> = pieces.iter().map(|piece| id(&piece.artifact)).collect();
     ids.sort_unstable();
     ids.dedup();
@@ -48,7 +48,7 @@ pub(super) fn count(pieces: &[Piece]) -> usize {
 }
 
 /// Returns the size of the pieces, in bytes of JSON.
-pub(super) fn weight(pieces: &[Piece]) -> u64 {
+pub(super) fn weight(pieces: &[ArtifactChunk]) -> u64 {
     pieces.iter().map(|piece| super::length(&piece.artifact).saturating_add(PIECE_BYTES)).sum()
 }
 
@@ -72,12 +72,12 @@ mod tests {
 
     use super::*;
 
-    fn piece(ts: u64, id: &str, text: &str, append: bool) -> Piece {
+    fn piece(ts: u64, id: &str, text: &str, append: bool) -> ArtifactChunk {
         let artifact = json!({"artifactId": id, "parts": [{"text": text}]});
-        Piece { ts: Ms(ts), append, artifact }
+        ArtifactChunk { ts: Ms(ts), append, artifact }
     }
 
-    fn texts(pieces: &[Piece]) -> Vec<String> {
+    fn texts(pieces: &[ArtifactChunk]) -> Vec<String> {
         let text = |artifact: &Value| {
             let parts = artifact["parts"].as_array().unwrap().iter();
             let texts: Vec<&str> = parts.map(|part| part["text"].as_str().unwrap()).collect();

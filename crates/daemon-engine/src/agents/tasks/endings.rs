@@ -13,10 +13,13 @@ use crate::engine::DaemonEngine;
 use crate::store::tasks::{self, TaskRow};
 use crate::store::{news, outbox as queue};
 use crate::transport::outbox;
-use crate::turn::ctx::{Ctx, split_refusal};
+use crate::turn::ctx::{TurnContext, split_refusal};
 
 /// Fails tasks that have waited a day for input, or that their agent has not seen within a week.
-pub(crate) fn time_out(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn time_out(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     for row in tasks::abandoned(cx.tx, cx.wall().minus(TASK_INPUT_TIMEOUT_MS))? {
         end(engine, cx, row, TaskState::Failed, TIMED_OUT)?;
     }
@@ -27,7 +30,10 @@ pub(crate) fn time_out(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Resul
 }
 
 /// Fails the tasks whose executor is gone: a session of this device, or a device of the team.
-pub(crate) fn orphans(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn orphans(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     for row in tasks::without_session(cx.tx)? {
         let session = row.session;
         end(engine, cx, row, TaskState::Failed, AGENT_GONE)?;
@@ -43,7 +49,7 @@ pub(crate) fn orphans(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 /// requested from any other.
 pub(crate) fn removed(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     removed: &MachineId,
 ) -> Result<(), StoreError> {
     if engine.realm.successor(removed).is_some() {
@@ -57,7 +63,7 @@ pub(crate) fn removed(
 
 fn unreachable(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     is_lost: impl Fn(&MachineId) -> bool,
 ) -> Result<(), StoreError> {
     for row in tasks::open(cx.tx, TaskRole::Requester)? {
@@ -71,7 +77,7 @@ fn unreachable(
 /// Cancels a blocked person's tasks on this device, and withdraws the results not yet sent to them.
 pub(crate) fn blocked(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     person: &PersonId,
 ) -> Result<(), StoreError> {
     let mut untold: Vec<Ulid> = Vec::new();
@@ -96,7 +102,7 @@ pub(crate) fn blocked(
 
 fn end(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     row: TaskRow,
     state: TaskState,
     text: &str,

@@ -20,26 +20,26 @@ use crate::agents::tasks::requester;
 use crate::agents::workers;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
-use crate::realm::Recipient;
+use crate::realm::EnvelopeRecipient;
 use crate::store::sessions::SessionId;
-use crate::store::tasks::{self, Contents, Piece, TaskRow};
+use crate::store::tasks::{self, ArtifactChunk, TaskContents, TaskRow};
 use crate::store::workers as worker_rows;
-use crate::transport::outbound::{self, Sealed, Unsealed};
-use crate::turn::ctx::{CallResult, Ctx, split_refusal};
+use crate::transport::outbound::{self, SealedOutboxEnvelope, UnsealedEnvelope};
+use crate::turn::ctx::{CallResult, TurnContext, split_refusal};
 
 /// An executor's report: a state, an artifact or a piece of one, or both.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Report {
+pub(crate) struct ExecutorReport {
     /// The new state, and the parts of its message.
     pub(crate) state: Option<(TaskState, Option<Value>)>,
-    pub(crate) artifact: Option<Artifact>,
+    pub(crate) artifact: Option<ReportedArtifact>,
     /// Free-form metadata. It is attached to the status if there is one, otherwise to the artifact.
     pub(crate) metadata: Option<Map<String, Value>>,
 }
 
 /// A result, or a piece of one.
 #[derive(Clone, Debug)]
-pub(crate) struct Artifact {
+pub(crate) struct ReportedArtifact {
     /// The A2A artifact.
     pub(crate) value: Value,
     /// Whether the parts are appended to the earlier ones.
@@ -50,7 +50,7 @@ pub(crate) struct Artifact {
 
 /// The author of a report.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct By<'a> {
+pub(crate) struct TaskReportAuthor<'a> {
     /// The executing session, or `None` if the daemon reports on its behalf.
     pub(crate) agent: Option<&'a SessionName>,
     /// The calling session.
@@ -58,14 +58,14 @@ pub(crate) struct By<'a> {
 }
 
 /// The daemon itself.
-pub(crate) const DAEMON: By<'static> = By { agent: None, caller: None };
+pub(crate) const DAEMON: TaskReportAuthor<'static> = TaskReportAuthor { agent: None, caller: None };
 
 /// Records a new task for this device to execute.
 pub(crate) fn begin(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     row: &TaskRow,
-    contents: &Contents,
+    contents: &TaskContents,
     grants: &Value,
 ) -> Result<(), StoreError> {
     tasks::insert(cx.tx, row, contents, Some(grants))?;
@@ -91,7 +91,7 @@ pub(crate) fn check(
 }
 
 /// A pending change: the new record, and the updates for the requester's device.
-struct Change {
+struct PendingTaskChange {
     kind: SealedType,
     payload: Value,
     event: TaskChange,
@@ -104,10 +104,10 @@ struct Change {
 /// no update.
 pub(crate) fn report(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     mut row: TaskRow,
-    report: Report,
-    by: By<'_>,
+    report: ExecutorReport,
+    by: TaskReportAuthor<'_>,
 ) -> CallResult<TaskRow> {
     let next = report.state.as_ref().map(|(state, _)| *state);
     check(&row, next, report.artifact.is_some())?;
@@ -145,11 +145,13 @@ pub(crate) fn report(
     for (change, sealed) in changes.into_iter().zip(sealed) {
         subscriptions::task(engine, cx, &row, Some(change.event), by.caller)?;
         match sealed {
-            Told::Sealed(sealed) => {
+            TaskUpdateRoute::Sealed(sealed) => {
                 outbound::post_about(engine, cx, &target(&row), change.kind, &row, sealed)?;
             }
-            Told::Here => requester::told_here(engine, cx, &row, change.kind, &change.payload, at)?,
-            Told::Nobody => {}
+            TaskUpdateRoute::Here => {
+                requester::told_here(engine, cx, &row, change.kind, &change.payload, at)?
+            }
+            TaskUpdateRoute::Nobody => {}
         }
     }
     Ok(row)
@@ -158,7 +160,7 @@ pub(crate) fn report(
 /// Cancels a task at the requester's request. Does nothing if the task has ended.
 pub(crate) fn cancel(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     row: TaskRow,
     reason: Option<&str>,
 ) -> Result<(), StoreError> {
@@ -172,17 +174,18 @@ pub(crate) fn cancel(
 /// Reports CANCELED for a task that was still waiting for approval, and so has no record here.
 pub(crate) fn never_began(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     requester: &MachineId,
     (task, request, context): (&Ulid, &Ulid, &str),
 ) -> Result<(), StoreError> {
-    let Some(to) = engine.realm.device(requester).map(|member| Recipient::of(member, None)) else {
+    let Some(to) = engine.realm.device(requester).map(|member| EnvelopeRecipient::of(member, None))
+    else {
         return Ok(());
     };
     let at = cx.wall();
     let status = super::status(TaskState::Canceled, None, at);
     let payload = json!({"taskId": task.as_str(), "contextId": context, "status": status});
-    let letter = Unsealed {
+    let letter = UnsealedEnvelope {
         kind: SealedType::TaskStatus,
         from_agent: None,
         to: &to,
@@ -199,7 +202,7 @@ pub(crate) fn never_began(
 /// stopped instead, and the task ends when its processes have exited.
 pub(crate) fn end(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     row: TaskRow,
     state: TaskState,
     parts: Option<Value>,
@@ -208,26 +211,31 @@ pub(crate) fn end(
         return workers::stop(&mut engine.workers, cx, row.session);
     }
     let full = row.clone();
-    let said = Report { state: Some((state, parts)), ..Report::default() };
+    let said = ExecutorReport { state: Some((state, parts)), ..ExecutorReport::default() };
     if split_refusal(report(engine, cx, row, said, DAEMON))?.is_err() {
-        let bare = Report { state: Some((state, None)), ..Report::default() };
+        let bare = ExecutorReport { state: Some((state, None)), ..ExecutorReport::default() };
         split_refusal(report(engine, cx, full, bare, DAEMON))?.ok();
     }
     Ok(())
 }
 
 /// Restarts the inactivity timeout of a waiting task.
-pub(crate) fn touch(cx: &mut Ctx<'_, '_>, row: &mut TaskRow) -> Result<(), StoreError> {
+pub(crate) fn touch(cx: &mut TurnContext<'_, '_>, row: &mut TaskRow) -> Result<(), StoreError> {
     row.updated_at = super::next_change(row, cx.wall());
     row.touched_at = row.updated_at;
     tasks::update(cx.tx, row)
 }
 
-fn add(cx: &Ctx<'_, '_>, row: &mut TaskRow, artifact: &Artifact, at: Ms) -> CallResult<Vec<Piece>> {
+fn add(
+    cx: &TurnContext<'_, '_>,
+    row: &mut TaskRow,
+    artifact: &ReportedArtifact,
+    at: Ms,
+) -> CallResult<Vec<ArtifactChunk>> {
     let mut pieces = tasks::contents(cx.tx, row)?.artifacts;
     let before = artifacts::weight(&pieces);
     let ts = artifacts::next(&pieces, at);
-    let piece = Piece { ts, append: artifact.append, artifact: artifact.value.clone() };
+    let piece = ArtifactChunk { ts, append: artifact.append, artifact: artifact.value.clone() };
     artifacts::put(&mut pieces, piece);
     if artifacts::count(&pieces) > MOST_ARTIFACTS {
         return Err(Failure::new(Code::TooLarge, "a task can have at most 64 artifacts").into());
@@ -246,10 +254,10 @@ fn set_status(row: &mut TaskRow, state: TaskState, status: Value) {
 
 fn artifact_change(
     row: &TaskRow,
-    artifact: Artifact,
+    artifact: ReportedArtifact,
     metadata: Option<Map<String, Value>>,
-) -> Result<Change, StoreError> {
-    let Artifact { value, append, last_chunk } = artifact;
+) -> Result<PendingTaskChange, StoreError> {
+    let ReportedArtifact { value, append, last_chunk } = artifact;
     let mut payload = Map::new();
     payload.insert("taskId".into(), row.id.as_str().into());
     payload.insert("contextId".into(), row.context_id.as_str().into());
@@ -268,13 +276,13 @@ fn artifact_change(
         append,
         last_chunk: last_chunk.unwrap_or_default(),
     };
-    Ok(Change { kind: SealedType::TaskArtifact, payload: Value::Object(payload), event })
+    Ok(PendingTaskChange { kind: SealedType::TaskArtifact, payload: Value::Object(payload), event })
 }
 
 fn status_change(
     row: &TaskRow,
     metadata: Option<Map<String, Value>>,
-) -> Result<Change, StoreError> {
+) -> Result<PendingTaskChange, StoreError> {
     let mut payload = Map::new();
     payload.insert("taskId".into(), row.id.as_str().into());
     payload.insert("contextId".into(), row.context_id.as_str().into());
@@ -286,12 +294,12 @@ fn status_change(
         status: view::status(&row.status)?,
         metadata: metadata.map(A2aObject::new),
     };
-    Ok(Change { kind: SealedType::TaskStatus, payload: Value::Object(payload), event })
+    Ok(PendingTaskChange { kind: SealedType::TaskStatus, payload: Value::Object(payload), event })
 }
 
 /// How a change reaches the requester.
-enum Told {
-    Sealed(Sealed),
+enum TaskUpdateRoute {
+    Sealed(SealedOutboxEnvelope),
     /// The requester is a session on this device.
     Here,
     /// The requester's device is no longer a member.
@@ -301,12 +309,12 @@ enum Told {
 /// Seals all updates before any is written.
 fn seal(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     row: &TaskRow,
-    changes: &[Change],
-    by: By<'_>,
+    changes: &[PendingTaskChange],
+    by: TaskReportAuthor<'_>,
     at: Ms,
-) -> CallResult<Vec<Told>> {
+) -> CallResult<Vec<TaskUpdateRoute>> {
     let to = target(row);
     let here = engine.is_me(&row.peer_device);
     let gone = engine.realm.device(&row.peer_device).is_none();
@@ -318,11 +326,11 @@ fn seal(
             );
         }
         told.push(if here {
-            Told::Here
+            TaskUpdateRoute::Here
         } else if gone {
-            Told::Nobody
+            TaskUpdateRoute::Nobody
         } else {
-            let letter = Unsealed {
+            let letter = UnsealedEnvelope {
                 kind: change.kind,
                 from_agent: by.agent,
                 to: &to,
@@ -330,15 +338,15 @@ fn seal(
                 payload: &change.payload,
                 at,
             };
-            Told::Sealed(outbound::seal_letter(engine, cx, &letter)?)
+            TaskUpdateRoute::Sealed(outbound::seal_letter(engine, cx, &letter)?)
         });
     }
     Ok(told)
 }
 
 /// Returns the requester's device as the recipient. Task updates are not addressed to a session.
-fn target(row: &TaskRow) -> Recipient {
-    Recipient {
+fn target(row: &TaskRow) -> EnvelopeRecipient {
+    EnvelopeRecipient {
         person: row.peer_person.clone(),
         device: row.peer_device,
         label: row.peer_label.clone(),
@@ -347,6 +355,6 @@ fn target(row: &TaskRow) -> Recipient {
 }
 
 /// Loads the record of a task that this device executes.
-pub(crate) fn of(cx: &Ctx<'_, '_>, task: &Ulid) -> Result<Option<TaskRow>, StoreError> {
+pub(crate) fn of(cx: &TurnContext<'_, '_>, task: &Ulid) -> Result<Option<TaskRow>, StoreError> {
     tasks::get(cx.tx, task, TaskRole::Executor)
 }

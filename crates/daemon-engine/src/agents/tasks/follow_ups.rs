@@ -10,12 +10,17 @@ use super::{EXECUTOR_BYTES, MOST_MESSAGES, REQUESTER_BYTES, executor};
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::store::tasks::{self, TaskRow};
-use crate::turn::ctx::{CallResult, Ctx};
+use crate::turn::ctx::{CallResult, TurnContext};
 
 /// Returns a task's follow-ups with `message` appended, and updates the record's size.
 ///
 /// Errors: `too_large` if the record would hold too many messages, or be larger than `most` bytes.
-fn with(cx: &Ctx<'_, '_>, row: &mut TaskRow, message: &Value, most: u64) -> CallResult<Vec<Value>> {
+fn with(
+    cx: &TurnContext<'_, '_>,
+    row: &mut TaskRow,
+    message: &Value,
+    most: u64,
+) -> CallResult<Vec<Value>> {
     let mut messages = tasks::contents(cx.tx, row)?.follow_ups;
     messages.push(message.clone());
     row.bytes = row.bytes.saturating_add(super::length(message));
@@ -27,22 +32,26 @@ fn with(cx: &Ctx<'_, '_>, row: &mut TaskRow, message: &Value, most: u64) -> Call
 }
 
 /// A follow-up from a session on this device, to be added to the requester's task record.
-pub(crate) struct Sent {
+pub(crate) struct OutgoingFollowUp {
     row: TaskRow,
     messages: Vec<Value>,
 }
 
-impl Sent {
+impl OutgoingFollowUp {
     /// Checks that the record has room for a message that is about to be sent.
     ///
     /// Errors: `too_large`.
-    pub(crate) fn prepare(cx: &Ctx<'_, '_>, mut row: TaskRow, message: &Value) -> CallResult<Self> {
+    pub(crate) fn prepare(
+        cx: &TurnContext<'_, '_>,
+        mut row: TaskRow,
+        message: &Value,
+    ) -> CallResult<Self> {
         let messages = with(cx, &mut row, message, REQUESTER_BYTES)?;
         Ok(Self { row, messages })
     }
 
     /// Stores the follow-up.
-    pub(crate) fn write(mut self, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    pub(crate) fn write(mut self, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
         self.row.updated_at = super::next_change(&self.row, cx.wall());
         tasks::set_follow_ups(cx.tx, &self.row, &self.messages)?;
         tasks::update(cx.tx, &self.row)
@@ -55,7 +64,7 @@ impl Sent {
 /// Errors: `invalid_state` for a task that has ended, `not_found` for another session's,
 /// `too_large`.
 pub(crate) fn admit(
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     mut row: TaskRow,
     agent: &SessionName,
     message: &Value,
@@ -73,7 +82,7 @@ pub(crate) fn admit(
 /// Records an accepted follow-up.
 pub(crate) fn arrived(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     (mut row, messages): (TaskRow, Vec<Value>),
 ) -> Result<(), StoreError> {
     tasks::set_follow_ups(cx.tx, &row, &messages)?;

@@ -10,10 +10,13 @@ use super::{executor, requester};
 use crate::engine::DaemonEngine;
 use crate::store::{sent, tasks};
 use crate::transport::receipts::resend_at;
-use crate::turn::ctx::{Ctx, split_refusal};
+use crate::turn::ctx::{TurnContext, split_refusal};
 
 /// Resends what has waited long enough, or whose recipient has a new key.
-pub(crate) fn resend(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn resend(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     for role in [TaskRole::Executor, TaskRole::Requester] {
         for (task, sent_at) in sent::lost(cx.tx, role)? {
             let Some(row) = tasks::get(cx.tx, &task, role)? else { continue };

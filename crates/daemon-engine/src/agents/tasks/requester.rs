@@ -16,25 +16,25 @@ use serde_json::{Map, Value, json};
 use super::{MOST_ARTIFACTS, REQUESTER_BYTES, artifacts, executor, view};
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
-use crate::realm::Recipient;
+use crate::realm::EnvelopeRecipient;
 use crate::store::sent::SentRow;
 use crate::store::sessions::{SessionId, SessionRow};
-use crate::store::tasks::{self, Contents, Delivery, Piece, TaskRow};
-use crate::transport::outbound::{self, Unsealed};
+use crate::store::tasks::{self, ArtifactChunk, TaskContents, TaskRequestDelivery, TaskRow};
+use crate::transport::outbound::{self, UnsealedEnvelope};
 use crate::transport::receipts::is_undecrypted;
-use crate::turn::ctx::{CallResult, Ctx, split_refusal};
+use crate::turn::ctx::{CallResult, TurnContext, split_refusal};
 
 /// Loads the record of a task that a session on this device requested.
-pub(crate) fn of(cx: &Ctx<'_, '_>, task: &Ulid) -> Result<Option<TaskRow>, StoreError> {
+pub(crate) fn of(cx: &TurnContext<'_, '_>, task: &Ulid) -> Result<Option<TaskRow>, StoreError> {
     tasks::get(cx.tx, task, TaskRole::Requester)
 }
 
 /// Records a new task that a local session requests.
 pub(crate) fn begin(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     row: &TaskRow,
-    contents: &Contents,
+    contents: &TaskContents,
 ) -> Result<(), StoreError> {
     tasks::insert(cx.tx, row, contents, None)?;
     subscriptions::task(engine, cx, row, None, Some(row.session))
@@ -43,7 +43,7 @@ pub(crate) fn begin(
 /// Builds the status of a request that was not sent or not delivered. The text is specified in
 /// §8.2.
 pub(crate) fn undelivered(
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     row: &TaskRow,
     code: Option<Code>,
     at: Ms,
@@ -62,7 +62,7 @@ fn undelivered_words(code: Option<Code>) -> (TaskState, String) {
 /// Records the request's delivery stage. A request that never arrives ends the task.
 pub(crate) fn delivery(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     sent: &SentRow,
 ) -> Result<(), StoreError> {
     let Some(task) = &sent.task_id else { return Ok(()) };
@@ -71,7 +71,7 @@ pub(crate) fn delivery(
     };
     let at = cx.wall();
     let had_arrived = has_arrived(&row);
-    row.delivery = Some(Delivery { stage: sent.stage, code: sent.code, at });
+    row.delivery = Some(TaskRequestDelivery { stage: sent.stage, code: sent.code, at });
     // An earlier cancel overtook this request and found no task, so send the cancel again.
     if row.ended_here && row.state == TaskState::Canceled && has_arrived(&row) && !had_arrived {
         split_refusal(send_cancel(engine, cx, &row, None))?.ok();
@@ -95,7 +95,7 @@ fn has_arrived(row: &TaskRow) -> bool {
 /// never arrive. Spec: §6.3
 pub(crate) fn cancel_failed(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     sent: &SentRow,
 ) -> Result<(), StoreError> {
     let Some(task) = &sent.task_id else { return Ok(()) };
@@ -122,7 +122,7 @@ pub(crate) fn cancel_failed(
 /// stored separately, as the late status. Spec: §6.3
 pub(super) fn end_here(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     mut row: TaskRow,
     state: TaskState,
     text: &str,
@@ -138,7 +138,7 @@ pub(super) fn end_here(
 }
 
 /// The result of applying an executor's update.
-type Taken = Result<(), Code>;
+type TaskUpdateResult = Result<(), Code>;
 
 /// Applies a status that the executor sent at `ts`. An outdated one changes nothing.
 ///
@@ -146,12 +146,12 @@ type Taken = Result<(), Code>;
 /// text.
 pub(crate) fn status(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     mut row: TaskRow,
     status: Value,
     metadata: Option<Map<String, Value>>,
     ts: Ms,
-) -> Result<Taken, StoreError> {
+) -> Result<TaskUpdateResult, StoreError> {
     let Some(state) = state_of(&status) else { return Ok(Err(Code::InvalidRequest)) };
     let is_older = ts < row.touched_at && !state.is_terminal();
     if is_older || !standing(&row).may_become(state) {
@@ -203,19 +203,19 @@ pub(crate) fn status(
 /// Errors: `too_large` past the limits of a record.
 pub(crate) fn artifact(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     mut row: TaskRow,
     artifact: Value,
     [append, last_chunk]: [bool; 2],
     ts: Ms,
-) -> Result<Taken, StoreError> {
+) -> Result<TaskUpdateResult, StoreError> {
     if standing(&row).is_terminal() && ts > row.touched_at {
         return Ok(Ok(()));
     }
     let mut pieces = tasks::contents(cx.tx, &row)?.artifacts;
     let before = artifacts::weight(&pieces);
     let event = TaskChange::Artifact { artifact: view::object(&artifact)?, append, last_chunk };
-    artifacts::put(&mut pieces, Piece { ts, append, artifact });
+    artifacts::put(&mut pieces, ArtifactChunk { ts, append, artifact });
     row.bytes = row.bytes.saturating_sub(before).saturating_add(artifacts::weight(&pieces));
     if row.bytes > REQUESTER_BYTES || artifacts::count(&pieces) > MOST_ARTIFACTS {
         return Ok(Err(Code::TooLarge));
@@ -233,7 +233,7 @@ pub(crate) fn artifact(
 /// Applies the update of a local executor at once.
 pub(crate) fn told_here(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     executor: &TaskRow,
     kind: SealedType,
     payload: &Value,
@@ -265,7 +265,7 @@ pub(crate) fn told_here(
 /// only locally. Errors: those of sealing.
 pub(crate) fn cancel(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     caller: Option<SessionId>,
     mut row: TaskRow,
     reason: Option<&str>,
@@ -299,7 +299,7 @@ pub(crate) fn cancel(
 /// cannot be sent ends on this side, so that the unpairing never fails.
 pub(crate) fn withdraw(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     tasks: &[Ulid],
 ) -> Result<(), StoreError> {
     const REASON: &str = "the browser that gave the task was unpaired";
@@ -316,7 +316,7 @@ pub(crate) fn withdraw(
 /// Repeats a lost cancel, unless the executor has ended the task.
 pub(super) fn resend_cancel(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     row: &TaskRow,
 ) -> CallResult<()> {
     if standing(row).is_terminal() { Ok(()) } else { send_cancel(engine, cx, row, None) }
@@ -324,7 +324,7 @@ pub(super) fn resend_cancel(
 
 fn send_cancel(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     row: &TaskRow,
     reason: Option<&str>,
 ) -> CallResult<()> {
@@ -332,13 +332,13 @@ fn send_cancel(
     if let Some(reason) = reason {
         payload["reason"] = reason.into();
     }
-    let to = Recipient {
+    let to = EnvelopeRecipient {
         person: row.peer_person.clone(),
         device: row.peer_device,
         label: row.peer_label.clone(),
         agent: None,
     };
-    let letter = Unsealed {
+    let letter = UnsealedEnvelope {
         kind: SealedType::TaskCancel,
         from_agent: Some(&row.session_name),
         to: &to,
@@ -383,7 +383,11 @@ fn set_status(row: &mut TaskRow, state: TaskState, status: Value) {
 /// Loads the record of a task that `session` requested.
 ///
 /// Errors: `not_found` for an unknown task, `invalid_state` for another session's task.
-pub(crate) fn owned(cx: &Ctx<'_, '_>, session: &SessionRow, task: &Ulid) -> CallResult<TaskRow> {
+pub(crate) fn owned(
+    cx: &TurnContext<'_, '_>,
+    session: &SessionRow,
+    task: &Ulid,
+) -> CallResult<TaskRow> {
     match of(cx, task)? {
         Some(row) if row.session == session.id => Ok(row),
         None if executor::of(cx, task)?.is_none() => {

@@ -6,37 +6,38 @@ use messaging_core::ids::Ulid;
 use messaging_core::json;
 use serde_json::{Value, json};
 
-use super::WakeEnd;
+use super::WakeAttemptOutcome;
 
 /// The maximum size of a registration file, in bytes.
 pub const REGISTRATION_BYTES: usize = 4_096;
 
 /// An OpenCode service's process id and loopback address. This type cannot be printed, because it
 /// may contain a password.
-pub struct Registration {
+pub struct OpenCodeRegistration {
     pid: i64,
     host: &'static str,
     port: u16,
     password: Option<String>,
 }
 
-impl Registration {
+impl OpenCodeRegistration {
     /// Reads a registration file.
     ///
     /// Errors: `Malformed` unless the file is wire JSON of at most 4 KiB with an integer `pid`, a
     /// string `url` and an optional string `password`; `NotLoopback` if `url` is not a bare `http`
     /// loopback origin.
-    pub fn read(bytes: &[u8]) -> Result<Self, WakeEnd> {
-        let value = json::parse(bytes, REGISTRATION_BYTES).map_err(|_| WakeEnd::Malformed)?;
+    pub fn read(bytes: &[u8]) -> Result<Self, WakeAttemptOutcome> {
+        let value =
+            json::parse(bytes, REGISTRATION_BYTES).map_err(|_| WakeAttemptOutcome::Malformed)?;
         let member = |name| value.get(name);
-        let pid = member("pid").and_then(Value::as_i64).ok_or(WakeEnd::Malformed)?;
-        let url = member("url").and_then(Value::as_str).ok_or(WakeEnd::Malformed)?;
+        let pid = member("pid").and_then(Value::as_i64).ok_or(WakeAttemptOutcome::Malformed)?;
+        let url = member("url").and_then(Value::as_str).ok_or(WakeAttemptOutcome::Malformed)?;
         let password = match member("password") {
             None => None,
             Some(Value::String(password)) => Some(password.clone()),
-            Some(_) => return Err(WakeEnd::Malformed),
+            Some(_) => return Err(WakeAttemptOutcome::Malformed),
         };
-        let (host, port) = loopback_origin(url).ok_or(WakeEnd::NotLoopback)?;
+        let (host, port) = loopback_origin(url).ok_or(WakeAttemptOutcome::NotLoopback)?;
         Ok(Self { pid, host, port, password })
     }
 
@@ -109,8 +110,8 @@ pub fn wake_body(session_id: &str, ids: &[Ulid]) -> String {
 mod tests {
     use super::*;
 
-    fn read(value: Value) -> Result<Registration, WakeEnd> {
-        Registration::read(value.to_string().as_bytes())
+    fn read(value: Value) -> Result<OpenCodeRegistration, WakeAttemptOutcome> {
+        OpenCodeRegistration::read(value.to_string().as_bytes())
     }
 
     #[test]
@@ -122,7 +123,8 @@ mod tests {
         assert_eq!((read.host(), read.port()), ("127.0.0.1", 4096));
         // base64("opencode:pw")
         assert_eq!(read.authorization().as_deref(), Some("Basic b3BlbmNvZGU6cHc="));
-        let bare = Registration::read(br#"{"pid":1,"url":"http://localhost"}"#).ok().unwrap();
+        let bare =
+            OpenCodeRegistration::read(br#"{"pid":1,"url":"http://localhost"}"#).ok().unwrap();
         assert_eq!((bare.host(), bare.port(), bare.authorization()), ("localhost", 80, None));
     }
 
@@ -152,7 +154,7 @@ mod tests {
             "",
         ] {
             let end = read(json!({"pid": 1, "url": url})).err();
-            assert_eq!(end, Some(WakeEnd::NotLoopback), "{url}");
+            assert_eq!(end, Some(WakeAttemptOutcome::NotLoopback), "{url}");
         }
     }
 
@@ -168,15 +170,15 @@ mod tests {
             json!({"pid": 1, "url": "http://localhost:1", "password": 5}),
             json!({"pid": 1, "url": "http://localhost:1", "password": null}),
         ] {
-            assert_eq!(read(value.clone()).err(), Some(WakeEnd::Malformed), "{value}");
+            assert_eq!(read(value.clone()).err(), Some(WakeAttemptOutcome::Malformed), "{value}");
         }
         let twice = br#"{"pid":1,"pid":2,"url":"http://localhost:1"}"#;
-        assert_eq!(Registration::read(twice).err(), Some(WakeEnd::Malformed));
+        assert_eq!(OpenCodeRegistration::read(twice).err(), Some(WakeAttemptOutcome::Malformed));
         let mut long = br#"{"pid":1,"url":"http://localhost:1"}"#.to_vec();
         long.resize(REGISTRATION_BYTES, b' ');
-        assert!(Registration::read(&long).is_ok());
+        assert!(OpenCodeRegistration::read(&long).is_ok());
         long.push(b' ');
-        assert_eq!(Registration::read(&long).err(), Some(WakeEnd::Malformed));
+        assert_eq!(OpenCodeRegistration::read(&long).err(), Some(WakeAttemptOutcome::Malformed));
     }
 
     #[test]

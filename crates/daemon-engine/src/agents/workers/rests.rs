@@ -8,11 +8,11 @@ use messaging_ipc::error::Refusal;
 use messaging_ipc::params::worker::Spawn;
 use messaging_store::StoreError;
 
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::store::sessions::SessionId;
 use crate::store::workers;
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 use crate::turn::input::ConnId;
 
 /// The longest rest, in ms.
@@ -21,15 +21,15 @@ pub(crate) const REST_MS: u64 = 86_400_000;
 /// The resting keepers. They are in memory, so that none outlives its process: after a restart they
 /// call again.
 #[derive(Debug, Default)]
-pub(crate) struct Rests(Vec<Resting>);
+pub(crate) struct IdleKeepers(Vec<IdleKeeper>);
 
 /// One resting keeper.
 #[derive(Clone, Debug)]
-pub(crate) struct Resting {
+pub(crate) struct IdleKeeper {
     /// The session of the last run.
     pub(crate) session: SessionId,
     pub(crate) next: Spawn,
-    pub(crate) reply: Reply,
+    pub(crate) reply: ReplyHandle,
     /// Whether `reply` is still unanswered.
     pub(crate) is_waiting: bool,
     pub(crate) until: Mono,
@@ -40,12 +40,12 @@ pub(crate) fn over() -> Refusal {
     Refusal::new(Code::InvalidState, "this worker no longer rests")
 }
 
-impl Rests {
+impl IdleKeepers {
     /// Adds a keeper, and ends the oldest rests beyond `max`.
     pub(crate) fn add(
         &mut self,
-        cx: &mut Ctx<'_, '_>,
-        resting: Resting,
+        cx: &mut TurnContext<'_, '_>,
+        resting: IdleKeeper,
         max: u64,
     ) -> Result<(), StoreError> {
         self.dismiss(cx, resting.session);
@@ -60,7 +60,7 @@ impl Rests {
         Ok(())
     }
 
-    pub(crate) fn named(&self, name: &SessionName) -> Option<&Resting> {
+    pub(crate) fn named(&self, name: &SessionName) -> Option<&IdleKeeper> {
         self.0.iter().find(|resting| resting.next.name == *name)
     }
 
@@ -69,21 +69,21 @@ impl Rests {
     }
 
     /// Removes a keeper without an answer.
-    pub(crate) fn remove(&mut self, session: SessionId) -> Option<Resting> {
+    pub(crate) fn remove(&mut self, session: SessionId) -> Option<IdleKeeper> {
         self.0.extract_if(.., |resting| resting.session == session).next()
     }
 
     /// Ends a worker's rest for good, also if its keeper has not reconnected yet.
     pub(crate) fn end(
         &mut self,
-        cx: &mut Ctx<'_, '_>,
+        cx: &mut TurnContext<'_, '_>,
         session: SessionId,
     ) -> Result<(), StoreError> {
         self.dismiss(cx, session);
         workers::end_rest(cx.tx, session)
     }
 
-    fn dismiss(&mut self, cx: &mut Ctx<'_, '_>, session: SessionId) {
+    fn dismiss(&mut self, cx: &mut TurnContext<'_, '_>, session: SessionId) {
         if let Some(resting) = self.remove(session).filter(|resting| resting.is_waiting) {
             resting.reply.refuse(cx, over());
         }
@@ -92,7 +92,7 @@ impl Rests {
     /// Drops the keepers that are gone, and ends the rests that have lasted a day.
     pub(super) fn run_due(
         &mut self,
-        cx: &mut Ctx<'_, '_>,
+        cx: &mut TurnContext<'_, '_>,
         is_connected: impl Fn(ConnId) -> bool,
     ) -> Result<(), StoreError> {
         self.0.retain(|resting| is_connected(resting.reply.conn));

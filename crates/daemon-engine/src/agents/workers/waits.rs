@@ -7,32 +7,32 @@ use messaging_ipc::results::Done;
 use messaging_ipc::results::worker::{WaitedWorkers, WorkerNews};
 use messaging_store::{StoreError, View};
 
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::clients::lineage;
 use crate::engine::DaemonEngine;
 use crate::store::sessions::{self, SessionId};
 use crate::store::workers;
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// The open calls. They are in memory: after a restart their clients call again.
 #[derive(Debug, Default)]
-pub(crate) struct Waits {
-    open: Vec<Wait>,
+pub(crate) struct WorkerWaitCalls {
+    open: Vec<WorkerWaitCall>,
     /// Whether a worker ended or a call was added since the last check.
     changed: bool,
 }
 
 #[derive(Clone, Debug)]
-struct Wait {
-    reply: Reply,
+struct WorkerWaitCall {
+    reply: ReplyHandle,
     until: Option<Mono>,
-    event: Awaited,
+    event: AwaitedWorkerEvent,
 }
 
 /// The event that a call waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Awaited {
+pub(crate) enum AwaitedWorkerEvent {
     /// The order to stop this worker.
     Stop(SessionId),
     /// The end of all these workers, or of any.
@@ -41,10 +41,15 @@ pub(crate) enum Awaited {
     News(SessionId),
 }
 
-impl Waits {
+impl WorkerWaitCalls {
     /// Adds a call. It is answered in this turn if its event has happened.
-    pub(crate) fn add(&mut self, reply: Reply, event: Awaited, until: Option<Mono>) {
-        self.open.push(Wait { reply, until, event });
+    pub(crate) fn add(
+        &mut self,
+        reply: ReplyHandle,
+        event: AwaitedWorkerEvent,
+        until: Option<Mono>,
+    ) {
+        self.open.push(WorkerWaitCall { reply, until, event });
         self.changed = true;
     }
 
@@ -55,19 +60,21 @@ impl Waits {
 
     /// Whether a worker's keeper is connected.
     pub(super) fn is_watched(&self, worker: SessionId) -> bool {
-        self.open.iter().any(|wait| wait.event == Awaited::Stop(worker))
+        self.open.iter().any(|wait| wait.event == AwaitedWorkerEvent::Stop(worker))
     }
 
     /// Tells a worker's keeper to stop it.
-    pub(super) fn tell_keeper(&mut self, cx: &mut Ctx<'_, '_>, worker: SessionId) {
-        for wait in self.open.extract_if(.., |wait| wait.event == Awaited::Stop(worker)) {
+    pub(super) fn tell_keeper(&mut self, cx: &mut TurnContext<'_, '_>, worker: SessionId) {
+        for wait in self.open.extract_if(.., |wait| wait.event == AwaitedWorkerEvent::Stop(worker))
+        {
             wait.reply.result(cx, &Done::OK);
         }
     }
 
     /// Ends a session's wait for news, because its person sent a prompt.
-    pub(crate) fn prompted(&mut self, cx: &mut Ctx<'_, '_>, session: SessionId) {
-        for wait in self.open.extract_if(.., |wait| wait.event == Awaited::News(session)) {
+    pub(crate) fn prompted(&mut self, cx: &mut TurnContext<'_, '_>, session: SessionId) {
+        for wait in self.open.extract_if(.., |wait| wait.event == AwaitedWorkerEvent::News(session))
+        {
             wait.reply.result(cx, &WorkerNews::Prompt);
         }
     }
@@ -84,14 +91,17 @@ impl Waits {
 }
 
 /// Answers the calls whose event has happened or that have timed out.
-pub(super) fn answer(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn answer(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let changed = std::mem::take(&mut engine.workers.waits.changed);
     // After a database failure, the calls removed here are answered `internal`.
     for wait in std::mem::take(&mut engine.workers.waits.open) {
         let is_late = wait.until.is_some_and(|until| until <= cx.mono());
         match &wait.event {
             _ if engine.ipc.tier(wait.reply.conn).is_none() => continue,
-            Awaited::End { workers, any } if changed || is_late => {
+            AwaitedWorkerEvent::End { workers, any } if changed || is_late => {
                 let done = have_ended(cx.tx, workers, *any)?;
                 if done || is_late {
                     let workers = super::views(engine, cx.tx, workers)?;
@@ -99,7 +109,7 @@ pub(super) fn answer(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
                     continue;
                 }
             }
-            Awaited::News(session) if changed || is_late || cx.is_stirred(*session) => {
+            AwaitedWorkerEvent::News(session) if changed || is_late || cx.is_stirred(*session) => {
                 if let Some(news) = news(cx.tx, *session, engine.home.machine.as_ref())?
                     .or(is_late.then_some(WorkerNews::Timeout))
                 {

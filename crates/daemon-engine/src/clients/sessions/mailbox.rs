@@ -3,9 +3,9 @@
 
 use messaging_core::ids::{ClientKind, SessionName};
 
-use super::{Wish, make_room, row_of};
+use super::{NewSessionOptions, make_room, row_of};
 use crate::store::sessions::{self, SessionRow};
-use crate::turn::ctx::{CallResult, Ctx};
+use crate::turn::ctx::{CallResult, TurnContext};
 
 /// The name of the person's default mailbox, and its client kind.
 pub(crate) const NAME: &str = "cli";
@@ -14,14 +14,17 @@ const RESERVED: &str = "reserved ";
 
 /// Adds a placeholder session for the default mailbox, which the first terminal with that name
 /// takes over. Returns false if the name is in use.
-pub(crate) fn reserve(cx: &mut Ctx<'_, '_>) -> CallResult<bool> {
+pub(crate) fn reserve(cx: &mut TurnContext<'_, '_>) -> CallResult<bool> {
     let name = SessionName::parse(NAME)?;
     if sessions::by_name(cx.tx, &name)?.is_some() {
         return Ok(false);
     }
     make_room(cx)?;
-    let wish =
-        Wish::bare(format!("{RESERVED}{}", cx.ulid()), ClientKind::parse(NAME)?, name.clone());
+    let wish = NewSessionOptions::bare(
+        format!("{RESERVED}{}", cx.ulid()),
+        ClientKind::parse(NAME)?,
+        name.clone(),
+    );
     sessions::insert(cx.tx, &row_of(wish, name, cx.now.wall))?;
     Ok(true)
 }

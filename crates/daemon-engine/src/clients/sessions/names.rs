@@ -4,19 +4,19 @@
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 
-use super::{Wish, expire, mailbox};
+use super::{NewSessionOptions, expire, mailbox};
 use crate::store::sessions::{self, SessionRow};
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Returns a new session's name, and the session that it replaces.
 ///
 /// A kept session that has a working folder can be replaced only by an agent in that same folder,
 /// whatever its harness.
 pub(super) fn name_for(
-    cx: &mut Ctx<'_, '_>,
-    wish: &Wish,
+    cx: &mut TurnContext<'_, '_>,
+    wish: &NewSessionOptions,
 ) -> CallResult<(SessionName, Option<SessionRow>)> {
-    let Wish { name: wished, agent, folder, .. } = wish;
+    let NewSessionOptions { name: wished, agent, folder, .. } = wish;
     // A harness that runs under a worker must not inherit the mail of one of the person's own
     // agents.
     let may_take_over = wish.tree.parent.is_none();
@@ -39,7 +39,10 @@ pub(super) fn name_for(
 
 /// Returns the requested name, or its first free numbered variant. If none is free, ends the oldest
 /// finished session among them and reuses its name.
-pub(super) fn free_name(cx: &mut Ctx<'_, '_>, wished: &SessionName) -> CallResult<SessionName> {
+pub(super) fn free_name(
+    cx: &mut TurnContext<'_, '_>,
+    wished: &SessionName,
+) -> CallResult<SessionName> {
     let mut taken = Vec::new();
     for number in 1..=99 {
         let name = if number == 1 { wished.clone() } else { suffixed(wished, number)? };
@@ -49,7 +52,7 @@ pub(super) fn free_name(cx: &mut Ctx<'_, '_>, wished: &SessionName) -> CallResul
         taken.push(name);
     }
     let oldest = sessions::finished(cx.tx)?.into_iter().find(|row| taken.contains(&row.name));
-    let oldest = oldest.ok_or(Halt::refused(
+    let oldest = oldest.ok_or(CallError::refused(
         Code::RateLimited,
         "this name and all its numbered variants are in use",
     ))?;
@@ -72,7 +75,7 @@ fn suffixed(base: &SessionName, number: u32) -> CallResult<SessionName> {
 /// will not return to read its mail.
 ///
 /// Errors: `rate_limited` if every other session is running, or has unread mail or open tasks.
-pub(super) fn make_room(cx: &mut Ctx<'_, '_>) -> CallResult<()> {
+pub(super) fn make_room(cx: &mut TurnContext<'_, '_>) -> CallResult<()> {
     if sessions::count_open(cx.tx, false)? < MAX_SESSIONS {
         return Ok(());
     }
@@ -83,8 +86,10 @@ pub(super) fn make_room(cx: &mut Ctx<'_, '_>) -> CallResult<()> {
         .into_iter()
         .next()
         .or_else(|| subagents.min_by_key(|row| row.kept_at));
-    let oldest = oldest
-        .ok_or(Halt::refused(Code::RateLimited, "this device has the maximum of 200 sessions"))?;
+    let oldest = oldest.ok_or(CallError::refused(
+        Code::RateLimited,
+        "this device has the maximum of 200 sessions",
+    ))?;
     Ok(expire(cx, &oldest)?)
 }
 

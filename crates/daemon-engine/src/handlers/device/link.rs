@@ -12,25 +12,25 @@ use messaging_ipc::scalars::{Sas, Secret};
 
 use super::{kind, refuse_host};
 use crate::engine::DaemonEngine;
-use crate::handlers::{Answer, Call, Handled, field};
-use crate::membership::key_directory::{self, Act, Purpose};
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::handlers::{HandlerResponse, HandlerResult, IpcCallContext, field};
+use crate::membership::key_directory::{self, Act, DirectoryJobPurpose};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Starts a request for another of the person's devices to approve this one. Returns the link and
 /// the values to compare.
 pub(in crate::handlers) fn link(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: Link,
-) -> Handled<Linked> {
+) -> HandlerResult<Linked> {
     refuse_host(engine)?;
     key_directory::keys::check(engine)?;
     let act = Act::Link { label: params.label, kind: Some(kind(params.kind)) };
-    key_directory::begin(engine, cx, act, Purpose::Link)??;
+    key_directory::begin(engine, cx, act, DirectoryJobPurpose::Link)??;
     let shown = engine.realm.directory().and_then(|directory| directory.client.link());
     let shown = shown.ok_or(Refusal::code(Code::Internal))?;
-    Ok(Answer::Now(Linked {
+    Ok(HandlerResponse::Now(Linked {
         link: Secret::parse(&shown.text).map_err(|_| Refusal::code(Code::Internal))?,
         sas: digits(&shown.sas)?,
         fingerprint: shown.fingerprint,
@@ -42,12 +42,12 @@ pub(in crate::handlers) fn link(
 /// shows. Ignores any verification digits in the call.
 pub(in crate::handlers) fn approve_preview(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: ApprovePreview,
-) -> Handled<ApproveAsk> {
+) -> HandlerResult<ApproveAsk> {
     let newcomer = key_directory::newcomer(&engine.realm, &read(&params.link)?, cx.wall())?;
-    Ok(Answer::Now(ApproveAsk {
+    Ok(HandlerResponse::Now(ApproveAsk {
         device: newcomer.device,
         label: newcomer.label,
         kind: newcomer.kind,
@@ -59,15 +59,15 @@ pub(in crate::handlers) fn approve_preview(
 /// Approves a link's device, once the person has compared the values on both devices.
 pub(in crate::handlers) fn approve(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Approve,
-) -> Handled<Approved> {
+) -> HandlerResult<Approved> {
     let link = read(&params.link)?;
-    let purpose = Purpose::Approve(call.reply.clone(), link.label.clone());
+    let purpose = DirectoryJobPurpose::Approve(call.reply.clone(), link.label.clone());
     let act = Act::Approve { link: Box::new(link), sas: params.sas.as_str().to_owned() };
     key_directory::begin(engine, cx, act, purpose)??;
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 fn read(link: &Secret<TICKET_CHARS>) -> CallResult<LinkRequest> {
@@ -75,5 +75,5 @@ fn read(link: &Secret<TICKET_CHARS>) -> CallResult<LinkRequest> {
 }
 
 fn digits(text: &str) -> CallResult<Sas> {
-    Sas::parse(text).map_err(|_| Halt::Refused(Refusal::code(Code::Internal)))
+    Sas::parse(text).map_err(|_| CallError::Refused(Refusal::code(Code::Internal)))
 }

@@ -10,18 +10,18 @@ use messaging_ipc::shapes::{LoginStart, LoginState};
 use super::remove::reason;
 use super::{kind, refuse_host};
 use crate::engine::DaemonEngine;
-use crate::handlers::{Answer, Call, Handled};
-use crate::membership::key_directory::login::Asker;
+use crate::handlers::{HandlerResponse, HandlerResult, IpcCallContext};
+use crate::membership::key_directory::login::LoginCaller;
 use crate::membership::key_directory::{self, LoginFor};
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Starts a sign-in, and returns its page and code. [`login_status`] and events report the outcome.
 pub(in crate::handlers) fn login(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Login,
-) -> Handled<LoginStart> {
+) -> HandlerResult<LoginStart> {
     refuse_host(engine)?;
     let purpose = match params.remove {
         None => {
@@ -33,28 +33,34 @@ pub(in crate::handlers) fn login(
         }
     };
     let named = (params.label, Some(kind(params.kind)));
-    key_directory::login::begin(engine, cx, purpose, named, Asker::Login(call.reply.clone()))??;
-    Ok(Answer::Later)
+    key_directory::login::begin(
+        engine,
+        cx,
+        purpose,
+        named,
+        LoginCaller::Login(call.reply.clone()),
+    )??;
+    Ok(HandlerResponse::Later)
 }
 
 /// Returns the state of the last sign-in, optionally waiting for it to change.
 pub(in crate::handlers) fn login_status(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Wait,
-) -> Handled<LoginState> {
+) -> HandlerResult<LoginState> {
     let state = key_directory::login::look(engine, cx, &call.reply, params.wait_ms.value());
-    Ok(state.map_or(Answer::Later, Answer::Now))
+    Ok(state.map_or(HandlerResponse::Later, HandlerResponse::Now))
 }
 
 /// Cancels the pending sign-in, if there is one.
 pub(in crate::handlers) fn login_cancel(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     _: Nothing,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     key_directory::login::cancel(engine, cx)?;
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }

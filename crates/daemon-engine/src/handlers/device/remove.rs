@@ -6,20 +6,20 @@ use messaging_ipc::params::device::{Remove, RemoveReason};
 use messaging_ipc::results::device::{RemovePreview, Removed};
 
 use crate::engine::DaemonEngine;
-use crate::handlers::{Answer, Call, Handled, field, not_found};
-use crate::membership::key_directory::{self, Act, Purpose};
-use crate::turn::ctx::Ctx;
+use crate::handlers::{HandlerResponse, HandlerResult, IpcCallContext, field, not_found};
+use crate::membership::key_directory::{self, Act, DirectoryJobPurpose};
+use crate::turn::ctx::TurnContext;
 
 /// Returns the device that would be removed. Ignores the call's reason and token.
 pub(in crate::handlers) fn remove_preview(
     engine: &mut DaemonEngine,
-    _: &mut Ctx<'_, '_>,
-    _: &Call,
+    _: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     params: Remove,
-) -> Handled<RemovePreview> {
+) -> HandlerResult<RemovePreview> {
     let stay = engine.own_stay(&params.device);
     let stay = stay.ok_or_else(|| not_found("this person never had such a device"))?;
-    Ok(Answer::Now(RemovePreview {
+    Ok(HandlerResponse::Now(RemovePreview {
         label: stay.label,
         kind: stay.kind,
         vouch: stay.vouch,
@@ -32,10 +32,10 @@ pub(in crate::handlers) fn remove_preview(
 /// Removes a device. Removing this device needs neither a token nor a reason.
 pub(in crate::handlers) fn remove(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Remove,
-) -> Handled<Removed> {
+) -> HandlerResult<Removed> {
     let Remove { device, reason: why, token } = params;
     let reason = match why {
         None if engine.is_me(&device) => UnbindReason::Itself,
@@ -46,8 +46,8 @@ pub(in crate::handlers) fn remove(
     };
     let token = token.map(|token| token.expose().to_owned());
     let act = Act::Remove { device, reason, token };
-    key_directory::begin(engine, cx, act, Purpose::Remove(call.reply.clone()))??;
-    Ok(Answer::Later)
+    key_directory::begin(engine, cx, act, DirectoryJobPurpose::Remove(call.reply.clone()))??;
+    Ok(HandlerResponse::Later)
 }
 
 /// Converts the reason for removing another device.

@@ -8,25 +8,25 @@ use messaging_ipc::shapes::Vouch;
 
 use crate::engine::DaemonEngine;
 use crate::handlers::device::view;
-use crate::handlers::{Answer, Call, Handled, field};
-use crate::membership::key_directory::login::Asker;
-use crate::membership::key_directory::{self, Act, LoginFor, Purpose};
-use crate::turn::ctx::{Ctx, Halt};
+use crate::handlers::{HandlerResponse, HandlerResult, IpcCallContext, field};
+use crate::membership::key_directory::login::LoginCaller;
+use crate::membership::key_directory::{self, Act, DirectoryJobPurpose, LoginFor};
+use crate::turn::ctx::{CallError, TurnContext};
 
 /// Returns what an erasure deletes, keeps and requires. Ignores the call's token.
 pub(in crate::handlers) fn erase_preview(
     engine: &mut DaemonEngine,
-    _: &mut Ctx<'_, '_>,
-    _: &Call,
+    _: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     _: Erase,
-) -> Handled<ErasePreview> {
+) -> HandlerResult<ErasePreview> {
     let person = engine.ready()?.me.person.clone();
     let mut stays = engine.realm.stays_of(&person);
     stays.retain(|stay| stay.removed.is_none());
     if stays.iter().any(|stay| engine.is_me(&stay.machine) && stay.vouch != Vouch::Jelly) {
-        return Err(Halt::refused(Code::Forbidden, key_directory::NOT_VOUCHED));
+        return Err(CallError::refused(Code::Forbidden, key_directory::NOT_VOUCHED));
     }
-    Ok(Answer::Now(ErasePreview {
+    Ok(HandlerResponse::Now(ErasePreview {
         person,
         devices: stays.iter().map(|stay| view(engine, stay)).collect(),
         sign_ins: u64::from(!engine.has_host()),
@@ -39,15 +39,15 @@ pub(in crate::handlers) fn erase_preview(
 /// Erases the person: at once with a token, otherwise through a sign-in.
 pub(in crate::handlers) fn erase(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Erase,
-) -> Handled<Erased> {
+) -> HandlerResult<Erased> {
     let reply = call.reply.clone();
     match params.token {
         Some(token) => {
             let act = Act::Erase { token: token.expose().to_owned() };
-            key_directory::begin(engine, cx, act, Purpose::Erase(reply))??;
+            key_directory::begin(engine, cx, act, DirectoryJobPurpose::Erase(reply))??;
         }
         None if engine.has_host() => {
             return Err(field(
@@ -61,11 +61,11 @@ pub(in crate::handlers) fn erase(
                 cx,
                 LoginFor::Erase,
                 (None, None),
-                Asker::Erase(reply),
+                LoginCaller::Erase(reply),
             )??;
         }
     }
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }
 
 /// The maximum number of erasures that the directory accepts per person per day. Spec: §15.10

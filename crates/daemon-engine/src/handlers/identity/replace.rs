@@ -10,26 +10,26 @@ use messaging_ipc::results::identity::{Predecessor, ReplacePreview, Replaced};
 use messaging_ipc::scalars::OrNull;
 
 use crate::engine::DaemonEngine;
-use crate::handlers::{Answer, Call, Handled, not_found};
-use crate::membership::key_directory::replacing::{self, Replacer};
+use crate::handlers::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
+use crate::membership::key_directory::replacing::{self, KeyReplacementCaller};
 use crate::realm::home::{self, MemberStatus};
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Returns which device would be replaced, why, and what that requires. Ignores the call's token
 /// and label.
 pub(in crate::handlers) fn replace_preview(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    _: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
     _: Replace,
-) -> Handled<ReplacePreview> {
+) -> HandlerResult<ReplacePreview> {
     let (predecessor, device, sign_ins) = match replacing::untold(engine, cx.tx, cx.wall())? {
         Some(ended) => (ended.predecessor, Some(ended.device), 0),
         None => under_way(engine)?,
     };
     let stay = engine.own_stay(&predecessor);
     let stay = stay.ok_or_else(|| not_found("this device is not in the person's device list"))?;
-    Ok(Answer::Now(ReplacePreview {
+    Ok(HandlerResponse::Now(ReplacePreview {
         sentence: format!(
             "Replace this device's keys with new ones: '{}' is removed as replaced, and mail still queued for it at the relay is lost.",
             stay.label
@@ -53,13 +53,13 @@ pub(in crate::handlers) fn replace_preview(
 /// still needed.
 fn under_way(engine: &DaemonEngine) -> CallResult<(MachineId, Option<MachineId>, u64)> {
     let client = engine.realm.directory().map(|directory| &directory.client);
-    let unbound = Halt::refused(Code::NoIdentity, "this device was never bound to an account");
+    let unbound = CallError::refused(Code::NoIdentity, "this device was never bound to an account");
     let Some(client) = client.filter(|client| client.person().is_some()) else {
         return Err(unbound);
     };
     match (client.binding(), client.device()) {
         _ if engine.standing() == MemberStatus::Removed => {
-            Err(Halt::because(Code::InvalidState, Reason::Unbound))
+            Err(CallError::because(Code::InvalidState, Reason::Unbound))
         }
         (BindingState::Replacing { predecessor, has_keys, bound }, device) => {
             let device = if has_keys { device.copied() } else { None };
@@ -73,18 +73,18 @@ fn under_way(engine: &DaemonEngine) -> CallResult<(MachineId, Option<MachineId>,
 /// Starts a replacement, or advances it by one step.
 pub(in crate::handlers) fn replace(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Replace,
-) -> Handled<Replaced> {
+) -> HandlerResult<Replaced> {
     let token = params.token.map(|token| token.expose().to_owned());
     let standing = engine.realm.directory().map(|directory| directory.client.binding());
     if token.is_some() && !matches!(standing, Some(BindingState::Replacing { has_keys: true, .. }))
     {
         let words = "no new keys exist for this token yet; call without a token first";
-        return Err(Halt::refused(Code::BindingInvalid, words));
+        return Err(CallError::refused(Code::BindingInvalid, words));
     }
-    let asked = Replacer { reply: call.reply.clone(), label: params.label };
+    let asked = KeyReplacementCaller { reply: call.reply.clone(), label: params.label };
     replacing::go_on(engine, cx, asked, token)?;
-    Ok(Answer::Later)
+    Ok(HandlerResponse::Later)
 }

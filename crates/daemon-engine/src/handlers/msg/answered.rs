@@ -6,24 +6,24 @@ use messaging_core::ids::{Address, Ulid};
 
 use crate::engine::DaemonEngine;
 use crate::handlers::field;
-use crate::realm::Recipient;
+use crate::realm::EnvelopeRecipient;
 use crate::store::sessions::SessionRow;
 use crate::store::{inbox, sent};
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// An item of a session's inbox, or an envelope that the session sent.
-pub(super) struct Answered {
+pub(super) struct RepliedToMessage {
     pub(super) context: String,
     /// The message's peer agent.
-    peer: Recipient,
+    peer: EnvelopeRecipient,
     /// Whether the session received the message rather than sent it.
     is_received: bool,
 }
 
-impl Answered {
+impl RepliedToMessage {
     /// Errors: `not_found` if `reply_to` matches no message of this session.
     pub(super) fn find(
-        cx: &Ctx<'_, '_>,
+        cx: &TurnContext<'_, '_>,
         session: &SessionRow,
         reply_to: Option<&Ulid>,
     ) -> CallResult<Option<Self>> {
@@ -32,11 +32,11 @@ impl Answered {
             let person = item.from_person;
             let device = item.from_device;
             let label = item.from_label;
-            let peer = Recipient { person, device, label, agent: item.from_agent };
+            let peer = EnvelopeRecipient { person, device, label, agent: item.from_agent };
             return Ok(Some(Self { context: item.context_id, peer, is_received: true }));
         }
         let Some(row) = sent::get(cx.tx, id)?.filter(|row| row.session == Some(session.id)) else {
-            return Err(Halt::refused(
+            return Err(CallError::refused(
                 Code::NotFound,
                 "replyTo matches no message in this session",
             ));
@@ -44,12 +44,12 @@ impl Answered {
         let person = row.to_person;
         let device = row.to_device;
         let label = row.to_label;
-        let peer = Recipient { person, device, label, agent: row.to_agent };
+        let peer = EnvelopeRecipient { person, device, label, agent: row.to_agent };
         Ok(Some(Self { context: row.context_id, peer, is_received: false }))
     }
 
     /// Whether the session received the message from this agent.
-    pub(super) fn was_received_from(&self, agent: &Recipient) -> bool {
+    pub(super) fn was_received_from(&self, agent: &EnvelopeRecipient) -> bool {
         self.is_received && (self.peer.device, &self.peer.agent) == (agent.device, &agent.agent)
     }
 
@@ -61,7 +61,7 @@ impl Answered {
         &self,
         engine: &DaemonEngine,
         address: &Address,
-    ) -> CallResult<Option<Recipient>> {
+    ) -> CallResult<Option<EnvelopeRecipient>> {
         let peer = &self.peer;
         if address.person != peer.person || Some(&address.session) != peer.agent.as_ref() {
             return Ok(None);
@@ -69,7 +69,7 @@ impl Answered {
         let machine = engine.realm.successor(&peer.device).unwrap_or(peer.device);
         let Some(device) = engine.realm.device(&machine) else {
             let words = "the device that sent the original message was removed; send a new message instead of a reply";
-            return Err(Halt::refused(Code::NoRecipients, words));
+            return Err(CallError::refused(Code::NoRecipients, words));
         };
         if address
             .label
@@ -81,6 +81,6 @@ impl Answered {
                 "a reply must go to the device that sent the original message",
             ));
         }
-        Ok(Some(Recipient::of(device, peer.agent.clone())))
+        Ok(Some(EnvelopeRecipient::of(device, peer.agent.clone())))
     }
 }

@@ -10,29 +10,29 @@ use messaging_ipc::shapes::REPLY_EXTENSION;
 use messaging_store::StoreError;
 use serde_json::{Value, json};
 
-use super::draft::Draft;
-use super::{About, ties};
+use super::draft::MailDraft;
+use super::{MessageTaskRelation, ties};
 use crate::clients::{causal_budget, subscriptions};
 use crate::engine::DaemonEngine;
-use crate::realm::Recipient;
+use crate::realm::EnvelopeRecipient;
 use crate::store::inbox::InboxRow;
 use crate::store::sessions::SessionRow;
 use crate::store::{news, reminders};
 use crate::transport::outbound;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Replies to an item as the session. The reply counts towards loop protection like any other.
 ///
 /// Errors: as `msg.send`.
 pub(in crate::handlers) fn reply(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     session: &SessionRow,
     item: &InboxRow,
     parts: Value,
 ) -> CallResult<()> {
     let Some(agent) = item.from_agent.clone() else { return Ok(()) };
-    let to = Recipient {
+    let to = EnvelopeRecipient {
         person: item.from_person.clone(),
         device: engine.realm.successor(&item.from_device).unwrap_or(item.from_device),
         label: item.from_label.clone(),
@@ -40,7 +40,7 @@ pub(in crate::handlers) fn reply(
     };
     let address =
         Address { person: to.person.clone(), session: agent, label: Some(to.label.clone()) };
-    let invalid = |_| Halt::refused(Code::Internal, "the automatic reply is invalid");
+    let invalid = |_| CallError::refused(Code::Internal, "the automatic reply is invalid");
     // A draft does not read the key.
     let key = SessionKey::parse(&session.key_hash).map_err(|_| StoreError::Corrupt)?;
     let params = Send {
@@ -50,10 +50,16 @@ pub(in crate::handlers) fn reply(
         ),
         ..Send::new(key, Target::Agent(address), json::decode(&parts).map_err(invalid)?)
     };
-    let place =
-        causal_budget::place(&engine.config, cx, session, &to, &ties(&params, &About::Nothing))?;
+    let place = causal_budget::place(
+        &engine.config,
+        cx,
+        session,
+        &to,
+        &ties(&params, &MessageTaskRelation::Nothing),
+    )?;
     let context = Some(item.context_id.clone());
-    let draft = Draft::new(cx, session, &to, &params, &About::Nothing, context, place);
+    let draft =
+        MailDraft::new(cx, session, &to, &params, &MessageTaskRelation::Nothing, context, place);
     let prepared = outbound::prepare(engine, cx, &draft.mail(&draft.payload()))?;
     let sent = outbound::send(engine, cx, prepared)?;
     // The agent did not write this reply, so it is not notified of a rejection.

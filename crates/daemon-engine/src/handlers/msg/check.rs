@@ -8,24 +8,24 @@ use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::params::msg::Check;
 use messaging_ipc::results::Done;
 
-use super::answered::Answered;
-use super::{About, check_scope, prepare_own, resolve_recipient};
+use super::answered::RepliedToMessage;
+use super::{MessageTaskRelation, check_scope, prepare_own, resolve_recipient};
 use crate::clients::causal_budget::{self, CausalLinks};
 use crate::engine::DaemonEngine;
-use crate::handlers::{Answer, Call, Handled};
+use crate::handlers::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::membership::key_directory;
 use crate::store::{inbox, sessions};
 use crate::transport::outbox;
-use crate::turn::ctx::{Ctx, Halt};
+use crate::turn::ctx::{CallError, TurnContext};
 
 pub(in crate::handlers) fn check(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Check,
-) -> Handled<Done> {
+) -> HandlerResult<Done> {
     let session = call.session()?;
-    let answered = Answered::find(cx, session, params.reply_to.as_ref())?;
+    let answered = RepliedToMessage::find(cx, session, params.reply_to.as_ref())?;
     let links = CausalLinks { reply_to: params.reply_to.as_ref(), ..CausalLinks::default() };
 
     let mut local = 0;
@@ -33,7 +33,8 @@ pub(in crate::handlers) fn check(
         let address = Address::parse(address.as_str())?;
         key_directory::check(engine, cx, [&address.person])?;
         prepare_own(engine, cx, &address, false)?;
-        let (to, _) = resolve_recipient(engine, cx, (&address, None), &About::Nothing, false)?;
+        let (to, _) =
+            resolve_recipient(engine, cx, (&address, None), &MessageTaskRelation::Nothing, false)?;
         if !answered.as_ref().is_some_and(|answered| answered.was_received_from(&to)) {
             check_scope(engine, cx, session, &to)?;
         }
@@ -50,7 +51,7 @@ pub(in crate::handlers) fn check(
         let recipient = recipient.ok_or(Refusal::code(Code::UnknownSession))?;
         let unread = inbox::unread_from(cx.tx, recipient.id, &to.device, &session.name)?;
         if !recipient.is_guest && engine.config.quota.is_exceeded(unread, params.bytes) {
-            return Err(Halt::because(Code::RateLimited, Reason::InboxFull));
+            return Err(CallError::because(Code::RateLimited, Reason::InboxFull));
         }
         let wait = engine.budgets.wait_pair((&session.name, &recipient.name), cx.mono());
         if wait > 0 {
@@ -66,7 +67,7 @@ pub(in crate::handlers) fn check(
     }
 
     match engine.budgets.wait_local(&session.name, local, cx.mono()) {
-        0 => Ok(Answer::Now(Done::OK)),
+        0 => Ok(HandlerResponse::Now(Done::OK)),
         wait => Err(Refusal::rate_limited(wait).into()),
     }
 }

@@ -6,18 +6,18 @@ use messaging_core::ids::Ulid;
 use messaging_ipc::params::msg::Send;
 use serde_json::{Map, Value, json};
 
-use super::About;
+use super::MessageTaskRelation;
 use crate::clients::causal_budget::CausalPosition;
 use crate::people::approvers;
-use crate::realm::Recipient;
+use crate::realm::EnvelopeRecipient;
 use crate::store::sessions::SessionRow;
-use crate::transport::outbound::Mail;
-use crate::turn::ctx::Ctx;
+use crate::transport::outbound::OutgoingMail;
+use crate::turn::ctx::TurnContext;
 
 /// An outgoing message, with defaults filled in for omitted parameters.
-pub(super) struct Draft<'a> {
+pub(super) struct MailDraft<'a> {
     pub(super) session: &'a SessionRow,
-    pub(super) to: &'a Recipient,
+    pub(super) to: &'a EnvelopeRecipient,
     pub(super) params: &'a Send,
     pub(super) message_id: String,
     pub(super) context_id: String,
@@ -29,14 +29,14 @@ pub(super) struct Draft<'a> {
     place: CausalPosition,
 }
 
-impl<'a> Draft<'a> {
+impl<'a> MailDraft<'a> {
     /// `answered` is the context id of the message that this one answers.
     pub(super) fn new(
-        cx: &mut Ctx<'_, '_>,
+        cx: &mut TurnContext<'_, '_>,
         session: &'a SessionRow,
-        to: &'a Recipient,
+        to: &'a EnvelopeRecipient,
         params: &'a Send,
-        about: &About,
+        about: &MessageTaskRelation,
         answered: Option<String>,
         place: CausalPosition,
     ) -> Self {
@@ -45,10 +45,12 @@ impl<'a> Draft<'a> {
             None => cx.ulid().to_string(),
         };
         let (task_id, reply_to, context) = match about {
-            About::Nothing => (None, None, None),
+            MessageTaskRelation::Nothing => (None, None, None),
             // A follow-up replies to its task's request, unless the call sets another `replyTo`.
-            About::Task(row) => (Some(row.id), Some(row.request_id), Some(&row.context_id)),
-            About::NewTask { .. } => (Some(cx.ulid()), None, None),
+            MessageTaskRelation::Task(row) => {
+                (Some(row.id), Some(row.request_id), Some(&row.context_id))
+            }
+            MessageTaskRelation::NewTask { .. } => (Some(cx.ulid()), None, None),
         };
         let context_id = match &params.context_id {
             Some(id) => id.as_str().to_owned(),
@@ -110,8 +112,8 @@ impl<'a> Draft<'a> {
     }
 
     /// Builds the outgoing mail for a payload.
-    pub(super) fn mail<'d>(&'d self, payload: &'d Value) -> Mail<'d> {
-        Mail {
+    pub(super) fn mail<'d>(&'d self, payload: &'d Value) -> OutgoingMail<'d> {
+        OutgoingMail {
             session: self.session,
             to: self.to,
             message_id: &self.message_id,

@@ -5,22 +5,22 @@ use messaging_ipc::params::msg::FileRoute;
 use messaging_ipc::results::session::Routed;
 use messaging_ipc::scalars::{Room, Target};
 
-use super::answered::Answered;
+use super::answered::RepliedToMessage;
 use crate::agents::addresses;
 use crate::agents::tasks::{executor, requester};
 use crate::engine::DaemonEngine;
-use crate::handlers::{Answer, Call, Handled, not_found};
+use crate::handlers::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
 use crate::membership::key_directory;
 use crate::people::chats;
-use crate::turn::ctx::{CallResult, Ctx};
+use crate::turn::ctx::{CallResult, TurnContext};
 
 /// Resolves the recipient as `msg.send` will.
 pub(in crate::handlers) fn route_files(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: FileRoute,
-) -> Handled<Routed> {
+) -> HandlerResult<Routed> {
     let upload = match (params.task_id, params.to) {
         (Some(id), _) => {
             let task = executor::of(cx, &id)?
@@ -33,7 +33,7 @@ pub(in crate::handlers) fn route_files(
             let answered = call
                 .session
                 .as_ref()
-                .map(|session| Answered::find(cx, session, params.reply_to.as_ref()))
+                .map(|session| RepliedToMessage::find(cx, session, params.reply_to.as_ref()))
                 .transpose()?;
             let to = match answered
                 .flatten()
@@ -50,12 +50,12 @@ pub(in crate::handlers) fn route_files(
         (None, Some(Target::Channel(name))) => has_other_devices(engine, cx, &Room::Channel(name))?,
         (None, None) => false,
     };
-    Ok(Answer::Now(Routed { upload }))
+    Ok(HandlerResponse::Now(Routed { upload }))
 }
 
 fn has_other_devices(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     room: &Room,
 ) -> CallResult<bool> {
     let persons = chats::addressees(cx.tx, room)?;

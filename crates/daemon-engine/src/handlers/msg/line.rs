@@ -16,16 +16,16 @@ use messaging_ipc::shapes::{Content, SendResult, TaskOrMessage};
 use messaging_store::{StoreError, View};
 use serde_json::json;
 
-use super::super::repeat::Repeat;
-use super::super::{Answer, Call, Handled, conv, field};
-use crate::clients::lineage::{self, Counterpart};
+use super::super::repeat::IdempotentCall;
+use super::super::{HandlerResponse, HandlerResult, IpcCallContext, conv, field};
+use crate::clients::lineage::{self, MessageCounterpart};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
-use crate::people::chats::{self, Draft};
+use crate::people::chats::{self, ChatMessageDraft};
 use crate::people::notices;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{suggestions, workers};
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Whether a session is a worker that runs a plain command of the person's, and no model.
 fn is_persons_command(view: &View<'_>, session: &SessionRow) -> Result<bool, StoreError> {
@@ -37,11 +37,11 @@ fn is_persons_command(view: &View<'_>, session: &SessionRow) -> Result<bool, Sto
 /// Sends one chat message.
 pub(super) fn send(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     room: &Room,
     params: &Send,
-) -> Handled<Sent> {
+) -> HandlerResult<Sent> {
     let session = call.session()?;
     let own = engine.ready()?.me.person.clone();
     let is_given = match room {
@@ -51,7 +51,7 @@ pub(super) fn send(
     let is_agents = engine.supervisor.is_none() && engine.ipc.is_agents_command(call.conn());
     if !is_given && is_agents && !is_persons_command(cx.tx, session)? {
         let words = "an agent can write only to other agents, its person, and the channels that it was given";
-        return Err(Halt::refused(Code::Forbidden, words));
+        return Err(CallError::refused(Code::Forbidden, words));
     }
 
     let (text, files) = content(params)?;
@@ -64,7 +64,7 @@ pub(super) fn send(
     };
 
     if *room != Room::Dm(own.clone()) {
-        lineage::check_send(cx.tx, session, Counterpart::Other)?;
+        lineage::check_send(cx.tx, session, MessageCounterpart::Other)?;
     }
     key_directory::check(engine, cx, &chats::addressees(cx.tx, room)?)?;
     let key = chats::find(&engine.realm, cx.tx, room)?;
@@ -72,16 +72,22 @@ pub(super) fn send(
     check_size(text)?;
     call.refuse_secrets(cx)?;
 
-    let draft =
-        Draft { room: &key, text, files: &files, thread, agent: Some(&session.name), asks: false };
+    let draft = ChatMessageDraft {
+        room: &key,
+        text,
+        files: &files,
+        thread,
+        agent: Some(&session.name),
+        asks: false,
+    };
     let asked = json!({
         "room": room, "thread": thread, "text": draft.content(),
         "contact": contact,
     });
     let given = params.idempotency_key.as_ref();
-    let repeat = Repeat::new(&session.key_hash, given, "idempotencyKey", &asked)?;
+    let repeat = IdempotentCall::new(&session.key_hash, given, "idempotencyKey", &asked)?;
     if let Some(first) = repeat.first(cx)? {
-        return Ok(Answer::Now(first));
+        return Ok(HandlerResponse::Now(first));
     }
 
     let is_new = match contact {
@@ -96,7 +102,7 @@ pub(super) fn send(
 
     let result = Sent { results: vec![result(params, row.id, row.thread)] };
     repeat.remember(cx, &result)?;
-    Ok(Answer::Now(result))
+    Ok(HandlerResponse::Now(result))
 }
 
 /// Returns the text and files of a chat message, and rejects parameters that apply only to mail.
@@ -136,7 +142,7 @@ fn content(params: &Send) -> CallResult<(&str, Vec<StoredFile>)> {
 /// Errors: `too_large` if the text exceeds the chat message limit.
 pub(in crate::handlers) fn check_size(text: &str) -> CallResult<()> {
     if utf16_len(text) > CHAT_CHARS {
-        return Err(Halt::refused(
+        return Err(CallError::refused(
             Code::TooLarge,
             "a chat message is limited to 8000 UTF-16 units",
         ));
@@ -147,13 +153,17 @@ pub(in crate::handlers) fn check_size(text: &str) -> CallResult<()> {
 /// Returns whether the suggestion is new, rather than already pending.
 ///
 /// Errors: `rate_limited` if too many suggestions are pending.
-fn check_suggestion(cx: &Ctx<'_, '_>, agent: &SessionName, email: &str) -> CallResult<bool> {
+fn check_suggestion(
+    cx: &TurnContext<'_, '_>,
+    agent: &SessionName,
+    email: &str,
+) -> CallResult<bool> {
     if suggestions::is_open(cx.tx, agent, email)? {
         return Ok(false);
     }
     let (all, of_agent) = suggestions::counts(cx.tx, agent)?;
     if all >= SUGGESTIONS || of_agent >= SUGGESTIONS_OF_AGENT {
-        return Err(Halt::refused(
+        return Err(CallError::refused(
             Code::RateLimited,
             "too many suggestions are waiting for the person",
         ));

@@ -12,13 +12,13 @@ use messaging_ipc::shapes::{Content, TaskRole};
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::draft::Draft;
+use super::draft::MailDraft;
 use crate::agents::tasks::{self, requester};
 use crate::engine::DaemonEngine;
 use crate::store::sent::SentRow;
-use crate::store::tasks::{self as rows, Contents, Delivery, TaskRow};
+use crate::store::tasks::{self as rows, TaskContents, TaskRequestDelivery, TaskRow};
 use crate::transport::outbound;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Requests a task. If the recipient would refuse the delegation chain, nothing is sent and the
 /// task is rejected locally.
@@ -26,12 +26,12 @@ use crate::turn::ctx::{CallResult, Ctx, Halt};
 /// Errors: those of [`outbound::prepare`]; nothing is written then.
 pub(super) fn send(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    draft: &Draft<'_>,
+    cx: &mut TurnContext<'_, '_>,
+    draft: &MailDraft<'_>,
     parent: Option<&TaskRow>,
 ) -> CallResult<SentRow> {
     // A request's draft always has a task id.
-    let task = draft.task_id.ok_or(Halt::Store(StoreError::Other))?;
+    let task = draft.task_id.ok_or(CallError::Store(StoreError::Other))?;
     let held = match parent {
         Some(parent) => Some(rows::grants(cx.tx, parent)?.ok_or(StoreError::Corrupt)?),
         None => None,
@@ -46,7 +46,7 @@ pub(super) fn send(
         payload.insert("delegation".into(), chain);
     }
     let prepared = outbound::prepare(engine, cx, &draft.mail(&payload))?;
-    let delivery = Delivery { stage: prepared.row.stage, code: None, at: cx.wall() };
+    let delivery = TaskRequestDelivery { stage: prepared.row.stage, code: None, at: cx.wall() };
     let (mut row, contents) = record(cx, draft, &task, &prepared.row, delivery);
     row.chain = Some(jcs::to_value(&summary)?);
     requester::begin(engine, cx, &row, &contents)?;
@@ -56,8 +56,8 @@ pub(super) fn send(
 /// Signs this hop, and verifies the whole chain as the recipient will.
 fn chain(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
-    draft: &Draft<'_>,
+    cx: &TurnContext<'_, '_>,
+    draft: &MailDraft<'_>,
     task: &Ulid,
     held: Option<&Value>,
 ) -> Result<(Value, DelegationSummary), Failure> {
@@ -87,13 +87,13 @@ fn chain(
 /// Records a request that is not sent.
 fn reject(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    draft: &Draft<'_>,
+    cx: &mut TurnContext<'_, '_>,
+    draft: &MailDraft<'_>,
     task: &Ulid,
     code: Code,
 ) -> CallResult<SentRow> {
     let sent = outbound::refused(cx, &draft.mail(&Value::Null), code)?;
-    let delivery = Delivery { stage: Stage::Rejected, code: Some(code), at: cx.wall() };
+    let delivery = TaskRequestDelivery { stage: Stage::Rejected, code: Some(code), at: cx.wall() };
     let (mut row, contents) = record(cx, draft, task, &sent, delivery);
     let at = row.created_at;
     (row.state, row.status) = requester::undelivered(cx, &row, Some(code), at);
@@ -102,15 +102,15 @@ fn reject(
 }
 
 fn record(
-    cx: &Ctx<'_, '_>,
-    draft: &Draft<'_>,
+    cx: &TurnContext<'_, '_>,
+    draft: &MailDraft<'_>,
     task: &Ulid,
     sent: &SentRow,
-    delivery: Delivery,
-) -> (TaskRow, Contents) {
+    delivery: TaskRequestDelivery,
+) -> (TaskRow, TaskContents) {
     let at = cx.wall();
     let contents =
-        Contents { request: draft.message(), follow_ups: Vec::new(), artifacts: Vec::new() };
+        TaskContents { request: draft.message(), follow_ups: Vec::new(), artifacts: Vec::new() };
     let status = tasks::submitted(at);
     let texts = draft.params.parts.iter().filter_map(|part| match part.content() {
         Some(Content::Text(text)) => Some(text),

@@ -3,20 +3,24 @@
 use serde_json::json;
 
 use super::connect;
-use crate::tests::bench::Bench;
-use crate::turn::input::Tier;
+use crate::tests::bench::DaemonEngineFixture;
+use crate::turn::input::SocketTier;
 
 const WEEK_MS: u64 = 7 * 24 * 60 * 60 * 1000;
 
 #[test]
 fn own_sessions_come_first_and_the_others_by_address() {
-    let mut bench =
-        Bench::connected(&[("mia", "laptop"), ("alice", "b"), ("alice", "a"), ("zed", "x")]);
+    let mut bench = DaemonEngineFixture::connected(&[
+        ("mia", "laptop"),
+        ("alice", "b"),
+        ("alice", "a"),
+        ("zed", "x"),
+    ]);
     for (at, name) in [(0, "two"), (0, "one"), (1, "api"), (2, "api"), (3, "zeta")] {
         bench.session(at, name, json!({}));
     }
     bench.advance(10_000);
-    let conn = connect(&mut bench, 0, Tier::Agent);
+    let conn = connect(&mut bench, 0, SocketTier::Agent);
     let contacts = bench.call(0, conn, "contacts.list", json!({})).unwrap();
     let entries = contacts["entries"].as_array().unwrap();
     let addresses: Vec<&str> =
@@ -40,12 +44,12 @@ fn own_sessions_come_first_and_the_others_by_address() {
 
 #[test]
 fn what_is_not_shared_is_not_told() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     let words = json!({"repo": "secret-repo", "branch": "secret-branch", "doing": "secret-doing"});
     bench.session(0, "api", words);
     bench.advance(5_000);
-    let told = |bench: &mut Bench, at: usize| {
-        let conn = connect(bench, at, Tier::Agent);
+    let told = |bench: &mut DaemonEngineFixture, at: usize| {
+        let conn = connect(bench, at, SocketTier::Agent);
         bench.call(at, conn, "contacts.list", json!({})).unwrap()["entries"][0].to_string()
     };
     for at in [0, 1] {
@@ -54,18 +58,18 @@ fn what_is_not_shared_is_not_told() {
     bench.configure(0, |config| config.share.repo = true);
     bench.session(0, "shared", json!({"repo": "open-repo", "branch": "secret-branch"}));
     bench.advance(10_000);
-    let conn = connect(&mut bench, 1, Tier::Agent);
+    let conn = connect(&mut bench, 1, SocketTier::Agent);
     let contacts = bench.call(1, conn, "contacts.list", json!({})).unwrap().to_string();
     assert!(contacts.contains("open-repo") && !contacts.contains("secret-branch"), "{contacts}");
 }
 
 #[test]
 fn a_change_of_somebodys_devices_is_shown_for_a_week() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     bench.session(1, "api", json!({}));
     bench.advance(10_000);
-    let shown = |bench: &mut Bench| {
-        let conn = connect(bench, 0, Tier::Agent);
+    let shown = |bench: &mut DaemonEngineFixture| {
+        let conn = connect(bench, 0, SocketTier::Agent);
         let contacts = bench.call(0, conn, "contacts.list", json!({})).unwrap();
         contacts["reach"][0].get("devicesChangedAt").is_some()
     };
@@ -77,13 +81,13 @@ fn a_change_of_somebodys_devices_is_shown_for_a_week() {
 
 #[test]
 fn a_machine_that_is_away_keeps_its_entries() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     bench.session(1, "api", json!({}));
     bench.advance(10_000);
     bench.relay.up = false;
     bench.cut(1);
     bench.advance(1_000);
-    let conn = connect(&mut bench, 0, Tier::Agent);
+    let conn = connect(&mut bench, 0, SocketTier::Agent);
     let contacts = bench.call(0, conn, "contacts.list", json!({})).unwrap();
     let entry = &contacts["entries"][0];
     assert_eq!((&entry["online"], &entry["expect"]), (&json!(false), &json!("offline")));
@@ -91,13 +95,13 @@ fn a_machine_that_is_away_keeps_its_entries() {
 
 #[test]
 fn own_devices_are_current_first_and_say_how_they_ended() {
-    let mut bench = Bench::connected(&[
+    let mut bench = DaemonEngineFixture::connected(&[
         ("alice", "laptop"),
         ("alice", "old"),
         ("alice", "server"),
         ("bob", "desk"),
     ]);
-    let conn = connect(&mut bench, 0, Tier::Admin);
+    let conn = connect(&mut bench, 0, SocketTier::Admin);
     let old = bench.machine(1);
     let server = bench.machine(2);
     bench.call(0, conn, "team.remove", json!({"machine": old})).unwrap();
@@ -119,8 +123,8 @@ fn own_devices_are_current_first_and_say_how_they_ended() {
 
 #[test]
 fn status_follows_membership() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
-    let conn = connect(&mut bench, 1, Tier::Admin);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
+    let conn = connect(&mut bench, 1, SocketTier::Admin);
     let status = bench.call(1, conn, "device.status", json!({})).unwrap();
     assert_eq!(
         (&status["kind"], &status["binding"], &status["person"], &status["label"]),
@@ -142,8 +146,8 @@ fn status_follows_membership() {
 
 #[test]
 fn health_and_status_name_this_release_and_process() {
-    let mut bench = Bench::connected(&[("alice", "laptop")]);
-    let conn = connect(&mut bench, 0, Tier::Agent);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
+    let conn = connect(&mut bench, 0, SocketTier::Agent);
     let health = bench.call(0, conn, "daemon.health", json!({})).unwrap();
     assert_eq!(
         health,
@@ -160,7 +164,7 @@ fn health_and_status_name_this_release_and_process() {
 fn what_others_publish_never_makes_the_list_too_long_for_a_line() {
     let names =
         [("alice", "laptop"), ("bob", "desk"), ("bob", "pc"), ("bob", "srv"), ("carol", "x")];
-    let mut bench = Bench::connected(&names);
+    let mut bench = DaemonEngineFixture::connected(&names);
     let own = bench.session(0, "own", json!({}));
     bench.advance(3_000);
     // Unique names, and features that serialize to the maximum length.
@@ -187,7 +191,7 @@ fn what_others_publish_never_makes_the_list_too_long_for_a_line() {
 
 #[test]
 fn a_presence_of_a_later_release_is_as_good_as_none() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     let (alice, _) = bench.api_and_web();
     let store = bench.kill(0);
     let store = crate::tests::bench::write(store, |tx| {

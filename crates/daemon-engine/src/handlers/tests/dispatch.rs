@@ -3,16 +3,16 @@
 use serde_json::json;
 
 use super::{connect, padded, register};
-use crate::tests::bench::Bench;
-use crate::turn::input::{In, Tier};
+use crate::tests::bench::DaemonEngineFixture;
+use crate::turn::input::{DaemonInput, SocketTier};
 
 const ULID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 
 #[test]
 fn refusals_come_in_the_order_of_the_specification() {
-    let mut bench = Bench::connected(&[("alice", "laptop")]);
-    let agent = connect(&mut bench, 0, Tier::Agent);
-    let admin = connect(&mut bench, 0, Tier::Admin);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
+    let agent = connect(&mut bench, 0, SocketTier::Agent);
+    let admin = connect(&mut bench, 0, SocketTier::Admin);
     let nonsense = json!({"nonsense": true});
     let unheld = json!({"key": padded("unheld")});
 
@@ -47,8 +47,8 @@ fn refusals_come_in_the_order_of_the_specification() {
 
 #[test]
 fn a_key_is_asked_for_before_an_identity() {
-    let mut bench = Bench::homeless();
-    let conn = connect(&mut bench, 0, Tier::Admin);
+    let mut bench = DaemonEngineFixture::homeless();
+    let conn = connect(&mut bench, 0, SocketTier::Admin);
     let send = |key: &str| json!({"key": padded(key), "to": "bob/api", "parts": [{"text": "t"}]});
     assert_eq!(bench.call(0, conn, "msg.send", send("unheld")), Err("not_found".into()));
     register(&mut bench, conn, "held", json!({})).unwrap();
@@ -62,9 +62,9 @@ fn a_key_is_asked_for_before_an_identity() {
 
 #[test]
 fn a_daemon_that_stops_serves_three_methods() {
-    let mut bench = Bench::connected(&[("alice", "laptop")]);
-    let conn = connect(&mut bench, 0, Tier::Admin);
-    bench.turn(0, [In::Stop]);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
+    let conn = connect(&mut bench, 0, SocketTier::Admin);
+    bench.turn(0, [DaemonInput::Stop]);
     for (method, served) in [
         ("daemon.health", true),
         ("daemon.status", true),
@@ -86,8 +86,8 @@ fn a_daemon_that_stops_serves_three_methods() {
 
 #[test]
 fn params_that_are_no_object_are_refused() {
-    let mut bench = Bench::connected(&[("alice", "laptop")]);
-    let conn = connect(&mut bench, 0, Tier::Admin);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
+    let conn = connect(&mut bench, 0, SocketTier::Admin);
     for params in [json!([]), json!("x"), json!(null)] {
         assert_eq!(bench.call(0, conn, "daemon.health", params), Err("invalid_request".into()));
     }
@@ -95,8 +95,8 @@ fn params_that_are_no_object_are_refused() {
 
 #[test]
 fn a_team_has_no_method_of_a_key_directory() {
-    let mut bench = Bench::connected(&[("alice", "laptop")]);
-    let conn = connect(&mut bench, 0, Tier::Admin);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
+    let conn = connect(&mut bench, 0, SocketTier::Admin);
     let device = bench.machine(0);
     for (method, params) in [
         ("device.bind", json!({"token": "t"})),

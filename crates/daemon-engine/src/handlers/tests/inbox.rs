@@ -2,11 +2,13 @@
 
 use serde_json::{Value, json};
 
-use crate::tests::bench::{Bench, Session};
+use crate::tests::bench::{DaemonEngineFixture, TestSessionHandle};
 
 /// Bob's `writer` has sent `texts` to Alice's `api`, a second apart.
-fn with_mail(texts: &[&str]) -> (Bench, Session, Session, Vec<String>) {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+fn with_mail(
+    texts: &[&str],
+) -> (DaemonEngineFixture, TestSessionHandle, TestSessionHandle, Vec<String>) {
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     let api = bench.session(0, "api", json!({}));
     let writer = bench.session(1, "writer", json!({}));
     bench.advance(5_000);
@@ -38,7 +40,7 @@ fn the_list_is_newest_first_and_pages() {
 
 #[test]
 fn within_one_millisecond_the_last_stored_comes_first() {
-    let mut bench = Bench::connected(&[("alice", "laptop")]);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
     let api = bench.session(0, "api", json!({}));
     let sent: Vec<String> =
         (0..5).map(|n| bench.send(&api, "alice/api", &format!("{n}"))).collect();
@@ -160,7 +162,7 @@ fn a_subscriber_hears_of_items_and_of_its_deliveries_while_it_holds_the_key() {
     let (mut bench, api, writer, sent) = with_mail(&["hello"]);
     let event = bench.daemons[0].events_of("inbox")[0].clone();
     assert_eq!((&event["key"], &event["item"]["id"]), (&json!(api.key), &json!(sent[0])));
-    let stages = |bench: &Bench| -> Vec<String> {
+    let stages = |bench: &DaemonEngineFixture| -> Vec<String> {
         let events = bench.daemons[1].events_of("delivery");
         events.iter().map(|event| event["stage"].as_str().unwrap().to_owned()).collect()
     };

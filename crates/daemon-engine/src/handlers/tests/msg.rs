@@ -3,14 +3,14 @@
 use messaging_core::limits::PLAINTEXT_BYTES;
 use serde_json::{Value, json};
 
-use crate::tests::bench::{Bench, Session};
+use crate::tests::bench::{DaemonEngineFixture, TestSessionHandle};
 use crate::tests::merged;
 
 /// Builds a team with Alice on two devices and Bob on one. `api` runs on both of Alice's, `only` on
 /// the first.
-fn team() -> (Bench, Session) {
+fn team() -> (DaemonEngineFixture, TestSessionHandle) {
     let names = [("alice", "laptop"), ("alice", "server"), ("bob", "desk")];
-    let mut bench = Bench::connected(&names);
+    let mut bench = DaemonEngineFixture::connected(&names);
     for (at, name) in [(0, "api"), (1, "api"), (0, "only")] {
         bench.session(at, name, json!({}));
     }
@@ -19,7 +19,12 @@ fn team() -> (Bench, Session) {
     (bench, sender)
 }
 
-fn send(bench: &mut Bench, from: &Session, to: &str, more: Value) -> Result<Value, String> {
+fn send(
+    bench: &mut DaemonEngineFixture,
+    from: &TestSessionHandle,
+    to: &str,
+    more: Value,
+) -> Result<Value, String> {
     let params = merged(json!({"to": to, "parts": [{"text": "t"}]}), &more);
     bench.ask(from, "msg.send", params).map(|sent| sent["results"][0].clone())
 }
@@ -71,7 +76,7 @@ fn sessions_of_an_offline_machine_and_kept_ones_are_addressed_too() {
 
 #[test]
 fn the_hint_is_the_first_rule_that_fits() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     let sender = bench.session(1, "sender", json!({}));
     let sessions = [
         ("pull", json!({"tier": "pull"}), "on_read", "on_read"),
@@ -258,7 +263,7 @@ fn the_senders_word_on_provenance_is_dropped() {
 
 #[test]
 fn mail_to_this_machine_is_delivered_at_once_without_a_relay() {
-    let mut bench = Bench::offline(&[("alice", "laptop")]);
+    let mut bench = DaemonEngineFixture::offline(&[("alice", "laptop")]);
     let a = bench.session(0, "first", json!({}));
     let b = bench.session(0, "second", json!({}));
     let sent = send(&mut bench, &a, "alice/second", json!({})).unwrap();
@@ -270,7 +275,7 @@ fn mail_to_this_machine_is_delivered_at_once_without_a_relay() {
 
 #[test]
 fn a_send_without_a_relay_is_accepted_and_goes_out_in_order_later() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     let api = bench.session(0, "api", json!({}));
     let sender = bench.session(1, "sender", json!({}));
     bench.advance(5_000);

@@ -4,21 +4,21 @@ use messaging_core::presence::{Draft, PresenceSeq};
 use serde_json::{Value, json};
 
 use super::connect;
-use crate::tests::bench::Bench;
-use crate::turn::input::Tier;
+use crate::tests::bench::DaemonEngineFixture;
+use crate::turn::input::SocketTier;
 
 const WEEK_MS: u64 = 7 * 24 * 60 * 60 * 1000;
 
 #[test]
 fn persons_are_found_by_the_start_of_their_name() {
-    let mut bench = Bench::connected(&[
+    let mut bench = DaemonEngineFixture::connected(&[
         ("alice", "laptop"),
         ("alba", "desk"),
         ("albert", "pc"),
         ("albert", "mini"),
         ("bob", "desk"),
     ]);
-    let conn = connect(&mut bench, 0, Tier::Admin);
+    let conn = connect(&mut bench, 0, SocketTier::Admin);
     let mut search = |params: Value| bench.call(0, conn, "people.search", params);
     let names = |found: &Value| -> Vec<String> {
         let persons = found["persons"].as_array().unwrap();
@@ -43,9 +43,13 @@ fn persons_are_found_by_the_start_of_their_name() {
 
 #[test]
 fn a_person_is_shown_with_devices_and_what_changed_of_them_in_a_week() {
-    let mut bench =
-        Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("bob", "pc"), ("bob", "old")]);
-    let conn = connect(&mut bench, 0, Tier::Admin);
+    let mut bench = DaemonEngineFixture::connected(&[
+        ("alice", "laptop"),
+        ("bob", "desk"),
+        ("bob", "pc"),
+        ("bob", "old"),
+    ]);
+    let conn = connect(&mut bench, 0, SocketTier::Admin);
     let changes = |person: &Value| -> Vec<String> {
         let changes = person["deviceChanges"].as_array().unwrap();
         let word = |change: &Value, name: &str| change[name].as_str().unwrap().to_owned();
@@ -84,7 +88,7 @@ fn a_person_is_shown_with_devices_and_what_changed_of_them_in_a_week() {
     );
 
     // The team's creator does not count as an added device.
-    let at_bob = connect(&mut bench, 1, Tier::Admin);
+    let at_bob = connect(&mut bench, 1, SocketTier::Admin);
     let alice = bench.call(1, at_bob, "people.get", json!({"person": "alice"})).unwrap();
     assert_eq!(changes(&alice), Vec::<String>::new());
     assert!(alice["reach"].get("devicesChangedAt").is_none());
@@ -104,8 +108,8 @@ fn at_most_ten_changes_are_told_the_newest_first() {
     let labels: Vec<String> = (0..12).map(|n| format!("d{n}")).collect();
     let mut names = vec![("alice", "laptop")];
     names.extend(labels.iter().map(|label| ("bob", label.as_str())));
-    let mut bench = Bench::connected(&names);
-    let conn = connect(&mut bench, 0, Tier::Admin);
+    let mut bench = DaemonEngineFixture::connected(&names);
+    let conn = connect(&mut bench, 0, SocketTier::Admin);
     bench.advance(1_000);
     let gone = bench.machine(5);
     bench.call(0, conn, "team.remove", json!({"machine": gone})).unwrap();
@@ -117,8 +121,8 @@ fn at_most_ten_changes_are_told_the_newest_first() {
 
 #[test]
 fn a_machine_says_that_its_person_is_away_and_for_how_long_that_counts() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
-    let conn = connect(&mut bench, 0, Tier::Admin);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
+    let conn = connect(&mut bench, 0, SocketTier::Admin);
     let draft = Draft {
         seq: PresenceSeq(bench.now.wall.0 * 2),
         label: "desk".parse().unwrap(),
@@ -129,7 +133,7 @@ fn a_machine_says_that_its_person_is_away_and_for_how_long_that_counts() {
     };
     let env = bench.forge_presence(1, &draft.fit());
     bench.deliver(0, &env);
-    let away = |bench: &mut Bench| {
+    let away = |bench: &mut DaemonEngineFixture| {
         let bob = bench.call(0, conn, "people.get", json!({"person": "bob"})).unwrap();
         bob["devices"][0].get("away").is_some()
     };

@@ -6,20 +6,25 @@ use messaging_store::types::Value as Cell;
 use serde_json::{Value, json};
 
 use crate::events::LogEvent;
-use crate::tests::bench::{Bench, Session};
+use crate::tests::bench::{DaemonEngineFixture, TestSessionHandle};
 
 /// Returns a token in GitHub's format. It is assembled here so that no source file contains one.
 fn token() -> String {
     format!("{}{}", "gh", "p_") + &"aB3dE5gH7jK9mN2pQ4sT6vW8xY0z".repeat(2)[..36]
 }
 
-fn pair() -> (Bench, Session, Session) {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+fn pair() -> (DaemonEngineFixture, TestSessionHandle, TestSessionHandle) {
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     let (alice, bob) = bench.api_and_web();
     (bench, alice, bob)
 }
 
-fn refusal(bench: &mut Bench, session: &Session, method: &str, mut params: Value) -> Value {
+fn refusal(
+    bench: &mut DaemonEngineFixture,
+    session: &TestSessionHandle,
+    method: &str,
+    mut params: Value,
+) -> Value {
     params["key"] = json!(session.key);
     let id = bench.begin(session.daemon, session.conn, method, params);
     bench.settle();
@@ -33,7 +38,7 @@ fn every_call_that_sends_is_screened_and_nothing_is_kept() {
     let task = bench.ask(&alice, "msg.send", asked).unwrap()["results"][0]["taskId"].clone();
     bench.advance(1_000);
 
-    let rows = |bench: &Bench| {
+    let rows = |bench: &DaemonEngineFixture| {
         ["sent", "outbox", "tasks", "idempotency"]
             .map(|table| [0, 1].map(|at| bench.count(at, &format!("SELECT count(*) FROM {table}"))))
     };
@@ -125,7 +130,7 @@ fn it_can_be_turned_off_for_everybody() {
 }
 
 /// Returns all text in a daemon's database.
-fn stored(bench: &Bench, at: usize) -> String {
+fn stored(bench: &DaemonEngineFixture, at: usize) -> String {
     let view = bench.daemons[at].running.as_ref().unwrap().view();
     let names = view.rows("SELECT name FROM sqlite_schema WHERE type = 'table'", (), |row| {
         row.get::<_, String>(0)

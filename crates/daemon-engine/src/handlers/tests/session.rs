@@ -3,36 +3,36 @@
 use serde_json::json;
 
 use super::{connect, padded, register};
-use crate::tests::bench::Bench;
-use crate::turn::input::{ConnId, In, Tier};
+use crate::tests::bench::DaemonEngineFixture;
+use crate::turn::input::{ConnId, DaemonInput, SocketTier};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 
 /// Starts a daemon without a team. Sessions need none, and without a relay connection days can be
 /// simulated quickly.
-fn alone() -> (Bench, u64) {
-    let mut bench = Bench::homeless();
-    let conn = connect(&mut bench, 0, Tier::Admin);
+fn alone() -> (DaemonEngineFixture, u64) {
+    let mut bench = DaemonEngineFixture::homeless();
+    let conn = connect(&mut bench, 0, SocketTier::Admin);
     (bench, conn)
 }
 
 /// Registers a session and returns its assigned name.
-fn name(bench: &mut Bench, conn: u64, key: &str, more: serde_json::Value) -> String {
+fn name(bench: &mut DaemonEngineFixture, conn: u64, key: &str, more: serde_json::Value) -> String {
     register(bench, conn, key, more).unwrap()["name"].as_str().unwrap().to_owned()
 }
 
 #[test]
 fn a_session_gets_its_kinds_name_and_its_full_address() {
-    let mut bench = Bench::connected(&[("alice", "laptop")]);
-    let conn = connect(&mut bench, 0, Tier::Agent);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
+    let conn = connect(&mut bench, 0, SocketTier::Agent);
     let answer = register(&mut bench, conn, "a", json!({})).unwrap();
     assert_eq!(
         answer,
         json!({"key": padded("a"), "name": "codex", "address": "alice/codex@laptop", "takenOver": false,
                "unread": 0})
     );
-    let mut bench = Bench::homeless();
-    let conn = connect(&mut bench, 0, Tier::Agent);
+    let mut bench = DaemonEngineFixture::homeless();
+    let conn = connect(&mut bench, 0, SocketTier::Agent);
     let answer = register(&mut bench, conn, "a", json!({"name": "api"})).unwrap();
     assert!(answer.get("address").is_none(), "{answer}");
 }
@@ -73,14 +73,14 @@ fn suffixes_and_places_run_out() {
 fn a_key_registers_again_as_itself() {
     let (mut bench, conn) = alone();
     assert_eq!(name(&mut bench, conn, "a", json!({"name": "api", "repo": "r"})), "api");
-    let second = connect(&mut bench, 0, Tier::Admin);
+    let second = connect(&mut bench, 0, SocketTier::Admin);
     assert_eq!(name(&mut bench, second, "a", json!({"name": "ignored"})), "api");
     assert_eq!(bench.count(0, "SELECT count(*) FROM sessions"), 1);
     assert_eq!(bench.count(0, "SELECT count(*) FROM sessions WHERE repo IS NULL"), 1);
     // The session counts as disconnected only when its last connection closes.
-    bench.input(0, In::IpcClosed { conn: ConnId(conn) });
+    bench.input(0, DaemonInput::IpcClosed { conn: ConnId(conn) });
     assert_eq!(bench.count(0, "SELECT count(*) FROM sessions WHERE kept_at IS NULL"), 1);
-    bench.input(0, In::IpcClosed { conn: ConnId(second) });
+    bench.input(0, DaemonInput::IpcClosed { conn: ConnId(second) });
     assert_eq!(bench.count(0, "SELECT count(*) FROM sessions WHERE kept_at IS NOT NULL"), 1);
 }
 
@@ -95,7 +95,7 @@ fn the_store_holds_no_key() {
 
 #[test]
 fn a_kept_name_goes_to_a_new_key_of_the_same_kind_with_what_is_not_read() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     let writer = bench.session(1, "writer", json!({}));
     let api = bench.session(0, "api", json!({}));
     bench.advance(5_000);
@@ -105,7 +105,7 @@ fn a_kept_name_goes_to_a_new_key_of_the_same_kind_with_what_is_not_read() {
     let sent = bench.send(&api, "bob/writer", "unsettled");
     bench.leave(&api);
 
-    let conn = connect(&mut bench, 0, Tier::Agent);
+    let conn = connect(&mut bench, 0, SocketTier::Agent);
     let answer =
         register(&mut bench, conn, "other-kind", json!({"name": "api", "agent": "opencode"}));
     assert_eq!(answer.unwrap()["name"], "api-2");
@@ -121,7 +121,7 @@ fn a_kept_name_goes_to_a_new_key_of_the_same_kind_with_what_is_not_read() {
     let item = json!({"key": padded("successor"), "id": sent});
     assert_eq!(bench.call(0, conn, "item.read", item).unwrap()["kind"], "sent");
     // Read mail stays with the old key, which gets another name when it registers again.
-    let old = connect(&mut bench, 0, Tier::Agent);
+    let old = connect(&mut bench, 0, SocketTier::Agent);
     let params = json!({"key": api.key, "agent": "codex", "name": "api"});
     assert_eq!(bench.call(0, old, "session.register", params).unwrap()["name"], "api-3");
     let inbox = bench.call(0, old, "inbox.list", json!({"key": api.key})).unwrap();
@@ -161,10 +161,10 @@ fn a_restart_keeps_every_session_and_its_day_begins_then() {
 fn a_terminals_session_is_neither_kept_nor_taken_over() {
     let (mut bench, conn) = alone();
     assert_eq!(name(&mut bench, conn, "t", json!({"name": "cli", "agent": "cli"})), "cli");
-    bench.input(0, In::IpcClosed { conn: ConnId(conn) });
+    bench.input(0, DaemonInput::IpcClosed { conn: ConnId(conn) });
     assert_eq!(bench.count(0, "SELECT count(*) FROM sessions WHERE kept_at IS NULL"), 1);
     bench.advance(3 * DAY_MS);
-    let conn = connect(&mut bench, 0, Tier::Admin);
+    let conn = connect(&mut bench, 0, SocketTier::Admin);
     assert_eq!(name(&mut bench, conn, "u", json!({"name": "cli", "agent": "cli"})), "cli-2");
     assert_eq!(name(&mut bench, conn, "t", json!({"agent": "cli"})), "cli");
     bench.call(0, conn, "session.unregister", json!({"key": padded("t")})).unwrap();
@@ -243,7 +243,7 @@ fn a_ticket_outside_a_host_is_refused() {
 #[test]
 fn a_key_is_its_connections_alone() {
     let (mut bench, conn) = alone();
-    let other = connect(&mut bench, 0, Tier::Admin);
+    let other = connect(&mut bench, 0, SocketTier::Admin);
     register(&mut bench, conn, "a", json!({})).unwrap();
     for method in ["inbox.list", "session.update", "session.unregister", "events.subscribe"] {
         let key = json!({"key": padded("a")});
@@ -253,8 +253,8 @@ fn a_key_is_its_connections_alone() {
 
 #[test]
 fn presence_is_sent_again_only_when_something_changed() {
-    let mut bench = Bench::connected(&[("alice", "laptop")]);
-    let conn = connect(&mut bench, 0, Tier::Agent);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
+    let conn = connect(&mut bench, 0, SocketTier::Agent);
     register(&mut bench, conn, "a", json!({"name": "api"})).unwrap();
     bench.advance(5_000);
     let sent = bench.relay.presence_by(0).len();
@@ -273,7 +273,7 @@ fn a_session_kept_while_the_clock_was_ahead_gets_its_day_when_it_is_right_again(
     register(&mut bench, conn, "a", json!({"name": "api"})).unwrap();
     let right = bench.now.wall;
     bench.now.wall = right.plus(1_000 * DAY_MS);
-    bench.input(0, In::IpcClosed { conn: ConnId(conn) });
+    bench.input(0, DaemonInput::IpcClosed { conn: ConnId(conn) });
     bench.now.wall = right;
     bench.advance(DAY_MS - 120_000);
     assert_eq!(bench.count(0, "SELECT count(*) FROM sessions WHERE closed_at IS NULL"), 1);

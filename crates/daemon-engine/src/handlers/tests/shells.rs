@@ -4,36 +4,41 @@ use messaging_ipc::methods::Method;
 use serde_json::{Value, json};
 
 use super::{padded, register};
-use crate::tests::bench::Bench;
-use crate::turn::input::{ConnId, In, Lineage, ProcessId, Tier};
+use crate::tests::bench::DaemonEngineFixture;
+use crate::turn::input::{ClientProcessAncestry, ConnId, DaemonInput, ProcessId, SocketTier};
 
 const CLAUDE: ProcessId = ProcessId { pid: 40, start: 7 };
 const TERMINAL: ProcessId = ProcessId { pid: 30, start: 3 };
 
 /// Opens a connection from a process with these ancestors. The first ancestor is not a shell.
-fn connect(bench: &mut Bench, conn: u64, tier: Tier, ancestors: &[ProcessId]) -> u64 {
-    let lineage = Lineage {
+fn connect(
+    bench: &mut DaemonEngineFixture,
+    conn: u64,
+    tier: SocketTier,
+    ancestors: &[ProcessId],
+) -> u64 {
+    let lineage = ClientProcessAncestry {
         host: ancestors.first().copied(),
         ancestors: ancestors.to_vec(),
-        ..Lineage::default()
+        ..ClientProcessAncestry::default()
     };
-    bench.input(0, In::IpcOpened { conn: ConnId(conn), tier, lineage });
+    bench.input(0, DaemonInput::IpcOpened { conn: ConnId(conn), tier, lineage });
     conn
 }
 
 /// Makes a call that only the person may make, and returns its result.
-fn act(bench: &mut Bench, conn: u64) -> Result<Value, String> {
+fn act(bench: &mut DaemonEngineFixture, conn: u64) -> Result<Value, String> {
     bench.call(0, conn, "channel.create", json!({"name": format!("c{conn}"), "persons": []}))
 }
 
 #[test]
 fn an_act_of_the_person_is_refused_in_an_agents_shell_and_nowhere_else() {
-    let mut bench = Bench::connected(&[("alice", "laptop")]);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
     let make = ProcessId { pid: 41, start: 9 };
-    let early = connect(&mut bench, 901, Tier::Admin, &[make, CLAUDE, TERMINAL]);
+    let early = connect(&mut bench, 901, SocketTier::Admin, &[make, CLAUDE, TERMINAL]);
     assert!(act(&mut bench, early).is_ok(), "no agent is known yet");
 
-    let server = connect(&mut bench, 902, Tier::Agent, &[CLAUDE, TERMINAL]);
+    let server = connect(&mut bench, 902, SocketTier::Agent, &[CLAUDE, TERMINAL]);
     register(&mut bench, server, "agent", json!({})).unwrap();
     assert_eq!(act(&mut bench, early).unwrap_err(), "forbidden");
     let list = bench.call(0, early, "channel.leave", json!({"name": "c901"}));
@@ -44,7 +49,7 @@ fn an_act_of_the_person_is_refused_in_an_agents_shell_and_nowhere_else() {
         assert_eq!(is_refused, !method.is_open_to_agents_shell(), "{method}");
     }
     let as_terminal = json!({"key": padded("agent"), "agent": "cli"});
-    let unseen = connect(&mut bench, 906, Tier::Agent, &[]);
+    let unseen = connect(&mut bench, 906, SocketTier::Agent, &[]);
     assert_eq!(bench.call(0, unseen, "session.register", as_terminal).unwrap_err(), "forbidden");
     let terminal = json!({"key": padded("cli"), "agent": "cli"});
     assert_eq!(
@@ -53,14 +58,14 @@ fn an_act_of_the_person_is_refused_in_an_agents_shell_and_nowhere_else() {
     );
 
     // The agent's shell outlives its server.
-    bench.input(0, In::IpcClosed { conn: ConnId(server) });
+    bench.input(0, DaemonInput::IpcClosed { conn: ConnId(server) });
     assert_eq!(act(&mut bench, early).unwrap_err(), "forbidden");
 
     // Allowed: the person's own terminal, in which the agent runs; a process that has reused the
     // agent's pid; and a client with no visible ancestors.
     let again = ProcessId { start: 8, ..CLAUDE };
     for (conn, ancestors) in [(903, &[TERMINAL][..]), (904, &[again, TERMINAL]), (905, &[])] {
-        let conn = connect(&mut bench, conn, Tier::Admin, ancestors);
+        let conn = connect(&mut bench, conn, SocketTier::Admin, ancestors);
         assert!(act(&mut bench, conn).is_ok(), "{conn}");
         let named = json!({"key": padded(&format!("cli{conn}")), "agent": "cli"});
         assert!(bench.call(0, conn, "session.register", named).is_ok());
@@ -69,9 +74,9 @@ fn an_act_of_the_person_is_refused_in_an_agents_shell_and_nowhere_else() {
 
 #[test]
 fn a_program_of_the_person_that_speaks_for_a_session_makes_nobody_an_agent() {
-    let mut bench = Bench::connected(&[("alice", "laptop")]);
-    let desktop = connect(&mut bench, 901, Tier::Admin, &[TERMINAL]);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
+    let desktop = connect(&mut bench, 901, SocketTier::Admin, &[TERMINAL]);
     register(&mut bench, desktop, "agent", json!({})).unwrap();
-    let other = connect(&mut bench, 902, Tier::Admin, &[TERMINAL]);
+    let other = connect(&mut bench, 902, SocketTier::Admin, &[TERMINAL]);
     assert!(act(&mut bench, other).is_ok());
 }

@@ -3,18 +3,19 @@
 use serde_json::{Value, json};
 
 use super::connect;
-use crate::tests::bench::Bench;
-use crate::turn::input::Tier;
+use crate::tests::bench::DaemonEngineFixture;
+use crate::turn::input::SocketTier;
 
 /// A team of an admin and a member, each with an admin connection.
-fn team() -> (Bench, u64, u64) {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pad")]);
-    let admin = connect(&mut bench, 0, Tier::Admin);
-    let member = connect(&mut bench, 1, Tier::Admin);
+fn team() -> (DaemonEngineFixture, u64, u64) {
+    let mut bench =
+        DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pad")]);
+    let admin = connect(&mut bench, 0, SocketTier::Admin);
+    let member = connect(&mut bench, 1, SocketTier::Admin);
     (bench, admin, member)
 }
 
-fn invites(bench: &mut Bench, at: usize, conn: u64) -> Vec<Value> {
+fn invites(bench: &mut DaemonEngineFixture, at: usize, conn: u64) -> Vec<Value> {
     let list = bench.call(at, conn, "team.list", json!({})).unwrap();
     list["invites"].as_array().unwrap().clone()
 }
@@ -59,7 +60,7 @@ fn an_invite_gives_its_ticket_once_and_is_listed_while_it_holds() {
     assert!(!dump.contains(&ticket[11..60]));
     bench.start(0, store);
     bench.advance(61_000);
-    let conn = connect(&mut bench, 0, Tier::Admin);
+    let conn = connect(&mut bench, 0, SocketTier::Admin);
     assert_eq!(invites(&mut bench, 0, conn), Vec::<Value>::new(), "it has expired");
 }
 
@@ -139,7 +140,7 @@ fn without_a_relay_an_admin_is_told_so() {
 }
 
 /// Makes Bob an admin and has him open an invite, so that Alice can then act on Bob's device.
-fn with_second_admin() -> (Bench, u64) {
+fn with_second_admin() -> (DaemonEngineFixture, u64) {
     let (mut bench, admin, member) = team();
     let bob = bench.machine(1);
     bench.call(0, admin, "team.role", json!({"machine": bob, "role": "admin"})).unwrap();
@@ -153,7 +154,7 @@ fn with_second_admin() -> (Bench, u64) {
 
 #[test]
 fn removing_or_demoting_an_admin_takes_its_invites_back() {
-    let bob = |bench: &Bench| json!({"machine": bench.machine(1)});
+    let bob = |bench: &DaemonEngineFixture| json!({"machine": bench.machine(1)});
     for demote in [false, true] {
         let (mut bench, admin) = with_second_admin();
         let method = "team.remove";
@@ -182,7 +183,7 @@ fn the_invites_are_taken_back_even_when_the_daemon_died_in_between() {
     let store = bench.kill(0);
     bench.start(0, store);
     bench.advance(60_000);
-    let conn = connect(&mut bench, 0, Tier::Admin);
+    let conn = connect(&mut bench, 0, SocketTier::Admin);
     let left = invites(&mut bench, 0, conn);
     assert_eq!(left.len(), 1);
     assert_eq!(left[0]["person"], "erin");
@@ -192,7 +193,7 @@ fn the_invites_are_taken_back_even_when_the_daemon_died_in_between() {
 fn another_admins_removal_is_that_admins_to_follow_up() {
     let (mut bench, _) = with_second_admin();
     // Carol also becomes an admin and sees Alice remove Bob. She appends nothing.
-    let conn = connect(&mut bench, 0, Tier::Admin);
+    let conn = connect(&mut bench, 0, SocketTier::Admin);
     let carol = bench.machine(2);
     bench.call(0, conn, "team.role", json!({"machine": carol, "role": "admin"})).unwrap();
     bench.advance(5_000);
@@ -205,8 +206,9 @@ fn another_admins_removal_is_that_admins_to_follow_up() {
 
 #[test]
 fn a_home_that_runs_from_an_older_copy_admits_nobody_and_may_remove() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
-    let conn = connect(&mut bench, 0, Tier::Admin);
+    let mut bench =
+        DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
+    let conn = connect(&mut bench, 0, SocketTier::Admin);
     // The device's own rekey published a key whose private half it lacks.
     let keys =
         crate::identity::IdentityFile::generate(&mut messaging_core::testing::SeededRandom::new(3));
@@ -233,8 +235,8 @@ fn a_home_that_runs_from_an_older_copy_admits_nobody_and_may_remove() {
 
 #[test]
 fn an_admin_whose_clock_is_behind_the_roster_is_told_so() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
-    let conn = connect(&mut bench, 0, Tier::Admin);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
+    let conn = connect(&mut bench, 0, SocketTier::Admin);
     bench.now.wall = bench.now.wall.minus(messaging_core::limits::CLOCK_SKEW_MS + 60_000);
     let id = bench.begin(0, conn, "team.invite", json!({"person": "dave"}));
     bench.settle();

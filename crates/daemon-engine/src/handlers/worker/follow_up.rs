@@ -19,19 +19,19 @@ use serde_json::{Value, json};
 
 use super::spawn;
 use crate::agents::tasks::{self, executor};
-use crate::agents::workers::rests::Resting;
+use crate::agents::workers::rests::IdleKeeper;
 use crate::agents::workers::view;
 use crate::clients::sessions::mailbox;
 use crate::engine::DaemonEngine;
 use crate::handlers::msg::automatic;
-use crate::handlers::repeat::Repeat;
-use crate::handlers::{Call, field, no_session};
+use crate::handlers::repeat::IdempotentCall;
+use crate::handlers::{IpcCallContext, field, no_session};
 use crate::people::browsers;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks as task_rows;
 use crate::store::workers::{self, WorkerRow};
 use crate::store::{inbox, sent};
-use crate::turn::ctx::{CallResult, Ctx, Halt, split_refusal};
+use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 
 /// The start of the context id of a run for an approver device. The id of its message follows.
 const FOR_MAIL: &str = "continues:";
@@ -41,8 +41,8 @@ const FOR_MAIL: &str = "continues:";
 /// Errors: the refusals of `worker.spawn`, and `invalid_request` for anything but text.
 pub(in crate::handlers) fn of_message(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     to: &Address,
     params: &Send,
 ) -> CallResult<Option<Sent>> {
@@ -63,7 +63,8 @@ pub(in crate::handlers) fn of_message(
     // A client that restarts the worker itself uses the message's key too.
     let key = params.idempotency_key.as_ref();
     let scope = spawn::key_scope(writer);
-    let first = Repeat::new(&scope, key, "idempotencyKey", &Value::Null)?.first::<Ulid>(cx)?;
+    let first =
+        IdempotentCall::new(&scope, key, "idempotencyKey", &Value::Null)?.first::<Ulid>(cx)?;
     if let Some(task) = first
         && executor::of(cx, &task)?.is_some_and(|record| record.session_name == to.session)
         && Some(prompt_of(cx, &task)?) == text
@@ -85,7 +86,7 @@ pub(in crate::handlers) fn of_message(
 /// Continues a worker on mail that the person typed on an approver device. Returns whether it did.
 pub(crate) fn continue_for_approver(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     name: &SessionName,
     mail: &Ulid,
     message: &Message,
@@ -104,7 +105,7 @@ pub(crate) fn continue_for_approver(
 /// Replies with a run's result, if an approver device's mail started it and has no reply yet.
 pub(crate) fn answer_approver(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     worker: &SessionRow,
     task: &Ulid,
     result: &WorkerResult,
@@ -124,7 +125,7 @@ pub(crate) fn answer_approver(
 /// Returns what a keeper needs to start a run.
 pub(super) fn order(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     row: WorkerRow,
 ) -> Result<Rested, StoreError> {
     let mut order = Rested::default();
@@ -136,9 +137,9 @@ pub(super) fn order(
 /// Finds the keeper that rests under a name that no agent has now.
 fn resting(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     name: &SessionName,
-) -> Result<Option<Resting>, StoreError> {
+) -> Result<Option<IdleKeeper>, StoreError> {
     let Some(resting) = engine.workers.rests.named(name) else { return Ok(None) };
     Ok(sessions::by_name(cx.tx, name)?.is_none().then(|| resting.clone()))
 }
@@ -146,8 +147,8 @@ fn resting(
 /// Creates the run, tells its keeper, and returns its task. After a refusal the keeper rests on.
 fn run(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    resting: Resting,
+    cx: &mut TurnContext<'_, '_>,
+    resting: IdleKeeper,
     parent: SessionRow,
     text: Option<String>,
     key: Option<Printable<1, 128>>,
@@ -156,7 +157,10 @@ fn run(
     let text = text.filter(|text| !text.trim().is_empty() && !text.contains('\0'));
     let text = text.ok_or_else(|| field("parts", "a finished worker accepts only text"))?;
     let prompt = Str::new(text).map_err(|_| {
-        Halt::refused(Code::TooLarge, "a finished worker accepts at most 100,000 bytes of text")
+        CallError::refused(
+            Code::TooLarge,
+            "a finished worker accepts at most 100,000 bytes of text",
+        )
     })?;
 
     let last = workers::get(cx.tx, resting.session)?.ok_or_else(no_session)?;
@@ -184,13 +188,13 @@ fn only_text<'a>(parts: impl Iterator<Item = Option<&'a str>>) -> Option<String>
     Some(parts.collect::<Option<Vec<_>>>()?.join("\n"))
 }
 
-fn prompt_of(cx: &Ctx<'_, '_>, task: &Ulid) -> Result<String, StoreError> {
+fn prompt_of(cx: &TurnContext<'_, '_>, task: &Ulid) -> Result<String, StoreError> {
     let row = executor::of(cx, task)?.ok_or(StoreError::Corrupt)?;
     Ok(tasks::view::object(&task_rows::contents(cx.tx, &row)?.request)?.text())
 }
 
 /// Describes a run's request as the outcome of `msg.send`.
-fn sent_as(cx: &Ctx<'_, '_>, task: &Ulid, to: &SessionAddress) -> Result<Sent, StoreError> {
+fn sent_as(cx: &TurnContext<'_, '_>, task: &Ulid, to: &SessionAddress) -> Result<Sent, StoreError> {
     let request = executor::of(cx, task)?.ok_or(StoreError::Corrupt)?.request_id;
     let row = sent::get(cx.tx, &request)?.ok_or(StoreError::Corrupt)?;
     let result = SendResult {

@@ -8,30 +8,30 @@ use messaging_ipc::results::worker::Rested;
 use messaging_ipc::scalars::Str;
 use messaging_store::{StoreError, View};
 
-use super::{Reach, follow_up, of_keeper, refuse_under_host};
-use crate::agents::workers::rests::{self, REST_MS, Resting};
+use super::{WorkerControlScope, follow_up, of_keeper, refuse_under_host};
+use crate::agents::workers::rests::{self, IdleKeeper, REST_MS};
 use crate::clients::{lineage, sessions};
 use crate::engine::DaemonEngine;
-use crate::handlers::{Answer, Call, Handled, not_found};
+use crate::handlers::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
 use crate::store::allowed_calls;
 use crate::store::sessions as session_rows;
 use crate::store::workers::{self, WorkerRow};
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Records the caller as the keeper of a worker's next run. It may call before the last run has
 /// ended, so that a message right after the result finds it.
 pub(in crate::handlers) fn rest(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Rest,
-) -> Handled<Rested> {
+) -> HandlerResult<Rested> {
     refuse_under_host(engine)?;
     let row = of_keeper(cx.tx, &params.keeper_key)?;
     // The run began between two calls, or the answer was lost.
     if let Some(begun) = workers::by_keeper(cx.tx, &sessions::key_hash(&params.next.keeper_key)?)? {
         let begun = Some(begun).filter(|worker| worker.result.is_none()).ok_or_else(rests::over)?;
-        return Ok(Answer::Now(follow_up::order(engine, cx, begun)?));
+        return Ok(HandlerResponse::Now(follow_up::order(engine, cx, begun)?));
     }
 
     let session = session_rows::get(cx.tx, row.session)?.ok_or(StoreError::Corrupt)?;
@@ -48,7 +48,7 @@ pub(in crate::handlers) fn rest(
         external: None,
         ..params.next
     };
-    let resting = Resting {
+    let resting = IdleKeeper {
         session: row.session,
         next,
         reply: call.reply.clone(),
@@ -56,7 +56,7 @@ pub(in crate::handlers) fn rest(
         until: cx.mono().plus(REST_MS - rested),
     };
     engine.workers.rests.add(cx, resting, engine.config.max_workers)?;
-    Ok(if params.wait { Answer::Later } else { Answer::Now(Rested::default()) })
+    Ok(if params.wait { HandlerResponse::Later } else { HandlerResponse::Now(Rested::default()) })
 }
 
 /// Whether a worker is an agent that was not stopped, still has its name, and is below no ended
@@ -76,11 +76,11 @@ fn may_rest(view: &View<'_>, row: &WorkerRow, name: &SessionName) -> Result<bool
 /// Ends what outlasts one of the caller's finished workers.
 pub(in crate::handlers) fn retire(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Retire,
-) -> Handled<Done> {
-    let reach = Reach::of(engine, call)?;
+) -> HandlerResult<Done> {
+    let reach = WorkerControlScope::of(engine, call)?;
     let row = match workers::by_task(cx.tx, &params.task)? {
         Some(row) if reach.covers(cx.tx, row.session)? => row,
         _ => return Err(not_found("you have no worker with this task")),
@@ -88,5 +88,5 @@ pub(in crate::handlers) fn retire(
 
     engine.workers.rests.end(cx, row.session)?;
     allowed_calls::revoke(cx.tx, &row)?;
-    Ok(Answer::Now(Done::OK))
+    Ok(HandlerResponse::Now(Done::OK))
 }

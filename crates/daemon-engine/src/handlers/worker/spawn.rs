@@ -17,29 +17,31 @@ use messaging_store::{StoreError, View};
 use serde_json::Value;
 
 use crate::agents::offers;
-use crate::agents::tasks::executor::{self, Report};
+use crate::agents::tasks::executor::{self, ExecutorReport};
 use crate::agents::workers::view;
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::clients::sessions::{self, NewWorker};
 use crate::clients::{causal_budget, lineage};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::handlers::repeat::Repeat;
-use crate::handlers::{Access, Answer, Call, Handled, group, msg, no_session};
+use crate::handlers::repeat::IdempotentCall;
+use crate::handlers::{
+    CallAuthorization, HandlerResponse, HandlerResult, IpcCallContext, group, msg, no_session,
+};
 use crate::store::sessions::{self as session_rows, SessionRow};
 use crate::store::tasks::TaskRow;
 use crate::store::workers::{self, WorkerRow};
 use crate::store::{groups, inbox};
 use crate::transport::receipts;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Creates a worker. A refusal leaves no session and no worker.
 pub(in crate::handlers) fn spawn(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
     params: Spawn,
-) -> Handled<Spawned> {
+) -> HandlerResult<Spawned> {
     super::refuse_under_host(engine)?;
     let parent = session_rows::by_key(cx.tx, &sessions::key_hash(&params.key)?)?;
     let parent = parent.filter(|row| row.closed_at.is_none()).ok_or_else(no_session)?;
@@ -51,7 +53,7 @@ pub(in crate::handlers) fn spawn(
     {
         engine.workers.rests.end(cx, old.session)?;
     }
-    Ok(Answer::Now(spawned))
+    Ok(HandlerResponse::Now(spawned))
 }
 
 /// Returns the namespace of a session's idempotency keys for workers.
@@ -62,19 +64,24 @@ pub(super) fn key_scope(parent: &SessionRow) -> String {
 /// Creates a worker whose keeper is the client of `keeper`. `context` is its task's context id.
 pub(super) fn create(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    keeper: &Reply,
+    cx: &mut TurnContext<'_, '_>,
+    keeper: &ReplyHandle,
     parent: SessionRow,
     params: Spawn,
     context: Option<&str>,
 ) -> CallResult<Spawned> {
     let scope = key_scope(&parent);
-    let repeat =
-        Repeat::new(&scope, params.idempotency_key.as_ref(), "idempotencyKey", &Value::Null)?;
+    let repeat = IdempotentCall::new(
+        &scope,
+        params.idempotency_key.as_ref(),
+        "idempotencyKey",
+        &Value::Null,
+    )?;
     if let Some(task) = repeat.first::<Ulid>(cx)? {
         let row = workers::by_task(cx.tx, &task)?;
-        let row =
-            row.ok_or_else(|| Halt::refused(Code::NotFound, "the worker of this key was deleted"))?;
+        let row = row.ok_or_else(|| {
+            CallError::refused(Code::NotFound, "the worker of this key was deleted")
+        })?;
         return Ok(Spawned { worker: view(engine, cx.tx, row)?, repeated: true });
     }
 
@@ -88,7 +95,7 @@ pub(super) fn create(
     params.groups.iter().try_for_each(|name| group::check_name(name, "groups"))?;
     let keeper_hash = sessions::key_hash(&params.keeper_key)?;
     if workers::by_keeper(cx.tx, &keeper_hash)?.is_some() {
-        return Err(Halt::refused(Code::InvalidState, "keeperKey is in use"));
+        return Err(CallError::refused(Code::InvalidState, "keeperKey is in use"));
     }
 
     let new = NewWorker {
@@ -147,7 +154,8 @@ pub(super) fn create(
     )?;
     repeat.remember(cx, &task)?;
     if let Some(offered) = offered {
-        let report = Report { state: Some((TaskState::Working, None)), ..Report::default() };
+        let report =
+            ExecutorReport { state: Some((TaskState::Working, None)), ..ExecutorReport::default() };
         executor::report(engine, cx, offered, report, executor::DAEMON)?;
     }
 
@@ -163,7 +171,7 @@ pub(super) fn create(
 /// Errors: `invalid_state` unless that task may start now.
 fn offered_task(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     offer: &SessionRow,
     params: &Spawn,
 ) -> CallResult<TaskRow> {
@@ -172,7 +180,7 @@ fn offered_task(
     let named = ready.iter().find(|task| Some(task.spawn_key().as_str()) == key);
     let task = named.map(|task| executor::of(cx, &task.id)).transpose()?.flatten();
     task.ok_or_else(|| {
-        Halt::refused(Code::InvalidState, "no task of this offer is ready under that key")
+        CallError::refused(Code::InvalidState, "no task of this offer is ready under that key")
     })
 }
 
@@ -211,8 +219,8 @@ fn check_limits(max: u64, view: &View<'_>, above: Option<&WorkerRow>) -> CallRes
 /// limit, like any other task.
 fn request(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    keeper: &Reply,
+    cx: &mut TurnContext<'_, '_>,
+    keeper: &ReplyHandle,
     parent: &SessionRow,
     params: &Spawn,
     executed: Option<Ulid>,
@@ -232,9 +240,10 @@ fn request(
     };
     let reply = keeper.clone();
     let session = Some(parent.clone());
-    let as_parent = Call { reply, session, access: Access::Whole, credential: None };
+    let as_parent =
+        IpcCallContext { reply, session, access: CallAuthorization::Whole, credential: None };
     match msg::send(engine, cx, &as_parent, send.into())? {
-        Answer::Now(mut sent) => sent.results.pop().ok_or(StoreError::Other.into()),
-        Answer::Later => Err(StoreError::Other.into()),
+        HandlerResponse::Now(mut sent) => sent.results.pop().ok_or(StoreError::Other.into()),
+        HandlerResponse::Later => Err(StoreError::Other.into()),
     }
 }

@@ -14,29 +14,29 @@ use messaging_ipc::results::team::{Invited, MachineRemoved, OneMember, Prepared}
 use messaging_ipc::scalars::Secret;
 use messaging_store::StoreError;
 
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::handlers;
-use crate::membership::appends::{self, AppendTicket};
+use crate::membership::appends::{self, RosterAppendId};
 use crate::membership::rotation;
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::{Ctx, split_refusal};
+use crate::turn::ctx::{TurnContext, split_refusal};
 
 /// Why an entry is appended.
 #[derive(Debug)]
 pub(crate) enum AppendPurpose {
     /// Creates an invite. Its ticket goes to the caller.
-    Invite { reply: Reply, ticket: Pinned<InviteTicket> },
+    Invite { reply: ReplyHandle, ticket: Pinned<InviteTicket> },
     /// Revokes an invite.
-    Revoke { reply: Reply },
+    Revoke { reply: ReplyHandle },
     /// Admits a device without a ticket.
-    Add { reply: Reply, machine: MachineId },
+    Add { reply: ReplyHandle, machine: MachineId },
     /// Revokes a device's encryption key.
-    Rekey { reply: Reply, result: Prepared },
+    Rekey { reply: ReplyHandle, result: Prepared },
     /// Changes a device's role.
-    Role { reply: Reply, machine: MachineId },
+    Role { reply: ReplyHandle, machine: MachineId },
     /// Removes a device.
-    Remove { reply: Reply, result: MachineRemoved },
+    Remove { reply: ReplyHandle, result: MachineRemoved },
     /// Publishes this device's new encryption key; the outcome goes to [`rotation`].
     Rotate,
     /// Revokes a former admin's invite. No caller waits.
@@ -44,7 +44,7 @@ pub(crate) enum AppendPurpose {
 }
 
 impl AppendPurpose {
-    fn reply(&self) -> Option<&Reply> {
+    fn reply(&self) -> Option<&ReplyHandle> {
         match self {
             Self::Invite { reply, .. }
             | Self::Revoke { reply }
@@ -63,13 +63,13 @@ impl AppendPurpose {
 
 /// The entries in progress, with their purposes.
 #[derive(Debug)]
-pub(super) struct Errands {
-    waiting: BTreeMap<AppendTicket, AppendPurpose>,
+pub(super) struct AdminRosterAppends {
+    waiting: BTreeMap<RosterAppendId, AppendPurpose>,
     /// Whether former admins may have left invites open.
     untidy: bool,
 }
 
-impl Default for Errands {
+impl Default for AdminRosterAppends {
     /// Starts with a check for open invites, because the previous process may have died between a
     /// removal and its revocations.
     fn default() -> Self {
@@ -77,14 +77,14 @@ impl Default for Errands {
     }
 }
 
-impl Errands {
+impl AdminRosterAppends {
     /// Forgets the entry that a call is waiting for.
     pub(super) fn forget(&mut self, call: &CallKey) {
         self.waiting.retain(|_, errand| !errand.is_for(call));
     }
 
     /// Keeps only the purposes of the entries that are still queued.
-    pub(super) fn keep(&mut self, waits: impl Fn(AppendTicket) -> bool) {
+    pub(super) fn keep(&mut self, waits: impl Fn(RosterAppendId) -> bool) {
         self.waiting.retain(|ticket, errand| {
             let kept = waits(*ticket);
             self.untidy |= !kept && matches!(errand, AppendPurpose::Tidy);
@@ -98,7 +98,7 @@ impl Errands {
     }
 
     /// Whether an entry is in progress.
-    pub(super) fn has(&self, ticket: AppendTicket) -> bool {
+    pub(super) fn has(&self, ticket: RosterAppendId) -> bool {
         self.waiting.contains_key(&ticket)
     }
 }
@@ -106,7 +106,7 @@ impl Errands {
 /// Appends a roster entry. `errand` is its purpose, which determines who gets the outcome.
 pub(crate) fn append(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     op: Op,
     errand: AppendPurpose,
 ) {
@@ -117,8 +117,8 @@ pub(crate) fn append(
 /// Handles the outcome of an append.
 pub(crate) fn appended(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    ticket: AppendTicket,
+    cx: &mut TurnContext<'_, '_>,
+    ticket: RosterAppendId,
     outcome: Result<RosterHead, Failure>,
 ) -> Result<(), StoreError> {
     let Some(errand) = engine.flows.errands.waiting.remove(&ticket) else { return Ok(()) };
@@ -150,7 +150,7 @@ pub(crate) fn appended(
     Ok(())
 }
 
-fn invited(cx: &mut Ctx<'_, '_>, reply: &Reply, pinned: &Pinned<InviteTicket>) {
+fn invited(cx: &mut TurnContext<'_, '_>, reply: &ReplyHandle, pinned: &Pinned<InviteTicket>) {
     let ticket = &pinned.inner;
     let text = pinned.encode().ok().and_then(|text| Secret::parse(&text).ok());
     match text {
@@ -172,7 +172,7 @@ fn invited(cx: &mut Ctx<'_, '_>, reply: &Reply, pinned: &Pinned<InviteTicket>) {
 /// of that admin's invites.
 pub(crate) fn roster_changed(
     engine: &mut DaemonEngine,
-    _: &mut Ctx<'_, '_>,
+    _: &mut TurnContext<'_, '_>,
     applied: &Applied,
 ) -> Result<(), StoreError> {
     let takes_rights = matches!(
@@ -184,7 +184,7 @@ pub(crate) fn roster_changed(
 }
 
 /// Revokes former admins' open invites once the relay is connected.
-pub(super) fn tidy(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(super) fn tidy(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     if !engine.flows.errands.untidy || !engine.link.takes_mail() {
         return;
     }

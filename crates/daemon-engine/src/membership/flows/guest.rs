@@ -15,7 +15,7 @@
 //!
 //! If the answer to an entry is lost, the guest is *unsettled*: on the next connection it sends a
 //! hello as a member, and the relay's response shows whether the entry arrived. An attempt
-//! interrupted by a crash is settled the same way, from its [`Intent`].
+//! interrupted by a crash is settled the same way, from its [`JoinIntent`].
 
 mod claim;
 mod talk;
@@ -32,18 +32,18 @@ use messaging_ipc::results::team::{Claimed, Created, Joined};
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::intent::Intent;
+use super::intent::JoinIntent;
 use super::{pairing, recovery};
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::identity::IdentityFile;
-use crate::membership::flows::Flows;
+use crate::membership::flows::MembershipFlows;
 use crate::realm;
-use crate::realm::Realm;
+use crate::realm::RealmState;
 use crate::realm::home::MemberStatus;
 use crate::transport::link;
-use crate::turn::ctx::Ctx;
-use crate::turn::input::{Out, SaveToken};
+use crate::turn::ctx::TurnContext;
+use crate::turn::input::{DaemonEffect, SaveToken};
 
 pub(crate) use claim::claim;
 pub(super) use claim::leave as leave_claim;
@@ -51,17 +51,17 @@ pub(super) use talk::{challenged, heard, refusal};
 
 /// The state of a create, join or claim in progress.
 #[derive(Debug)]
-pub(super) struct Guest {
-    goal: Goal,
-    intent: Intent,
+pub(super) struct JoinFlow {
+    goal: JoinFlowGoal,
+    intent: JoinIntent,
     keys: IdentityFile,
     /// The caller, until it is answered.
-    reply: Option<Reply>,
+    reply: Option<ReplyHandle>,
     /// The deadline for the relay's answer.
     answer_by: Mono,
     /// The part of the roster that is verified so far.
     chain: Roster,
-    step: Step,
+    step: JoinFlowStep,
     /// Whether an entry was sent and its outcome is unknown.
     unsettled: bool,
     /// Whether an entry was sent on a connection that was then lost. The relay may have the entry,
@@ -82,7 +82,7 @@ pub(super) struct Guest {
 
 /// The goal of a guest.
 #[derive(Debug)]
-pub(super) enum Goal {
+pub(super) enum JoinFlowGoal {
     /// Create a team with this genesis entry.
     Found { genesis: Value },
     /// Join with an invite ticket.
@@ -95,7 +95,7 @@ pub(super) enum Goal {
 
 /// The guest's current step.
 #[derive(Debug)]
-enum Step {
+enum JoinFlowStep {
     /// Writing the keys.
     Saving(SaveToken),
     /// Waiting before the next connection attempt.
@@ -103,13 +103,13 @@ enum Step {
     /// Waiting for the relay's challenge. The link handles the timeout.
     Dialing,
     /// Waiting for a page of the roster.
-    Paging { req: Req, talk: Talk },
+    Paging { req: Req, talk: JoinConnection },
     /// Waiting for the answer to an entry. `next` is the roster with that entry applied.
-    Appending { req: Req, next: Box<Roster>, talk: Talk },
+    Appending { req: Req, next: Box<Roster>, talk: JoinConnection },
     /// Waiting for the relay's welcome.
-    Greeting { talk: Talk },
+    Greeting { talk: JoinConnection },
     /// Waiting for a page of the roster, as a member.
-    Syncing { req: Req, head: RosterHead, talk: Talk },
+    Syncing { req: Req, head: RosterHead, talk: JoinConnection },
     /// The verified roster lists this device, and its keys are being written.
     Keeping(SaveToken),
     /// The device is a member, and its configuration is being written.
@@ -118,7 +118,7 @@ enum Step {
 
 /// The state of one guest connection.
 #[derive(Clone, Debug)]
-struct Talk {
+struct JoinConnection {
     challenge: Challenge,
     since: Mono,
     /// Frames sent so far. A relay accepts eight before a hello.
@@ -127,12 +127,12 @@ struct Talk {
     by: Mono,
 }
 
-impl Guest {
+impl JoinFlow {
     pub(super) fn new(
-        goal: Goal,
-        intent: Intent,
+        goal: JoinFlowGoal,
+        intent: JoinIntent,
         keys: IdentityFile,
-        reply: Option<Reply>,
+        reply: Option<ReplyHandle>,
         now: Mono,
     ) -> Self {
         Self {
@@ -142,7 +142,7 @@ impl Guest {
             reply,
             answer_by: now.plus(ANSWER_MS),
             chain: Roster::new(),
-            step: Step::Resting { until: now },
+            step: JoinFlowStep::Resting { until: now },
             unsettled: false,
             under_way: false,
             no_use: None,
@@ -166,12 +166,15 @@ impl Guest {
     /// Returns the guest's next deadline.
     pub(super) fn deadline(&self) -> Option<Mono> {
         let step = match &self.step {
-            Step::Resting { until } => Some(*until),
-            Step::Paging { talk, .. }
-            | Step::Appending { talk, .. }
-            | Step::Greeting { talk }
-            | Step::Syncing { talk, .. } => Some(talk.by),
-            Step::Saving(_) | Step::Dialing | Step::Keeping(_) | Step::Configuring(_) => None,
+            JoinFlowStep::Resting { until } => Some(*until),
+            JoinFlowStep::Paging { talk, .. }
+            | JoinFlowStep::Appending { talk, .. }
+            | JoinFlowStep::Greeting { talk }
+            | JoinFlowStep::Syncing { talk, .. } => Some(talk.by),
+            JoinFlowStep::Saving(_)
+            | JoinFlowStep::Dialing
+            | JoinFlowStep::Keeping(_)
+            | JoinFlowStep::Configuring(_) => None,
         };
         let answer = self.reply.as_ref().map(|_| self.answer_by);
         step.into_iter().chain(answer).min()
@@ -180,8 +183,8 @@ impl Guest {
     /// Whether the guest must continue without a caller, because the relay may have its entry.
     fn must_settle(&self) -> bool {
         self.unsettled
-            || matches!(self.goal, Goal::Settle)
-            || matches!(self.step, Step::Appending { .. } | Step::Keeping(_))
+            || matches!(self.goal, JoinFlowGoal::Settle)
+            || matches!(self.step, JoinFlowStep::Appending { .. } | JoinFlowStep::Keeping(_))
     }
 }
 
@@ -189,14 +192,14 @@ impl Guest {
 /// waiting caller is replaced.
 pub(super) fn begin(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    mut guest: Guest,
+    cx: &mut TurnContext<'_, '_>,
+    mut guest: JoinFlow,
 ) -> Result<(), StoreError> {
     make_room(engine, cx);
     guest.intent.store(cx)?;
     let token = engine.save_tokens.next();
-    cx.emit(Out::SaveIdentity { token, identity: Box::new(guest.keys.clone()) });
-    guest.step = Step::Saving(token);
+    cx.emit(DaemonEffect::SaveIdentity { token, identity: Box::new(guest.keys.clone()) });
+    guest.step = JoinFlowStep::Saving(token);
     engine.flows.guest = Some(guest);
     Ok(())
 }
@@ -204,8 +207,8 @@ pub(super) fn begin(
 /// Continues with a guest whose keys are already saved.
 pub(super) fn proceed(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    guest: Guest,
+    cx: &mut TurnContext<'_, '_>,
+    guest: JoinFlow,
 ) -> Result<(), StoreError> {
     make_room(engine, cx);
     guest.intent.store(cx)?;
@@ -214,18 +217,21 @@ pub(super) fn proceed(
 }
 
 /// Drops a guest that has no caller.
-pub(super) fn make_room(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(super) fn make_room(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     if engine.flows.guest.take().is_some() {
         link::hang_up(engine, cx);
     }
 }
 
 /// Resumes an attempt that an earlier process or call left unsettled.
-pub(super) fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn resume(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     if engine.flows.guest.is_some() || engine.standing() != MemberStatus::Outside {
         return Ok(());
     }
-    let mut intent = Intent::load(cx.tx)?;
+    let mut intent = JoinIntent::load(cx.tx)?;
     if intent.is_none() && recovery::is_needed(engine) {
         intent = recovery::intent(engine);
         if intent.is_none() {
@@ -235,25 +241,25 @@ pub(super) fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
     let Some(intent) = intent else { return Ok(()) };
     match engine.home.keys.clone().filter(|keys| *keys.machine() == intent.machine) {
         Some(keys) => {
-            let guest = Guest::new(Goal::Settle, intent, keys, None, cx.mono());
+            let guest = JoinFlow::new(JoinFlowGoal::Settle, intent, keys, None, cx.mono());
             engine.flows.guest = Some(guest);
             Ok(())
         }
         // The attempt's keys were never written, so nothing was sent.
-        None => Intent::forget(cx),
+        None => JoinIntent::forget(cx),
     }
 }
 
 /// Handles the result of a file write.
 pub(super) fn saved(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     token: SaveToken,
     ok: bool,
 ) -> Result<(), StoreError> {
     let Some(guest) = engine.flows.guest.take() else { return Ok(()) };
     match guest.step {
-        Step::Saving(waited) if waited == token => {
+        JoinFlowStep::Saving(waited) if waited == token => {
             if ok {
                 engine.home.set_keys(guest.keys.clone());
                 dial(engine, cx, guest);
@@ -261,16 +267,16 @@ pub(super) fn saved(
             }
             fail(engine, cx, guest, Refusal::code(Code::Internal))
         }
-        Step::Keeping(waited) if waited == token => {
+        JoinFlowStep::Keeping(waited) if waited == token => {
             if ok {
                 return adopt(engine, cx, guest);
             }
             // Without saved keys the device does not join. The keys stay pending for the next
             // claim.
-            let guest = Guest { goal: Goal::Claim { until: cx.mono() }, ..guest };
+            let guest = JoinFlow { goal: JoinFlowGoal::Claim { until: cx.mono() }, ..guest };
             fail(engine, cx, guest, Refusal::code(Code::Internal))
         }
-        Step::Configuring(waited) if waited == token => {
+        JoinFlowStep::Configuring(waited) if waited == token => {
             // A configuration that could not be written is written at the next start.
             pairing::outgrown(engine, cx);
             welcome(&mut engine.realm, cx, guest);
@@ -284,7 +290,10 @@ pub(super) fn saved(
 }
 
 /// Handles the guest's timeouts and reconnects.
-pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn run_due(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let now = cx.mono();
     let Some(mut guest) = engine.flows.guest.take() else { return Ok(()) };
     if guest.answer_by <= now && guest.reply.is_some() {
@@ -294,20 +303,20 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
         }
         // The caller is about to get an error. From now on, only find out what became of the sent
         // entry, and start nothing new.
-        guest.goal = Goal::Settle;
+        guest.goal = JoinFlowGoal::Settle;
         if let Some(reply) = guest.reply.take() {
             reply.refuse(cx, Refusal::new(Code::RelayUnavailable, words));
         }
     }
     match &guest.step {
-        Step::Resting { until } if *until <= now => {
+        JoinFlowStep::Resting { until } if *until <= now => {
             dial(engine, cx, guest);
             return Ok(());
         }
-        Step::Paging { talk, .. }
-        | Step::Appending { talk, .. }
-        | Step::Greeting { talk }
-        | Step::Syncing { talk, .. }
+        JoinFlowStep::Paging { talk, .. }
+        | JoinFlowStep::Appending { talk, .. }
+        | JoinFlowStep::Greeting { talk }
+        | JoinFlowStep::Syncing { talk, .. }
             if talk.by <= now =>
         {
             link::hang_up(engine, cx);
@@ -320,15 +329,18 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 }
 
 /// Handles the loss of the guest connection.
-pub(super) fn down(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn down(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     match engine.flows.guest.take() {
         Some(guest) => lost(engine, cx, guest),
         None => Ok(()),
     }
 }
 
-fn dial(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, mut guest: Guest) {
-    guest.step = Step::Dialing;
+fn dial(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>, mut guest: JoinFlow) {
+    guest.step = JoinFlowStep::Dialing;
     guest.refused = None;
     guest.idle_dials = guest.idle_dials.saturating_add(1);
     engine.link.guest(cx, guest.intent.relay.clone(), guest.intent.relay_key);
@@ -338,32 +350,32 @@ fn dial(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, mut guest: Guest) {
 /// Handles a connection that closed before the guest finished.
 fn lost(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    mut guest: Guest,
+    cx: &mut TurnContext<'_, '_>,
+    mut guest: JoinFlow,
 ) -> Result<(), StoreError> {
     let is_stranger = matches!(guest.refused, Some(Code::NotMember | Code::UnknownDevice));
     match &guest.step {
-        Step::Saving(_) | Step::Keeping(_) | Step::Configuring(_) => {
+        JoinFlowStep::Saving(_) | JoinFlowStep::Keeping(_) | JoinFlowStep::Configuring(_) => {
             engine.flows.guest = Some(guest);
             return Ok(());
         }
         // A relay disconnects a guest after eight frames or ten seconds. Reconnect, and keep the
         // pages fetched so far.
-        Step::Paging { .. } | Step::Syncing { .. } if guest.idle_dials == 0 => {
+        JoinFlowStep::Paging { .. } | JoinFlowStep::Syncing { .. } if guest.idle_dials == 0 => {
             dial(engine, cx, guest);
             return Ok(());
         }
         _ => {}
     }
-    if let Goal::Claim { until } = guest.goal {
+    if let JoinFlowGoal::Claim { until } = guest.goal {
         return claim::lost(engine, cx, guest, until);
     }
 
     match &guest.step {
         // The relay does not know this device, so the entry has not arrived, at least not yet.
-        Step::Greeting { .. } if is_stranger => {
+        JoinFlowStep::Greeting { .. } if is_stranger => {
             guest.unsettled = false;
-            if matches!(guest.goal, Goal::Settle) {
+            if matches!(guest.goal, JoinFlowGoal::Settle) {
                 if recovery::is_needed(engine) {
                     // Keep retrying: a relay that lost the team gets it back from the other
                     // members.
@@ -374,7 +386,7 @@ fn lost(
                     // skew, the entry can no longer be accepted.
                     return end(&mut engine.flows, cx, guest);
                 }
-                guest.step = Step::Resting { until: cx.mono().plus(LONGEST_REST_MS) };
+                guest.step = JoinFlowStep::Resting { until: cx.mono().plus(LONGEST_REST_MS) };
                 engine.flows.guest = Some(guest);
                 return Ok(());
             }
@@ -383,7 +395,7 @@ fn lost(
                 return Ok(());
             }
         }
-        Step::Appending { .. } => {
+        JoinFlowStep::Appending { .. } => {
             guest.unsettled = true;
             guest.under_way = true;
         }
@@ -392,7 +404,7 @@ fn lost(
 
     if guest.must_settle() {
         let wait = REST_MS.saturating_mul(1 << guest.idle_dials.min(5)).min(LONGEST_REST_MS);
-        guest.step = Step::Resting { until: cx.mono().plus(wait) };
+        guest.step = JoinFlowStep::Resting { until: cx.mono().plus(wait) };
         engine.flows.guest = Some(guest);
         return Ok(());
     }
@@ -407,8 +419,8 @@ fn lost(
 /// Ends a guest that could not join, and reports the reason.
 fn fail(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    mut guest: Guest,
+    cx: &mut TurnContext<'_, '_>,
+    mut guest: JoinFlow,
     refusal: Refusal,
 ) -> Result<(), StoreError> {
     if guest.under_way && guest.no_use.is_none() && refusal.as_code() == Code::InviteInvalid {
@@ -422,12 +434,12 @@ fn fail(
     if let Some(reply) = guest.reply.take() {
         reply.refuse(cx, refusal);
     }
-    let claims = matches!(guest.goal, Goal::Claim { .. });
+    let claims = matches!(guest.goal, JoinFlowGoal::Claim { .. });
     if guest.under_way && !claims {
         // The caller got a failure, but the real outcome must still be settled, or the team may
         // have an orphaned member.
-        guest.goal = Goal::Settle;
-        guest.step = Step::Resting { until: cx.mono().plus(LONGEST_REST_MS) };
+        guest.goal = JoinFlowGoal::Settle;
+        guest.step = JoinFlowStep::Resting { until: cx.mono().plus(LONGEST_REST_MS) };
         engine.flows.guest = Some(guest);
         return Ok(());
     }
@@ -435,8 +447,12 @@ fn fail(
 }
 
 /// Drops a guest that did not become a member.
-fn end(flows: &mut Flows, cx: &mut Ctx<'_, '_>, guest: Guest) -> Result<(), StoreError> {
-    if let Goal::Claim { .. } = guest.goal {
+fn end(
+    flows: &mut MembershipFlows,
+    cx: &mut TurnContext<'_, '_>,
+    guest: JoinFlow,
+) -> Result<(), StoreError> {
+    if let JoinFlowGoal::Claim { .. } = guest.goal {
         // A claim sends no entry, but it may have interrupted the check of an earlier attempt's
         // outcome, so resume that check.
         flows.look = true;
@@ -448,14 +464,14 @@ fn end(flows: &mut Flows, cx: &mut Ctx<'_, '_>, guest: Guest) -> Result<(), Stor
             Refusal::new(Code::RelayUnavailable, "the relay does not know this device"),
         );
     }
-    Intent::forget(cx)
+    JoinIntent::forget(cx)
 }
 
 /// Adopts the verified roster, which lists this device, as the home's realm.
 fn adopt(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    mut guest: Guest,
+    cx: &mut TurnContext<'_, '_>,
+    mut guest: JoinFlow,
 ) -> Result<(), StoreError> {
     let is_recovery = recovery::is_needed(engine);
     engine.home.set_keys(guest.keys.clone());
@@ -465,24 +481,24 @@ fn adopt(
         engine.link.forget_error();
         recovery::announce(engine, cx)?;
     }
-    Intent::forget(cx)?;
+    JoinIntent::forget(cx)?;
     let token = engine.save_tokens.next();
-    let Intent { relay, relay_key, person, label, .. } = guest.intent.clone();
-    cx.emit(Out::SaveConfig { token, relay, relay_key, person, label });
+    let JoinIntent { relay, relay_key, person, label, .. } = guest.intent.clone();
+    cx.emit(DaemonEffect::SaveConfig { token, relay, relay_key, person, label });
     guest.unsettled = false;
-    guest.step = Step::Configuring(token);
+    guest.step = JoinFlowStep::Configuring(token);
     engine.flows.guest = Some(guest);
     link::join_realm(engine, cx);
     Ok(())
 }
 
 /// Answers the caller, once everything is written.
-fn welcome(realm: &mut Realm, cx: &mut Ctx<'_, '_>, guest: Guest) {
-    let Guest { goal, intent, reply, .. } = guest;
+fn welcome(realm: &mut RealmState, cx: &mut TurnContext<'_, '_>, guest: JoinFlow) {
+    let JoinFlow { goal, intent, reply, .. } = guest;
     let Some(reply) = reply else { return };
-    let Intent { team, person, label, machine: device, .. } = intent;
+    let JoinIntent { team, person, label, machine: device, .. } = intent;
     match goal {
-        Goal::Join { .. } => match realm.device(&device) {
+        JoinFlowGoal::Join { .. } => match realm.device(&device) {
             Some(me) => {
                 let role = me.role;
                 reply.result(cx, &Joined { team, device, person, label, role });
@@ -492,10 +508,10 @@ fn welcome(realm: &mut Realm, cx: &mut Ctx<'_, '_>, guest: Guest) {
                 reply.refuse(cx, Refusal::new(Code::NotMember, words));
             }
         },
-        Goal::Claim { .. } => {
+        JoinFlowGoal::Claim { .. } => {
             reply.result(cx, &Claimed::Joined { team, device, person, label });
         }
-        Goal::Found { .. } | Goal::Settle => {
+        JoinFlowGoal::Found { .. } | JoinFlowGoal::Settle => {
             reply.result(cx, &Created { team, device, person, label });
         }
     }

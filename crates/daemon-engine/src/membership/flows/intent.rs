@@ -6,12 +6,12 @@ use messaging_store::{StoreError, View};
 use serde::{Deserialize, Serialize};
 
 use crate::store::kv;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// The membership that this device is about to get. It contains no secret: the invite's secret
 /// stays in the caller's ticket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Intent {
+pub(super) struct JoinIntent {
     pub(super) relay: RelayUrl,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) relay_key: Option<Hash>,
@@ -22,7 +22,7 @@ pub(super) struct Intent {
     pub(super) machine: MachineId,
 }
 
-impl Intent {
+impl JoinIntent {
     /// Loads the stored intent.
     pub(super) fn load(view: &View<'_>) -> Result<Option<Self>, StoreError> {
         match kv::get(view, kv::INTENT)? {
@@ -32,13 +32,13 @@ impl Intent {
     }
 
     /// Stores this intent, replacing any other.
-    pub(super) fn store(&self, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    pub(super) fn store(&self, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
         let text = serde_json::to_string(self).map_err(|_| StoreError::Other)?;
         kv::set(cx.tx, kv::INTENT, &text)
     }
 
     /// Deletes the stored intent.
-    pub(super) fn forget(cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    pub(super) fn forget(cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
         kv::delete(cx.tx, kv::INTENT)
     }
 

@@ -10,21 +10,21 @@ use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::params::team::Create;
 use serde_json::Value;
 
-use super::guest::{self, Goal, Guest};
-use super::intent::Intent;
+use super::guest::{self, JoinFlow, JoinFlowGoal};
+use super::intent::JoinIntent;
 use super::{pairing, recovery};
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::identity::IdentityFile;
-use crate::realm::home::Home;
+use crate::realm::home::HomeIdentity;
 use crate::realm::home::MemberStatus;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Starts creating a team.
 pub(crate) fn found(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    reply: Reply,
+    cx: &mut TurnContext<'_, '_>,
+    reply: ReplyHandle,
     params: &Create,
     relay_key: Option<Hash>,
 ) -> CallResult<()> {
@@ -33,7 +33,7 @@ pub(crate) fn found(
     let genesis = genesis(&keys, &params.team, &params.person, &params.label, cx.wall())?;
     let chain = Roster::from_entries([&genesis])?;
     let team = *chain.team_id().ok_or_else(unfounded)?;
-    let intent = Intent {
+    let intent = JoinIntent {
         relay: params.relay.clone(),
         relay_key,
         team,
@@ -41,20 +41,24 @@ pub(crate) fn found(
         label: params.label.clone(),
         machine: *keys.machine(),
     };
-    let guest = Guest::new(Goal::Found { genesis }, intent, keys, Some(reply), cx.mono());
+    let guest =
+        JoinFlow::new(JoinFlowGoal::Found { genesis }, intent, keys, Some(reply), cx.mono());
     guest::begin(engine, cx, guest)?;
     Ok(())
 }
 
 /// Returns the keys for a new team's creator: the prepared ones if any, otherwise the home's.
-pub(super) fn founders_keys(home: &Home, cx: &mut Ctx<'_, '_>) -> CallResult<IdentityFile> {
+pub(super) fn founders_keys(
+    home: &HomeIdentity,
+    cx: &mut TurnContext<'_, '_>,
+) -> CallResult<IdentityFile> {
     let prepared = pairing::founding_keys(home)?.map(|held| held.identity());
     Ok(prepared.unwrap_or_else(|| own_keys(home, cx)).for_team(cx.rng))
 }
 
 /// Returns the home's keys, or generates new ones. Existing keys are reused and never overwritten,
 /// because they may be the only copy of an admin's keys.
-pub(super) fn own_keys(home: &Home, cx: &mut Ctx<'_, '_>) -> IdentityFile {
+pub(super) fn own_keys(home: &HomeIdentity, cx: &mut TurnContext<'_, '_>) -> IdentityFile {
     home.keys.clone().unwrap_or_else(|| IdentityFile::generate(cx.rng))
 }
 
@@ -79,35 +83,36 @@ pub(super) fn genesis(
 /// Starts joining a team. An unfinished join resumes with its original keys.
 pub(crate) fn join(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    reply: Reply,
+    cx: &mut TurnContext<'_, '_>,
+    reply: ReplyHandle,
     Pinned { inner: ticket, relay_key, .. }: Pinned<InviteTicket>,
     label: &Label,
 ) -> CallResult<()> {
     check_free(engine)?;
     let person = PersonId::from(&ticket.person);
 
-    let unfinished = Intent::load(cx.tx)?.zip(engine.home.keys.clone()).filter(|(intent, keys)| {
-        intent.team == ticket.team
-            && intent.person == person
-            && intent.label == *label
-            && intent.machine == *keys.machine()
-    });
+    let unfinished =
+        JoinIntent::load(cx.tx)?.zip(engine.home.keys.clone()).filter(|(intent, keys)| {
+            intent.team == ticket.team
+                && intent.person == person
+                && intent.label == *label
+                && intent.machine == *keys.machine()
+        });
     let now = cx.mono();
     if let Some((intent, keys)) = unfinished {
         // The device may be a member already, even if the ticket has expired, so that is checked
         // first.
-        let intent = Intent { relay: ticket.relay.clone(), relay_key, ..intent };
-        let guest = Guest::new(Goal::Join { ticket }, intent, keys, Some(reply), now);
+        let intent = JoinIntent { relay: ticket.relay.clone(), relay_key, ..intent };
+        let guest = JoinFlow::new(JoinFlowGoal::Join { ticket }, intent, keys, Some(reply), now);
         guest::proceed(engine, cx, guest.unsettled())?;
         return Ok(());
     }
 
     if ticket.expires <= cx.wall() {
-        return Err(Halt::refused(Code::InviteInvalid, "the invite ticket has expired"));
+        return Err(CallError::refused(Code::InviteInvalid, "the invite ticket has expired"));
     }
     let keys = own_keys(&engine.home, cx).for_team(cx.rng);
-    let intent = Intent {
+    let intent = JoinIntent {
         relay: ticket.relay.clone(),
         relay_key,
         team: ticket.team,
@@ -116,7 +121,7 @@ pub(crate) fn join(
         machine: *keys.machine(),
     };
 
-    let guest = Guest::new(Goal::Join { ticket }, intent, keys, Some(reply), now);
+    let guest = JoinFlow::new(JoinFlowGoal::Join { ticket }, intent, keys, Some(reply), now);
     guest::begin(engine, cx, guest)?;
     Ok(())
 }
@@ -124,7 +129,7 @@ pub(crate) fn join(
 /// Checks that the home is not in a team, and that no other create or join is in progress.
 pub(crate) fn check_free(engine: &DaemonEngine) -> CallResult<()> {
     let words = match engine.standing() {
-        MemberStatus::Outside if engine.flows.guest.as_ref().is_some_and(Guest::is_awaited) => {
+        MemberStatus::Outside if engine.flows.guest.as_ref().is_some_and(JoinFlow::is_awaited) => {
             "another create, join or claim is in progress"
         }
         MemberStatus::Outside
@@ -133,11 +138,11 @@ pub(crate) fn check_free(engine: &DaemonEngine) -> CallResult<()> {
             "keys are being written or erased"
         }
         MemberStatus::Outside if recovery::is_needed(engine) => {
-            return Err(Halt::because(Code::InvalidState, Reason::HasKeys));
+            return Err(CallError::because(Code::InvalidState, Reason::HasKeys));
         }
         MemberStatus::Outside => return Ok(()),
         MemberStatus::Member if engine.link.is_turned_away() => {
-            return Err(Halt::because(Code::InvalidState, Reason::TurnedAway));
+            return Err(CallError::because(Code::InvalidState, Reason::TurnedAway));
         }
         MemberStatus::Member => "this device is already in a team",
         MemberStatus::Removed => {
@@ -146,9 +151,9 @@ pub(crate) fn check_free(engine: &DaemonEngine) -> CallResult<()> {
         }
         MemberStatus::KeysMissing => "this device's keys are missing; restore identity.json",
     };
-    Err(Halt::refused(Code::InvalidState, words))
+    Err(CallError::refused(Code::InvalidState, words))
 }
 
-pub(super) fn unfounded() -> Halt {
-    Halt::refused(Code::Internal, "genesis")
+pub(super) fn unfounded() -> CallError {
+    CallError::refused(Code::Internal, "genesis")
 }

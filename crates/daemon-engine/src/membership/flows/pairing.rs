@@ -10,30 +10,30 @@ use messaging_ipc::results::team::{PairCancelled, Paired, Prepared};
 
 use super::guest;
 use super::joining::{check_free, own_keys};
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
-use crate::pairing::{PairingFile, Place, Purpose};
-use crate::realm::home::Home;
+use crate::pairing::{PairingFile, PairingPurpose, RequestedMembership};
+use crate::realm::home::HomeIdentity;
 use crate::realm::home::MemberStatus;
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
-use crate::turn::input::{Out, SaveToken};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use crate::turn::input::{DaemonEffect, SaveToken};
 
 /// A write or an erasure of `pairing.json` that a caller waits for.
 #[derive(Debug)]
-pub(super) struct Keeping {
+pub(super) struct PendingPairingSave {
     token: SaveToken,
-    reply: Reply,
-    act: Act,
+    reply: ReplyHandle,
+    act: PairingFileOp,
 }
 
 #[derive(Debug)]
-enum Act {
+enum PairingFileOp {
     Write(Box<PairingFile>),
     Erase,
 }
 
-impl Keeping {
+impl PendingPairingSave {
     /// Whether this operation will answer the call.
     pub(super) fn is_for(&self, call: &CallKey) -> bool {
         self.reply.is_for(call)
@@ -43,16 +43,18 @@ impl Keeping {
 /// Returns the pending founding keys, or creates them and answers once they are saved.
 pub(crate) fn prepare(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    reply: Reply,
+    cx: &mut TurnContext<'_, '_>,
+    reply: ReplyHandle,
 ) -> CallResult<Option<Prepared>> {
     check_free(engine)?;
     match &engine.home.pairing {
-        Some(PairingFile { purpose: Purpose::Found, keys }) => return Ok(Some(prepared(keys))),
+        Some(PairingFile { purpose: PairingPurpose::Found, keys }) => {
+            return Ok(Some(prepared(keys)));
+        }
         Some(_) => return Err(pairing_waits()),
         None => {}
     }
-    keep(engine, cx, reply, Purpose::Found);
+    keep(engine, cx, reply, PairingPurpose::Found);
     Ok(None)
 }
 
@@ -60,28 +62,28 @@ pub(crate) fn prepare(
 /// names. If no keys are pending, creates them and answers once they are saved.
 pub(crate) fn pair(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    reply: Reply,
-    place: Place,
+    cx: &mut TurnContext<'_, '_>,
+    reply: ReplyHandle,
+    place: RequestedMembership,
 ) -> CallResult<Option<Paired>> {
     check_free(engine)?;
     match &engine.home.pairing {
-        Some(PairingFile { purpose: Purpose::Pair(held), keys }) if *held == place => {
+        Some(PairingFile { purpose: PairingPurpose::Pair(held), keys }) if *held == place => {
             return Ok(Some(paired(keys, held)?));
         }
-        Some(PairingFile { purpose: Purpose::Found, .. }) => return Err(founding_waits()),
+        Some(PairingFile { purpose: PairingPurpose::Found, .. }) => return Err(founding_waits()),
         Some(_) => return Err(pairing_waits()),
         None => {}
     }
-    keep(engine, cx, reply, Purpose::Pair(place));
+    keep(engine, cx, reply, PairingPurpose::Pair(place));
     Ok(None)
 }
 
 /// Discards the pending keys, and ends any claim that uses them.
 pub(crate) fn cancel(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    reply: Reply,
+    cx: &mut TurnContext<'_, '_>,
+    reply: ReplyHandle,
 ) -> CallResult<Option<PairCancelled>> {
     guest::leave_claim(engine, cx);
     check_free(engine)?;
@@ -89,21 +91,32 @@ pub(crate) fn cancel(
         return Ok(Some(PairCancelled { cancelled: false }));
     }
     let token = engine.save_tokens.next();
-    cx.emit(Out::ErasePairing { token });
-    engine.flows.keeping = Some(Keeping { token, reply, act: Act::Erase });
+    cx.emit(DaemonEffect::ErasePairing { token });
+    engine.flows.keeping = Some(PendingPairingSave { token, reply, act: PairingFileOp::Erase });
     Ok(None)
 }
 
-fn keep(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, reply: Reply, purpose: Purpose) {
+fn keep(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    reply: ReplyHandle,
+    purpose: PairingPurpose,
+) {
     let pairing = Box::new(PairingFile { purpose, keys: own_keys(&engine.home, cx).identity });
     let token = engine.save_tokens.next();
-    cx.emit(Out::SavePairing { token, pairing: pairing.clone() });
-    engine.flows.keeping = Some(Keeping { token, reply, act: Act::Write(pairing) });
+    cx.emit(DaemonEffect::SavePairing { token, pairing: pairing.clone() });
+    engine.flows.keeping =
+        Some(PendingPairingSave { token, reply, act: PairingFileOp::Write(pairing) });
 }
 
 /// Handles the result of a file write.
-pub(super) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: SaveToken, ok: bool) {
-    let Some(Keeping { reply, act, .. }) =
+pub(super) fn saved(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    token: SaveToken,
+    ok: bool,
+) {
+    let Some(PendingPairingSave { reply, act, .. }) =
         engine.flows.keeping.take_if(|keeping| keeping.token == token)
     else {
         return;
@@ -114,17 +127,17 @@ pub(super) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: Save
         return reply.refuse(cx, Refusal::code(Code::Internal));
     }
     match act {
-        Act::Write(pairing) => {
+        PairingFileOp::Write(pairing) => {
             match &pairing.purpose {
-                Purpose::Found => reply.result(cx, &prepared(&pairing.keys)),
-                Purpose::Pair(place) => match paired(&pairing.keys, place) {
+                PairingPurpose::Found => reply.result(cx, &prepared(&pairing.keys)),
+                PairingPurpose::Pair(place) => match paired(&pairing.keys, place) {
                     Ok(paired) => reply.result(cx, &paired),
                     Err(failure) => reply.refuse(cx, failure.into()),
                 },
             }
             engine.home.pairing = Some(*pairing);
         }
-        Act::Erase => {
+        PairingFileOp::Erase => {
             engine.home.pairing = None;
             reply.result(cx, &PairCancelled { cancelled: true });
         }
@@ -132,20 +145,20 @@ pub(super) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: Save
 }
 
 /// Erases the pending keys once this device is a member. If that fails, the next start retries.
-pub(crate) fn outgrown(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(crate) fn outgrown(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     let settled = engine.standing() == MemberStatus::Member;
     if settled && engine.home.pairing.take().is_some() {
         let token = engine.save_tokens.next();
-        cx.emit(Out::ErasePairing { token });
+        cx.emit(DaemonEffect::ErasePairing { token });
     }
 }
 
 /// Returns the pending keys for creating a team, if any.
 ///
 /// Errors: `invalid_state` if the pending keys are for admission by an admin.
-pub(super) fn founding_keys(home: &Home) -> CallResult<Option<&PairingFile>> {
+pub(super) fn founding_keys(home: &HomeIdentity) -> CallResult<Option<&PairingFile>> {
     match &home.pairing {
-        Some(PairingFile { purpose: Purpose::Pair(_), .. }) => Err(pairing_waits()),
+        Some(PairingFile { purpose: PairingPurpose::Pair(_), .. }) => Err(pairing_waits()),
         held => Ok(held.as_ref()),
     }
 }
@@ -153,12 +166,12 @@ pub(super) fn founding_keys(home: &Home) -> CallResult<Option<&PairingFile>> {
 /// Returns the pending keys that an admin may have admitted.
 ///
 /// Errors: `invalid_state` if there are none, or if the pending keys are for creating a team.
-pub(super) fn waiting(home: &Home) -> CallResult<(&PairingFile, &Place)> {
+pub(super) fn waiting(home: &HomeIdentity) -> CallResult<(&PairingFile, &RequestedMembership)> {
     match &home.pairing {
         Some(held) => Ok((held, held.place().ok_or_else(founding_waits)?)),
         None => {
             let words = "this device has no pending keys; start with team.pair";
-            Err(Halt::refused(Code::InvalidState, words))
+            Err(CallError::refused(Code::InvalidState, words))
         }
     }
 }
@@ -167,7 +180,7 @@ fn prepared(keys: &Identity) -> Prepared {
     Prepared { machine: *keys.machine(), enc: *keys.enc.public() }
 }
 
-fn paired(keys: &Identity, place: &Place) -> Result<Paired, Failure> {
+fn paired(keys: &Identity, place: &RequestedMembership) -> Result<Paired, Failure> {
     let card = AdmitCard {
         v: Version,
         machine: *keys.machine(),
@@ -180,13 +193,13 @@ fn paired(keys: &Identity, place: &Place) -> Result<Paired, Failure> {
     Ok(Paired { card: text, machine, enc, person, label })
 }
 
-fn pairing_waits() -> Halt {
+fn pairing_waits() -> CallError {
     let words = "this device already has keys waiting for an admin; claim or cancel them first";
-    Halt::refused(Code::InvalidState, words)
+    CallError::refused(Code::InvalidState, words)
 }
 
-fn founding_waits() -> Halt {
+fn founding_waits() -> CallError {
     let words =
         "this device has keys prepared for a new team; create the team, or cancel them first";
-    Halt::refused(Code::InvalidState, words)
+    CallError::refused(Code::InvalidState, words)
 }

@@ -14,22 +14,22 @@ use messaging_ipc::params::team::CreatePersonal;
 use messaging_ipc::results::team::Created;
 use messaging_store::StoreError;
 
-use super::intent::Intent;
+use super::intent::JoinIntent;
 use super::joining::{check_free, founders_keys, genesis, unfounded};
 use super::{guest, pairing};
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::identity::IdentityFile;
 use crate::realm;
 use crate::store::kv;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
-use crate::turn::input::{Out, SaveToken};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use crate::turn::input::{DaemonEffect, SaveToken};
 
 /// A personal team that waits for a file write.
 #[derive(Debug)]
-pub(super) struct Creation {
+pub(super) struct PendingPersonalTeam {
     token: SaveToken,
-    reply: Reply,
+    reply: ReplyHandle,
     created: Created,
     /// The keys being written and their roster. `None` once the settings are being written.
     unsaved: Option<Box<(IdentityFile, Roster)>>,
@@ -40,15 +40,15 @@ pub(super) struct Creation {
 /// Errors: `invalid_state` in a home that has a team, or had one on a relay.
 pub(crate) fn create_personal(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    reply: Reply,
+    cx: &mut TurnContext<'_, '_>,
+    reply: ReplyHandle,
     params: &CreatePersonal,
 ) -> CallResult<()> {
     check_free(engine)?;
     if engine.config.relay.is_some() {
         let words =
             "config.json names a team's relay, but the database has no team; restore messaging.db";
-        return Err(Halt::refused(Code::InvalidState, words));
+        return Err(CallError::refused(Code::InvalidState, words));
     }
     let keys = founders_keys(&engine.home, cx)?;
     let genesis = genesis(&keys, &params.team, &params.person, &params.label, cx.wall())?;
@@ -60,22 +60,22 @@ pub(crate) fn create_personal(
         label: params.label.clone(),
     };
     guest::make_room(engine, cx);
-    Intent::forget(cx)?;
+    JoinIntent::forget(cx)?;
     let token = engine.save_tokens.next();
-    cx.emit(Out::SaveIdentity { token, identity: Box::new(keys.clone()) });
+    cx.emit(DaemonEffect::SaveIdentity { token, identity: Box::new(keys.clone()) });
     let unsaved = Some(Box::new((keys, roster)));
-    engine.flows.creation = Some(Creation { token, reply, created, unsaved });
+    engine.flows.creation = Some(PendingPersonalTeam { token, reply, created, unsaved });
     Ok(())
 }
 
 /// Takes the next step after a file write.
 pub(super) fn saved(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     token: SaveToken,
     ok: bool,
 ) -> Result<(), StoreError> {
-    let Some(Creation { reply, created, unsaved, .. }) =
+    let Some(PendingPersonalTeam { reply, created, unsaved, .. }) =
         engine.flows.creation.take_if(|creation| creation.token == token)
     else {
         return Ok(());
@@ -95,8 +95,9 @@ pub(super) fn saved(
             realm::adopt(engine, cx, roster, &config)?;
             pairing::outgrown(engine, cx);
             let token = engine.save_tokens.next();
-            cx.emit(Out::SaveNames { token, person: config.person, label: config.label });
-            engine.flows.creation = Some(Creation { token, reply, created, unsaved: None });
+            cx.emit(DaemonEffect::SaveNames { token, person: config.person, label: config.label });
+            engine.flows.creation =
+                Some(PendingPersonalTeam { token, reply, created, unsaved: None });
         }
     }
     Ok(())

@@ -8,19 +8,19 @@
 use messaging_core::ids::PersonId;
 use messaging_store::StoreError;
 
-use super::intent::Intent;
+use super::intent::JoinIntent;
 use crate::engine::DaemonEngine;
-use crate::people::notices::{self, Alert};
+use crate::people::notices::{self, NewAlert};
 use crate::realm::home::MemberStatus;
-use crate::turn::ctx::Ctx;
-use crate::turn::input::Out;
+use crate::turn::ctx::TurnContext;
+use crate::turn::input::DaemonEffect;
 
 /// Saves the team's id in the settings.
-pub(crate) fn record_team(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(crate) fn record_team(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     let team = engine.realm.team().and(engine.realm.id()).copied();
     if let Some(team) = team.filter(|team| engine.config.team_id != Some(*team)) {
         engine.config.team_id = Some(team);
-        cx.emit(Out::SaveTeam { team });
+        cx.emit(DaemonEffect::SaveTeam { team });
     }
 }
 
@@ -33,9 +33,9 @@ pub(super) fn is_needed(engine: &DaemonEngine) -> bool {
 }
 
 /// Builds the intent from the membership recorded in the settings.
-pub(super) fn intent(engine: &DaemonEngine) -> Option<Intent> {
+pub(super) fn intent(engine: &DaemonEngine) -> Option<JoinIntent> {
     let config = &engine.config;
-    Some(Intent {
+    Some(JoinIntent {
         relay: config.relay.clone()?,
         relay_key: config.relay_key,
         team: config.team_id?,
@@ -46,10 +46,17 @@ pub(super) fn intent(engine: &DaemonEngine) -> Option<Intent> {
 }
 
 /// Notifies the person of the data that recovery could not restore.
-pub(super) fn announce(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn announce(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let text = "This device was recovered from the relay. Its earlier mail, tasks and permissions, blocks included, were in \
                 the lost database. Check `messaging grant list`.";
     let source = "recovered".to_owned();
     let at = cx.wall();
-    notices::alert(engine, cx, Alert { source, person: None, device: None, text: text.into(), at })
+    notices::alert(
+        engine,
+        cx,
+        NewAlert { source, person: None, device: None, text: text.into(), at },
+    )
 }

@@ -21,25 +21,25 @@ use messaging_ipc::results::team::RelaySet;
 use messaging_store::StoreError;
 use messaging_wire::{Nack, RelayFrame, text};
 
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::store::kv;
 use crate::transport::link;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
-use crate::turn::input::{Out, SaveToken};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use crate::turn::input::{DaemonEffect, SaveToken};
 
 /// A relay change in progress.
 #[derive(Debug)]
-pub(super) struct Relocation {
-    reply: Reply,
+pub(super) struct RelayChangeFlow {
+    reply: ReplyHandle,
     result: RelaySet,
     relay_key: Option<Hash>,
     answer_by: Mono,
-    stage: Stage,
+    stage: RelayChangeStage,
 }
 
 #[derive(Debug)]
-enum Stage {
+enum RelayChangeStage {
     Dialing,
     Offering {
         req: Req,
@@ -58,30 +58,30 @@ enum Stage {
 /// Errors: `invalid_state` if another change is in progress.
 pub(crate) fn set_relay(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    reply: Reply,
+    cx: &mut TurnContext<'_, '_>,
+    reply: ReplyHandle,
     relay: RelayUrl,
     relay_key: Option<Hash>,
 ) -> CallResult<()> {
     if engine.flows.relocation.is_some() {
-        return Err(Halt::refused(Code::InvalidState, "another relay change is in progress"));
+        return Err(CallError::refused(Code::InvalidState, "another relay change is in progress"));
     }
     link::hang_up(engine, cx);
     engine.link.guest(cx, relay.clone(), relay_key);
-    engine.flows.relocation = Some(Relocation {
+    engine.flows.relocation = Some(RelayChangeFlow {
         reply,
         result: RelaySet { relay, previous: engine.config.relay.clone() },
         relay_key,
         answer_by: cx.mono().plus(ANSWER_MS),
-        stage: Stage::Dialing,
+        stage: RelayChangeStage::Dialing,
     });
     Ok(())
 }
 
-impl Relocation {
+impl RelayChangeFlow {
     /// Returns the deadline for the relay's answer.
     pub(super) fn deadline(&self) -> Option<Mono> {
-        (!matches!(self.stage, Stage::Saving(_))).then_some(self.answer_by)
+        (!matches!(self.stage, RelayChangeStage::Saving(_))).then_some(self.answer_by)
     }
 
     /// Sends the genesis entry to the relay if this device signed it. Other devices do not, because
@@ -89,7 +89,7 @@ impl Relocation {
     pub(super) fn challenged(
         mut self,
         engine: &mut DaemonEngine,
-        cx: &mut Ctx<'_, '_>,
+        cx: &mut TurnContext<'_, '_>,
         challenge: &Challenge,
     ) {
         let genesis = engine.realm.team().and_then(|roster| roster.entries().first());
@@ -98,7 +98,7 @@ impl Relocation {
         };
         let req = engine.link.req();
         engine.link.send(cx, text::roster_return(&req, genesis.canonical().as_str()));
-        self.stage = Stage::Offering { req, challenge: challenge.clone() };
+        self.stage = RelayChangeStage::Offering { req, challenge: challenge.clone() };
         engine.flows.relocation = Some(self);
     }
 
@@ -106,20 +106,24 @@ impl Relocation {
     pub(super) fn heard(
         mut self,
         engine: &mut DaemonEngine,
-        cx: &mut Ctx<'_, '_>,
+        cx: &mut TurnContext<'_, '_>,
         frame: RelayFrame,
     ) {
-        match (std::mem::replace(&mut self.stage, Stage::Dialing), frame) {
-            (Stage::Offering { req, challenge }, RelayFrame::RosterOk(ok)) if ok.req == req => {
+        match (std::mem::replace(&mut self.stage, RelayChangeStage::Dialing), frame) {
+            (RelayChangeStage::Offering { req, challenge }, RelayFrame::RosterOk(ok))
+                if ok.req == req =>
+            {
                 self.greet(engine, cx, &challenge, None);
             }
-            (Stage::Offering { req, challenge }, RelayFrame::Nack(nack)) if nack.id == req => {
+            (RelayChangeStage::Offering { req, challenge }, RelayFrame::Nack(nack))
+                if nack.id == req =>
+            {
                 self.greet(engine, cx, &challenge, genesis_refused(&nack));
             }
-            (Stage::Greeting { .. }, RelayFrame::Welcome(welcome)) => {
+            (RelayChangeStage::Greeting { .. }, RelayFrame::Welcome(welcome)) => {
                 self.welcomed(engine, cx, &welcome.head);
             }
-            (Stage::Greeting { refused }, RelayFrame::Error(error)) => {
+            (RelayChangeStage::Greeting { refused }, RelayFrame::Error(error)) => {
                 let refusal = match error.code {
                     Code::NotMember => refused.unwrap_or(Refusal::new(Code::NotMember, UNKNOWN)),
                     code => Refusal::new(Code::RelayUnavailable, link::hello_refused(code)),
@@ -133,7 +137,7 @@ impl Relocation {
     fn greet(
         mut self,
         engine: &mut DaemonEngine,
-        cx: &mut Ctx<'_, '_>,
+        cx: &mut TurnContext<'_, '_>,
         challenge: &Challenge,
         refused: Option<Refusal>,
     ) {
@@ -141,11 +145,16 @@ impl Relocation {
             return self.fail(engine, cx, Refusal::code(Code::NoIdentity));
         };
         engine.link.send(cx, hello);
-        self.stage = Stage::Greeting { refused };
+        self.stage = RelayChangeStage::Greeting { refused };
         engine.flows.relocation = Some(self);
     }
 
-    fn welcomed(mut self, engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, head: &RosterHead) {
+    fn welcomed(
+        mut self,
+        engine: &mut DaemonEngine,
+        cx: &mut TurnContext<'_, '_>,
+        head: &RosterHead,
+    ) {
         let relation = engine.realm.team().map(|roster| roster.relation(head));
         let fits = matches!(relation, Some(HeadRelation::Consistent | HeadRelation::Ahead));
         let me = if fits { engine.me() } else { None };
@@ -157,13 +166,19 @@ impl Relocation {
         let person = me.person.clone();
         let label = me.label.clone();
         let token = engine.save_tokens.next();
-        cx.emit(Out::SaveConfig { token, relay, relay_key: self.relay_key, person, label });
-        self.stage = Stage::Saving(token);
+        cx.emit(DaemonEffect::SaveConfig {
+            token,
+            relay,
+            relay_key: self.relay_key,
+            person,
+            label,
+        });
+        self.stage = RelayChangeStage::Saving(token);
         engine.flows.relocation = Some(self);
     }
 
     /// Fails the call, and reconnects to the team's previous relay.
-    fn fail(self, engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, refusal: Refusal) {
+    fn fail(self, engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>, refusal: Refusal) {
         self.reply.refuse(cx, refusal);
         engine.link.forget_error();
         link::join_realm(engine, cx);
@@ -171,9 +186,9 @@ impl Relocation {
 }
 
 /// Gives up on a relay that takes too long.
-pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     let is_late =
-        |relocation: &mut Relocation| relocation.deadline().is_some_and(|by| by <= cx.mono());
+        |relocation: &mut RelayChangeFlow| relocation.deadline().is_some_and(|by| by <= cx.mono());
     if let Some(relocation) = engine.flows.relocation.take_if(is_late) {
         let words = "the relay did not answer in time";
         relocation.fail(engine, cx, Refusal::new(Code::RelayUnavailable, words));
@@ -181,7 +196,7 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
 }
 
 /// Gives up on a relay that is unreachable, or that disconnected before its welcome.
-pub(super) fn down(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(super) fn down(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     if let Some(relocation) =
         engine.flows.relocation.take_if(|relocation| relocation.deadline().is_some())
     {
@@ -194,11 +209,11 @@ pub(super) fn down(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
 /// Switches to the new relay once the settings are saved.
 pub(super) fn saved(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     token: SaveToken,
     ok: bool,
 ) -> Result<(), StoreError> {
-    let is_ours = |relocation: &mut Relocation| matches!(relocation.stage, Stage::Saving(own) if own == token);
+    let is_ours = |relocation: &mut RelayChangeFlow| matches!(relocation.stage, RelayChangeStage::Saving(own) if own == token);
     let Some(relocation) = engine.flows.relocation.take_if(is_ours) else { return Ok(()) };
     if !ok {
         let words = "config.json could not be written";

@@ -16,16 +16,20 @@ use serde_json::{Value, json};
 use crate::identity::IdentityFile;
 use crate::realm::home::MemberStatus;
 use crate::store::kv;
-use crate::tests::bench::{Bench, START, URL};
-use crate::tests::relay::PageTwist;
-use crate::turn::input::{ConnId, In, Tier};
+use crate::tests::bench::{DaemonEngineFixture, START, URL};
+use crate::tests::relay::RosterPageTampering;
+use crate::turn::input::{ConnId, DaemonInput, SocketTier};
 
 const CONN: u64 = 5_000_000;
 
-fn connect(bench: &mut Bench, at: usize) {
+fn connect(bench: &mut DaemonEngineFixture, at: usize) {
     bench.input(
         at,
-        In::IpcOpened { conn: ConnId(CONN), tier: Tier::Admin, lineage: crate::Lineage::default() },
+        DaemonInput::IpcOpened {
+            conn: ConnId(CONN),
+            tier: SocketTier::Admin,
+            lineage: crate::ClientProcessAncestry::default(),
+        },
     );
 }
 
@@ -33,13 +37,13 @@ fn founding() -> Value {
     json!({"relay": URL, "team": "Demo", "person": "alice", "label": "laptop"})
 }
 
-fn found(bench: &mut Bench) -> Result<Value, String> {
+fn found(bench: &mut DaemonEngineFixture) -> Result<Value, String> {
     bench.call(0, CONN, "team.create", founding())
 }
 
 /// Builds a one-person team, and a device that is in no team.
-fn team_and_newcomer() -> (Bench, usize) {
-    let mut bench = Bench::homeless();
+fn team_and_newcomer() -> (DaemonEngineFixture, usize) {
+    let mut bench = DaemonEngineFixture::homeless();
     connect(&mut bench, 0);
     found(&mut bench).unwrap();
     bench.advance(2_000);
@@ -48,7 +52,7 @@ fn team_and_newcomer() -> (Bench, usize) {
     (bench, newcomer)
 }
 
-fn ticket(bench: &mut Bench, person: &str) -> String {
+fn ticket(bench: &mut DaemonEngineFixture, person: &str) -> String {
     let answer = bench.call(0, CONN, "team.invite", json!({"person": person})).unwrap();
     answer["ticket"].as_str().unwrap().to_owned()
 }
@@ -57,21 +61,26 @@ fn joining(ticket: &str, label: &str) -> Value {
     json!({"ticket": ticket, "label": label})
 }
 
-fn join(bench: &mut Bench, at: usize, ticket: &str, label: &str) -> Result<Value, String> {
+fn join(
+    bench: &mut DaemonEngineFixture,
+    at: usize,
+    ticket: &str,
+    label: &str,
+) -> Result<Value, String> {
     bench.call(at, CONN, "team.join", joining(ticket, label))
 }
 
-fn standing(bench: &Bench, at: usize) -> MemberStatus {
+fn standing(bench: &DaemonEngineFixture, at: usize) -> MemberStatus {
     let engine = bench.engine(at);
     engine.standing()
 }
 
 /// Whether the home remembers an unfinished create or join.
-fn intends(bench: &Bench, at: usize) -> bool {
+fn intends(bench: &DaemonEngineFixture, at: usize) -> bool {
     bench.count(at, &format!("SELECT count(*) FROM kv WHERE key = '{}'", kv::INTENT)) == 1
 }
 
-fn restart(bench: &mut Bench, at: usize) {
+fn restart(bench: &mut DaemonEngineFixture, at: usize) {
     let store = bench.kill(at);
     bench.start(at, store);
     bench.settle();
@@ -80,7 +89,7 @@ fn restart(bench: &mut Bench, at: usize) {
 
 #[test]
 fn a_team_is_founded_and_its_home_is_set_up() {
-    let mut bench = Bench::homeless();
+    let mut bench = DaemonEngineFixture::homeless();
     connect(&mut bench, 0);
     let created = found(&mut bench).unwrap();
     let machine = *bench.daemons[0].keys.machine();
@@ -104,7 +113,7 @@ fn a_team_is_founded_and_its_home_is_set_up() {
 
 #[test]
 fn keys_are_on_disk_before_anything_is_sent() {
-    let mut bench = Bench::homeless();
+    let mut bench = DaemonEngineFixture::homeless();
     connect(&mut bench, 0);
     bench.daemons[0].can_save = false;
     assert_eq!(found(&mut bench), Err("internal".into()));
@@ -116,7 +125,7 @@ fn keys_are_on_disk_before_anything_is_sent() {
 
 #[test]
 fn a_configuration_that_cannot_be_written_is_written_at_the_next_start() {
-    let mut bench = Bench::homeless();
+    let mut bench = DaemonEngineFixture::homeless();
     connect(&mut bench, 0);
     let id = bench.begin(0, CONN, "team.create", founding());
     while !bench.daemons[0].has_keys {
@@ -135,7 +144,7 @@ fn a_configuration_that_cannot_be_written_is_written_at_the_next_start() {
 
 #[test]
 fn a_relay_that_is_away_or_refuses_leaves_a_clean_home() {
-    let mut bench = Bench::homeless();
+    let mut bench = DaemonEngineFixture::homeless();
     connect(&mut bench, 0);
     bench.relay.up = false;
     assert_eq!(found(&mut bench), Err("relay_unavailable".into()));
@@ -154,7 +163,7 @@ fn a_relay_that_is_away_or_refuses_leaves_a_clean_home() {
 
 #[test]
 fn a_relay_that_says_nothing_is_not_waited_for_for_ever() {
-    let mut bench = Bench::homeless();
+    let mut bench = DaemonEngineFixture::homeless();
     connect(&mut bench, 0);
     bench.relay.silent = true;
     let id = bench.begin(0, CONN, "team.create", founding());
@@ -170,7 +179,7 @@ fn a_relay_that_says_nothing_is_not_waited_for_for_ever() {
 
 #[test]
 fn one_create_or_join_at_a_time() {
-    let mut bench = Bench::homeless();
+    let mut bench = DaemonEngineFixture::homeless();
     connect(&mut bench, 0);
     bench.relay.silent = true;
     let first = bench.begin(0, CONN, "team.create", founding());
@@ -182,7 +191,7 @@ fn one_create_or_join_at_a_time() {
 
 #[test]
 fn a_founder_whose_answer_was_lost_finds_its_team() {
-    let mut bench = Bench::homeless();
+    let mut bench = DaemonEngineFixture::homeless();
     connect(&mut bench, 0);
     bench.relay.swallows = 1;
     let id = bench.begin(0, CONN, "team.create", founding());
@@ -336,9 +345,9 @@ fn a_hostile_relay_gets_nobody_into_its_history() {
     let (mut bench, at) = team_and_newcomer();
     let real = ticket(&mut bench, "bob");
     // First an empty page that promises more, then a page that does not follow the previous one.
-    bench.relay.page_twist = Some(PageTwist::EndlessEmpty);
+    bench.relay.page_twist = Some(RosterPageTampering::EndlessEmpty);
     assert_eq!(join(&mut bench, at, &real, "desk"), Err("roster_conflict".into()));
-    bench.relay.page_twist = Some(PageTwist::FromGenesis);
+    bench.relay.page_twist = Some(RosterPageTampering::FromGenesis);
     assert_eq!(join(&mut bench, at, &real, "desk"), Err("roster_conflict".into()));
     bench.relay.page_twist = None;
     // Another team's history under this team's name.
@@ -352,7 +361,7 @@ fn a_hostile_relay_gets_nobody_into_its_history() {
 }
 
 /// Builds another team with an open invite of the same id and secret.
-fn other_team(ticket: &str, bench: &Bench) -> Roster {
+fn other_team(ticket: &str, bench: &DaemonEngineFixture) -> Roster {
     let ticket = InviteTicket::decode(ticket).unwrap();
     let (mut roster, keys) = crate::tests::bench::team(&[("alice", "laptop")]);
     let op = Op::InviteCreate {
@@ -486,7 +495,7 @@ fn a_joiner_that_was_told_to_wait_becomes_a_member_by_itself() {
 
 /// Starts a join that the relay accepts, but the relay goes down before answering. Returns the
 /// ticket.
-fn join_unanswered(bench: &mut Bench, at: usize) -> String {
+fn join_unanswered(bench: &mut DaemonEngineFixture, at: usize) -> String {
     let ticket = ticket(bench, "bob");
     bench.relay.swallows = 1;
     bench.begin(at, CONN, "team.join", joining(&ticket, "desk"));
@@ -509,7 +518,7 @@ fn a_joiner_that_died_goes_on_with_its_ticket_and_the_same_keys() {
 }
 
 /// Lets time pass until a ticket has expired.
-fn outlive(bench: &mut Bench, ticket: &str) {
+fn outlive(bench: &mut DaemonEngineFixture, ticket: &str) {
     let expires = InviteTicket::decode(ticket).unwrap().expires;
     bench.skip(expires.0 - bench.now.wall.0);
 }
@@ -597,7 +606,7 @@ fn a_joiner_may_die_at_any_step() {
 fn a_founder_may_die_at_any_step() {
     let mut steps = 0;
     loop {
-        let mut bench = Bench::homeless();
+        let mut bench = DaemonEngineFixture::homeless();
         connect(&mut bench, 0);
         bench.begin(0, CONN, "team.create", founding());
         let mut more = true;
@@ -656,7 +665,7 @@ fn any_write_of_a_joiner_may_fail() {
 
 #[test]
 fn an_intent_without_its_keys_is_forgotten() {
-    let mut bench = Bench::homeless();
+    let mut bench = DaemonEngineFixture::homeless();
     connect(&mut bench, 0);
     bench.begin(0, CONN, "team.create", founding());
     assert!(intends(&bench, 0));

@@ -12,54 +12,54 @@ use messaging_ipc::results::device::{Approved, Bound, Removed};
 use messaging_ipc::results::identity::Erased;
 use messaging_store::StoreError;
 
-use super::login::{Asker, entry};
+use super::login::{LoginCaller, entry};
 use super::parked::{self, ParkedCall};
-use super::replacing::{self, Replacer};
+use super::replacing::{self, KeyReplacementCaller};
 use super::words::refusal;
 use super::{carry_out, drive, introduce, step, waking};
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
-use crate::membership::key_directory::KeyDirectory;
+use crate::membership::key_directory::DirectoryFlows;
 use crate::membership::rotation;
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// The purpose of a directory operation.
 #[derive(Debug)]
-pub(crate) enum Purpose {
+pub(crate) enum DirectoryJobPurpose {
     /// Binds this device, or has it vouched for again.
-    Bind(Reply),
+    Bind(ReplyHandle),
     /// Publishes the new encryption key; the outcome goes to [`rotation`].
     Rotate,
     /// Requests a link. The caller follows the progress in `device.status`.
     Link,
     /// Approves another device under this label.
-    Approve(Reply, Label),
+    Approve(ReplyHandle, Label),
     /// Removes a device, possibly this one.
-    Remove(Reply),
+    Remove(ReplyHandle),
     /// Signs the person in. The caller gets the code, and follows the progress in
     /// `device.login.status`.
-    Login(Option<Asker>),
+    Login(Option<LoginCaller>),
     /// Replaces this device's keys.
-    Replace(Replacer),
+    Replace(KeyReplacementCaller),
     /// Erases this device's person.
-    Erase(Reply),
+    Erase(ReplyHandle),
     /// Runs a search on behalf of a parked call, which has waited since the given time.
     Find(ParkedCall, Mono),
     /// Updates the host's wake ticket at the relay.
-    Wake(waking::Word),
+    Wake(waking::WakeTicketRequest),
 }
 
-impl Purpose {
-    fn reply(&self) -> Option<&Reply> {
+impl DirectoryJobPurpose {
+    fn reply(&self) -> Option<&ReplyHandle> {
         match self {
             Self::Bind(reply)
             | Self::Approve(reply, _)
             | Self::Remove(reply)
             | Self::Erase(reply)
-            | Self::Replace(Replacer { reply, .. })
+            | Self::Replace(KeyReplacementCaller { reply, .. })
             | Self::Find(ParkedCall { reply, .. }, _) => Some(reply),
-            Self::Login(asker) => asker.as_ref().map(Asker::reply),
+            Self::Login(asker) => asker.as_ref().map(LoginCaller::reply),
             Self::Wake(word) => word.reply(),
             Self::Rotate | Self::Link => None,
         }
@@ -68,23 +68,24 @@ impl Purpose {
 
 /// The directory operations in progress.
 #[derive(Debug, Default)]
-pub(super) struct Acts(BTreeMap<JobId, Purpose>);
+pub(super) struct PendingDirectoryJobs(BTreeMap<JobId, DirectoryJobPurpose>);
 
-impl Acts {
+impl PendingDirectoryJobs {
     pub(super) fn forget(&mut self, call: &CallKey) {
         self.0.retain(|_, purpose| !purpose.reply().is_some_and(|reply| reply.is_for(call)));
     }
 
     /// Returns the sign-in jobs.
     pub(super) fn logins(&self) -> Vec<JobId> {
-        let logins = self.0.iter().filter(|(_, purpose)| matches!(purpose, Purpose::Login(_)));
+        let logins =
+            self.0.iter().filter(|(_, purpose)| matches!(purpose, DirectoryJobPurpose::Login(_)));
         logins.map(|(job, _)| *job).collect()
     }
 
     /// Takes the caller that is waiting for a sign-in code, so that the code is shown only once.
-    pub(super) fn shown(&mut self) -> Option<Asker> {
+    pub(super) fn shown(&mut self) -> Option<LoginCaller> {
         self.0.values_mut().find_map(|purpose| match purpose {
-            Purpose::Login(asker) => asker.take(),
+            DirectoryJobPurpose::Login(asker) => asker.take(),
             _ => None,
         })
     }
@@ -95,13 +96,17 @@ impl Acts {
 /// Errors: the client's immediate refusals.
 pub(crate) fn begin(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     act: Act,
-    purpose: Purpose,
+    purpose: DirectoryJobPurpose,
 ) -> Result<Result<(), Refusal>, StoreError> {
     // Fail an account change at once if the relay is down, instead of queuing it.
-    let is_change =
-        matches!(purpose, Purpose::Approve(..) | Purpose::Remove(_) | Purpose::Erase(_));
+    let is_change = matches!(
+        purpose,
+        DirectoryJobPurpose::Approve(..)
+            | DirectoryJobPurpose::Remove(_)
+            | DirectoryJobPurpose::Erase(_)
+    );
     if is_change && parked::given_up_at(&engine.link, cx.mono()) <= cx.mono() {
         return Ok(Err(refusal(parked::unanswered(&engine.link).into())));
     }
@@ -125,7 +130,9 @@ pub(crate) fn begin(
 /// Lists the searches, each with its caller's deadline.
 fn searches(engine: &DaemonEngine) -> impl Iterator<Item = (JobId, Mono)> {
     engine.key_directory.acts.0.iter().filter_map(|(job, purpose)| match purpose {
-        Purpose::Find(_, since) => Some((*job, parked::given_up_at(&engine.link, *since))),
+        DirectoryJobPurpose::Find(_, since) => {
+            Some((*job, parked::given_up_at(&engine.link, *since)))
+        }
         _ => None,
     })
 }
@@ -136,7 +143,10 @@ pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
 }
 
 /// Refuses the searches that the directory did not answer in time.
-pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn run_due(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let late: Vec<_> = searches(engine).filter(|(_, by)| *by <= cx.mono()).collect();
     for (job, _) in late {
         ended(engine, cx, job, Err(parked::unanswered(&engine.link).into()))?;
@@ -148,7 +158,7 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 /// Handles the outcome of a directory operation.
 pub(super) fn ended(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     job: JobId,
     outcome: Result<Done, Refused>,
 ) -> Result<(), StoreError> {
@@ -156,14 +166,14 @@ pub(super) fn ended(
         // The caller was already answered with an error after a failed write.
         return outcome.map_or(Ok(()), |done| replacing::note(cx.tx, &done, cx.now.wall));
     };
-    if let Purpose::Wake(word) = purpose {
+    if let DirectoryJobPurpose::Wake(word) = purpose {
         return waking::ended(engine, cx, word, outcome.map(drop).map_err(refusal));
     }
     match outcome {
         Ok(result) => done(engine, cx, purpose, result),
         Err(refused) => {
             match &purpose {
-                Purpose::Rotate => rotation::refused(engine, cx, refused.failure),
+                DirectoryJobPurpose::Rotate => rotation::refused(engine, cx, refused.failure),
                 _ => {
                     purpose.reply().into_iter().for_each(|reply| reply.refuse(cx, refusal(refused)))
                 }
@@ -175,13 +185,13 @@ pub(super) fn ended(
 
 fn done(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    purpose: Purpose,
+    cx: &mut TurnContext<'_, '_>,
+    purpose: DirectoryJobPurpose,
     done: Done,
 ) -> Result<(), StoreError> {
     let logged = entry(&engine.home, &done);
     match (purpose, logged) {
-        (Purpose::Find(call, _), _) => {
+        (DirectoryJobPurpose::Find(call, _), _) => {
             let Done::Found(found) = done else {
                 call.reply.refuse(cx, Refusal::code(Code::Internal));
                 return Ok(());
@@ -189,31 +199,41 @@ fn done(
             let found = found.into_iter().map(|found| (&found.person).into()).collect();
             return parked::found(engine, cx, call, found);
         }
-        (Purpose::Replace(asked), _) => return replacing::went_on(engine, cx, asked, done),
-        (Purpose::Bind(reply), Some((person, device, seq))) => {
+        (DirectoryJobPurpose::Replace(asked), _) => {
+            return replacing::went_on(engine, cx, asked, done);
+        }
+        (DirectoryJobPurpose::Bind(reply), Some((person, device, seq))) => {
             reply.result(cx, &Bound { person: person.into(), device, seq });
             replacing::note(cx.tx, &done, cx.now.wall)?;
         }
-        (Purpose::Login(_), _) => replacing::note(cx.tx, &done, cx.now.wall)?,
-        (Purpose::Approve(reply, label), Some((person, device, seq))) => {
+        (DirectoryJobPurpose::Login(_), _) => replacing::note(cx.tx, &done, cx.now.wall)?,
+        (DirectoryJobPurpose::Approve(reply, label), Some((person, device, seq))) => {
             reply.result(cx, &Approved { person: person.into(), device, label, seq });
         }
-        (Purpose::Remove(reply), Some((_, device, seq))) => {
+        (DirectoryJobPurpose::Remove(reply), Some((_, device, seq))) => {
             reply.result(cx, &Removed { device, seq });
         }
-        (Purpose::Erase(reply), Some((person, ..))) => {
+        (DirectoryJobPurpose::Erase(reply), Some((person, ..))) => {
             let devices = if let Done::Erased { devices, .. } = done { devices } else { 0 };
             reply.result(cx, &Erased::Done { person: person.into(), devices: devices as u64 });
         }
         // No caller to answer. A rotation continues when it sees its key in the realm.
-        (Purpose::Rotate | Purpose::Link | Purpose::Wake(_), _) => {}
+        (
+            DirectoryJobPurpose::Rotate | DirectoryJobPurpose::Link | DirectoryJobPurpose::Wake(_),
+            _,
+        ) => {}
         // The replacement keys have no token yet, and the caller's token was for other keys.
-        (Purpose::Bind(reply), None) => {
+        (DirectoryJobPurpose::Bind(reply), None) => {
             let words =
                 "this device's keys are being replaced, and the token is not for the new keys";
             reply.refuse(cx, Refusal::new(Code::BindingInvalid, words));
         }
-        (Purpose::Approve(reply, _) | Purpose::Remove(reply) | Purpose::Erase(reply), None) => {
+        (
+            DirectoryJobPurpose::Approve(reply, _)
+            | DirectoryJobPurpose::Remove(reply)
+            | DirectoryJobPurpose::Erase(reply),
+            None,
+        ) => {
             reply.refuse(cx, Refusal::code(Code::Internal));
         }
     }
@@ -221,8 +241,8 @@ fn done(
 }
 
 /// Whether a directory operation for this device's key rotation is in progress.
-pub(crate) fn rotates(key_directory: &KeyDirectory) -> bool {
-    key_directory.acts.0.values().any(|purpose| matches!(purpose, Purpose::Rotate))
+pub(crate) fn rotates(key_directory: &DirectoryFlows) -> bool {
+    key_directory.acts.0.values().any(|purpose| matches!(purpose, DirectoryJobPurpose::Rotate))
 }
 
 /// Returns an alarm's name for the log.

@@ -9,19 +9,19 @@ use messaging_directory_client::{Act, Freshness};
 use messaging_store::{StoreError, View};
 use messaging_wire::directory::{Resolve, Search};
 
-use super::acts::{self, Purpose};
+use super::acts::{self, DirectoryJobPurpose};
 use super::drive;
 use super::parked::ParkedCall;
 use super::words;
 use crate::engine::DaemonEngine;
-use crate::realm::Directory;
-use crate::realm::Realm;
+use crate::realm::DirectoryRealmState;
+use crate::realm::RealmState;
 use crate::store::{channels, grants};
-use crate::turn::ctx::{CallResult, Ctx, Halt, Query};
+use crate::turn::ctx::{CallError, CallResult, DirectorySearchQuery, TurnContext};
 
 /// Ensures that a person has been looked up. In a team, no lookup is needed.
 ///
-/// Errors: [`Halt::NeedsLookup`] until the person has been looked up for this call; then the
+/// Errors: [`CallError::NeedsLookup`] until the person has been looked up for this call; then the
 /// lookup's error.
 pub(crate) fn meet(engine: &DaemonEngine, person: &PersonId) -> CallResult<()> {
     meet_all(engine, [person], Freshness::Usual)?;
@@ -33,7 +33,7 @@ pub(crate) fn meet(engine: &DaemonEngine, person: &PersonId) -> CallResult<()> {
 
 /// Looks up several persons. Those whose lookup fails stay unknown.
 ///
-/// Errors: [`Halt::NeedsLookup`] until they have been looked up for this call.
+/// Errors: [`CallError::NeedsLookup`] until they have been looked up for this call.
 fn meet_all<'p>(
     engine: &DaemonEngine,
     persons: impl IntoIterator<Item = &'p PersonId>,
@@ -42,11 +42,14 @@ fn meet_all<'p>(
     let tried = &engine.key_directory.parked.learned.read;
     let persons = persons.into_iter().filter(|person| !tried.contains_key(*person));
     let unread = unread(&engine.realm, persons);
-    if unread.is_empty() { Ok(()) } else { Err(Halt::NeedsLookup(unread, fresh)) }
+    if unread.is_empty() { Ok(()) } else { Err(CallError::NeedsLookup(unread, fresh)) }
 }
 
 /// Lists the persons among these who were never looked up.
-fn unread<'p>(realm: &Realm, persons: impl IntoIterator<Item = &'p PersonId>) -> Vec<HostedPerson> {
+fn unread<'p>(
+    realm: &RealmState,
+    persons: impl IntoIterator<Item = &'p PersonId>,
+) -> Vec<HostedPerson> {
     let Some(directory) = realm.directory() else { return Vec::new() };
     let hosted = persons.into_iter().filter_map(|person| HostedPerson::parse(person.as_str()).ok());
     hosted.filter(|person| !directory.has_read(person)).collect()
@@ -55,7 +58,7 @@ fn unread<'p>(realm: &Realm, persons: impl IntoIterator<Item = &'p PersonId>) ->
 /// Looks up and watches persons in the background. Spec: §6.8
 pub(crate) fn look_up<'p>(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     persons: impl IntoIterator<Item = &'p PersonId>,
 ) -> Result<(), StoreError> {
     let unread = unread(&engine.realm, persons);
@@ -68,7 +71,7 @@ pub(crate) fn look_up<'p>(
 /// Retries the lookups of channel members after the directory comes back.
 pub(super) fn look_up_members(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     let members = members(cx.tx)?;
     look_up(engine, cx, &members)
@@ -80,14 +83,17 @@ fn members(view: &View<'_>) -> Result<Vec<PersonId>, StoreError> {
 
 /// Searches the directory and verifies each result. Persons whose lookup fails are omitted.
 ///
-/// Errors: [`Halt::NeedsSearch`] and [`Halt::NeedsLookup`] until both are done for this call; the
+/// Errors: [`CallError::NeedsSearch`] and [`CallError::NeedsLookup`] until both are done for this call; the
 /// directory's refusal or timeout.
-pub(crate) fn find(engine: &DaemonEngine, query: Query) -> CallResult<Vec<PersonId>> {
+pub(crate) fn find(
+    engine: &DaemonEngine,
+    query: DirectorySearchQuery,
+) -> CallResult<Vec<PersonId>> {
     let Some(found) = &engine.key_directory.parked.learned.found else {
-        return Err(Halt::NeedsSearch(query));
+        return Err(CallError::NeedsSearch(query));
     };
     // A search by email address usually precedes a message.
-    let is_first = matches!(query, Query::Email(_));
+    let is_first = matches!(query, DirectorySearchQuery::Email(_));
     meet_all(engine, found, if is_first { Freshness::First } else { Freshness::Usual })?;
     Ok(found.iter().filter(|person| engine.realm.knows(person)).cloned().collect())
 }
@@ -97,7 +103,7 @@ pub(crate) fn find(engine: &DaemonEngine, query: Query) -> CallResult<Vec<Person
 ///
 /// Errors: as [`find`].
 pub(crate) fn addressed(engine: &DaemonEngine, email: &Email) -> CallResult<Vec<PersonId>> {
-    let mut found = find(engine, Query::Email(email.clone()))?;
+    let mut found = find(engine, DirectorySearchQuery::Email(email.clone()))?;
     let has = |person: &PersonId| {
         let held = engine.realm.profile(person).email;
         held.is_some_and(|held| held.as_untrusted() == email.as_str())
@@ -108,7 +114,7 @@ pub(crate) fn addressed(engine: &DaemonEngine, email: &Email) -> CallResult<Vec<
     let older: Vec<_> =
         older.filter_map(|person| HostedPerson::parse(person.as_str()).ok()).collect();
     if !older.is_empty() {
-        return Err(Halt::NeedsLookup(older, Freshness::Latest));
+        return Err(CallError::NeedsLookup(older, Freshness::Latest));
     }
     found.retain(has);
     Ok(found)
@@ -121,9 +127,11 @@ pub(crate) fn addressed(engine: &DaemonEngine, email: &Email) -> CallResult<Vec<
 /// to be signed again.
 pub(crate) fn say_discoverable(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
-    let Some(own) = engine.realm.directory().and_then(Directory::own) else { return Ok(()) };
+    let Some(own) = engine.realm.directory().and_then(DirectoryRealmState::own) else {
+        return Ok(());
+    };
     let grant = grants::get(cx.tx, &Subject::Person((&own).into()))?;
     let wanted = grant.is_none_or(|grant| grant.discoverable != Some(false));
     // Sent on each change and each connection, in the background.
@@ -134,16 +142,17 @@ pub(crate) fn say_discoverable(
 /// Parks a call until a directory search ends.
 pub(crate) fn park_to_find(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     call: ParkedCall,
-    query: Query,
+    query: DirectorySearchQuery,
 ) -> Result<(), StoreError> {
     let reply = call.reply.clone();
     let act = match query {
-        Query::Email(email) => Act::Resolve(Resolve::Email(email)),
-        Query::Start(query, limit) => Act::Search(Search { query, limit }),
+        DirectorySearchQuery::Email(email) => Act::Resolve(Resolve::Email(email)),
+        DirectorySearchQuery::Start(query, limit) => Act::Search(Search { query, limit }),
     };
-    if let Err(refusal) = acts::begin(engine, cx, act, Purpose::Find(call, cx.mono()))? {
+    if let Err(refusal) = acts::begin(engine, cx, act, DirectoryJobPurpose::Find(call, cx.mono()))?
+    {
         reply.refuse(cx, refusal);
     }
     Ok(())

@@ -13,26 +13,26 @@ use messaging_ipc::error::Refusal;
 use messaging_ipc::results::directory::Directory;
 use messaging_store::StoreError;
 
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::membership::flows;
-use crate::realm::Realm;
+use crate::realm::RealmState;
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
-use crate::turn::input::{Out, SaveToken};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use crate::turn::input::{DaemonEffect, SaveToken};
 
 /// Calls that wait for a relay's answer or for the settings to be saved.
 #[derive(Debug, Default)]
-pub(super) struct Joining {
-    asked: BTreeMap<WebId, Asked>,
-    saving: Option<Saving>,
+pub(super) struct DirectoryJoinFlow {
+    asked: BTreeMap<WebId, PendingRealmQuery>,
+    saving: Option<PendingRealmSave>,
     last: u64,
 }
 
 /// A pending query for the directory that a relay serves.
 #[derive(Debug)]
-struct Asked {
-    reply: Reply,
+struct PendingRealmQuery {
+    reply: ReplyHandle,
     url: RelayUrl,
     /// The realm to join, or `None` to only show the directory.
     realm: Option<Hash>,
@@ -40,13 +40,13 @@ struct Asked {
 
 /// A realm that is being saved to the settings.
 #[derive(Debug)]
-struct Saving {
+struct PendingRealmSave {
     token: SaveToken,
-    reply: Reply,
+    reply: ReplyHandle,
     pins: Box<Pins>,
 }
 
-impl Joining {
+impl DirectoryJoinFlow {
     pub(super) fn forget(&mut self, call: &CallKey) {
         self.asked.retain(|_, asked| !asked.reply.is_for(call));
         self.saving.take_if(|saving| saving.reply.is_for(call));
@@ -58,8 +58,8 @@ impl Joining {
 /// Errors: `invalid_state` for a join if this home is already in a realm or joining one.
 pub(crate) fn ask(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    reply: Reply,
+    cx: &mut TurnContext<'_, '_>,
+    reply: ReplyHandle,
     url: RelayUrl,
     realm: Option<Hash>,
 ) -> CallResult<()> {
@@ -70,15 +70,15 @@ pub(crate) fn ask(
     joining.last += 1;
     // Set a marker bit, because the realm's client numbers its own requests from 1.
     let id = WebId(OWN | joining.last);
-    cx.emit(Out::Web { id, ask: Pins::ask(&url) });
-    joining.asked.insert(id, Asked { reply, url, realm });
+    cx.emit(DaemonEffect::Web { id, ask: Pins::ask(&url) });
+    joining.asked.insert(id, PendingRealmQuery { reply, url, realm });
     Ok(())
 }
 
 fn check_free(engine: &DaemonEngine) -> CallResult<()> {
     let is_in = engine.realm.kind().is_some();
     if is_in || engine.key_directory.joining.saving.is_some() {
-        return Err(Halt::refused(
+        return Err(CallError::refused(
             Code::InvalidState,
             "this home is already in a team or a key directory",
         ));
@@ -89,11 +89,13 @@ fn check_free(engine: &DaemonEngine) -> CallResult<()> {
 /// Handles a relay's answer or its absence. Returns whether this module had asked.
 pub(super) fn answered(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     id: WebId,
     answer: Option<&WebAnswer>,
 ) -> bool {
-    let Some(Asked { reply, url, realm }) = engine.key_directory.joining.asked.remove(&id) else {
+    let Some(PendingRealmQuery { reply, url, realm }) =
+        engine.key_directory.joining.asked.remove(&id)
+    else {
         return id.0 & OWN != 0;
     };
     let pins = match Pins::served(&url, answer) {
@@ -112,14 +114,14 @@ pub(super) fn answered(
         reply.refuse(cx, Refusal::new(Code::BindingInvalid, words));
         return true;
     }
-    if let Err(Halt::Refused(refusal)) = check_free(engine) {
+    if let Err(CallError::Refused(refusal)) = check_free(engine) {
         reply.refuse(cx, refusal);
         return true;
     }
     let token = engine.save_tokens.next();
     let pins = Box::new(pins);
-    cx.emit(Out::SaveRealm { token, realm: pins.clone() });
-    engine.key_directory.joining.saving = Some(Saving { token, reply, pins });
+    cx.emit(DaemonEffect::SaveRealm { token, realm: pins.clone() });
+    engine.key_directory.joining.saving = Some(PendingRealmSave { token, reply, pins });
     true
 }
 
@@ -134,11 +136,11 @@ fn refusal(failure: Failure) -> Refusal {
 /// Enters the realm once the settings are saved.
 pub(super) fn saved(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     token: SaveToken,
     ok: bool,
 ) -> Result<(), StoreError> {
-    let Some(Saving { reply, pins, .. }) =
+    let Some(PendingRealmSave { reply, pins, .. }) =
         engine.key_directory.joining.saving.take_if(|saving| saving.token == token)
     else {
         return Ok(());
@@ -147,7 +149,7 @@ pub(super) fn saved(
         reply.refuse(cx, Refusal::code(Code::Internal));
         return Ok(());
     }
-    engine.realm = Realm::of_directory(cx.tx, (*pins).clone(), cx.wall())?;
+    engine.realm = RealmState::of_directory(cx.tx, (*pins).clone(), cx.wall())?;
     reply.result(cx, &shown(&pins));
     engine.config.realm = Some(*pins);
     Ok(())

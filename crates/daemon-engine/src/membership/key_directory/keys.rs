@@ -14,32 +14,32 @@ use super::{drive, replacing};
 use crate::engine::DaemonEngine;
 use crate::handlers;
 use crate::identity::IdentityFile;
-use crate::membership::key_directory::KeyDirectory;
+use crate::membership::key_directory::DirectoryFlows;
 use crate::membership::rotation;
 use crate::people::notices;
 use crate::store::{kv, references};
 use crate::transport::outbox;
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
-use crate::turn::input::{Out, SaveToken};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use crate::turn::input::{DaemonEffect, SaveToken};
 
 /// The keys being created, and the calls that wait for the home's first keys.
 #[derive(Debug, Default)]
-pub(super) struct Making {
+pub(super) struct KeyCreationFlow {
     written: Option<(SaveToken, Box<IdentityFile>)>,
     waiting: Vec<ParkedCall>,
     /// The earliest time to retry after a failed file write.
     rest_until: Mono,
 }
 
-impl Making {
+impl KeyCreationFlow {
     pub(super) fn forget(&mut self, call: &CallKey) {
         self.waiting.retain(|waiter| !waiter.reply.is_for(call));
     }
 }
 
 /// Parks a call until this home has keys.
-pub(crate) fn park(key_directory: &mut KeyDirectory, call: ParkedCall) {
+pub(crate) fn park(key_directory: &mut DirectoryFlows, call: ParkedCall) {
     key_directory.making.waiting.push(call);
 }
 
@@ -52,18 +52,21 @@ pub(crate) fn are_due(engine: &DaemonEngine) -> bool {
 
 /// Checks that this device's keys allow it to be bound.
 ///
-/// Errors: [`Halt::NeedsKeys`] until keys exist; `invalid_state` for missing keys or a home
+/// Errors: [`CallError::NeedsKeys`] until keys exist; `invalid_state` for missing keys or a home
 /// restored from an older backup. Those keys must be replaced first, so that a second device is not
 /// created beside the old one by accident.
 pub(crate) fn check(engine: &DaemonEngine) -> CallResult<()> {
     if engine.home.machine.is_none() {
-        return Err(Halt::NeedsKeys);
+        return Err(CallError::NeedsKeys);
     }
     rotation::refuse_alarmed(engine)
 }
 
 /// Adopts saved keys that the database does not record yet, after a crash or a failed write.
-pub(super) fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn resume(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let known = engine.home.machine.as_ref();
     let found = engine.home.keys.as_ref().filter(|keys| known != Some(keys.machine()));
     match found.cloned() {
@@ -73,7 +76,10 @@ pub(super) fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
 }
 
 /// Generates keys if the home needs new ones.
-pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn run_due(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     resume(engine, cx)?;
     let making = &engine.key_directory.making;
     if making.written.is_some() || making.rest_until > cx.mono() || !are_due(engine) {
@@ -81,7 +87,7 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     }
     let keys = Box::new(IdentityFile::generate(cx.rng));
     let token = engine.save_tokens.next();
-    cx.emit(Out::SaveIdentity { token, identity: keys.clone() });
+    cx.emit(DaemonEffect::SaveIdentity { token, identity: keys.clone() });
     engine.key_directory.making.written = Some((token, keys));
     Ok(())
 }
@@ -96,7 +102,7 @@ pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
 /// generated later.
 pub(super) fn saved(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     token: SaveToken,
     ok: bool,
 ) -> Result<(), StoreError> {
@@ -119,7 +125,7 @@ pub(super) fn saved(
 /// Adopts saved keys as this home's identity.
 fn settle(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     keys: IdentityFile,
 ) -> Result<(), StoreError> {
     let machine = *keys.machine();

@@ -18,34 +18,34 @@ use messaging_ipc::shapes::{self, LoginStart};
 use messaging_store::StoreError;
 
 use super::{acts, drive, words};
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::membership::key_directory::KeyDirectory;
-use crate::realm::home::Home;
+use crate::membership::key_directory::DirectoryFlows;
+use crate::realm::home::HomeIdentity;
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::Ctx;
-use crate::turn::input::Out;
+use crate::turn::ctx::TurnContext;
+use crate::turn::input::DaemonEffect;
 
 /// The caller of a sign-in, who gets its code once there is one.
 #[derive(Debug)]
-pub(crate) enum Asker {
+pub(crate) enum LoginCaller {
     /// `device.login`.
-    Login(Reply),
+    Login(ReplyHandle),
     /// `identity.replace`, for these new keys.
-    Replace(Reply, MachineId),
+    Replace(ReplyHandle, MachineId),
     /// `directory.erase`.
-    Erase(Reply),
+    Erase(ReplyHandle),
 }
 
-impl Asker {
-    pub(super) fn reply(&self) -> &Reply {
+impl LoginCaller {
+    pub(super) fn reply(&self) -> &ReplyHandle {
         match self {
             Self::Login(reply) | Self::Replace(reply, _) | Self::Erase(reply) => reply,
         }
     }
 
-    fn show(&self, cx: &mut Ctx<'_, '_>, login: LoginStart) {
+    fn show(&self, cx: &mut TurnContext<'_, '_>, login: LoginStart) {
         match self {
             Self::Login(reply) => reply.result(cx, &login),
             Self::Replace(reply, device) => {
@@ -58,9 +58,9 @@ impl Asker {
 
 /// The calls that wait for a change of the sign-in, each with its deadline.
 #[derive(Debug, Default)]
-pub(super) struct Waiting(Vec<(Reply, Mono)>);
+pub(super) struct LoginWaiters(Vec<(ReplyHandle, Mono)>);
 
-impl Waiting {
+impl LoginWaiters {
     pub(super) fn forget(&mut self, call: &CallKey) {
         self.0.retain(|(reply, _)| !reply.is_for(call));
     }
@@ -71,18 +71,21 @@ impl Waiting {
 /// Errors: refusals before the account service is contacted.
 pub(crate) fn begin(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     purpose: LoginFor,
     (label, kind): (Option<Label>, Option<DeviceKind>),
-    asker: Asker,
+    asker: LoginCaller,
 ) -> Result<Result<(), Refusal>, StoreError> {
     let act = Act::Login { purpose, label, kind };
-    acts::begin(engine, cx, act, acts::Purpose::Login(Some(asker)))
+    acts::begin(engine, cx, act, acts::DirectoryJobPurpose::Login(Some(asker)))
 }
 
 /// Cancels a sign-in that is waiting for the person. One that is already approved runs to
 /// completion.
-pub(crate) fn cancel(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn cancel(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     for job in engine.key_directory.acts.logins() {
         drive(engine, cx, |client, step| client.cancel(step, job))?;
     }
@@ -94,8 +97,8 @@ pub(crate) fn cancel(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
 /// A call waits only while the person has not approved the sign-in.
 pub(crate) fn look(
     engine: &mut DaemonEngine,
-    cx: &Ctx<'_, '_>,
-    reply: &Reply,
+    cx: &TurnContext<'_, '_>,
+    reply: &ReplyHandle,
     wait_ms: u64,
 ) -> Option<shapes::LoginState> {
     let client = &engine.realm.directory()?.client;
@@ -110,7 +113,7 @@ pub(crate) fn look(
 }
 
 /// Handles a change in the sign-in's state.
-pub(super) fn told(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, state: &LoginState) {
+pub(super) fn told(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>, state: &LoginState) {
     let (word, code) = match state {
         LoginState::Idle | LoginState::Starting { .. } => return,
         LoginState::Pending { .. } => (LoginWord::Pending, None),
@@ -129,7 +132,7 @@ pub(super) fn told(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, state: &Logi
     });
     let event = Event::Login { state: word, purpose, code };
     for conn in engine.ipc.followers() {
-        cx.emit(Out::IpcSend { conn, line: event.line(), answers: false });
+        cx.emit(DaemonEffect::IpcSend { conn, line: event.line(), answers: false });
     }
     if let LoginState::Pending { purpose, shown } = state
         && let Some(asker) = engine.key_directory.acts.shown()
@@ -144,26 +147,26 @@ pub(super) fn told(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, state: &Logi
 }
 
 /// Answers the calls whose wait has timed out.
-pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     let now = cx.mono();
     let Some(client) = engine.realm.directory().map(|directory| &directory.client) else { return };
     if engine.key_directory.logins.0.iter().all(|(_, until)| *until > now) {
         return;
     }
     let view = view(&engine.home, client.login());
-    let is_over = |(_, until): &mut (Reply, Mono)| *until <= now;
+    let is_over = |(_, until): &mut (ReplyHandle, Mono)| *until <= now;
     for (reply, _) in engine.key_directory.logins.0.extract_if(.., is_over) {
         reply.result(cx, &view);
     }
 }
 
 /// Returns when the next waiting call times out.
-pub(super) fn deadline(key_directory: &KeyDirectory) -> Option<Mono> {
+pub(super) fn deadline(key_directory: &DirectoryFlows) -> Option<Mono> {
     key_directory.logins.0.iter().map(|(_, until)| *until).min()
 }
 
 /// Converts a sign-in's state to its IPC form. A sign-in without a code yet is reported as idle.
-fn view(home: &Home, state: &LoginState) -> shapes::LoginState {
+fn view(home: &HomeIdentity, state: &LoginState) -> shapes::LoginState {
     match state {
         LoginState::Idle | LoginState::Starting { .. } => shapes::LoginState::Idle,
         LoginState::Pending { purpose, shown } => start(home, *purpose, shown)
@@ -192,7 +195,7 @@ fn failed(purpose: shapes::LoginPurpose, code: Code, words: &str) -> shapes::Log
 
 /// Returns the log entry that a directory operation produced: its person, its device and its
 /// sequence number.
-pub(super) fn entry(home: &Home, done: &Done) -> Option<(HostedPerson, MachineId, u64)> {
+pub(super) fn entry(home: &HomeIdentity, done: &Done) -> Option<(HostedPerson, MachineId, u64)> {
     match done {
         Done::Entry { person, device, seq }
         | Done::Replacing(Replacing::Done { person, device, seq, .. }) => {
@@ -203,7 +206,7 @@ pub(super) fn entry(home: &Home, done: &Done) -> Option<(HostedPerson, MachineId
     }
 }
 
-fn start(home: &Home, purpose: LoginPurpose, shown: &Shown) -> Option<LoginStart> {
+fn start(home: &HomeIdentity, purpose: LoginPurpose, shown: &Shown) -> Option<LoginStart> {
     Some(LoginStart {
         purpose: named(purpose),
         verification_uri: PeerText::new(shown.verification_uri.as_str()),

@@ -17,20 +17,20 @@ use serde_json::Value;
 
 use super::words::unread;
 use super::{drive, succession};
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::handlers;
-use crate::membership::key_directory::KeyDirectory;
-use crate::realm::host::Access;
-use crate::transport::link::Link;
+use crate::membership::key_directory::DirectoryFlows;
+use crate::realm::host::CallAuthorization;
+use crate::transport::link::RelayLink;
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// A call stored unchanged, to be retried.
 pub(crate) struct ParkedCall {
-    pub(crate) reply: Reply,
+    pub(crate) reply: ReplyHandle,
     pub(crate) method: Method,
-    pub(crate) access: Access,
+    pub(crate) access: CallAuthorization,
     pub(crate) params: Option<Value>,
 }
 
@@ -43,7 +43,7 @@ impl fmt::Debug for ParkedCall {
 
 /// The directory's answers for one call.
 #[derive(Debug, Default)]
-pub(super) struct Learned {
+pub(super) struct CallLookupResults {
     /// The outcome of each lookup.
     pub(super) read: BTreeMap<PersonId, Result<(), Failure>>,
     /// The unverified search results.
@@ -55,26 +55,26 @@ pub(super) struct Learned {
 
 /// A call that waits for directory lookups.
 #[derive(Debug)]
-struct Parked {
+struct CallAwaitingLookup {
     call: ParkedCall,
     /// Persons still to be looked up.
     waits: BTreeSet<HostedPerson>,
-    learned: Learned,
+    learned: CallLookupResults,
     /// When the call was parked.
     since: Mono,
 }
 
 /// The parked calls, and the lookup results of the call being retried.
 #[derive(Debug, Default)]
-pub(super) struct Waiting {
-    calls: Vec<Parked>,
+pub(super) struct ParkedCallQueue {
+    calls: Vec<CallAwaitingLookup>,
     /// The lookup results of the call being retried.
-    pub(super) learned: Learned,
+    pub(super) learned: CallLookupResults,
     /// Persons written to since this process started. A first message needs a fresher record.
     written: BTreeSet<PersonId>,
 }
 
-impl Waiting {
+impl ParkedCallQueue {
     pub(super) fn forget(&mut self, call: &CallKey) {
         self.calls.retain(|parked| !parked.call.reply.is_for(call));
     }
@@ -87,11 +87,11 @@ impl Waiting {
 /// Checks that these persons' cached records are fresh enough to encrypt to. In a team they always
 /// are.
 ///
-/// Errors: [`Halt::NeedsLookup`] until they have been looked up for this call; then
+/// Errors: [`CallError::NeedsLookup`] until they have been looked up for this call; then
 /// `directory_unavailable` or the lookup's error, if a person has no cached record.
 pub(crate) fn check<'p>(
     engine: &mut DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     persons: impl IntoIterator<Item = &'p PersonId>,
 ) -> CallResult<()> {
     let Some(directory) = engine.realm.directory() else { return Ok(()) };
@@ -124,7 +124,7 @@ pub(crate) fn check<'p>(
     }
 
     if !stale.is_empty() {
-        return Err(Halt::NeedsLookup(stale, bound));
+        return Err(CallError::NeedsLookup(stale, bound));
     }
     let written = persons.into_iter().filter(|person| !late.contains_key(*person)).cloned();
     let written: Vec<PersonId> = written.collect();
@@ -135,7 +135,7 @@ pub(crate) fn check<'p>(
 
 /// Returns the freshness that a person's record must reach before this call's mail to them is sent;
 /// `None` if the record is already fresh. Spec: §15.9
-pub(crate) fn is_late(key_directory: &KeyDirectory, person: &PersonId) -> Option<Freshness> {
+pub(crate) fn is_late(key_directory: &DirectoryFlows, person: &PersonId) -> Option<Freshness> {
     key_directory.parked.learned.late.get(person).copied()
 }
 
@@ -143,7 +143,7 @@ pub(crate) fn is_late(key_directory: &KeyDirectory, person: &PersonId) -> Option
 /// Starts a lookup if it is not.
 pub(crate) fn may_go_out(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     person: &PersonId,
     bound: Freshness,
 ) -> Result<bool, StoreError> {
@@ -166,21 +166,26 @@ pub(crate) fn may_go_out(
 /// Parks a call until its lookups end.
 pub(crate) fn park(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     call: ParkedCall,
     (persons, bound): (Vec<HostedPerson>, Freshness),
 ) -> Result<(), StoreError> {
     // Earlier lookups of this call still count.
     let learned = std::mem::take(&mut engine.key_directory.parked.learned);
     let waits = persons.iter().cloned().collect();
-    engine.key_directory.parked.calls.push(Parked { call, waits, learned, since: cx.mono() });
+    engine.key_directory.parked.calls.push(CallAwaitingLookup {
+        call,
+        waits,
+        learned,
+        since: cx.mono(),
+    });
     drive(engine, cx, |client, step| client.read(step, persons, bound)).map(drop)
 }
 
 /// Records the outcome of a lookup.
 pub(super) fn read(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     person: &HostedPerson,
     outcome: Result<(), Failure>,
 ) -> Result<(), StoreError> {
@@ -193,7 +198,7 @@ pub(super) fn read(
 }
 
 /// Retries the calls whose lookups have all ended.
-fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+fn resume(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     let now = cx.mono();
     let (ready, waiting) =
         std::mem::take(&mut engine.key_directory.parked.calls).into_iter().partition::<Vec<_>, _>(
@@ -212,28 +217,36 @@ fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreEr
 /// Retries a call that waited for a search.
 pub(super) fn found(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     call: ParkedCall,
     found: Vec<PersonId>,
 ) -> Result<(), StoreError> {
-    again(engine, cx, call, Learned { found: Some(found), ..Learned::default() })
+    again(
+        engine,
+        cx,
+        call,
+        CallLookupResults { found: Some(found), ..CallLookupResults::default() },
+    )
 }
 
 /// Retries a call with its lookup results.
 fn again(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     call: ParkedCall,
-    learned: Learned,
+    learned: CallLookupResults,
 ) -> Result<(), StoreError> {
     engine.key_directory.parked.learned = learned;
     let done = handlers::again(engine, cx, call);
-    engine.key_directory.parked.learned = Learned::default();
+    engine.key_directory.parked.learned = CallLookupResults::default();
     done
 }
 
 /// Retries the parked calls that have timed out.
-pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn run_due(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     if deadline(engine).is_some_and(|at| at <= cx.mono()) {
         return resume(engine, cx);
     }
@@ -252,14 +265,14 @@ pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
 }
 
 /// Returns the time at which a call that began waiting at `since` stops waiting for the directory.
-pub(super) fn given_up_at(link: &Link, since: Mono) -> Mono {
+pub(super) fn given_up_at(link: &RelayLink, since: Mono) -> Mono {
     let down = link.silent_since().map(|at| at.plus(RECONNECT_MS).max(since));
     let late = since.plus(WAIT_MS);
     down.map_or(late, |down| down.min(late))
 }
 
 /// Returns the error for a call whose wait for the directory timed out.
-pub(super) fn unanswered(link: &Link) -> Failure {
+pub(super) fn unanswered(link: &RelayLink) -> Failure {
     let at = if link.silent_since().is_some() { "relay" } else { "directory" };
     Failure::new(Code::DirectoryUnavailable, at)
 }

@@ -14,26 +14,26 @@ use messaging_store::{StoreError, Tx, View};
 use serde::{Deserialize, Serialize};
 
 use super::acts;
-use super::login::{self, Asker};
-use crate::clients::ipc::Reply;
+use super::login::{self, LoginCaller};
+use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
-use crate::membership::key_directory::KeyDirectory;
+use crate::membership::key_directory::DirectoryFlows;
 use crate::store::kv;
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// The caller of a replacement, and the new device's label.
 #[derive(Clone, Debug)]
-pub(crate) struct Replacer {
-    pub(crate) reply: Reply,
+pub(crate) struct KeyReplacementCaller {
+    pub(crate) reply: ReplyHandle,
     pub(crate) label: Option<Label>,
 }
 
 /// The calls that wait for new keys.
 #[derive(Debug, Default)]
-pub(super) struct Waiting(Vec<Replacer>);
+pub(super) struct KeyReplacementWaiters(Vec<KeyReplacementCaller>);
 
-impl Waiting {
+impl KeyReplacementWaiters {
     pub(super) fn forget(&mut self, call: &CallKey) {
         self.0.retain(|waiter| !waiter.reply.is_for(call));
     }
@@ -41,7 +41,7 @@ impl Waiting {
 
 /// A completed replacement.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Ended {
+pub(crate) struct CompletedReplacement {
     pub(crate) person: HostedPerson,
     pub(crate) device: MachineId,
     pub(crate) predecessor: MachineId,
@@ -49,7 +49,7 @@ pub(crate) struct Ended {
     at: Ms,
 }
 
-impl Ended {
+impl CompletedReplacement {
     fn of(done: &Done, at: Ms) -> Option<Self> {
         let Done::Replacing(Replacing::Done { person, device, predecessor, seq }) = done else {
             return None;
@@ -62,8 +62,8 @@ impl Ended {
 /// Starts or continues a replacement.
 pub(crate) fn go_on(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    asked: Replacer,
+    cx: &mut TurnContext<'_, '_>,
+    asked: KeyReplacementCaller,
     token: Option<String>,
 ) -> Result<(), StoreError> {
     if let Some(ended) = untold(engine, cx.tx, cx.wall())? {
@@ -74,7 +74,7 @@ pub(crate) fn go_on(
     let (label, kind) = engine.named(asked.label.clone(), None);
     let act = Act::Replace { token, label, kind };
     let reply = asked.reply.clone();
-    if let Err(refusal) = acts::begin(engine, cx, act, acts::Purpose::Replace(asked))? {
+    if let Err(refusal) = acts::begin(engine, cx, act, acts::DirectoryJobPurpose::Replace(asked))? {
         reply.refuse(cx, refusal);
     }
     Ok(())
@@ -85,23 +85,24 @@ pub(crate) fn untold(
     engine: &DaemonEngine,
     view: &View<'_>,
     now: Ms,
-) -> Result<Option<Ended>, StoreError> {
+) -> Result<Option<CompletedReplacement>, StoreError> {
     let Some(text) = kv::get(view, kv::REPLACED)? else { return Ok(None) };
-    let ended: Ended = serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
+    let ended: CompletedReplacement =
+        serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
     let counts = engine.is_me(&ended.device) && now.distance(ended.at) <= TOLD_MS;
     Ok(counts.then_some(ended))
 }
 
-fn answer(cx: &mut Ctx<'_, '_>, reply: &Reply, ended: Ended) {
-    let Ended { person, device, predecessor, seq, .. } = ended;
+fn answer(cx: &mut TurnContext<'_, '_>, reply: &ReplyHandle, ended: CompletedReplacement) {
+    let CompletedReplacement { person, device, predecessor, seq, .. } = ended;
     reply.result(cx, &Replaced::Done { person: person.into(), device, predecessor, seq });
 }
 
 /// Handles a step of the replacement.
 pub(super) fn went_on(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    asked: Replacer,
+    cx: &mut TurnContext<'_, '_>,
+    asked: KeyReplacementCaller,
     done: Done,
 ) -> Result<(), StoreError> {
     match done {
@@ -111,7 +112,7 @@ pub(super) fn went_on(
         }
         // The new keys are bound; the old ones are still to be removed.
         Done::Entry { .. } => return go_on(engine, cx, asked, None),
-        done => match Ended::of(&done, cx.wall()) {
+        done => match CompletedReplacement::of(&done, cx.wall()) {
             Some(ended) => answer(cx, &asked.reply, ended),
             None => asked.reply.refuse(cx, Refusal::code(Code::Internal)),
         },
@@ -122,15 +123,15 @@ pub(super) fn went_on(
 /// Obtains a token for the new keys: asks the host for one, or without a host starts a sign-in.
 fn wants_token(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    Replacer { reply, label }: Replacer,
+    cx: &mut TurnContext<'_, '_>,
+    KeyReplacementCaller { reply, label }: KeyReplacementCaller,
     device: MachineId,
 ) -> Result<(), StoreError> {
     if engine.has_host() {
         reply.result(cx, &Replaced::Token { device });
         return Ok(());
     }
-    let asker = Asker::Replace(reply.clone(), device);
+    let asker = LoginCaller::Replace(reply.clone(), device);
     if let Err(refusal) = login::begin(engine, cx, LoginFor::Replace, (label, None), asker)? {
         reply.refuse(cx, refusal);
     }
@@ -139,13 +140,16 @@ fn wants_token(
 
 /// Stores the result of a replacement that has no caller, for the next caller.
 pub(super) fn note(tx: &mut Tx<'_>, done: &Done, now: Ms) -> Result<(), StoreError> {
-    let Some(ended) = Ended::of(done, now) else { return Ok(()) };
+    let Some(ended) = CompletedReplacement::of(done, now) else { return Ok(()) };
     let text = serde_json::to_string(&ended).map_err(|_| StoreError::Other)?;
     kv::set(tx, kv::REPLACED, &text)
 }
 
 /// Resumes the calls that waited for new keys.
-pub(super) fn made(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn made(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     for asked in std::mem::take(&mut engine.key_directory.replacing.0) {
         go_on(engine, cx, asked, None)?;
     }
@@ -153,7 +157,7 @@ pub(super) fn made(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<()
 }
 
 /// Fails the waiting calls, because the new keys could not be written.
-pub(super) fn failed(key_directory: &mut KeyDirectory, cx: &mut Ctx<'_, '_>) {
+pub(super) fn failed(key_directory: &mut DirectoryFlows, cx: &mut TurnContext<'_, '_>) {
     for asked in std::mem::take(&mut key_directory.replacing.0) {
         asked.reply.refuse(cx, Refusal::code(Code::Internal));
     }

@@ -10,14 +10,14 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, View};
 use serde::{Deserialize, Serialize};
 
-use crate::realm::Realm;
+use crate::realm::RealmState;
 use crate::store::{kv, outbox};
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// The device that this one replaced, and when. It is stored here because the directory client
 /// forgets it one epoch too early.
 #[derive(Serialize, Deserialize)]
-struct Predecessor {
+struct PredecessorDevice {
     device: MachineId,
     until: Ms,
 }
@@ -25,14 +25,14 @@ struct Predecessor {
 /// Records that new keys replace `device`. If that device was never reachable, it has no tasks, so
 /// the record of its own predecessor is kept instead.
 pub(super) fn begin(
-    realm: &Realm,
-    cx: &mut Ctx<'_, '_>,
+    realm: &RealmState,
+    cx: &mut TurnContext<'_, '_>,
     device: MachineId,
 ) -> Result<(), StoreError> {
     if realm.device(&device).is_none() {
         return Ok(());
     }
-    let old = Predecessor { device, until: cx.wall() };
+    let old = PredecessorDevice { device, until: cx.wall() };
     let text = serde_json::to_string(&old).map_err(|_| StoreError::Other)?;
     kv::set(cx.tx, kv::PREDECESSOR, &text)
 }
@@ -40,11 +40,11 @@ pub(super) fn begin(
 /// Whether mail to a person must wait for the replaced device's removal. If any message must wait,
 /// all mail to that person waits, to keep its order.
 pub(super) fn holds_back(
-    realm: &Realm,
+    realm: &RealmState,
     view: &View<'_>,
     person: &PersonId,
 ) -> Result<bool, StoreError> {
     let Some(text) = kv::get(view, kv::PREDECESSOR)? else { return Ok(false) };
-    let old: Predecessor = serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
+    let old: PredecessorDevice = serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
     Ok(realm.device(&old.device).is_some() && outbox::is_about_task_of(view, person, old.until)?)
 }

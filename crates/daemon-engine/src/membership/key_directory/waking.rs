@@ -13,16 +13,16 @@ use messaging_ipc::results::daemon::{WakeArmed, WakeState};
 use messaging_store::{StoreError, Tx};
 use messaging_wire::directory::Arm;
 
-use super::acts::{self, Purpose};
-use crate::clients::ipc::Reply;
+use super::acts::{self, DirectoryJobPurpose};
+use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::store::kv;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// The progress of the latest request.
 #[derive(Debug, Default)]
-pub(super) struct Waking {
+pub(super) struct WakeTicketSync {
     /// The request's sequence number.
     wish: u64,
     /// Whether the request was sent and is not yet answered.
@@ -31,16 +31,16 @@ pub(super) struct Waking {
 
 /// A request to the relay about this device's ticket.
 #[derive(Clone, Debug)]
-pub(crate) struct Word {
+pub(crate) struct WakeTicketRequest {
     wish: u64,
     /// Whether it stores a ticket; otherwise it revokes one.
     arms: bool,
     /// The waiting caller, and the number of task requests whose answers may wake the host.
-    asker: Option<(Reply, u64)>,
+    asker: Option<(ReplyHandle, u64)>,
 }
 
-impl Word {
-    pub(super) fn reply(&self) -> Option<&Reply> {
+impl WakeTicketRequest {
+    pub(super) fn reply(&self) -> Option<&ReplyHandle> {
         self.asker.as_ref().map(|(reply, _)| reply)
     }
 }
@@ -53,8 +53,8 @@ const OWED: &str = "owed";
 /// Stores a ticket at the relay, now or after the next welcome. It replaces the previous one.
 pub(crate) fn arm(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    reply: Reply,
+    cx: &mut TurnContext<'_, '_>,
+    reply: ReplyHandle,
     arm: &Arm,
 ) -> Result<(), StoreError> {
     let text = serde_json::to_string(arm).map_err(|_| StoreError::Other)?;
@@ -64,7 +64,10 @@ pub(crate) fn arm(
 }
 
 /// Deletes the ticket locally and at the relay. Does nothing if neither has one.
-pub(crate) fn disarm(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn disarm(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     kv::delete(cx.tx, kv::WAKE_PENDING)?;
     if kv::get(cx.tx, kv::WAKE_ARMED)?.is_some() {
         kv::set(cx.tx, kv::WAKE_ARMED, OWED)?;
@@ -74,7 +77,10 @@ pub(crate) fn disarm(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
 }
 
 /// Sends pending requests after a reconnect.
-pub(super) fn linked(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn linked(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     if engine.key_directory.waking.is_out { Ok(()) } else { tell(engine, cx, None) }
 }
 
@@ -87,8 +93,8 @@ pub(super) fn forget(tx: &mut Tx<'_>) -> Result<(), StoreError> {
 /// Sends the pending request, if any.
 fn tell(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    asker: Option<(Reply, u64)>,
+    cx: &mut TurnContext<'_, '_>,
+    asker: Option<(ReplyHandle, u64)>,
 ) -> Result<(), StoreError> {
     let act = match kv::get(cx.tx, kv::WAKE_PENDING)? {
         Some(text) => {
@@ -98,10 +104,13 @@ fn tell(
         None if kv::get(cx.tx, kv::WAKE_ARMED)?.as_deref() == Some(OWED) => Act::Disarm,
         None => return Ok(()),
     };
-    let word =
-        Word { wish: engine.key_directory.waking.wish, arms: matches!(act, Act::Arm(_)), asker };
+    let word = WakeTicketRequest {
+        wish: engine.key_directory.waking.wish,
+        arms: matches!(act, Act::Arm(_)),
+        asker,
+    };
     engine.key_directory.waking.is_out = true;
-    match acts::begin(engine, cx, act, Purpose::Wake(word.clone()))? {
+    match acts::begin(engine, cx, act, DirectoryJobPurpose::Wake(word.clone()))? {
         // From now on the relay may have the ticket, even if its answer is lost.
         Ok(()) if word.arms && kv::get(cx.tx, kv::WAKE_ARMED)?.is_none() => {
             kv::set(cx.tx, kv::WAKE_ARMED, HELD)
@@ -114,11 +123,11 @@ fn tell(
 /// Handles the relay's answer, or the failure to reach the relay.
 pub(super) fn ended(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    word: Word,
+    cx: &mut TurnContext<'_, '_>,
+    word: WakeTicketRequest,
     outcome: Result<(), Refusal>,
 ) -> Result<(), StoreError> {
-    let Word { wish, arms, asker } = word;
+    let WakeTicketRequest { wish, arms, asker } = word;
     let refused = outcome.as_ref().err().map(Refusal::as_code);
     let is_silent = matches!(refused, Some(Code::RelayUnavailable | Code::DirectoryUnavailable));
     let name = match refused {

@@ -16,14 +16,14 @@ use messaging_ipc::results::Done;
 use messaging_ipc::scalars::Str;
 
 use super::sibling;
-use super::signal::{self, Answer, Outcome, Signal};
+use super::signal::{self, ApproverMessage, RemotePromptAnswer, RemotePromptOutcome};
 use crate::clients::approvals::{ENDED, NOTIFY_MS, notification};
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::realm::Device;
+use crate::realm::RealmDevice;
 use crate::turn::calls::CallKey;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// The maximum number of listed prompts of one device.
 const PER_DEVICE: usize = 64;
@@ -57,11 +57,11 @@ struct RemotePrompt {
     expires: Mono,
     notify_at: Option<Mono>,
     /// The caller whose answer is not confirmed yet, and until when it waits.
-    caller: Option<(Reply, Mono)>,
+    caller: Option<(ReplyHandle, Mono)>,
 }
 
 impl RemotePrompt {
-    fn refuse(&mut self, cx: &mut Ctx<'_, '_>, code: Code, words: &'static str) {
+    fn refuse(&mut self, cx: &mut TurnContext<'_, '_>, code: Code, words: &'static str) {
         if let Some((reply, _)) = self.caller.take() {
             reply.refuse(cx, Refusal::new(code, words));
         }
@@ -102,15 +102,17 @@ impl RemotePrompts {
     /// Ends a prompt with the outcome that its own device reports.
     pub(super) fn settle(
         &mut self,
-        cx: &mut Ctx<'_, '_>,
+        cx: &mut TurnContext<'_, '_>,
         device: &MachineId,
         id: Ulid,
-        outcome: Outcome,
+        outcome: RemotePromptOutcome,
     ) {
         let (code, reason) = match outcome {
-            Outcome::Taken | Outcome::Over => (Code::InvalidState, ALREADY_ANSWERED),
-            Outcome::NotListed => (Code::Forbidden, DELISTED),
-            Outcome::OtherInput => {
+            RemotePromptOutcome::Taken | RemotePromptOutcome::Over => {
+                (Code::InvalidState, ALREADY_ANSWERED)
+            }
+            RemotePromptOutcome::NotListed => (Code::Forbidden, DELISTED),
+            RemotePromptOutcome::OtherInput => {
                 (Code::InvalidState, "the agent asks about other input than was shown here")
             }
         };
@@ -118,7 +120,9 @@ impl RemotePrompts {
             self.take(reason, |prompt| prompt.view.id == id && prompt.device == *device)
         {
             match &prompt.caller {
-                Some((reply, _)) if outcome == Outcome::Taken => reply.result(cx, &Done::OK),
+                Some((reply, _)) if outcome == RemotePromptOutcome::Taken => {
+                    reply.result(cx, &Done::OK)
+                }
                 _ => prompt.refuse(cx, code, reason),
             }
         }
@@ -140,8 +144,8 @@ impl RemotePrompts {
 /// Lists a prompt of another device. A repeated id changes nothing, so the person answers the input that was shown.
 pub(super) fn add(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    sender: &Device,
+    cx: &mut TurnContext<'_, '_>,
+    sender: &RealmDevice,
     mut view: Approval,
 ) {
     let device = sender.machine;
@@ -179,30 +183,33 @@ pub(super) fn add(
 /// Errors: `not_found`; `invalid_state`; `relay_unavailable`.
 pub(crate) fn answer(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    reply: &Reply,
+    cx: &mut TurnContext<'_, '_>,
+    reply: &ReplyHandle,
     params: AnswerApproval,
 ) -> CallResult<()> {
     let AnswerApproval { id, allow, reason, answers, .. } = params;
-    let unknown = || Halt::refused(Code::NotFound, "no permission prompt has that id");
+    let unknown = || CallError::refused(Code::NotFound, "no permission prompt has that id");
     let remote = &engine.approvers.remote;
     if let Some((_, reason)) = remote.ended().find(|(ended, _)| *ended == id) {
-        return Err(Halt::refused(Code::InvalidState, reason));
+        return Err(CallError::refused(Code::InvalidState, reason));
     }
     let prompt = remote.open.iter().find(|prompt| prompt.view.id == id).ok_or_else(unknown)?;
 
     if allow && !prompt.view.can_allow {
-        return Err(Halt::refused(
+        return Err(CallError::refused(
             Code::InvalidState,
             "the input has a credential or is too large, so it can be allowed only on the agent's device",
         ));
     }
     crate::clients::approvals::check_answers(&prompt.view, allow, answers.len())?;
     if prompt.caller.is_some() {
-        return Err(Halt::refused(Code::InvalidState, "an answer to this prompt is being sent"));
+        return Err(CallError::refused(
+            Code::InvalidState,
+            "an answer to this prompt is being sent",
+        ));
     }
     if !engine.link.takes_mail() {
-        return Err(Halt::refused(
+        return Err(CallError::refused(
             Code::RelayUnavailable,
             "this device is offline, so the answer was not sent",
         ));
@@ -215,7 +222,7 @@ pub(crate) fn answer(
     let reason = reason.as_ref().and_then(redacted);
     let answers = answers.iter().filter_map(redacted).collect();
 
-    Signal::Answer(Answer { id, digest, allow, reason, answers })
+    ApproverMessage::Answer(RemotePromptAnswer { id, digest, allow, reason, answers })
         .send(engine, cx, &device, deadline)?;
     for prompt in engine.approvers.remote.open.iter_mut().filter(|prompt| prompt.view.id == id) {
         prompt.caller = Some((reply.clone(), cx.mono().plus(CONFIRM_MS)));
@@ -224,7 +231,7 @@ pub(crate) fn answer(
 }
 
 /// Drops the prompts that can no longer be answered here, ends long waits, and notifies the person.
-pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     let now = cx.mono();
     let realm = &engine.realm;
     let notify = &engine.config.notify;

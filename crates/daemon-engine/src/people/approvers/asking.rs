@@ -11,35 +11,35 @@ use messaging_ipc::latest::Approval;
 use messaging_store::StoreError;
 use serde_json::{Value, json};
 
-use super::signal::{self, Answer, Outcome, Signal};
+use super::signal::{self, ApproverMessage, RemotePromptAnswer, RemotePromptOutcome};
 use super::{is_approver, is_supported, listed, sibling};
-use crate::clients::approvals::{self, Approvals, Prompt};
+use crate::clients::approvals::{self, PendingPrompt, PermissionPrompts};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::identity::OwnKeys;
-use crate::realm::Device;
-use crate::turn::ctx::{Ctx, split_refusal};
+use crate::identity::PrivateKeyScanner;
+use crate::realm::RealmDevice;
+use crate::turn::ctx::{TurnContext, split_refusal};
 
 /// The maximum depth of an input that is sent. An envelope's JSON has at most 32 levels, and the signal takes some.
 const INPUT_DEPTH: usize = 24;
 
 /// Which prompt was sent to which device.
 #[derive(Debug, Default)]
-pub(super) struct Forwarded(BTreeMap<(Ulid, MachineId), Delivery>);
+pub(super) struct ForwardedPrompts(BTreeMap<(Ulid, MachineId), ForwardedPromptState>);
 
 #[derive(Debug)]
-struct Delivery {
+struct ForwardedPromptState {
     deadline: Ms,
     /// Whether the device was offline since. It may have restarted, and so lost the prompt.
     is_stale: bool,
 }
 
-fn waiting(approvals: &Approvals) -> impl Iterator<Item = &Prompt> {
+fn waiting(approvals: &PermissionPrompts) -> impl Iterator<Item = &PendingPrompt> {
     approvals.open().iter().filter(|prompt| prompt.waiter.is_some())
 }
 
 /// Returns a prompt as other devices see it. An input with a credential is withheld, so they can only deny it.
-fn shown(view: &Approval, own_keys: &OwnKeys) -> Approval {
+fn shown(view: &Approval, own_keys: &PrivateKeyScanner) -> Approval {
     let call =
         json!({"data": [view.tool, view.folder, view.real_paths, view.task_title, view.input]});
     let has_credential = own_keys.is_in_json(&call) || secrets::scan(&call, &[]) != Ok(None);
@@ -64,7 +64,10 @@ fn depth(value: &Value) -> usize {
 }
 
 /// Withdraws the prompts that a device can no longer answer, and sends each connected approver those that it lacks.
-pub(super) fn forward(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn forward(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let prompts: Vec<Ulid> = waiting(&engine.approvals).map(|prompt| prompt.view.id).collect();
     if prompts.is_empty() && engine.approvers.forwarded.0.is_empty() {
         return Ok(());
@@ -74,18 +77,29 @@ pub(super) fn forward(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
         let is_listed = approvers.iter().any(|approver| approver.machine == device);
         if is_listed && prompts.contains(&id) {
             let is_stale = delivery.is_stale || !engine.realm.is_online(&device);
-            engine.approvers.forwarded.0.insert((id, device), Delivery { is_stale, ..delivery });
+            engine
+                .approvers
+                .forwarded
+                .0
+                .insert((id, device), ForwardedPromptState { is_stale, ..delivery });
         } else if let Some(device) = sibling(engine, &device).cloned() {
-            let outcome = if is_listed { Outcome::Over } else { Outcome::NotListed };
-            post(engine, cx, &device, &Signal::Outcome { id, outcome }, delivery.deadline)?;
+            let outcome =
+                if is_listed { RemotePromptOutcome::Over } else { RemotePromptOutcome::NotListed };
+            post(
+                engine,
+                cx,
+                &device,
+                &ApproverMessage::Outcome { id, outcome },
+                delivery.deadline,
+            )?;
         }
     }
     for approver in approvers {
-        let is_missing = |prompt: &&Prompt| {
+        let is_missing = |prompt: &&PendingPrompt| {
             let delivery = engine.approvers.forwarded.0.get(&(prompt.view.id, approver.machine));
             delivery.is_none_or(|delivery| delivery.is_stale)
         };
-        let missing: Vec<&Prompt> = waiting(&engine.approvals).filter(is_missing).collect();
+        let missing: Vec<&PendingPrompt> = waiting(&engine.approvals).filter(is_missing).collect();
         if missing.is_empty()
             || !engine.realm.is_online(&approver.machine)
             || !is_supported(cx.tx, &approver)?
@@ -96,9 +110,15 @@ pub(super) fn forward(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
             Vec::from_iter(missing.iter().map(|prompt| shown(&prompt.view, &engine.home.own_keys)))
         {
             let deadline = prompt.exp;
-            let delivery = Delivery { deadline, is_stale: false };
+            let delivery = ForwardedPromptState { deadline, is_stale: false };
             engine.approvers.forwarded.0.insert((prompt.id, approver.machine), delivery);
-            post(engine, cx, &approver, &Signal::Prompt { prompt: Box::new(prompt) }, deadline)?;
+            post(
+                engine,
+                cx,
+                &approver,
+                &ApproverMessage::Prompt { prompt: Box::new(prompt) },
+                deadline,
+            )?;
         }
     }
     Ok(())
@@ -107,32 +127,34 @@ pub(super) fn forward(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 /// Gives an approver's answer to the waiting hook, if it counts, and sends the outcome back.
 pub(super) fn answered(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    sender: &Device,
-    answer: Answer,
+    cx: &mut TurnContext<'_, '_>,
+    sender: &RealmDevice,
+    answer: RemotePromptAnswer,
 ) -> Result<(), StoreError> {
-    let Answer { id, digest, allow, reason, answers } = answer;
+    let RemotePromptAnswer { id, digest, allow, reason, answers } = answer;
     let device = sender.machine;
     // This input is handled before timers run, so a prompt may be past its deadline and still listed.
-    let is_in_time =
-        |prompt: &Prompt| prompt.waiter.as_ref().is_some_and(|(_, until)| *until > cx.mono());
+    let is_in_time = |prompt: &PendingPrompt| {
+        prompt.waiter.as_ref().is_some_and(|(_, until)| *until > cx.mono())
+    };
     let prompt =
         waiting(&engine.approvals).find(|prompt| prompt.view.id == id && is_in_time(prompt));
 
-    let checked = match prompt
-        .map(|prompt| (prompt.session, shown(&prompt.view, &engine.home.own_keys)))
-    {
-        _ if !is_approver(engine, cx.tx, &device)? => Err((Outcome::NotListed, Code::Forbidden)),
-        None => Err((Outcome::Over, Code::Expired)),
-        Some((_, shown))
-            if signal::digest(&shown) != Some(digest)
-                || (allow && !shown.can_allow)
-                || approvals::check_answers(&shown, allow, answers.len()).is_err() =>
-        {
-            Err((Outcome::OtherInput, Code::InvalidRequest))
-        }
-        Some((session, _)) => Ok(session),
-    };
+    let checked =
+        match prompt.map(|prompt| (prompt.session, shown(&prompt.view, &engine.home.own_keys))) {
+            _ if !is_approver(engine, cx.tx, &device)? => {
+                Err((RemotePromptOutcome::NotListed, Code::Forbidden))
+            }
+            None => Err((RemotePromptOutcome::Over, Code::Expired)),
+            Some((_, shown))
+                if signal::digest(&shown) != Some(digest)
+                    || (allow && !shown.can_allow)
+                    || approvals::check_answers(&shown, allow, answers.len()).is_err() =>
+            {
+                Err((RemotePromptOutcome::OtherInput, Code::InvalidRequest))
+            }
+            Some((session, _)) => Ok(session),
+        };
 
     let outcome = match checked {
         Ok(session) => {
@@ -143,22 +165,22 @@ pub(super) fn answered(
                 device,
                 decision: if allow { "allow" } else { "deny" },
             });
-            Outcome::Taken
+            RemotePromptOutcome::Taken
         }
         Err((outcome, code)) => {
             cx.log(LogEvent::ApproverRefused { device, code });
             outcome
         }
     };
-    post(engine, cx, sender, &Signal::Outcome { id, outcome }, cx.wall())
+    post(engine, cx, sender, &ApproverMessage::Outcome { id, outcome }, cx.wall())
 }
 
 /// Sends a signal if the device can be written to. The prompt can still be answered here otherwise.
 fn post(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    device: &Device,
-    signal: &Signal,
+    cx: &mut TurnContext<'_, '_>,
+    device: &RealmDevice,
+    signal: &ApproverMessage,
     deadline: Ms,
 ) -> Result<(), StoreError> {
     split_refusal(signal.send(engine, cx, device, deadline)).map(drop)

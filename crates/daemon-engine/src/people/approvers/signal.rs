@@ -12,23 +12,23 @@ use serde_json::{Value, json};
 
 use super::EXTENSION;
 use crate::engine::DaemonEngine;
-use crate::realm::{Device, Recipient};
-use crate::transport::outbound::{self, Unsealed};
-use crate::turn::ctx::{CallResult, Ctx};
+use crate::realm::{EnvelopeRecipient, RealmDevice};
+use crate::transport::outbound::{self, UnsealedEnvelope};
+use crate::turn::ctx::{CallResult, TurnContext};
 
 /// The least lifetime of an envelope, so that an outcome is delivered after its prompt's deadline.
 const MIN_LIFETIME_MS: u64 = 60_000;
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-pub(super) enum Signal {
+pub(super) enum ApproverMessage {
     Prompt { prompt: Box<Approval> },
-    Answer(Answer),
-    Outcome { id: Ulid, outcome: Outcome },
+    Answer(RemotePromptAnswer),
+    Outcome { id: Ulid, outcome: RemotePromptOutcome },
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Answer {
+pub(super) struct RemotePromptAnswer {
     pub(super) id: Ulid,
     /// The [`digest`] of the prompt as the person saw it.
     pub(super) digest: Hash,
@@ -42,7 +42,7 @@ pub(super) struct Answer {
 /// Why the recipient can no longer answer a prompt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Outcome {
+pub(super) enum RemotePromptOutcome {
     /// The hook was given the recipient's answer.
     Taken,
     /// The recipient is not an approver.
@@ -60,7 +60,7 @@ pub(super) fn digest(prompt: &Approval) -> Option<Hash> {
     Some(jcs::canonical(&call).ok()?.hash())
 }
 
-impl Signal {
+impl ApproverMessage {
     /// Reads the signal of a decrypted payload.
     pub(super) fn read(payload: &Value) -> Option<Self> {
         Self::deserialize(payload.pointer("/message/parts/0/data")?).ok()
@@ -72,8 +72,8 @@ impl Signal {
     pub(super) fn send(
         &self,
         engine: &mut DaemonEngine,
-        cx: &mut Ctx<'_, '_>,
-        device: &Device,
+        cx: &mut TurnContext<'_, '_>,
+        device: &RealmDevice,
         deadline: Ms,
     ) -> CallResult<()> {
         let message = json!({
@@ -82,10 +82,10 @@ impl Signal {
             "parts": [{"data": self}],
             "metadata": {EXTENSION: {"type": "signal"}},
         });
-        let letter = Unsealed {
+        let letter = UnsealedEnvelope {
             kind: SealedType::Message,
             from_agent: None,
-            to: &Recipient::of(device, None),
+            to: &EnvelopeRecipient::of(device, None),
             reply_to: None,
             payload: &json!({"kind": "message", "message": message}),
             at: cx.wall(),

@@ -14,33 +14,33 @@ use messaging_core::time::Ms;
 use messaging_store::StoreError;
 
 use super::channels::whole;
-use super::post::{self, Copy};
+use super::post::{self, SealedChatCopy};
 use crate::engine::DaemonEngine;
-use crate::realm::{Realm, Recipient};
-use crate::store::channel_changes::{self, ChangeRow};
+use crate::realm::{EnvelopeRecipient, RealmState};
+use crate::store::channel_changes::{self, ChannelChangeRow};
 use crate::store::channels;
 use crate::transport::receipts::{is_undecrypted, resend_at};
-use crate::turn::ctx::{CallResult, Ctx, split_refusal};
+use crate::turn::ctx::{CallResult, TurnContext, split_refusal};
 
 /// Seals a change for each device, and tracks its envelopes.
 pub(super) fn seal(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     (id, made_at): (&Ulid, Ms),
     change: ChannelConv,
-    targets: Vec<Recipient>,
-) -> CallResult<Vec<Copy>> {
+    targets: Vec<EnvelopeRecipient>,
+) -> CallResult<Vec<SealedChatCopy>> {
     let word = change.op.as_str();
     let conv = Conv::Channel(change);
     let payload = Rc::new(post::payload(id, word, None, Some(jcs::to_value(&conv)?)));
     let letters = targets.into_iter().map(|to| (to, Rc::clone(&payload))).collect();
     let copies = post::seal(engine, cx, None, letters);
 
-    for Copy { to, sealed } in &copies {
+    for SealedChatCopy { to, sealed } in &copies {
         let (Ok(sealed), Some(device)) = (sealed, engine.realm.device(&to.device)) else {
             continue;
         };
-        let row = ChangeRow {
+        let row = ChannelChangeRow {
             envelope: sealed.id,
             device: to.device,
             conv: conv.clone(),
@@ -57,7 +57,7 @@ pub(super) fn seal(
 /// Applies a receipt that `from` signed, if it is for a change.
 pub(super) fn receipt(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     from: &MachineId,
     receipt: &Receipt,
 ) -> Result<(), StoreError> {
@@ -74,7 +74,7 @@ pub(super) fn receipt(
 /// Resends the changes that are due, as far as the rate limit allows.
 pub(crate) fn resend_changes(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     // Changes that undo these may still wait at the relay.
     if !engine.link.has_listened(cx.mono()) {
@@ -91,17 +91,21 @@ pub(crate) fn resend_changes(
     Ok(())
 }
 
-fn has_new_key(realm: &Realm, row: &ChangeRow) -> bool {
+fn has_new_key(realm: &RealmState, row: &ChannelChangeRow) -> bool {
     realm.device(&row.device).is_some_and(|device| device.enc != row.enc)
 }
 
-fn resend_one(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, row: &ChangeRow) -> CallResult<()> {
+fn resend_one(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    row: &ChannelChangeRow,
+) -> CallResult<()> {
     if cx.wall().since(row.made_at) >= GIVE_UP_MS {
         return Ok(());
     }
     let device = engine.realm.device(&row.device);
     let (Some(device), Conv::Channel(change)) = (device, &row.conv) else { return Ok(()) };
-    let to = Recipient::of(device, None);
+    let to = EnvelopeRecipient::of(device, None);
     post::check_pace(engine, cx, std::slice::from_ref(&to))?;
 
     let record = channels::get(cx.tx, &change.id)?.map(|held| held.record);
@@ -116,7 +120,7 @@ fn resend_one(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, row: &ChangeRow) 
 
 /// Returns what later changes have left of `op`. `record` is `None` once this person has left.
 fn still_true(
-    realm: &Realm,
+    realm: &RealmState,
     op: &ChannelOp,
     record: Option<&ChannelRecord>,
     to: &PersonId,

@@ -17,18 +17,18 @@ use messaging_ipc::scalars::{Room, True};
 use messaging_ipc::shapes::Direction;
 use messaging_store::StoreError;
 
-use super::post::{self, Copy};
-use super::{NewLine, changes, file};
-use crate::clients::ipc::Ipc;
+use super::post::{self, SealedChatCopy};
+use super::{NewChatMessage, changes, file};
+use crate::clients::ipc::IpcConnections;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
-use crate::realm::Realm;
-use crate::realm::{Device, Recipient, nobody};
+use crate::realm::RealmState;
+use crate::realm::{EnvelopeRecipient, RealmDevice, nobody};
 use crate::store::channels::{self, ChannelRow};
 use crate::store::rooms::{self, RoomKey};
 use crate::store::{kv, lines, notices};
-use crate::turn::ctx::{CallResult, Ctx, Halt, split_refusal};
+use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 
 /// Creates a channel whose members are this device's person and `others`.
 ///
@@ -36,7 +36,7 @@ use crate::turn::ctx::{CallResult, Ctx, Halt, split_refusal};
 /// `not_found` for a person without a device; `rate_limited`.
 pub(crate) fn create(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     name: ChannelName,
     others: &[PersonId],
 ) -> CallResult<RoomKey> {
@@ -75,7 +75,7 @@ pub(crate) fn create(
 /// an existing member or too many members; `rate_limited`.
 pub(crate) fn invite(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     local: &ChannelName,
     persons: &[PersonId],
 ) -> CallResult<RoomKey> {
@@ -86,7 +86,7 @@ pub(crate) fn invite(
     let (record, added) =
         held.record.invite(&own, &persons).map_err(|failure| match failure.code {
             Code::Forbidden => {
-                Halt::refused(Code::Forbidden, "you are not a member of this channel")
+                CallError::refused(Code::Forbidden, "you are not a member of this channel")
             }
             _ => Refusal::field("persons", "a channel can have at most 32 members").into(),
         })?;
@@ -95,7 +95,7 @@ pub(crate) fn invite(
     }
     let members = post::machines(engine, &held.record.persons);
     let invited = post::machines(engine, persons.iter());
-    let everybody: Vec<Recipient> = members.iter().chain(&invited).cloned().collect();
+    let everybody: Vec<EnvelopeRecipient> = members.iter().chain(&invited).cloned().collect();
     post::check_pace(engine, cx, &everybody)?;
     let change = cx.ulid();
     let whole = whole(&engine.realm, &record)?;
@@ -114,7 +114,7 @@ pub(crate) fn invite(
 /// creator or an admin; `invalid_request` for oneself; `rate_limited`.
 pub(crate) fn remove(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     local: &ChannelName,
     persons: &[PersonId],
 ) -> CallResult<RoomKey> {
@@ -123,22 +123,23 @@ pub(crate) fn remove(
     let admin = me.role == Role::Admin;
     let held = held(cx, local)?;
     if !held.record.has(&own) {
-        return Err(Halt::refused(Code::NotFound, "you are not a member of this channel"));
+        return Err(CallError::refused(Code::NotFound, "you are not a member of this channel"));
     }
 
     let persons = listed(persons.to_vec())?;
     let record =
         held.record.remove(&own, admin, &persons).map_err(|failure| match failure.code {
             Code::Forbidden if engine.realm.directory().is_some() => {
-                Halt::refused(Code::Forbidden, "only the channel's creator can remove members")
+                CallError::refused(Code::Forbidden, "only the channel's creator can remove members")
             }
-            Code::Forbidden => Halt::refused(
+            Code::Forbidden => CallError::refused(
                 Code::Forbidden,
                 "only the channel's creator and the team's admins can remove members",
             ),
-            Code::NotFound => {
-                Halt::refused(Code::NotFound, "one of these people is not a member of the channel")
-            }
+            Code::NotFound => CallError::refused(
+                Code::NotFound,
+                "one of these people is not a member of the channel",
+            ),
             _ => Refusal::field("persons", "you cannot remove yourself; leave the channel instead")
                 .into(),
         })?;
@@ -162,7 +163,7 @@ pub(crate) fn remove(
 /// Errors: `not_found` for an unknown channel; `rate_limited` past the sending rate limit.
 pub(crate) fn leave(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     local: &ChannelName,
 ) -> CallResult<()> {
     let own = own(engine)?.person;
@@ -186,8 +187,8 @@ pub(crate) fn leave(
 /// specification: see `docs/decisions/0040-channels-for-a-new-machine.md`.
 pub(crate) fn introduce(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    newcomer: &Device,
+    cx: &mut TurnContext<'_, '_>,
+    newcomer: &RealmDevice,
 ) -> Result<(), StoreError> {
     let person = &newcomer.person;
     let Some((machine, own)) = engine.own() else { return Ok(()) };
@@ -211,7 +212,7 @@ pub(crate) fn introduce(
 /// limit.
 pub(super) fn resend_record(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     machine: &MachineId,
     channel: &Ulid,
 ) -> Result<(), StoreError> {
@@ -226,11 +227,11 @@ pub(super) fn resend_record(
 /// Sends a device a channel's full record. Returns whether the rate limit allowed it.
 fn offer(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    machine: &Device,
+    cx: &mut TurnContext<'_, '_>,
+    machine: &RealmDevice,
     record: &ChannelRecord,
 ) -> Result<bool, StoreError> {
-    let to = vec![Recipient::of(machine, None)];
+    let to = vec![EnvelopeRecipient::of(machine, None)];
     if split_refusal(post::check_pace(engine, cx, &to))?.is_err() {
         return Ok(false);
     }
@@ -244,39 +245,39 @@ fn offer(
 }
 
 /// Returns the whole record, without persons who have left the realm.
-pub(super) fn whole(realm: &Realm, record: &ChannelRecord) -> CallResult<ChannelOp> {
+pub(super) fn whole(realm: &RealmState, record: &ChannelRecord) -> CallResult<ChannelOp> {
     let persons = record.persons.iter().filter(|person| !realm.is_gone(person));
     let persons = listed(persons.cloned().collect())?;
     Ok(ChannelOp::Create { persons, creator: record.creator.clone() })
 }
 
-fn own(engine: &DaemonEngine) -> Result<Device, Failure> {
+fn own(engine: &DaemonEngine) -> Result<RealmDevice, Failure> {
     engine.signer().map(|ready| ready.me.clone())
 }
 
-fn held(cx: &Ctx<'_, '_>, local: &ChannelName) -> CallResult<ChannelRow> {
+fn held(cx: &TurnContext<'_, '_>, local: &ChannelName) -> CallResult<ChannelRow> {
     channels::by_local(cx.tx, local)?
-        .ok_or_else(|| Halt::refused(Code::NotFound, "unknown channel"))
+        .ok_or_else(|| CallError::refused(Code::NotFound, "unknown channel"))
 }
 
-fn listed(persons: Vec<PersonId>) -> Result<Persons, Halt> {
+fn listed(persons: Vec<PersonId>) -> Result<Persons, CallError> {
     Persons::new(persons).map_err(|_| {
         Refusal::field("persons", "expected 1 to 32 people, without duplicates").into()
     })
 }
 
-fn all_reached(realm: &Realm, persons: &[PersonId]) -> CallResult<()> {
+fn all_reached(realm: &RealmState, persons: &[PersonId]) -> CallResult<()> {
     if persons.iter().all(|person| realm.has(person)) { Ok(()) } else { Err(nobody()) }
 }
 
 /// Seals the operation for each group of devices.
 fn sealed(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     change: &Ulid,
     record: &ChannelRecord,
-    letters: Vec<(Vec<Recipient>, ChannelOp)>,
-) -> CallResult<Vec<Copy>> {
+    letters: Vec<(Vec<EnvelopeRecipient>, ChannelOp)>,
+) -> CallResult<Vec<SealedChatCopy>> {
     let mut copies = Vec::new();
     for (targets, op) in letters {
         let conv = ChannelConv { id: record.id, name: record.name.clone(), op };
@@ -288,12 +289,12 @@ fn sealed(
 /// Stores a local note about this device's change, and sends the change.
 fn tell(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     change: Ulid,
     room: &RoomKey,
     text: String,
-    copies: Vec<Copy>,
-) -> Result<(), Halt> {
+    copies: Vec<SealedChatCopy>,
+) -> Result<(), CallError> {
     let me = own(engine)?;
     notice(engine, cx, (change, cx.wall()), room.clone(), &me, text)?;
     post::send(engine, cx, &change, copies)?;
@@ -303,15 +304,15 @@ fn tell(
 /// Stores a note in the channel about a change that `by` made.
 fn notice(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     (id, at): (Ulid, Ms),
     room: RoomKey,
-    by: &Device,
+    by: &RealmDevice,
     text: String,
 ) -> Result<(), StoreError> {
     let person = by.person.clone();
     let is_own = engine.own().is_some_and(|(_, own)| own == person);
-    let line = NewLine {
+    let line = NewChatMessage {
         files: Vec::new(),
         id,
         room,
@@ -332,7 +333,7 @@ fn notice(
 }
 
 /// The outcome of an incoming operation.
-pub(crate) enum Applied {
+pub(crate) enum ChannelOpOutcome {
     /// The operation is complete.
     Done,
     /// The caller must store the chat message in this room.
@@ -342,12 +343,12 @@ pub(crate) enum Applied {
 /// Checks and applies an operation from `sender`. A rejection writes nothing.
 pub(crate) fn apply(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,
-    sender: &Device,
+    sender: &RealmDevice,
     conv: &ChannelConv,
     change: Ulid,
-) -> Result<Result<Applied, Code>, StoreError> {
+) -> Result<Result<ChannelOpOutcome, Code>, StoreError> {
     let Some((_, own)) = engine.own() else { return Ok(Err(engine.realm.stranger())) };
     let held = channels::get(cx.tx, &conv.id)?;
     let names_held = channels::local_names(cx.tx)?;
@@ -374,12 +375,12 @@ pub(crate) fn apply(
     let room = RoomKey::Channel(conv.id);
     let who = engine.realm.who(&by);
     let text = match verdict {
-        Verdict::Post => return Ok(Ok(Applied::Post(room))),
+        Verdict::Post => return Ok(Ok(ChannelOpOutcome::Post(room))),
         Verdict::Deleted => {
             if let Some(held) = &held {
                 forget(&engine.ipc, cx, held, &by)?;
             }
-            return Ok(Ok(Applied::Done));
+            return Ok(Ok(ChannelOpOutcome::Done));
         }
         Verdict::Created { record, local } => {
             // If the sender did not create the channel, then sending its record to this person
@@ -417,14 +418,14 @@ pub(crate) fn apply(
 
     let at = envelope.ts.min(cx.wall());
     notice(engine, cx, (change, at), room, sender, text)?;
-    Ok(Ok(Applied::Done))
+    Ok(Ok(ChannelOpOutcome::Done))
 }
 
 /// Deletes a channel that this person has left, with its messages, and records the departure. A
 /// long history is deleted in steps by [`forget_rest`], and is hidden meanwhile.
 fn forget(
-    ipc: &Ipc,
-    cx: &mut Ctx<'_, '_>,
+    ipc: &IpcConnections,
+    cx: &mut TurnContext<'_, '_>,
     held: &ChannelRow,
     by: &PersonId,
 ) -> Result<(), StoreError> {
@@ -449,14 +450,14 @@ fn forget(
 }
 
 /// Deletes a batch of messages from deleted channels. Returns whether there may be more.
-pub(crate) fn forget_rest(cx: &mut Ctx<'_, '_>) -> Result<bool, StoreError> {
+pub(crate) fn forget_rest(cx: &mut TurnContext<'_, '_>) -> Result<bool, StoreError> {
     Ok(lines::forget_left(cx.tx, LINES_AT_ONCE)? == LINES_AT_ONCE)
 }
 
 /// Removes a person from every channel, if a device's removal has left them outside the realm.
 pub(crate) fn drop_gone(
-    realm: &Realm,
-    cx: &mut Ctx<'_, '_>,
+    realm: &RealmState,
+    cx: &mut TurnContext<'_, '_>,
     person: &PersonId,
 ) -> Result<(), StoreError> {
     if !realm.is_gone(person) {
@@ -471,7 +472,7 @@ pub(crate) fn drop_gone(
 }
 
 /// Formats a list of persons for a sentence.
-fn names(realm: &Realm, persons: &[PersonId]) -> String {
+fn names(realm: &RealmState, persons: &[PersonId]) -> String {
     list(persons.iter().map(|person| realm.who(person)).collect())
 }
 

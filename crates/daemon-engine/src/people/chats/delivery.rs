@@ -10,30 +10,30 @@ use messaging_core::stage::Stage;
 use messaging_ipc::shapes::{ChatLine, Direction, LineState};
 use messaging_store::StoreError;
 
-use super::{NewLine, changed, changes, file};
+use super::{NewChatMessage, changed, changes, file};
 use crate::agents::news;
-use crate::clients::ipc::Ipc;
+use crate::clients::ipc::IpcConnections;
 use crate::engine::DaemonEngine;
 use crate::people::notices;
 use crate::store::channels;
-use crate::store::copies::{self, CopyRow, CopyState};
-use crate::store::lines::{self, LineRow};
+use crate::store::copies::{self, ChatCopyRow, ChatCopyState};
+use crate::store::lines::{self, ChatMessageRow};
 use crate::store::rooms::RoomKey;
 use crate::transport::outbox;
 use crate::transport::receipts::is_undecrypted;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Applies a relay result or an expiry to the chat copy that an envelope carries, if any.
 pub(crate) fn advance(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     envelope: &Ulid,
     stage: Stage,
     code: Option<Code>,
 ) -> Result<(), StoreError> {
     let state = match stage {
-        Stage::Rejected => CopyState::Rejected,
-        Stage::Expired => CopyState::Expired,
+        Stage::Rejected => ChatCopyState::Rejected,
+        Stage::Expired => ChatCopyState::Expired,
         // `relayed` changes nothing, and later stages come from receipts.
         _ => return Ok(()),
     };
@@ -44,7 +44,11 @@ pub(crate) fn advance(
 }
 
 /// Notifies a chat message's subscribers that the relay deferred one of its copies.
-pub(crate) fn put_off(ipc: &Ipc, cx: &mut Ctx<'_, '_>, envelope: &Ulid) -> Result<(), StoreError> {
+pub(crate) fn put_off(
+    ipc: &IpcConnections,
+    cx: &mut TurnContext<'_, '_>,
+    envelope: &Ulid,
+) -> Result<(), StoreError> {
     let Some(copy) = copies::get(cx.tx, envelope)? else { return Ok(()) };
     let row = lines::get(cx.tx, &copy.line)?;
     let Some(mut row) = row.filter(|row| row.state == Some(LineState::Sent)) else { return Ok(()) };
@@ -54,7 +58,7 @@ pub(crate) fn put_off(ipc: &Ipc, cx: &mut Ctx<'_, '_>, envelope: &Ulid) -> Resul
 }
 
 /// Adds to a chat message the reason why it is waiting or was refused.
-pub(crate) fn explain(cx: &Ctx<'_, '_>, line: &mut ChatLine) -> Result<(), StoreError> {
+pub(crate) fn explain(cx: &TurnContext<'_, '_>, line: &mut ChatLine) -> Result<(), StoreError> {
     match line.state {
         Some(LineState::Sent) => line.waiting = outbox::waiting(cx, &line.id)?,
         Some(LineState::Refused) => {
@@ -71,7 +75,7 @@ pub(crate) fn explain(cx: &Ctx<'_, '_>, line: &mut ChatLine) -> Result<(), Store
 /// Applies a receipt that `from` signed. Returns whether it refers to a copy sent to that device.
 pub(crate) fn receipt(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     from: &MachineId,
     receipt: &Receipt,
 ) -> Result<bool, StoreError> {
@@ -81,9 +85,9 @@ pub(crate) fn receipt(
         return Ok(false);
     }
     let state = match receipt.stage {
-        ReceiptStage::Delivered => CopyState::Delivered,
-        ReceiptStage::Held => CopyState::Held,
-        ReceiptStage::Rejected => CopyState::Rejected,
+        ReceiptStage::Delivered => ChatCopyState::Delivered,
+        ReceiptStage::Held => ChatCopyState::Held,
+        ReceiptStage::Rejected => ChatCopyState::Rejected,
         // Chat messages are never handed to an agent.
         ReceiptStage::HandedToAgent | ReceiptStage::Read => return Ok(true),
     };
@@ -105,7 +109,7 @@ pub(crate) fn receipt(
 /// the refusing device's person is still a member.
 fn repair_channel(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     line: &Ulid,
     settled: &Ulid,
 ) -> Result<(), StoreError> {
@@ -115,12 +119,13 @@ fn repair_channel(
     // If all copies went to the author's own devices, no other person's device can confirm the
     // message.
     let is_alone = copies.iter().all(|copy| copy.person == row.person);
-    let lacks =
-        |copy: &&CopyRow| copy.state == CopyState::Rejected && copy.code == Some(Code::NotFound);
+    let lacks = |copy: &&ChatCopyRow| {
+        copy.state == ChatCopyState::Rejected && copy.code == Some(Code::NotFound)
+    };
     for copy in copies.iter().filter(lacks) {
         // A device that accepts a message counts its author as a member.
         let mut words = copies.iter().filter(|other| {
-            other.state == CopyState::Delivered
+            other.state == ChatCopyState::Delivered
                 && (other.person == copy.person || row.person == copy.person)
         });
         let first = words.next();
@@ -142,29 +147,32 @@ fn repair_channel(
 /// Rejects the unsettled copies addressed to a device that is no longer a member.
 pub(crate) fn gone(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     machine: &MachineId,
 ) -> Result<(), StoreError> {
     let code = engine.realm.stranger();
     for copy in copies::open_to(cx.tx, machine)? {
-        settle(engine, cx, copy, CopyState::Rejected, Some(code))?;
+        settle(engine, cx, copy, ChatCopyState::Rejected, Some(code))?;
     }
     Ok(())
 }
 
 /// Expires the copies that were not confirmed in time, and resends those of channel changes.
-pub(crate) fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn expire(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     for copy in copies::overdue(cx.tx, cx.wall().minus(CLOCK_SKEW_MS), AT_ONCE)? {
-        settle(engine, cx, copy, CopyState::Expired, None)?;
+        settle(engine, cx, copy, ChatCopyState::Expired, None)?;
     }
     changes::resend_changes(engine, cx)
 }
 
 fn settle(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    mut copy: CopyRow,
-    state: CopyState,
+    cx: &mut TurnContext<'_, '_>,
+    mut copy: ChatCopyRow,
+    state: ChatCopyState,
     code: Option<Code>,
 ) -> Result<(), StoreError> {
     if copy.state.is_settled() || copy.state == state {
@@ -179,13 +187,14 @@ fn settle(
 /// Re-evaluates a chat message after a copy to `person` changed.
 pub(super) fn review(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     line: &Ulid,
     person: &PersonId,
 ) -> Result<(), StoreError> {
     let Some(row) = lines::get(cx.tx, line)? else { return Ok(()) };
     let copies = copies::of_line(cx.tx, line)?;
-    let others: Vec<&CopyRow> = copies.iter().filter(|copy| copy.person != row.person).collect();
+    let others: Vec<&ChatCopyRow> =
+        copies.iter().filter(|copy| copy.person != row.person).collect();
     if row.notice {
         refused_change(engine, cx, &row, person, &others)
     } else {
@@ -196,18 +205,18 @@ pub(super) fn review(
 /// Updates a chat message's delivery state from its copies: delivered to all, refused by some, held
 /// or pending.
 fn state(
-    ipc: &Ipc,
-    cx: &mut Ctx<'_, '_>,
-    mut row: LineRow,
-    others: &[&CopyRow],
+    ipc: &IpcConnections,
+    cx: &mut TurnContext<'_, '_>,
+    mut row: ChatMessageRow,
+    others: &[&ChatCopyRow],
 ) -> Result<(), StoreError> {
     if row.state.is_none() {
         return Ok(());
     }
     // One person's copies are adjacent.
-    let persons: Vec<&[&CopyRow]> = others.chunk_by(|a, b| a.person == b.person).collect();
-    let any = |copies: &&[&CopyRow], state| copies.iter().any(|copy| copy.state == state);
-    let open = || persons.iter().filter(|copies| !any(copies, CopyState::Delivered));
+    let persons: Vec<&[&ChatCopyRow]> = others.chunk_by(|a, b| a.person == b.person).collect();
+    let any = |copies: &&[&ChatCopyRow], state| copies.iter().any(|copy| copy.state == state);
+    let open = || persons.iter().filter(|copies| !any(copies, ChatCopyState::Delivered));
     let refused: Vec<PersonId> = open()
         .filter(|copies| has_refused(copies))
         .filter_map(|copies| copies.first().map(|copy| copy.person.clone()))
@@ -236,25 +245,25 @@ fn state(
 
 /// Whether a person will not get the message: all their devices refused it, or the person declined
 /// it on one of them.
-fn has_refused(copies: &[&CopyRow]) -> bool {
+fn has_refused(copies: &[&ChatCopyRow]) -> bool {
     copies.iter().all(|copy| copy.state.failed())
         || copies.iter().any(|copy| copy.code == Some(Code::Declined))
 }
 
 /// Whether there are unsettled copies, and all of them await the recipient's approval.
-fn is_held(copies: &[&CopyRow]) -> bool {
+fn is_held(copies: &[&ChatCopyRow]) -> bool {
     let mut open = copies.iter().filter(|copy| !copy.state.is_settled()).peekable();
-    open.peek().is_some() && open.all(|copy| copy.state == CopyState::Held)
+    open.peek().is_some() && open.all(|copy| copy.state == ChatCopyState::Held)
 }
 
 /// If a channel change reached none of a person's devices, posts a note in the channel that says
 /// so.
 fn refused_change(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    change: &LineRow,
+    cx: &mut TurnContext<'_, '_>,
+    change: &ChatMessageRow,
     person: &PersonId,
-    others: &[&CopyRow],
+    others: &[&ChatCopyRow],
 ) -> Result<(), StoreError> {
     let mut theirs = others.iter().filter(|copy| copy.person == *person).peekable();
     if theirs.peek().is_none() || !theirs.clone().all(|copy| copy.state.failed()) {
@@ -268,7 +277,7 @@ fn refused_change(
         Some(Code::Forbidden) => "forbidden (a former member can be added again after eight days)",
         Some(code) => code.as_str(),
     };
-    let line = NewLine {
+    let line = NewChatMessage {
         files: Vec::new(),
         id: cx.ulid(),
         room: change.room.clone(),

@@ -10,12 +10,12 @@ use messaging_store::StoreError;
 use super::{changed, fold};
 use crate::engine::DaemonEngine;
 use crate::store::lines;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Replaces a person's id with their name in channel notes.
 pub(crate) fn name(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     person: &PersonId,
 ) -> Result<(), StoreError> {
     let name = engine.realm.who(person);

@@ -15,27 +15,31 @@ use messaging_core::window::Windows;
 
 /// The chat rate limiters.
 #[derive(Debug)]
-pub(crate) struct Pace {
+pub(crate) struct ChatRateLimits {
     machines: BTreeMap<MachineId, TokenBucket>,
     /// Messages from this device's agents, by recipient.
-    agents_out: Agents,
+    agents_out: AgentChatRateWindows,
     /// Messages from other persons' agents, by the agents' person.
-    agents_in: Agents,
+    agents_in: AgentChatRateWindows,
 }
 
 #[derive(Debug)]
-struct Agents {
+struct AgentChatRateWindows {
     hour: Windows<PersonId>,
     day: Windows<PersonId>,
 }
 
-impl Default for Pace {
+impl Default for ChatRateLimits {
     fn default() -> Self {
-        Self { machines: BTreeMap::new(), agents_out: Agents::new(), agents_in: Agents::new() }
+        Self {
+            machines: BTreeMap::new(),
+            agents_out: AgentChatRateWindows::new(),
+            agents_in: AgentChatRateWindows::new(),
+        }
     }
 }
 
-impl Pace {
+impl ChatRateLimits {
     /// Returns the wait in ms until one more envelope may be sent to each of these devices, or 0
     /// for no wait.
     pub(crate) fn wait<'m>(
@@ -84,7 +88,7 @@ impl Pace {
     }
 }
 
-impl Agents {
+impl AgentChatRateWindows {
     fn new() -> Self {
         let windows =
             |most: u64, span_ms| Windows::new(usize::try_from(most).unwrap_or(1), span_ms);
@@ -113,7 +117,7 @@ mod tests {
 
     #[test]
     fn fifty_a_minute_go_to_one_machine_and_others_are_not_counted() {
-        let mut pace = Pace::default();
+        let mut pace = ChatRateLimits::default();
         let one = MachineId::from_bytes(&[1; 32]);
         let other = MachineId::from_bytes(&[2; 32]);
         for _ in 0..50 {
@@ -130,7 +134,7 @@ mod tests {
 
     #[test]
     fn agents_write_thirty_lines_an_hour_and_a_hundred_a_day_to_one_person() {
-        let mut pace = Pace::default();
+        let mut pace = ChatRateLimits::default();
         let bob = PersonId::parse("bob").unwrap();
         let mut now = Mono(0);
         let mut written = 0;

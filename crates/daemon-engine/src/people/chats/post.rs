@@ -17,19 +17,19 @@ use messaging_ipc::shapes::{Direction, LineState};
 use messaging_store::StoreError;
 use serde_json::{Map, Value, json};
 
-use super::{NewLine, delivery, file};
+use super::{NewChatMessage, delivery, file};
 use crate::engine::DaemonEngine;
-use crate::realm::Recipient;
+use crate::realm::EnvelopeRecipient;
 use crate::store::channels;
-use crate::store::copies::{self, CopyRow, CopyState};
-use crate::store::lines::LineRow;
+use crate::store::copies::{self, ChatCopyRow, ChatCopyState};
+use crate::store::lines::ChatMessageRow;
 use crate::store::rooms::RoomKey;
-use crate::transport::outbound::{self, Sealed, Unsealed};
+use crate::transport::outbound::{self, SealedOutboxEnvelope, UnsealedEnvelope};
 use crate::transport::outbox;
-use crate::turn::ctx::{CallResult, Ctx};
+use crate::turn::ctx::{CallResult, TurnContext};
 
 /// An outgoing chat message from the person or one of their agents.
-pub(crate) struct Draft<'a> {
+pub(crate) struct ChatMessageDraft<'a> {
     pub(crate) room: &'a RoomKey,
     pub(crate) text: &'a str,
     pub(crate) files: &'a [StoredFile],
@@ -41,7 +41,7 @@ pub(crate) struct Draft<'a> {
     pub(crate) asks: bool,
 }
 
-impl Draft<'_> {
+impl ChatMessageDraft<'_> {
     fn parts(&self) -> Value {
         let files = self.files.iter().map(|file| Value::from(file.to_part()));
         [json!({"text": self.text})].into_iter().chain(files).collect()
@@ -61,9 +61,9 @@ impl Draft<'_> {
 /// key is revoked. Nothing is written then.
 pub(crate) fn write(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    draft: &Draft<'_>,
-) -> CallResult<LineRow> {
+    cx: &mut TurnContext<'_, '_>,
+    draft: &ChatMessageDraft<'_>,
+) -> CallResult<ChatMessageRow> {
     let ready = engine.ready()?;
     let own = ready.me.person.clone();
     let device = ready.me.machine;
@@ -123,7 +123,7 @@ pub(crate) fn write(
     let row = file(
         engine,
         cx,
-        NewLine {
+        NewChatMessage {
             id,
             room: draft.room.clone(),
             person: own,
@@ -154,13 +154,13 @@ pub(crate) fn write(
 pub(crate) fn machines<'p>(
     engine: &DaemonEngine,
     persons: impl IntoIterator<Item = &'p PersonId>,
-) -> Vec<Recipient> {
+) -> Vec<EnvelopeRecipient> {
     let own = engine.home.machine;
     persons
         .into_iter()
         .flat_map(|person| engine.realm.devices_of(person))
         .filter(|member| Some(member.machine) != own)
-        .map(|member| Recipient::of(member, None))
+        .map(|member| EnvelopeRecipient::of(member, None))
         .collect()
 }
 
@@ -169,8 +169,8 @@ pub(crate) fn machines<'p>(
 /// Errors: `rate_limited`, with the retry delay.
 pub(super) fn check_pace(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
-    targets: &[Recipient],
+    cx: &TurnContext<'_, '_>,
+    targets: &[EnvelopeRecipient],
 ) -> CallResult<()> {
     if targets.is_empty() {
         return Ok(());
@@ -207,23 +207,23 @@ pub(super) fn payload(id: &Ulid, text: &str, thread: Option<&Ulid>, conv: Option
 }
 
 /// A sealed envelope for one device, or the error from sealing it.
-pub(super) struct Copy {
-    pub(super) to: Recipient,
-    pub(super) sealed: Result<Sealed, Code>,
+pub(super) struct SealedChatCopy {
+    pub(super) to: EnvelopeRecipient,
+    pub(super) sealed: Result<SealedOutboxEnvelope, Code>,
 }
 
 /// Seals each copy and writes nothing. A device with an unusable key fails only its own copy.
 pub(super) fn seal(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     agent: Option<&SessionName>,
-    letters: Vec<(Recipient, Rc<Value>)>,
-) -> Vec<Copy> {
+    letters: Vec<(EnvelopeRecipient, Rc<Value>)>,
+) -> Vec<SealedChatCopy> {
     let at = cx.wall();
     letters
         .into_iter()
         .map(|(to, payload)| {
-            let letter = Unsealed {
+            let letter = UnsealedEnvelope {
                 kind: SealedType::Message,
                 from_agent: agent,
                 to: &to,
@@ -232,7 +232,7 @@ pub(super) fn seal(
                 at,
             };
             let sealed = outbound::seal_letter(engine, cx, &letter);
-            Copy { sealed: sealed.map_err(|failure| failure.code), to }
+            SealedChatCopy { sealed: sealed.map_err(|failure| failure.code), to }
         })
         .collect()
 }
@@ -240,20 +240,20 @@ pub(super) fn seal(
 /// Queues the copies of a chat message or channel change, and records them for delivery tracking.
 pub(super) fn send(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     line: &Ulid,
-    copies: Vec<Copy>,
+    copies: Vec<SealedChatCopy>,
 ) -> Result<(), StoreError> {
     let mut failed = BTreeSet::new();
-    for Copy { to, sealed } in copies {
+    for SealedChatCopy { to, sealed } in copies {
         let (envelope, state, code, exp) = match &sealed {
-            Ok(sealed) => (sealed.id, CopyState::Sent, None, sealed.exp),
+            Ok(sealed) => (sealed.id, ChatCopyState::Sent, None, sealed.exp),
             Err(code) => {
                 failed.insert(to.person.clone());
-                (cx.ulid(), CopyState::Rejected, Some(*code), cx.wall().plus(TTL_MS))
+                (cx.ulid(), ChatCopyState::Rejected, Some(*code), cx.wall().plus(TTL_MS))
             }
         };
-        let row = CopyRow {
+        let row = ChatCopyRow {
             envelope,
             line: *line,
             person: to.person.clone(),
@@ -274,17 +274,17 @@ pub(super) fn send(
 /// Queues copies without tracking their delivery.
 pub(super) fn send_unrecorded(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    copies: Vec<Copy>,
+    cx: &mut TurnContext<'_, '_>,
+    copies: Vec<SealedChatCopy>,
 ) -> Result<(), StoreError> {
-    copies.into_iter().try_for_each(|Copy { to, sealed }| queue(engine, cx, &to, sealed))
+    copies.into_iter().try_for_each(|SealedChatCopy { to, sealed }| queue(engine, cx, &to, sealed))
 }
 
 fn queue(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    to: &Recipient,
-    sealed: Result<Sealed, Code>,
+    cx: &mut TurnContext<'_, '_>,
+    to: &EnvelopeRecipient,
+    sealed: Result<SealedOutboxEnvelope, Code>,
 ) -> Result<(), StoreError> {
     engine.pace.count(to.device, cx.mono());
     match sealed {

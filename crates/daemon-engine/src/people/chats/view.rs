@@ -11,17 +11,17 @@ use messaging_ipc::shapes::{ChatLine, ConversationKind, ConversationView};
 use messaging_store::{StoreError, View};
 
 use crate::realm;
-use crate::realm::Realm;
+use crate::realm::RealmState;
 use crate::store::channels::{self, ChannelRow};
-use crate::store::lines::LineRow;
+use crate::store::lines::ChatMessageRow;
 use crate::store::rooms::{self, RoomKey};
-use crate::turn::ctx::{CallResult, Halt};
+use crate::turn::ctx::{CallError, CallResult};
 
 /// A cache of channel names.
 #[derive(Debug, Default)]
-pub(crate) struct Names(BTreeMap<Ulid, Option<ChannelName>>);
+pub(crate) struct ChannelNameCache(BTreeMap<Ulid, Option<ChannelName>>);
 
-impl Names {
+impl ChannelNameCache {
     /// Returns a room with its local name, or `None` for a deleted channel.
     pub(crate) fn room(
         &mut self,
@@ -57,16 +57,16 @@ pub(crate) fn addressees(view: &View<'_>, room: &Room) -> Result<Vec<PersonId>, 
 /// Resolves a conversation for writing.
 ///
 /// Errors: `not_found` for a person without a device, or an unknown channel.
-pub(crate) fn find(realm: &Realm, view: &View<'_>, room: &Room) -> CallResult<RoomKey> {
+pub(crate) fn find(realm: &RealmState, view: &View<'_>, room: &Room) -> CallResult<RoomKey> {
     match room {
         Room::Dm(person) if realm.has(person) => Ok(RoomKey::Dm(person.clone())),
         Room::Dm(person) => Err(match realm::misnamed(realm, person) {
-            Some(reason) => Halt::because(Code::NotFound, reason),
+            Some(reason) => CallError::because(Code::NotFound, reason),
             None => realm::nobody(),
         }),
         Room::Channel(name) => match channels::by_local(view, name)? {
             Some(held) => Ok(RoomKey::Channel(held.record.id)),
-            None => Err(Halt::refused(Code::NotFound, "unknown channel")),
+            None => Err(CallError::refused(Code::NotFound, "unknown channel")),
         },
     }
 }
@@ -74,7 +74,7 @@ pub(crate) fn find(realm: &Realm, view: &View<'_>, room: &Room) -> CallResult<Ro
 /// Resolves a conversation for reading, including one with a person who has left.
 ///
 /// Errors: as [`find`].
-pub(crate) fn known(realm: &Realm, view: &View<'_>, room: &Room) -> CallResult<RoomKey> {
+pub(crate) fn known(realm: &RealmState, view: &View<'_>, room: &Room) -> CallResult<RoomKey> {
     if let Room::Dm(person) = room {
         let key = RoomKey::Dm(person.clone());
         if rooms::last(view, &key)?.is_some() {
@@ -85,7 +85,7 @@ pub(crate) fn known(realm: &Realm, view: &View<'_>, room: &Room) -> CallResult<R
 }
 
 /// Converts a chat message row to its IPC type.
-pub(crate) fn line(row: LineRow, conversation: Room) -> ChatLine {
+pub(crate) fn line(row: ChatMessageRow, conversation: Room) -> ChatLine {
     ChatLine {
         id: row.id,
         conversation,
@@ -109,22 +109,22 @@ pub(crate) fn line(row: LineRow, conversation: Room) -> ChatLine {
 }
 
 /// A stored room, with its newest message's sequence number and time.
-struct Held {
+struct StoredRoom {
     key: RoomKey,
     channel: Option<ChannelRow>,
     last: Option<(u64, messaging_core::time::Ms)>,
 }
 
 /// Lists the rooms, most recently active first.
-fn held(view: &View<'_>) -> Result<Vec<Held>, StoreError> {
+fn held(view: &View<'_>) -> Result<Vec<StoredRoom>, StoreError> {
     let mut all = Vec::new();
     for person in rooms::dm_persons(view)? {
         let key = RoomKey::Dm(person);
-        all.push(Held { last: rooms::last(view, &key)?, key, channel: None });
+        all.push(StoredRoom { last: rooms::last(view, &key)?, key, channel: None });
     }
     for row in channels::all(view)? {
         let key = RoomKey::Channel(row.record.id);
-        all.push(Held { last: rooms::last(view, &key)?, key, channel: Some(row) });
+        all.push(StoredRoom { last: rooms::last(view, &key)?, key, channel: Some(row) });
     }
     all.sort_by_key(|held| std::cmp::Reverse(held.last));
     Ok(all)
@@ -151,10 +151,10 @@ pub(crate) fn conversation(
         },
     };
     let last = rooms::last(view, key)?;
-    show(view, Held { key: key.clone(), channel, last }).map(Some)
+    show(view, StoredRoom { key: key.clone(), channel, last }).map(Some)
 }
 
-fn show(view: &View<'_>, held: Held) -> Result<ConversationView, StoreError> {
+fn show(view: &View<'_>, held: StoredRoom) -> Result<ConversationView, StoreError> {
     let read_up_to = rooms::read_up_to(view, &held.key)?;
     let unread = rooms::unread(view, &held.key, read_up_to)?;
     let shown = |conversation, kind| ConversationView {

@@ -22,20 +22,20 @@ use messaging_store::{StoreError, View};
 use super::{chain_persons, grants, judge, policy, requests};
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
-use crate::inbound::{self, Released};
+use crate::inbound::{self, ApprovedRequest};
 use crate::people::notices;
 use crate::store::contacts::{self, ContactRow};
 use crate::store::guard;
-use crate::store::held::{self, HeldRow};
+use crate::store::held::{self, HeldRequestRow};
 use crate::store::inbox::InboxRow;
 use crate::store::suggestions::{self, SuggestionRow};
 use crate::transport::receipts;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// The subject of an answer.
-pub(crate) enum Answered {
+pub(crate) enum AnsweredRequest {
     /// One person's held requests, oldest first, including the one that was answered.
-    Asks { person: PersonId, rows: Vec<HeldRow> },
+    Asks { person: PersonId, rows: Vec<HeldRequestRow> },
     /// A person's message request. Each person has at most one.
     Contact(ContactRow),
     /// A suggestion from one of the person's own agents.
@@ -55,7 +55,7 @@ pub(crate) fn find(
     all: bool,
     approved: Approved,
     now: Ms,
-) -> CallResult<Answered> {
+) -> CallResult<AnsweredRequest> {
     if let Some(row) = held::by_id(view, id)?.filter(|row| row.exp > now && row.judged_in.is_none())
     {
         if answer == Answer::Accept {
@@ -65,13 +65,13 @@ pub(crate) fn find(
         }
         let person = row.person.clone();
         let rows = if all { held::open(view, Some(&person), now)? } else { vec![row] };
-        return Ok(Answered::Asks { person, rows });
+        return Ok(AnsweredRequest::Asks { person, rows });
     }
     if let Some(row) = contacts::by_id(view, id)?.filter(|row| row.exp > now) {
         if matches!(answer, Answer::Once | Answer::Always) {
             return Err(not_of_the_kind("answer a message request with accept, decline or block"));
         }
-        return Ok(Answered::Contact(row));
+        return Ok(AnsweredRequest::Contact(row));
     }
     if let Some(row) = suggestions::get(view, id)? {
         if answer != Answer::Decline {
@@ -79,7 +79,7 @@ pub(crate) fn find(
                 "decline a suggestion, or follow it by sending a message request",
             ));
         }
-        return Ok(Answered::Suggestion(row));
+        return Ok(AnsweredRequest::Suggestion(row));
     }
     if let Some(item) = guard::actionable_by_id(view, id, now)?
         && (approved == Approved::Act || guard::denied_call(view, id)?.is_some())
@@ -89,9 +89,9 @@ pub(crate) fn find(
                 "this request is already allowed; add --act to let the agent carry it out, or deny it",
             ));
         }
-        return Ok(Answered::Delivered(Box::new(item)));
+        return Ok(AnsweredRequest::Delivered(Box::new(item)));
     }
-    Err(Halt::refused(Code::NotFound, "no pending request has that id"))
+    Err(CallError::refused(Code::NotFound, "no pending request has that id"))
 }
 
 /// Applies an answer, and returns the ids of the requests that it settled.
@@ -100,7 +100,7 @@ pub(crate) fn find(
 /// refused with its code, and counts as answered.
 pub(crate) fn answer(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     id: &Ulid,
     answer: Answer,
     all: bool,
@@ -108,7 +108,7 @@ pub(crate) fn answer(
 ) -> CallResult<Vec<Ulid>> {
     let now = cx.wall();
     let (person, rows) = match find(cx.tx, id, answer, all, approved, now)? {
-        Answered::Delivered(item) => {
+        AnsweredRequest::Delivered(item) => {
             if let Some(grant) = said(engine, cx, &item.from_person, answer)? {
                 grants::keep(engine, cx, &grant)?;
             }
@@ -120,12 +120,12 @@ pub(crate) fn answer(
             subscriptions::agent(&engine.ipc, cx, &item.session_name);
             return Ok(vec![item.id]);
         }
-        Answered::Suggestion(row) => {
+        AnsweredRequest::Suggestion(row) => {
             suggestions::delete(cx.tx, &row.id)?;
             notices::answered(cx, &row.id)?;
             return Ok(vec![row.id]);
         }
-        Answered::Contact(row) => {
+        AnsweredRequest::Contact(row) => {
             match said(engine, cx, &row.person, answer)? {
                 // The grant answers the request.
                 Some(grant) => grants::keep(engine, cx, &grant)?,
@@ -133,7 +133,7 @@ pub(crate) fn answer(
             }
             return Ok(vec![row.id]);
         }
-        Answered::Asks { person, rows } => (person, rows),
+        AnsweredRequest::Asks { person, rows } => (person, rows),
     };
     if let Some(grant) = said(engine, cx, &person, answer)? {
         grants::keep(engine, cx, &grant)?;
@@ -149,7 +149,7 @@ pub(crate) fn answer(
 /// Signs the grant that this answer implies. Other levels stay unchanged.
 fn said(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     person: &PersonId,
     answer: Answer,
 ) -> CallResult<Option<VerifiedGrant>> {
@@ -171,8 +171,8 @@ fn said(
 /// Answers one request.
 fn settle(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    row: &HeldRow,
+    cx: &mut TurnContext<'_, '_>,
+    row: &HeldRequestRow,
     answer: Answer,
     approved: Approved,
 ) -> Result<(), StoreError> {
@@ -200,7 +200,7 @@ fn settle(
             match class(engine, cx, row, &message, answer)? {
                 Ok(class) => {
                     let was_judged = row.shown.as_ref().is_some_and(|shown| shown.reason.is_some());
-                    let released = Released {
+                    let released = ApprovedRequest {
                         envelope,
                         payload,
                         message,
@@ -225,8 +225,8 @@ fn settle(
 /// meanwhile.
 fn class(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
-    row: &HeldRow,
+    cx: &TurnContext<'_, '_>,
+    row: &HeldRequestRow,
     message: &MessagePayload,
     answer: Answer,
 ) -> Result<Result<ConsentClass, Code>, StoreError> {
@@ -247,6 +247,6 @@ fn class(
     })
 }
 
-fn not_of_the_kind(words: &'static str) -> Halt {
-    Halt::refused(Code::InvalidRequest, words)
+fn not_of_the_kind(words: &'static str) -> CallError {
+    CallError::refused(Code::InvalidRequest, words)
 }

@@ -18,12 +18,12 @@ use serde_json::{Value, json};
 use super::{counts, is_own, policy};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::realm::Realm;
-use crate::realm::Recipient;
-use crate::store::cards::{self, Asks};
+use crate::realm::EnvelopeRecipient;
+use crate::realm::RealmState;
+use crate::store::cards::{self, CardRequestDirection};
 use crate::store::{grants, kv};
-use crate::transport::outbound::{self, Unsealed};
-use crate::turn::ctx::{Ctx, split_refusal};
+use crate::transport::outbound::{self, UnsealedEnvelope};
+use crate::turn::ctx::{TurnContext, split_refusal};
 
 /// Sends a contact card to each of a person's devices, after a grant changed here or they asked.
 ///
@@ -31,7 +31,7 @@ use crate::turn::ctx::{Ctx, split_refusal};
 /// it.
 pub(crate) fn tell(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     person: &PersonId,
 ) -> Result<(), StoreError> {
     let Some(card) = sign(engine, cx, person)? else { return Ok(()) };
@@ -41,7 +41,7 @@ pub(crate) fn tell(
 /// Sends a card to a grant's subject, unless that is a channel or this device's own person.
 pub(crate) fn tell_about(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     subject: &Subject,
 ) -> Result<(), StoreError> {
     match subject {
@@ -53,7 +53,7 @@ pub(crate) fn tell_about(
 /// Signs a card; `None` for oneself, a stranger, a blocked person, or one without a device.
 fn sign(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     to: &PersonId,
 ) -> Result<Option<VerifiedCard>, StoreError> {
     let Ok(ready) = engine.ready() else { return Ok(None) };
@@ -95,19 +95,19 @@ fn exchanges(relation: Relation, policy: &EffectivePolicy) -> bool {
 /// Sends a card, or a request for one, to each of a person's current devices.
 fn send(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     to: &PersonId,
     what: &str,
     data: &Value,
 ) -> Result<(), StoreError> {
-    let targets: Vec<Recipient> =
-        engine.realm.devices_of(to).map(|member| Recipient::of(member, None)).collect();
+    let targets: Vec<EnvelopeRecipient> =
+        engine.realm.devices_of(to).map(|member| EnvelopeRecipient::of(member, None)).collect();
     for target in targets {
         let message =
             json!({"messageId": cx.ulid(), "role": "ROLE_USER", "parts": [{"data": data}]});
         let payload =
             json!({"kind": "message", "message": message, "conv": {"kind": "card", "what": what}});
-        let letter = Unsealed {
+        let letter = UnsealedEnvelope {
             kind: SealedType::Message,
             from_agent: None,
             to: &target,
@@ -124,37 +124,41 @@ fn send(
 /// Answers a request for a card, at most once a day, and only if a grant differs from the defaults.
 pub(crate) fn wanted(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,
 ) -> Result<(), StoreError> {
     let person = &envelope.from.person;
     let Some((_, own)) = engine.own() else { return Ok(()) };
     let grant = grants::get(cx.tx, &Subject::Person(person.clone()))?;
     let says = grant.is_some_and(|grant| counts(&engine.realm, &own, &grant));
-    if !says || !may_ask(cx, person, Asks::In)? {
+    if !says || !may_ask(cx, person, CardRequestDirection::In)? {
         return Ok(());
     }
-    cards::asked(cx.tx, person, Asks::In, cx.wall())?;
+    cards::asked(cx.tx, person, CardRequestDirection::In, cx.wall())?;
     tell(engine, cx, person)
 }
 
 /// Asks a person's devices for their card, at most once a day. Returns whether it asked.
 pub(crate) fn ask(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     person: &PersonId,
 ) -> Result<bool, StoreError> {
-    if !may_ask(cx, person, Asks::Out)? {
+    if !may_ask(cx, person, CardRequestDirection::Out)? {
         return Ok(false);
     }
-    cards::asked(cx.tx, person, Asks::Out, cx.wall())?;
+    cards::asked(cx.tx, person, CardRequestDirection::Out, cx.wall())?;
     send(engine, cx, person, "get", &json!({"get": true}))?;
     Ok(true)
 }
 
 /// Whether a day has passed since the last card request in this direction. A request time in the
 /// future, recorded while the clock was ahead, is ignored.
-fn may_ask(cx: &Ctx<'_, '_>, person: &PersonId, asks: Asks) -> Result<bool, StoreError> {
+fn may_ask(
+    cx: &TurnContext<'_, '_>,
+    person: &PersonId,
+    asks: CardRequestDirection,
+) -> Result<bool, StoreError> {
     let now = cx.wall();
     let last = cards::asked_at(cx.tx, person, asks)?;
     Ok(last.is_none_or(|last| last > now || now.since(last) >= DAY_MS))
@@ -163,7 +167,7 @@ fn may_ask(cx: &Ctx<'_, '_>, person: &PersonId, asks: Asks) -> Result<bool, Stor
 /// Stores a valid incoming card. The sender gets no answer.
 pub(crate) fn receive(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,
     raw: &Value,
 ) -> Result<(), StoreError> {
@@ -175,7 +179,7 @@ pub(crate) fn receive(
 
 fn take(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     from: &PersonId,
     raw: &Value,
 ) -> Result<Result<(), Code>, StoreError> {
@@ -204,7 +208,7 @@ fn take(
 
 /// Returns a person's stored card, if its signer is still one of their devices.
 fn held(
-    realm: &Realm,
+    realm: &RealmState,
     view: &View<'_>,
     person: &PersonId,
 ) -> Result<Option<VerifiedCard>, StoreError> {
@@ -215,7 +219,7 @@ fn held(
 /// new one.
 pub(crate) fn rejected(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     by: &MachineId,
     code: Option<Code>,
 ) -> Result<(), StoreError> {
@@ -234,7 +238,7 @@ pub(crate) fn rejected(
 
 /// Returns the permissions and the date on a person's card. Expired trust is left out.
 pub(crate) fn says(
-    realm: &Realm,
+    realm: &RealmState,
     view: &View<'_>,
     person: &PersonId,
     now: Ms,
@@ -243,7 +247,7 @@ pub(crate) fn says(
 }
 
 /// Lists the persons who have a valid stored card.
-pub(crate) fn persons(realm: &Realm, view: &View<'_>) -> Result<Vec<PersonId>, StoreError> {
+pub(crate) fn persons(realm: &RealmState, view: &View<'_>) -> Result<Vec<PersonId>, StoreError> {
     let all = cards::all(view)?.into_iter();
     let counting = all.filter(|card| is_own(realm, &card.from, &card.by));
     Ok(counting.map(|card| card.from.clone()).collect())

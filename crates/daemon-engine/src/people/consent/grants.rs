@@ -10,10 +10,10 @@ use messaging_store::StoreError;
 use super::{cards, requests, sentences, sync};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
-use crate::people::notices::{self, Alert};
+use crate::people::notices::{self, NewAlert};
 use crate::realm;
 use crate::store::grants;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Signs a grant that replaces the stored one for a subject. Writes nothing.
 ///
@@ -23,7 +23,7 @@ use crate::turn::ctx::{CallResult, Ctx, Halt};
 /// `rate_limited` past the maximum number of grants.
 pub(crate) fn prepare(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     subject: &Subject,
     levels: Levels,
 ) -> CallResult<VerifiedGrant> {
@@ -34,7 +34,10 @@ pub(crate) fn prepare(
         return Err(realm::nobody());
     }
     if held.is_none() && grants::count(cx.tx)? >= GRANTS_PER_PERSON as u64 {
-        return Err(Halt::refused(Code::RateLimited, "the maximum number of grants is reached"));
+        return Err(CallError::refused(
+            Code::RateLimited,
+            "the maximum number of grants is reached",
+        ));
     }
     let ready = engine.ready()?;
     let own = &ready.me.person;
@@ -51,7 +54,7 @@ pub(crate) fn prepare(
 /// to its subject.
 pub(crate) fn keep(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     grant: &VerifiedGrant,
 ) -> Result<(), StoreError> {
     keep_untold(engine, cx, grant)?;
@@ -61,7 +64,7 @@ pub(crate) fn keep(
 /// Stores and synchronises a grant without sending a card.
 pub(super) fn keep_untold(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     grant: &VerifiedGrant,
 ) -> Result<(), StoreError> {
     grants::put(cx.tx, grant)?;
@@ -78,7 +81,7 @@ pub(super) fn keep_untold(
 /// after it was corrected (§6.9).
 pub(crate) fn tell_again(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     let Some((own, _)) = engine.own() else { return Ok(()) };
     let now = cx.wall();
@@ -87,7 +90,7 @@ pub(crate) fn tell_again(
 }
 
 /// Warns the person, once per grant, of trust that expires soon.
-pub(crate) fn warn(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn warn(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     let now = cx.wall();
     for grant in grants::trusting(cx.tx)? {
         let (Some(until), Subject::Person(person)) = (grant.trusts_until(now), &grant.subject)
@@ -95,7 +98,7 @@ pub(crate) fn warn(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), St
             continue;
         };
         if until.since(now) <= TRUST_WARNING_MS {
-            let alert = Alert {
+            let alert = NewAlert {
                 source: format!("trust{}", grant.id),
                 person: Some(person.clone()),
                 device: None,
@@ -114,7 +117,7 @@ const TRUST_WARNING_MS: u64 = 7 * 86_400_000;
 
 /// Returns the current permission levels for a subject. Expired trust is left out, because trust in
 /// a new grant must expire in the future.
-pub(super) fn current(cx: &Ctx<'_, '_>, subject: &Subject) -> Result<Levels, StoreError> {
+pub(super) fn current(cx: &TurnContext<'_, '_>, subject: &Subject) -> Result<Levels, StoreError> {
     let held = grants::get(cx.tx, subject)?.map(|held| held.levels()).unwrap_or_default();
     let trusted_until = held.trusted_until.filter(|until| *until > cx.wall());
     Ok(Levels { trusted_until, ..held })

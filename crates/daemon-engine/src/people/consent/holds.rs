@@ -19,14 +19,14 @@ use crate::agents::tasks::executor;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::notices;
-use crate::store::held::{self, HeldRow, Shown};
+use crate::store::held::{self, HeldRequestRow, HeldRequestSummary};
 use crate::store::inbox::ItemKind;
 use crate::store::sessions::SessionId;
 use crate::transport::receipts;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// A request that needs the person's approval.
-pub(crate) struct Asked<'a> {
+pub(crate) struct RequestToApprove<'a> {
     pub(crate) envelope: &'a Envelope,
     /// The envelope as it arrived.
     pub(crate) wire: &'a Value,
@@ -47,8 +47,8 @@ pub(crate) struct Asked<'a> {
 /// Refuses with `rate_limited`, writing nothing, past the limit for one sender or for all.
 pub(crate) fn keep(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    asked: &Asked<'_>,
+    cx: &mut TurnContext<'_, '_>,
+    asked: &RequestToApprove<'_>,
 ) -> Result<Result<(), Code>, StoreError> {
     present(engine, cx, &row(asked, cx.wall()), asked.wire, asked.payload)
 }
@@ -56,8 +56,8 @@ pub(crate) fn keep(
 /// Like [`keep`], for a request whose row is already built.
 pub(crate) fn present(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    row: &HeldRow,
+    cx: &mut TurnContext<'_, '_>,
+    row: &HeldRequestRow,
     envelope: &Value,
     payload: &Value,
 ) -> Result<Result<(), Code>, StoreError> {
@@ -79,9 +79,9 @@ pub(crate) fn present(
 }
 
 /// Builds the row of a request that arrived at `at`.
-pub(crate) fn row(asked: &Asked<'_>, at: Ms) -> HeldRow {
+pub(crate) fn row(asked: &RequestToApprove<'_>, at: Ms) -> HeldRequestRow {
     let envelope = asked.envelope;
-    HeldRow {
+    HeldRequestRow {
         device: envelope.from.device,
         id: envelope.id,
         session: Some(asked.session),
@@ -95,10 +95,10 @@ pub(crate) fn row(asked: &Asked<'_>, at: Ms) -> HeldRow {
     }
 }
 
-fn shown(asked: &Asked<'_>) -> Shown {
+fn shown(asked: &RequestToApprove<'_>) -> HeldRequestSummary {
     let message = &asked.message.message;
     let chain = asked.message.delegation.as_deref().and_then(DelegationSummary::of);
-    Shown {
+    HeldRequestSummary {
         from: asked.from.clone(),
         to: asked.to.clone(),
         context: message.context().as_str().to_owned(),
@@ -117,7 +117,7 @@ fn shown(asked: &Asked<'_>) -> Shown {
 /// to the requester. Returns whether there was such a task.
 pub(crate) fn cancel(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     device: &MachineId,
     task: &Ulid,
 ) -> Result<bool, StoreError> {
@@ -135,7 +135,7 @@ pub(crate) fn cancel(
 
 /// Deletes the requests that expired unanswered. Each sender expires its own record by its own
 /// clock.
-pub(crate) fn expire(cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn expire(cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     let now = cx.wall();
     held::expire(cx.tx, now).map(drop)
 }

@@ -14,16 +14,16 @@ use messaging_core::time::Ms;
 use messaging_store::StoreError;
 
 use crate::engine::DaemonEngine;
-use crate::people::notices::{self, Alert};
-use crate::realm::Device;
-use crate::store::grants::{self, Lapsed, LapsedLevels};
-use crate::turn::ctx::Ctx;
+use crate::people::notices::{self, NewAlert};
+use crate::realm::RealmDevice;
+use crate::store::grants::{self, LapsedGrantRow, LapsedLevels};
+use crate::turn::ctx::TurnContext;
 
 /// Makes a person's permissions lapse if this was their last device.
 pub(crate) fn left(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    device: &Device,
+    cx: &mut TurnContext<'_, '_>,
+    device: &RealmDevice,
 ) -> Result<(), StoreError> {
     if engine.realm.team().is_none() || engine.realm.has(&device.person) {
         return Ok(());
@@ -36,7 +36,10 @@ pub(crate) fn left(
 
 /// Makes a grant lapse if it was made before its subject last left the team. Another device may
 /// have sent such a grant late, or an older version may have kept it.
-pub(super) fn review(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn review(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let departures = engine.realm.team().map(departures).unwrap_or_default();
     for (person, left_at) in departures {
         let is_absent = !engine.realm.has(&person);
@@ -52,11 +55,11 @@ pub(super) fn review(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), 
 /// that the person trusts.
 pub(crate) fn came(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    device: &Device,
+    cx: &mut TurnContext<'_, '_>,
+    device: &RealmDevice,
 ) -> Result<(), StoreError> {
     let Some(roster) = engine.realm.team() else { return Ok(()) };
-    let Device { person, label, machine, .. } = device;
+    let RealmDevice { person, label, machine, .. } = device;
     let grant = grants::get(cx.tx, &Subject::Person(person.clone()))?;
     let text = if engine.realm.devices_of(person).count() == 1
         && departures(roster).contains_key(person)
@@ -93,7 +96,7 @@ fn departures(roster: &Roster) -> BTreeMap<PersonId, Ms> {
 /// effect.
 fn lapse(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     grant: &VerifiedGrant,
 ) -> Result<(), StoreError> {
     let (Ok(ready), Subject::Person(person)) = (engine.ready(), &grant.subject) else {
@@ -110,7 +113,7 @@ fn lapse(
         None => grants::delete(cx.tx, &grant.subject)?,
     }
     let said = LapsedLevels { ts: grant.ts, id: grant.id, levels: lapsed };
-    grants::review(cx.tx, &Lapsed { subject: grant.subject.clone(), said, at: cx.wall() })?;
+    grants::review(cx.tx, &LapsedGrantRow { subject: grant.subject.clone(), said, at: cx.wall() })?;
     let text = format!(
         "{person} left the team, so the permissions that you gave them have lapsed. See `messaging grant review`."
     );
@@ -119,7 +122,7 @@ fn lapse(
 
 fn alert(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     source: String,
     person: &PersonId,
     text: String,
@@ -128,6 +131,6 @@ fn alert(
     notices::alert(
         engine,
         cx,
-        Alert { source, person: Some(person.clone()), device: None, text, at },
+        NewAlert { source, person: Some(person.clone()), device: None, text, at },
     )
 }

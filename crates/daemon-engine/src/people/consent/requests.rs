@@ -24,16 +24,16 @@ use serde_json::Value;
 use super::{grants, judge, policy};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::people::chats::{self, Draft, NewLine};
+use crate::people::chats::{self, ChatMessageDraft, NewChatMessage};
 use crate::people::notices;
 use crate::store::contacts::{self, ContactRow};
 use crate::store::lines;
 use crate::store::rooms::RoomKey;
 use crate::transport::receipts;
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// The consent decision on a contact request.
-pub(crate) enum Taken {
+pub(crate) enum ContactRequestDecision {
     /// The request waits for approval, and its sender gets a receipt.
     Held,
     /// The sender may already write, so the request is treated as an ordinary chat message.
@@ -46,25 +46,25 @@ pub(crate) enum Taken {
 /// it.
 pub(crate) fn receive(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,
     wire: &Value,
     payload: &Value,
-) -> Result<Taken, StoreError> {
+) -> Result<ContactRequestDecision, StoreError> {
     if engine.realm.directory().is_none() {
         // Everybody in a team may write to each other already.
-        return Ok(Taken::Refused(Code::InvalidRequest));
+        return Ok(ContactRequestDecision::Refused(Code::InvalidRequest));
     }
     let person = &envelope.from.person;
     let now = cx.wall();
     match judge(engine, cx.tx, person, &Arrived::Request, now)? {
-        Decision::Deliver { .. } => return Ok(Taken::Line),
-        Decision::Refuse(code) => return Ok(Taken::Refused(code)),
+        Decision::Deliver { .. } => return Ok(ContactRequestDecision::Line),
+        Decision::Refuse(code) => return Ok(ContactRequestDecision::Refused(code)),
         Decision::Hold => {}
     }
     let waits = contacts::of_person(cx.tx, person, now)?.is_some();
     if waits || contacts::count(cx.tx, now)? >= HELD_TOTAL as u64 {
-        return Ok(Taken::Refused(Code::RateLimited));
+        return Ok(ContactRequestDecision::Refused(Code::RateLimited));
     }
     let row = ContactRow {
         device: envelope.from.device,
@@ -77,14 +77,14 @@ pub(crate) fn receive(
     receipts::send(engine, cx, &row.device, &Receipt::of(row.id, ReceiptStage::Held))?;
     notices::request(engine, cx, &row.id, person, None)?;
     cx.log(LogEvent::InboundHeld { device: row.device });
-    Ok(Taken::Held)
+    Ok(ContactRequestDecision::Held)
 }
 
 /// Accepts or declines a person's pending contact request according to a grant, which was made here
 /// or on another device.
 pub(crate) fn said(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     grant: &VerifiedGrant,
 ) -> Result<(), StoreError> {
     let Subject::Person(person) = &grant.subject else { return Ok(()) };
@@ -106,7 +106,7 @@ pub(crate) fn said(
 /// Stores the request's text as the sender's first chat message. A damaged request is declined.
 fn accept(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     row: &ContactRow,
 ) -> Result<(), StoreError> {
     let Some((at, said)) = words(cx.tx, row)? else { return decline(engine, cx, row) };
@@ -114,7 +114,7 @@ fn accept(
     if let Ok(id) = Ulid::parse(said.message_id.as_str())
         && lines::get(cx.tx, &id)?.is_none()
     {
-        let line = NewLine {
+        let line = NewChatMessage {
             files: Vec::new(),
             id,
             room: RoomKey::Dm(row.person.clone()),
@@ -140,14 +140,14 @@ fn accept(
 /// Declines a request, and notifies the sender unless they have left.
 pub(super) fn decline(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     row: &ContactRow,
 ) -> Result<(), StoreError> {
     end(cx, row)?;
     receipts::send(engine, cx, &row.device, &Receipt::rejected(row.id, Code::Declined))
 }
 
-fn end(cx: &mut Ctx<'_, '_>, row: &ContactRow) -> Result<(), StoreError> {
+fn end(cx: &mut TurnContext<'_, '_>, row: &ContactRow) -> Result<(), StoreError> {
     contacts::delete(cx.tx, row)?;
     notices::answered(cx, &row.id)
 }
@@ -172,14 +172,14 @@ pub(super) fn text(view: &View<'_>, row: &ContactRow) -> Result<Option<String>, 
 /// unanswered, past the daily limit, or past the chat rate limit. Nothing is written then.
 pub(crate) fn send(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     person: &PersonId,
     text: &str,
 ) -> CallResult<Ulid> {
     let own = engine.ready()?.me.person.clone();
     let now = cx.wall();
     if policy(&engine.realm, cx.tx, &own, person, now)?.1.chat == EffectiveChat::Blocked {
-        return Err(Halt::refused(
+        return Err(CallError::refused(
             Code::InvalidState,
             "you have blocked this person; unblock them first",
         ));
@@ -195,7 +195,8 @@ pub(crate) fn send(
         }
     };
     let room = RoomKey::Dm(person.clone());
-    let draft = Draft { files: &[], room: &room, text, thread: None, agent: None, asks: true };
+    let draft =
+        ChatMessageDraft { files: &[], room: &room, text, thread: None, agent: None, asks: true };
     let line = chats::write(engine, cx, &draft)?.id;
     contacts::asked(cx.tx, person, &line, now)?;
     match grant {
@@ -212,7 +213,7 @@ pub(crate) fn send(
 
 /// Enforces one open request per person and the daily limit. A time recorded while the clock was
 /// ahead does not count.
-fn check_pace(cx: &Ctx<'_, '_>, person: &PersonId) -> CallResult<()> {
+fn check_pace(cx: &TurnContext<'_, '_>, person: &PersonId) -> CallResult<()> {
     let now = cx.wall();
     if let Some(last) = contacts::unanswered(cx.tx, person)?
         && last <= now

@@ -14,12 +14,15 @@ use super::{cards, counts, sync};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::key_directory;
-use crate::realm::home::Home;
-use crate::store::grants::{self, Lapsed, LapsedLevels};
-use crate::turn::ctx::Ctx;
+use crate::realm::home::HomeIdentity;
+use crate::store::grants::{self, LapsedGrantRow, LapsedLevels};
+use crate::turn::ctx::TurnContext;
 
 /// Runs the checks that `Consent::mark_due` scheduled.
-pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn run_due(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     if !engine.consent.due || engine.ready().is_err() {
         return Ok(());
     }
@@ -46,8 +49,8 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 /// Re-signs the grants of the device that this one replaces, with all their levels. The person's
 /// other devices get them once they are reachable.
 pub(crate) fn take_over(
-    home: &Home,
-    cx: &mut Ctx<'_, '_>,
+    home: &HomeIdentity,
+    cx: &mut TurnContext<'_, '_>,
     predecessor: &MachineId,
 ) -> Result<(), StoreError> {
     let Some(keys) = &home.keys else { return Ok(()) };
@@ -70,7 +73,7 @@ pub(crate) fn take_over(
 /// subjects that changed.
 fn sign_anew(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
 ) -> Result<(Vec<VerifiedGrant>, Vec<Subject>), StoreError> {
     let Ok(ready) = engine.ready() else { return Ok(Default::default()) };
     let own = &ready.me.person;
@@ -119,7 +122,7 @@ fn sign_anew(
             // but the permissions that it withdrew must not come back.
             let said = LapsedLevels { ts: orphan.ts, id: orphan.id, levels };
             let subject = orphan.subject.clone();
-            grants::review(cx.tx, &Lapsed { subject, said, at: cx.wall() })?;
+            grants::review(cx.tx, &LapsedGrantRow { subject, said, at: cx.wall() })?;
         }
     }
 
@@ -129,7 +132,10 @@ fn sign_anew(
 
 /// Sends all grants to each of the person's devices that never got a snapshot, or got it so long
 /// ago that later updates may have expired in transit.
-pub(crate) fn snapshots(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn snapshots(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     // Grants of a removed device must be signed again first.
     if engine.consent.due || engine.ready().is_err() {
         return Ok(());

@@ -17,16 +17,16 @@ use super::{counts, is_own, requests};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::key_directory;
-use crate::realm::Recipient;
-use crate::store::grants::{self, Lapsed, LapsedLevels};
-use crate::transport::outbound::{self, Unsealed};
+use crate::realm::EnvelopeRecipient;
+use crate::store::grants::{self, LapsedGrantRow, LapsedLevels};
+use crate::transport::outbound::{self, UnsealedEnvelope};
 use crate::transport::receipts::is_undecrypted;
-use crate::turn::ctx::{Ctx, split_refusal};
+use crate::turn::ctx::{TurnContext, split_refusal};
 
 /// Sends grants to each of the person's other current devices.
 pub(crate) fn tell(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     what: Sync,
     grants: &[VerifiedGrant],
 ) -> Result<(), StoreError> {
@@ -37,17 +37,17 @@ pub(crate) fn tell(
 }
 
 /// Returns the person's other current devices.
-pub(super) fn others(engine: &DaemonEngine) -> Vec<Recipient> {
+pub(super) fn others(engine: &DaemonEngine) -> Vec<EnvelopeRecipient> {
     let Some((machine, person)) = engine.own() else { return Vec::new() };
     let devices = engine.realm.devices_of(&person).filter(|member| member.machine != machine);
-    devices.map(|member| Recipient::of(member, None)).collect()
+    devices.map(|member| EnvelopeRecipient::of(member, None)).collect()
 }
 
 /// Sends grants to one device, in as many envelopes as needed.
 pub(super) fn send(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    to: &Recipient,
+    cx: &mut TurnContext<'_, '_>,
+    to: &EnvelopeRecipient,
     what: Sync,
     grants: &[VerifiedGrant],
 ) -> Result<(), StoreError> {
@@ -62,7 +62,7 @@ pub(super) fn send(
         };
         let payload =
             json!({"kind": "message", "message": message, "conv": {"kind": "self", "what": what}});
-        let letter = Unsealed {
+        let letter = UnsealedEnvelope {
             kind: SealedType::Message,
             from_agent: None,
             to,
@@ -80,7 +80,7 @@ pub(super) fn send(
 /// which may have held a block.
 pub(crate) fn rejected(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     from: &MachineId,
     code: Option<Code>,
 ) -> Result<(), StoreError> {
@@ -95,7 +95,7 @@ pub(crate) fn rejected(
 /// devices.
 pub(crate) fn receive(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,
     raw: &[Value],
 ) -> Result<(), StoreError> {
@@ -116,7 +116,7 @@ pub(crate) fn receive(
 /// Lists the grants that lapsed here and were not replaced, for a device that may hold older ones.
 pub(super) fn lapses(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
 ) -> Result<Vec<VerifiedGrant>, StoreError> {
     let Ok(ready) = engine.ready() else { return Ok(Vec::new()) };
     let own = &ready.me.person;
@@ -137,7 +137,7 @@ pub(super) fn lapses(
 /// stored here, only its restrictions remain, and they are returned.
 fn lapse(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     lapsed: &VerifiedGrant,
 ) -> Result<Option<VerifiedGrant>, StoreError> {
     let place = (lapsed.ts, lapsed.id);
@@ -150,7 +150,7 @@ fn lapse(
     }
     let said = LapsedLevels { ts: lapsed.ts, id: lapsed.id, levels: Levels::default() };
     let subject = lapsed.subject.clone();
-    grants::review(cx.tx, &Lapsed { subject, said, at: cx.wall() })?;
+    grants::review(cx.tx, &LapsedGrantRow { subject, said, at: cx.wall() })?;
     // The lapsed grant itself stays until this device sees that its signer was removed.
     let Some(held) = held.filter(|held| (held.ts, held.id) < place) else { return Ok(None) };
     if held.levels().widening().is_empty() && !held.is_clear() {
@@ -174,7 +174,7 @@ fn lapse(
 /// restrictions as a partial grant.
 fn standing(
     engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
+    cx: &TurnContext<'_, '_>,
     grant: VerifiedGrant,
 ) -> Result<Option<VerifiedGrant>, StoreError> {
     let lapsed = grants::last_lapsed(cx.tx, &grant.subject)?;
@@ -199,7 +199,7 @@ fn standing(
 /// it is back in effect because a later grant, which had replaced it, has lapsed.
 fn merge(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     own: &PersonId,
     raw: &Value,
 ) -> Result<Result<Option<VerifiedGrant>, Code>, StoreError> {

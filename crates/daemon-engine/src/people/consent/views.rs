@@ -14,15 +14,15 @@ use messaging_ipc::shapes::{
 };
 use messaging_store::{StoreError, View};
 
-use super::answers::Answered;
+use super::answers::AnsweredRequest;
 use super::{requests, sentences};
 use crate::engine::DaemonEngine;
 use crate::people::notices;
-use crate::realm::Realm;
+use crate::realm::RealmState;
 use crate::store::channels;
 use crate::store::contacts::ContactRow;
-use crate::store::grants::Lapsed;
-use crate::store::held::HeldRow;
+use crate::store::grants::LapsedGrantRow;
+use crate::store::held::HeldRequestRow;
 use crate::store::inbox::ItemKind;
 use crate::store::suggestions::SuggestionRow;
 
@@ -43,7 +43,11 @@ pub(crate) fn grant(view: &View<'_>, grant: &ConsentGrant) -> Result<GrantView, 
 }
 
 /// Converts a lapsed grant to a review item, omitting trust that has since expired.
-pub(crate) fn lapsed(view: &View<'_>, lapsed: &Lapsed, now: Ms) -> Result<ReviewItem, StoreError> {
+pub(crate) fn lapsed(
+    view: &View<'_>,
+    lapsed: &LapsedGrantRow,
+    now: Ms,
+) -> Result<ReviewItem, StoreError> {
     let Levels { chat, agent_mail, ask, trusted_until, discoverable } = lapsed.said.levels;
     Ok(ReviewItem {
         subject: subject(view, &lapsed.subject)?,
@@ -67,7 +71,7 @@ fn subject(view: &View<'_>, subject: &Subject) -> Result<GrantSubject, StoreErro
 
 /// Describes a prepared grant that is not stored, in one sentence.
 pub(crate) fn sentence(
-    realm: &Realm,
+    realm: &RealmState,
     view: &View<'_>,
     grant: &VerifiedGrant,
     now: Ms,
@@ -94,13 +98,13 @@ pub(crate) fn sentence(
 
 /// Returns the label of a sender's device. Nothing is known about an erased person, so their device
 /// gets a generic label.
-fn label(realm: &Realm, device: &MachineId) -> Option<Label> {
+fn label(realm: &RealmState, device: &MachineId) -> Option<Label> {
     realm.label_of(device).or_else(|| Label::parse("device").ok())
 }
 
 /// Converts a held request to its IPC view. Returns `None` if its stored data is damaged. It can
 /// still be declined.
-pub(crate) fn held(realm: &Realm, row: HeldRow) -> Option<RequestView> {
+pub(crate) fn held(realm: &RealmState, row: HeldRequestRow) -> Option<RequestView> {
     let (shown, label) = row.shown.clone().zip(label(realm, &row.device))?;
     let view = HeldAsk {
         id: row.id,
@@ -125,7 +129,7 @@ pub(crate) fn held(realm: &Realm, row: HeldRow) -> Option<RequestView> {
 
 /// Describes a contact request. The sender's name comes from the realm, never from the text.
 pub(crate) fn contact(
-    realm: &Realm,
+    realm: &RealmState,
     view: &View<'_>,
     row: ContactRow,
 ) -> Result<Option<RequestView>, StoreError> {
@@ -160,7 +164,7 @@ pub(crate) fn suggestion(row: SuggestionRow) -> RequestView {
 }
 
 /// Returns the sentence that identifies a sender in a directory, where anybody can choose any name.
-fn verified(realm: &Realm, person: &PersonId) -> String {
+fn verified(realm: &RealmState, person: &PersonId) -> String {
     if !person.is_hosted() {
         return String::new();
     }
@@ -171,11 +175,11 @@ fn verified(realm: &Realm, person: &PersonId) -> String {
 pub(crate) fn preview(
     engine: &DaemonEngine,
     named: &Ulid,
-    about: Answered,
+    about: AnsweredRequest,
     answer: Answer,
 ) -> Result<AnswerPreview, StoreError> {
     match about {
-        Answered::Asks { person, rows } => {
+        AnsweredRequest::Asks { person, rows } => {
             let count = rows.len();
             let row = rows.iter().find(|row| row.id == *named).ok_or(StoreError::Other)?;
             let ask = row.shown.clone().ok_or(StoreError::Corrupt)?;
@@ -192,7 +196,7 @@ pub(crate) fn preview(
                 count: count as u64,
             })
         }
-        Answered::Delivered(item) => Ok(AnswerPreview {
+        AnsweredRequest::Delivered(item) => Ok(AnswerPreview {
             kind: match item.kind {
                 ItemKind::Message => RequestKind::Message,
                 ItemKind::Task => RequestKind::Task,
@@ -203,7 +207,7 @@ pub(crate) fn preview(
             to: Some(item.session_name),
             count: 1,
         }),
-        Answered::Contact(row) => Ok(AnswerPreview {
+        AnsweredRequest::Contact(row) => Ok(AnswerPreview {
             kind: RequestKind::Contact,
             sentence: sentences::contact(&engine.realm.who(&row.person), answer)
                 + &verified(&engine.realm, &row.person),
@@ -212,7 +216,7 @@ pub(crate) fn preview(
             to: None,
             count: 1,
         }),
-        Answered::Suggestion(row) => {
+        AnsweredRequest::Suggestion(row) => {
             let own = engine.own().map(|(_, person)| person).ok_or(StoreError::Other)?;
             Ok(AnswerPreview {
                 kind: RequestKind::Suggestion,

@@ -3,18 +3,18 @@
 
 use messaging_store::StoreError;
 
-use super::Alert;
+use super::NewAlert;
 use crate::engine::DaemonEngine;
 use crate::realm;
 use crate::realm::home::{MemberStatus, RESTORED, TWO_HISTORIES};
 use crate::store::{kv, notices};
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Notifies once of a new alarm, and forgets a cleared one so that it can notify again.
-pub(crate) fn watch(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn watch(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     let missing = engine.standing() == MemberStatus::KeysMissing;
     let contradicted =
-        engine.realm.directory().is_some_and(realm::Directory::has_contradicted_itself);
+        engine.realm.directory().is_some_and(realm::DirectoryRealmState::has_contradicted_itself);
     let alarms = [
         (missing, kv::KEYS_MISSING_AT, "keys_missing", KEYS_MISSING),
         (engine.is_restored(), kv::RESTORED_AT, "restored", RESTORED),
@@ -27,7 +27,7 @@ pub(crate) fn watch(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), S
             let at = cx.wall();
             kv::set(cx.tx, key, &at.0.to_string())?;
             let source = format!("{name}_{}", at.0);
-            let alert = Alert { source, person: None, device: None, text: text.to_owned(), at };
+            let alert = NewAlert { source, person: None, device: None, text: text.to_owned(), at };
             super::alert(engine, cx, alert)?;
         } else if !stands && let Some(at) = told {
             kv::delete(cx.tx, key)?;

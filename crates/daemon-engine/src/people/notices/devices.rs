@@ -9,14 +9,14 @@ use messaging_core::time::Ms;
 use messaging_ipc::shapes::{DeviceKind, NoticeChange, NoticeDevice, Via};
 use messaging_store::StoreError;
 
-use super::Alert;
+use super::NewAlert;
 use crate::engine::DaemonEngine;
-use crate::realm::{Change, Event};
+use crate::realm::{DeviceHistoryChange, DeviceHistoryEvent};
 use crate::store::{kv, notices};
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Sets a new home's cursor to the history position at which this device was admitted.
-pub(crate) fn begin(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn begin(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     let Some(own) = engine.home.machine else { return Ok(()) };
     let admitted = engine.realm.admitted(&own).unwrap_or(0);
     kv::set(cx.tx, kv::DEVICE_CURSOR, &admitted.to_string())?;
@@ -25,7 +25,7 @@ pub(crate) fn begin(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), S
 
 /// Notifies of every device change since the cursor. Without a cursor, a directory home starts at
 /// its admission and a team home at the current roster.
-pub(crate) fn tell(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn tell(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     let Some((own, last)) = engine.home.machine.zip(engine.realm.last_place()) else {
         return Ok(());
     };
@@ -42,7 +42,7 @@ pub(crate) fn tell(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), St
         None => last,
     };
     for event in engine.realm.events_after(told, &own) {
-        if let Change::Replaced(_, device) = &event.change
+        if let DeviceHistoryChange::Replaced(_, device) = &event.change
             && let Some(bound) = engine.realm.admitted(&device.device)
         {
             // This replaces an earlier notification of the addition, so the person sees only one.
@@ -58,14 +58,16 @@ fn source(place: u64) -> String {
     format!("dev{place}")
 }
 
-fn alert(Event { place, change }: Event, now: Ms) -> Alert {
-    Alert {
+fn alert(DeviceHistoryEvent { place, change }: DeviceHistoryEvent, now: Ms) -> NewAlert {
+    NewAlert {
         source: source(place),
         person: None,
         text: text(&change),
         device: match change {
-            Change::Device(device) | Change::Replaced(_, device) => Some(device),
-            Change::Role(..) => None,
+            DeviceHistoryChange::Device(device) | DeviceHistoryChange::Replaced(_, device) => {
+                Some(device)
+            }
+            DeviceHistoryChange::Role(..) => None,
         },
         // Use the current time, so that retention does not delete the alert before it is seen. The
         // alert's device record has the real time.
@@ -73,16 +75,16 @@ fn alert(Event { place, change }: Event, now: Ms) -> Alert {
     }
 }
 
-fn text(change: &Change) -> String {
+fn text(change: &DeviceHistoryChange) -> String {
     match change {
-        Change::Role(label, Role::Admin) => format!("'{label}' is now a team admin."),
-        Change::Role(label, Role::Member) => {
+        DeviceHistoryChange::Role(label, Role::Admin) => format!("'{label}' is now a team admin."),
+        DeviceHistoryChange::Role(label, Role::Member) => {
             format!("'{label}' is no longer a team admin.")
         }
-        Change::Replaced(old, device) => {
+        DeviceHistoryChange::Replaced(old, device) => {
             format!("'{old}' was replaced by {}, {}", named(device), how(device))
         }
-        Change::Device(device) => match device.change {
+        DeviceHistoryChange::Device(device) => match device.change {
             NoticeChange::Removed => format!("{} was removed from your account.", named(device)),
             NoticeChange::Vouched => {
                 let how =

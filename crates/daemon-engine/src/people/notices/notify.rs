@@ -13,12 +13,12 @@ use messaging_store::{StoreError, View};
 
 use crate::engine::DaemonEngine;
 use crate::people::consent;
-use crate::realm::Realm;
+use crate::realm::RealmState;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::notices::NoticeRow;
 use crate::store::tasks::TaskRow;
 use crate::store::{lines, sessions};
-use crate::turn::input::{Notification, NotificationKind as Kind};
+use crate::turn::input::{NotificationKind as Kind, UserNotification};
 
 /// Returns a new notice's notification. A muted sender causes none, nor does a channel message that does not mention the person.
 pub(super) fn of(
@@ -26,7 +26,7 @@ pub(super) fn of(
     view: &View<'_>,
     row: NoticeRow,
     now: Ms,
-) -> Result<Option<Notification>, StoreError> {
+) -> Result<Option<UserNotification>, StoreError> {
     let settings = &engine.config.notify;
     // Skip the queries if nothing would deliver the notification.
     if !settings.is_on() && engine.page.server.is_none() {
@@ -81,7 +81,7 @@ pub(super) fn of(
     };
 
     let text = notice.line.map(PeerText::new);
-    Ok(Some(Notification { kind, id: notice.id, from, title, text, at: notice.at }))
+    Ok(Some(UserNotification { kind, id: notice.id, from, title, text, at: notice.at }))
 }
 
 /// Returns the notification for the end of a task that the person gave. It has no notice, because
@@ -91,7 +91,7 @@ pub(crate) fn of_task_end(
     view: &View<'_>,
     task: &TaskRow,
     now: Ms,
-) -> Result<Option<Notification>, StoreError> {
+) -> Result<Option<UserNotification>, StoreError> {
     let outcome = match (task.role, task.state) {
         (TaskRole::Requester, TaskState::Completed) => "is done",
         (TaskRole::Requester, TaskState::Failed) => "failed",
@@ -103,7 +103,7 @@ pub(crate) fn of_task_end(
         return Ok(None);
     }
     let person = name(&engine.realm, &task.peer_person);
-    Ok(Some(Notification {
+    Ok(Some(UserNotification {
         kind: Kind::Agent,
         id: format!("t_{}", task.id),
         from: Some(task.peer_person.clone()),
@@ -124,7 +124,7 @@ fn is_muted(
 }
 
 /// Returns a person's verified email address, or else their id. A directory's display name could imitate anyone.
-fn name(realm: &Realm, person: &PersonId) -> String {
+fn name(realm: &RealmState, person: &PersonId) -> String {
     let email = realm.profile(person).email;
     email.map_or_else(|| person.to_string(), |email| email.one_line(254))
 }

@@ -6,16 +6,16 @@ use messaging_core::envelope::{Envelope, SealedType};
 use messaging_core::ids::MachineId;
 use messaging_store::StoreError;
 
-use super::Alert;
+use super::NewAlert;
 use crate::engine::DaemonEngine;
 use crate::store::{notices, sent};
 use crate::transport::receipts::is_undecrypted;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// Raises an alert if `code` says that `from` lacks a key.
 pub(crate) fn rejected(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     from: &MachineId,
     code: Option<Code>,
 ) -> Result<(), StoreError> {
@@ -31,7 +31,7 @@ pub(crate) fn rejected(
 /// receipt, and it may be a refusal.
 pub(crate) fn unopened(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,
     code: Code,
 ) -> Result<(), StoreError> {
@@ -49,7 +49,7 @@ pub(crate) fn unopened(
 /// Raises an alert that starts with a device's name, unless the last one of its kind is still unseen.
 fn alert(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     about: &MachineId,
     kind: &str,
     text: &str,
@@ -61,5 +61,5 @@ fn alert(
     let text = format!("{}@{} {text}", device.person, device.label);
     let person = Some(device.person.clone());
     let at = cx.wall();
-    super::alert(engine, cx, Alert { source, person, device: None, text, at })
+    super::alert(engine, cx, NewAlert { source, person, device: None, text, at })
 }

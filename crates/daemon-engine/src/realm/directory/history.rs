@@ -9,12 +9,12 @@ use messaging_core::directory::{
 use messaging_core::ids::{Label, MachineId};
 use messaging_ipc::shapes::{NoticeChange, NoticeDevice, Removal, RemovalReason, Via, Vouch};
 
-use super::Directory;
-use crate::realm::{Change, DeviceSpan, Event};
+use super::DirectoryRealmState;
+use crate::realm::{DeviceHistoryChange, DeviceHistoryEvent, DeviceMembershipSpan};
 
-impl Directory {
+impl DirectoryRealmState {
     /// Returns every current or former device of the cached persons, by id.
-    pub(in crate::realm) fn stays(&self) -> BTreeMap<MachineId, DeviceSpan> {
+    pub(in crate::realm) fn stays(&self) -> BTreeMap<MachineId, DeviceMembershipSpan> {
         let persons = self.client.view().into_iter().flat_map(|view| view.persons());
         persons.flat_map(|(_, held)| stays(held)).collect()
     }
@@ -43,7 +43,11 @@ impl Directory {
 
     /// Lists the events after `place` about the other devices of this home's person, except entries
     /// that `own` signed.
-    pub(in crate::realm) fn events_after(&self, place: u64, own: &MachineId) -> Vec<Event> {
+    pub(in crate::realm) fn events_after(
+        &self,
+        place: u64,
+        own: &MachineId,
+    ) -> Vec<DeviceHistoryEvent> {
         let Some(held) = self.own_log() else { return Vec::new() };
         let new = held.log.entries_after(Some(LogSeq(place)));
         let told: Vec<&LogEntry> = new
@@ -79,16 +83,19 @@ impl Directory {
                     let mut change = device(NoticeChange::Replaced, entry, stays.get(entry.by())?);
                     change.replaces = Some(*entry.device());
                     let old = stays.get(entry.device())?.label.clone();
-                    return Some(Event {
+                    return Some(DeviceHistoryEvent {
                         place: entry.seq().0,
-                        change: Change::Replaced(old, change),
+                        change: DeviceHistoryChange::Replaced(old, change),
                     });
                 }
                 LogOp::Unbind { .. } => {
                     device(NoticeChange::Removed, entry, stays.get(entry.device())?)
                 }
             };
-            Some(Event { place: entry.seq().0, change: Change::Device(change) })
+            Some(DeviceHistoryEvent {
+                place: entry.seq().0,
+                change: DeviceHistoryChange::Device(change),
+            })
         };
         told.iter().filter_map(event).collect()
     }
@@ -108,7 +115,7 @@ fn vouched_before(held: &VerifiedPerson, place: u64) -> BTreeSet<MachineId> {
         .collect()
 }
 
-fn device(change: NoticeChange, entry: &LogEntry, stay: &DeviceSpan) -> NoticeDevice {
+fn device(change: NoticeChange, entry: &LogEntry, stay: &DeviceMembershipSpan) -> NoticeDevice {
     NoticeDevice {
         change,
         device: stay.machine,
@@ -125,14 +132,14 @@ fn device(change: NoticeChange, entry: &LogEntry, stay: &DeviceSpan) -> NoticeDe
 }
 
 /// Returns a person's current and former devices.
-fn stays(held: &VerifiedPerson) -> BTreeMap<MachineId, DeviceSpan> {
-    let mut stays: BTreeMap<MachineId, DeviceSpan> = BTreeMap::new();
+fn stays(held: &VerifiedPerson) -> BTreeMap<MachineId, DeviceMembershipSpan> {
+    let mut stays: BTreeMap<MachineId, DeviceMembershipSpan> = BTreeMap::new();
     for logged in held.log.entries() {
         let entry = &logged.entry;
         match entry.op() {
             LogOp::Bind { label, kind } => {
                 let (vouch, approver) = vouched_by(entry, &stays);
-                let stay = DeviceSpan {
+                let stay = DeviceMembershipSpan {
                     machine: *entry.device(),
                     person: entry.person().into(),
                     label: label.clone(),
@@ -165,7 +172,10 @@ fn stays(held: &VerifiedPerson) -> BTreeMap<MachineId, DeviceSpan> {
     stays
 }
 
-fn vouched_by(entry: &LogEntry, stays: &BTreeMap<MachineId, DeviceSpan>) -> (Vouch, Option<Label>) {
+fn vouched_by(
+    entry: &LogEntry,
+    stays: &BTreeMap<MachineId, DeviceMembershipSpan>,
+) -> (Vouch, Option<Label>) {
     match entry.authority() {
         Authority::Device { approver, .. } => {
             (Vouch::Device, stays.get(approver).map(|stay| stay.label.clone()))

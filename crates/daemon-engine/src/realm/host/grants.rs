@@ -10,15 +10,15 @@ use messaging_ipc::methods::{Class, Method, Scope};
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::Supervisor;
-use crate::events::{HostsId, LogEvent};
+use super::SupervisingHostState;
+use crate::events::{HostIssuedId, LogEvent};
 use crate::store::spent;
-use crate::turn::ctx::{CallResult, Ctx};
+use crate::turn::ctx::{CallResult, TurnContext};
 use crate::turn::input::ConnId;
 
 /// What a call is authorised to do, beyond what its socket allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Access {
+pub(crate) enum CallAuthorization {
     /// Full access to the method.
     Whole,
     /// The host's own view, limited to counts and wake-ups, until the grant expires.
@@ -28,7 +28,7 @@ pub(crate) enum Access {
     },
 }
 
-impl Supervisor {
+impl SupervisingHostState {
     /// Authorises a call by its grant, before its parameters are parsed. Agent methods need no
     /// grant, and ignore one if given.
     ///
@@ -36,14 +36,14 @@ impl Supervisor {
     /// `grant_required` and `grant_invalid`, both logged.
     pub(crate) fn admit(
         &mut self,
-        cx: &mut Ctx<'_, '_>,
+        cx: &mut TurnContext<'_, '_>,
         conn: ConnId,
         method: Method,
         params: Option<&Value>,
         grant: Option<&Value>,
-    ) -> CallResult<Access> {
+    ) -> CallResult<CallAuthorization> {
         if method.is_agent() {
-            return Ok(Access::Whole);
+            return Ok(CallAuthorization::Whole);
         }
 
         let row = method.row();
@@ -63,13 +63,13 @@ impl Supervisor {
 
         match taken {
             Ok(grant) => {
-                let id = |text: &Option<String>| text.as_deref().and_then(HostsId::of);
+                let id = |text: &Option<String>| text.as_deref().and_then(HostIssuedId::of);
                 let (scope, access) = match grant.scope {
-                    GrantScope::Method => ("method", Access::Whole),
+                    GrantScope::Method => ("method", CallAuthorization::Whole),
                     GrantScope::Host => {
                         let wall = Ms(grant.exp.saturating_mul(1_000));
                         let mono = cx.mono().plus(wall.since(cx.wall()));
-                        ("host", Access::Host { until: Now { wall, mono } })
+                        ("host", CallAuthorization::Host { until: Now { wall, mono } })
                     }
                 };
                 let dev = id(&grant.dev);
@@ -88,7 +88,7 @@ impl Supervisor {
     /// connection.
     fn spend(
         &mut self,
-        cx: &mut Ctx<'_, '_>,
+        cx: &mut TurnContext<'_, '_>,
         conn: ConnId,
         grant: &Grant,
     ) -> Result<Result<(), Failure>, StoreError> {

@@ -11,29 +11,29 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::events::LogEvent;
-use crate::tests::bench::Bench;
+use crate::tests::bench::DaemonEngineFixture;
 use crate::tests::merged;
-use crate::turn::input::{In, Lineage, Tier};
+use crate::turn::input::{ClientProcessAncestry, DaemonInput, SocketTier};
 
 const AUDIENCE: &str = "@joe-broadhead/opencode-messaging#service";
 const S: u64 = 1_000;
 const HOUR: u64 = 3_600 * S;
 
 /// A daemon that a host runs, and the host's private key.
-struct Rig {
-    bench: Bench,
+struct HostedDaemonFixture {
+    bench: DaemonEngineFixture,
     signer: Issuer,
     /// A counter for connection ids and grant ids.
     count: u64,
 }
 
-type Answer = Result<Value, String>;
+type HostedCallResult = Result<Value, String>;
 
-impl Rig {
+impl HostedDaemonFixture {
     fn start() -> Self {
-        let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+        let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
         let signer = Issuer::new([31; 32], "h");
-        bench.daemons[0].host = Some(Host {
+        bench.daemons[0].host = Some(SupervisingHost {
             action_key: ActionKey::new(&signer.public(), Some("h".into())).unwrap(),
             label: Label::parse("host").unwrap(),
             kind: DeviceKind::JellyHost,
@@ -49,11 +49,17 @@ impl Rig {
         self.bench.advance(2 * S);
     }
 
-    fn connect(&mut self, tier: Tier) -> u64 {
+    fn connect(&mut self, tier: SocketTier) -> u64 {
         self.count += 1;
         let conn = 9_000_000 + self.count;
-        self.bench
-            .input(0, In::IpcOpened { conn: ConnId(conn), tier, lineage: Lineage::default() });
+        self.bench.input(
+            0,
+            DaemonInput::IpcOpened {
+                conn: ConnId(conn),
+                tier,
+                lineage: ClientProcessAncestry::default(),
+            },
+        );
         conn
     }
 
@@ -80,7 +86,13 @@ impl Rig {
         self.signer.sign_with(&header, claims)
     }
 
-    fn call(&mut self, conn: u64, method: &str, params: &Value, grant: Option<&str>) -> Answer {
+    fn call(
+        &mut self,
+        conn: u64,
+        method: &str,
+        params: &Value,
+        grant: Option<&str>,
+    ) -> HostedCallResult {
         self.count += 1;
         let id = format!("q{}", self.count);
         let request = Request {
@@ -89,12 +101,18 @@ impl Rig {
             params: Some(params.clone()),
             grant: grant.map(Value::from),
         };
-        self.bench.input(0, In::IpcRequest { conn: ConnId(conn), request });
+        self.bench.input(0, DaemonInput::IpcRequest { conn: ConnId(conn), request });
         self.bench.answer(0, &id).unwrap()
     }
 
     /// Makes a call with a valid grant from the person.
-    fn granted(&mut self, conn: u64, method: &str, class: &str, params: &Value) -> Answer {
+    fn granted(
+        &mut self,
+        conn: u64,
+        method: &str,
+        class: &str,
+        params: &Value,
+    ) -> HostedCallResult {
         let claims = self.claims(method, class, params);
         let grant = self.grant(&claims);
         self.call(conn, method, params, Some(&grant))
@@ -108,16 +126,16 @@ impl Rig {
         self.signer.sign_with(&header, &claims)
     }
 
-    fn register(&mut self, conn: u64, key: &str, ticket: &str) -> Answer {
+    fn register(&mut self, conn: u64, key: &str, ticket: &str) -> HostedCallResult {
         self.register_with(conn, key, &json!({"ticket": ticket}))
     }
 
-    fn register_with(&mut self, conn: u64, key: &str, more: &Value) -> Answer {
+    fn register_with(&mut self, conn: u64, key: &str, more: &Value) -> HostedCallResult {
         let params = merged(json!({"key": padded(key), "agent": "codex"}), more);
         self.call(conn, "session.register", &params, None)
     }
 
-    fn inbox(&mut self, conn: u64, key: &str) -> Answer {
+    fn inbox(&mut self, conn: u64, key: &str) -> HostedCallResult {
         self.call(conn, "inbox.list", &json!({"key": padded(key)}), None)
     }
 
@@ -137,15 +155,15 @@ fn padded(key: &str) -> String {
     format!("{key:-<22}")
 }
 
-fn refused(answer: Answer) -> String {
+fn refused(answer: HostedCallResult) -> String {
     answer.unwrap_err()
 }
 
 #[test]
 fn a_persons_call_needs_a_grant_and_an_agents_needs_none_on_either_socket() {
-    let mut rig = Rig::start();
-    let admin = rig.connect(Tier::Admin);
-    let agent = rig.connect(Tier::Agent);
+    let mut rig = HostedDaemonFixture::start();
+    let admin = rig.connect(SocketTier::Admin);
+    let agent = rig.connect(SocketTier::Agent);
     for method in ["conv.list", "person.send", "grant.set.preview", "daemon.stop", "team.list"] {
         assert_eq!(
             refused(rig.call(admin, method, &json!({}), None)),
@@ -165,15 +183,15 @@ fn a_persons_call_needs_a_grant_and_an_agents_needs_none_on_either_socket() {
 
 #[test]
 fn a_grant_admits_its_own_call_once_and_not_after_a_restart() {
-    let mut rig = Rig::start();
-    let conn = rig.connect(Tier::Admin);
+    let mut rig = HostedDaemonFixture::start();
+    let conn = rig.connect(SocketTier::Admin);
     let params = json!({"conversation": "dm:bob", "text": "hi"});
     let claims = rig.claims("person.send", "chat", &params);
     let grant = rig.grant(&claims);
     assert!(rig.call(conn, "person.send", &params, Some(&grant)).is_ok());
     assert_eq!(refused(rig.call(conn, "person.send", &params, Some(&grant))), "grant_invalid");
     rig.restart();
-    let conn = rig.connect(Tier::Admin);
+    let conn = rig.connect(SocketTier::Admin);
     assert_eq!(refused(rig.call(conn, "person.send", &params, Some(&grant))), "grant_invalid");
     assert_eq!(rig.reasons(), ["spent", "spent"]);
     assert_eq!(rig.bench.count(0, "SELECT count(*) FROM lines WHERE direction = 'out'"), 1);
@@ -193,8 +211,8 @@ fn a_grant_admits_its_own_call_once_and_not_after_a_restart() {
 
 #[test]
 fn a_grant_for_anything_else_is_refused_with_its_reason_before_the_parameters_are_read() {
-    let mut rig = Rig::start();
-    let conn = rig.connect(Tier::Admin);
+    let mut rig = HostedDaemonFixture::start();
+    let conn = rig.connect(SocketTier::Admin);
     let params = json!({"not": "a parameter"});
     let good = rig.claims("grant.set", "local", &params);
 
@@ -233,8 +251,8 @@ fn a_grant_for_anything_else_is_refused_with_its_reason_before_the_parameters_ar
 
 #[test]
 fn every_method_outside_the_agents_tier_needs_a_grant_and_nine_take_the_hosts_own() {
-    let mut rig = Rig::start();
-    let conn = rig.connect(Tier::Admin);
+    let mut rig = HostedDaemonFixture::start();
+    let conn = rig.connect(SocketTier::Admin);
     let claims = rig.host_claims();
     let own = rig.grant(&claims);
     let nonsense = json!({"no": "parameter"});
@@ -270,8 +288,8 @@ fn every_method_outside_the_agents_tier_needs_a_grant_and_nine_take_the_hosts_ow
 
 #[test]
 fn a_clock_that_is_set_back_makes_no_grant_good_again_and_none_longer() {
-    let mut rig = Rig::start();
-    let conn = rig.connect(Tier::Admin);
+    let mut rig = HostedDaemonFixture::start();
+    let conn = rig.connect(SocketTier::Admin);
     let params = json!({"conversation": "dm:bob", "text": "hi"});
     let claims = rig.claims("person.send", "chat", &params);
     let used = rig.grant(&claims);
@@ -280,7 +298,7 @@ fn a_clock_that_is_set_back_makes_no_grant_good_again_and_none_longer() {
     rig.bench.now.wall = rig.bench.now.wall.plus(HOUR);
     rig.restart();
     rig.bench.now.wall = rig.bench.now.wall.minus(HOUR);
-    let conn = rig.connect(Tier::Admin);
+    let conn = rig.connect(SocketTier::Admin);
     assert_eq!(refused(rig.call(conn, "person.send", &params, Some(&used))), "grant_invalid");
     assert_eq!(rig.reasons(), ["spent"]);
 
@@ -296,8 +314,8 @@ fn a_clock_that_is_set_back_makes_no_grant_good_again_and_none_longer() {
 
 #[test]
 fn a_call_whose_write_fails_has_not_used_its_grant() {
-    let mut rig = Rig::start();
-    let conn = rig.connect(Tier::Admin);
+    let mut rig = HostedDaemonFixture::start();
+    let conn = rig.connect(SocketTier::Admin);
     let params = json!({"conversation": "dm:bob", "text": "hi"});
     let claims = rig.claims("person.send", "chat", &params);
     let grant = rig.grant(&claims);
@@ -309,9 +327,9 @@ fn a_call_whose_write_fails_has_not_used_its_grant() {
 
 #[test]
 fn a_hosts_own_grant_stays_on_its_connection_and_shows_counts_only() {
-    let mut rig = Rig::start();
-    let conn = rig.connect(Tier::Admin);
-    let other = rig.connect(Tier::Admin);
+    let mut rig = HostedDaemonFixture::start();
+    let conn = rig.connect(SocketTier::Admin);
+    let other = rig.connect(SocketTier::Admin);
     let line = json!({"conversation": "dm:bob", "text": "hi"});
     rig.granted(conn, "person.send", "chat", &line).unwrap();
     let claims = rig.host_claims();
@@ -332,19 +350,19 @@ fn a_hosts_own_grant_stays_on_its_connection_and_shows_counts_only() {
     let grant = rig.grant(&claims);
     assert!(rig.call(conn, "conv.list", &none, Some(&grant)).is_ok());
     rig.restart();
-    let conn = rig.connect(Tier::Admin);
+    let conn = rig.connect(SocketTier::Admin);
     assert_eq!(refused(rig.call(conn, "conv.list", &none, Some(&grant))), "grant_invalid");
     assert_eq!(rig.reasons(), ["scope", "connection", "lifetime", "connection"]);
 }
 
 #[test]
 fn notices_for_a_host_end_with_its_grant() {
-    let mut rig = Rig::start();
-    let conn = rig.connect(Tier::Admin);
+    let mut rig = HostedDaemonFixture::start();
+    let conn = rig.connect(SocketTier::Admin);
     let claims = rig.host_claims();
     let grant = rig.grant(&claims);
     rig.call(conn, "notice.subscribe", &json!({}), Some(&grant)).unwrap();
-    let follows = |rig: &Rig| {
+    let follows = |rig: &HostedDaemonFixture| {
         rig.bench.engine(0).ipc.notice_followers(rig.bench.now).any(|(at, _)| at.0 == conn)
     };
     rig.bench.advance(598 * S);
@@ -359,9 +377,9 @@ fn notices_for_a_host_end_with_its_grant() {
 
 #[test]
 fn a_session_needs_a_ticket_and_gets_its_name() {
-    let mut rig = Rig::start();
+    let mut rig = HostedDaemonFixture::start();
     let ticket = rig.ticket("agt_1", "builder", 600);
-    for tier in [Tier::Agent, Tier::Admin] {
+    for tier in [SocketTier::Agent, SocketTier::Admin] {
         let conn = rig.connect(tier);
         assert_eq!(refused(rig.register_with(conn, "a", &json!({}))), "ticket_required");
         assert_eq!(refused(rig.register(conn, "a", "x.y.z")), "ticket_invalid");
@@ -380,9 +398,9 @@ fn a_session_needs_a_ticket_and_gets_its_name() {
 
 #[test]
 fn names_and_keys_stay_with_their_agent() {
-    let mut rig = Rig::start();
-    let first = rig.connect(Tier::Agent);
-    let second = rig.connect(Tier::Agent);
+    let mut rig = HostedDaemonFixture::start();
+    let first = rig.connect(SocketTier::Agent);
+    let second = rig.connect(SocketTier::Agent);
     let builder = rig.ticket("agt_1", "builder", 6_000);
     rig.register(first, "a", &builder).unwrap();
     let foreign = rig.ticket("agt_2", "builder", 6_000);
@@ -402,7 +420,7 @@ fn names_and_keys_stay_with_their_agent() {
 
     // Once the session has disconnected, a new client of the same agent can take over the name, but
     // a client of another agent cannot.
-    rig.bench.input(0, In::IpcClosed { conn: ConnId(first) });
+    rig.bench.input(0, DaemonInput::IpcClosed { conn: ConnId(first) });
     assert_eq!(refused(rig.register(second, "b", &foreign)), "ticket_invalid");
     let taken = json!({"ticket": builder, "agent": "claude-code"});
     let taken = rig.register_with(second, "b", &taken).unwrap();
@@ -413,10 +431,10 @@ fn names_and_keys_stay_with_their_agent() {
 
 #[test]
 fn a_registration_lasts_as_long_as_its_newest_ticket_on_every_connection() {
-    let mut rig = Rig::start();
-    let first = rig.connect(Tier::Agent);
-    let second = rig.connect(Tier::Agent);
-    let stranger = rig.connect(Tier::Agent);
+    let mut rig = HostedDaemonFixture::start();
+    let first = rig.connect(SocketTier::Agent);
+    let second = rig.connect(SocketTier::Agent);
+    let stranger = rig.connect(SocketTier::Agent);
     let short = rig.ticket("agt_1", "builder", 600);
     let long = rig.ticket("agt_1", "builder", 1_200);
     rig.register(first, "a", &long).unwrap();
@@ -456,8 +474,8 @@ fn hash(key: &str) -> String {
 
 #[test]
 fn workers_groups_and_notes_are_forbidden_under_a_host() {
-    let mut rig = Rig::start();
-    let conn = rig.connect(Tier::Agent);
+    let mut rig = HostedDaemonFixture::start();
+    let conn = rig.connect(SocketTier::Agent);
     let ticket = rig.ticket("agt_1", "api", 600);
     rig.register(conn, "k", &ticket).unwrap();
     let other = padded("w");

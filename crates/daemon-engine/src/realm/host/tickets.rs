@@ -8,24 +8,24 @@ use messaging_core::time::Ms;
 use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::params::session::Register;
 
-use super::Supervisor;
+use super::SupervisingHostState;
 use crate::events::LogEvent;
-use crate::store::sessions::{self, SessionRow, Tenure};
-use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::store::sessions::{self, SessionLease, SessionRow};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// The text of `ticket_invalid` for an expired ticket.
 pub(crate) const LAPSED: &str = "the session's ticket expired: register again with a new ticket";
 
-impl Supervisor {
+impl SupervisingHostState {
     /// Verifies a registration's ticket, and returns the session's name and owner.
     ///
     /// Cost: one signature check. Errors: `ticket_required` and `ticket_invalid`, both logged;
     /// `invalid_request` if the call names a host to wake; `forbidden` for a terminal's mailbox.
     pub(crate) fn ticket(
         &self,
-        cx: &mut Ctx<'_, '_>,
+        cx: &mut TurnContext<'_, '_>,
         params: &Register,
-    ) -> CallResult<(SessionName, Tenure)> {
+    ) -> CallResult<(SessionName, SessionLease)> {
         let ticket = params.ticket.as_ref().map(|ticket| ticket.expose());
         let name = params.name.as_ref().map(SessionName::as_str);
         let read = self.host.action_key.verify_ticket(ticket, name, cx.wall());
@@ -37,9 +37,9 @@ impl Supervisor {
         }
         if params.agent.as_str() == "cli" {
             // Tickets are for agents, and a terminal's mailbox belongs to the person.
-            return Err(Halt::because(Code::Forbidden, Reason::AgentsShell));
+            return Err(CallError::because(Code::Forbidden, Reason::AgentsShell));
         }
-        Ok((name, Tenure { agt, until: Ms(exp.saturating_mul(1_000)) }))
+        Ok((name, SessionLease { agt, until: Ms(exp.saturating_mul(1_000)) }))
     }
 }
 
@@ -48,10 +48,10 @@ impl Supervisor {
 ///
 /// Errors: `ticket_invalid`, logged.
 pub(crate) fn check_key(
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     known: Option<&SessionRow>,
     name: &SessionName,
-    tenure: &Tenure,
+    tenure: &SessionLease,
 ) -> CallResult<()> {
     match known {
         Some(row) if !is_of(row, tenure) => Err(refused(cx, Code::TicketInvalid, "agent")),
@@ -68,9 +68,9 @@ pub(crate) fn check_key(
 /// Errors: `ticket_invalid` for another agent's name, `invalid_state` for a live session's name;
 /// both logged.
 pub(crate) fn predecessor(
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     name: &SessionName,
-    tenure: &Tenure,
+    tenure: &SessionLease,
 ) -> CallResult<Option<SessionRow>> {
     match sessions::by_name(cx.tx, name)? {
         Some(holder) if !is_of(&holder, tenure) => Err(refused(cx, Code::TicketInvalid, "agent")),
@@ -81,18 +81,18 @@ pub(crate) fn predecessor(
 
 /// Whether a session belongs to this agent. A session created before the home had a supervising
 /// host belongs to no agent.
-fn is_of(row: &SessionRow, tenure: &Tenure) -> bool {
+fn is_of(row: &SessionRow, tenure: &SessionLease) -> bool {
     row.tenure.as_ref().is_some_and(|held| held.agt == tenure.agt)
 }
 
-fn refused(cx: &mut Ctx<'_, '_>, code: Code, reason: &'static str) -> Halt {
+fn refused(cx: &mut TurnContext<'_, '_>, code: Code, reason: &'static str) -> CallError {
     cx.log(LogEvent::TicketRefused { reason });
     match code {
         Code::TicketRequired => {
-            Halt::refused(code, "a session needs a ticket from the daemon's host")
+            CallError::refused(code, "a session needs a ticket from the daemon's host")
         }
         Code::InvalidState => {
-            Halt::refused(code, "a running session with another key already has this name")
+            CallError::refused(code, "a running session with another key already has this name")
         }
         _ => Refusal::new(code, format!("the session's ticket was rejected: {reason}")).into(),
     }

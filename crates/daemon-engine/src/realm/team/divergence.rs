@@ -12,14 +12,14 @@ use messaging_store::{StoreError, View};
 use serde::{Deserialize, Serialize};
 
 use crate::events::LogEvent;
-use crate::realm::Realm;
+use crate::realm::RealmState;
 use crate::store::{evidence, kv};
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// An active alarm.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Divergence {
+pub(crate) struct DivergenceAlarm {
     /// The device that signed the other head.
     pub(crate) device: MachineId,
     pub(crate) person: PersonId,
@@ -42,9 +42,10 @@ const KEPT: usize = 16;
 const KEPT_OF_ONE: usize = 2;
 
 /// Loads the stored alarms that their evidence still proves.
-pub(super) fn load(view: &View<'_>, roster: &Roster) -> Result<Vec<Divergence>, StoreError> {
+pub(super) fn load(view: &View<'_>, roster: &Roster) -> Result<Vec<DivergenceAlarm>, StoreError> {
     let Some(text) = kv::get(view, kv::DIVERGENCE)? else { return Ok(Vec::new()) };
-    let stored: Vec<Divergence> = serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
+    let stored: Vec<DivergenceAlarm> =
+        serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
     let mut standing = Vec::new();
     for alarm in stored {
         if let Some(envelope) = evidence::get(view, alarm.evidence)?
@@ -69,8 +70,8 @@ fn proves(envelope: &str, roster: &Roster) -> bool {
 /// Raises the alarm for a verified envelope, and stores the envelope as evidence. There is one
 /// alarm per signer and position.
 pub(crate) fn raise(
-    realm: &mut Realm,
-    cx: &mut Ctx<'_, '_>,
+    realm: &mut RealmState,
+    cx: &mut TurnContext<'_, '_>,
     envelope: &Checked,
     seq: u64,
     ours: Hash,
@@ -81,18 +82,20 @@ pub(crate) fn raise(
     let person = from.person.clone();
     let Some(team) = realm.as_team_mut() else { return Ok(()) };
     let standing = &mut team.divergence;
-    let known =
-        |alarm: &Divergence| alarm.device == device && alarm.seq == seq && alarm.theirs == theirs;
+    let known = |alarm: &DivergenceAlarm| {
+        alarm.device == device && alarm.seq == seq && alarm.theirs == theirs
+    };
     let of_this_one = standing.iter().filter(|alarm| alarm.device == device).count();
     if standing.iter().any(known) || of_this_one >= KEPT_OF_ONE || standing.len() >= KEPT {
         return Ok(());
     }
-    let kind = evidence::Kind::Diverged;
+    let kind = evidence::RosterEvidenceKind::Diverged;
     let row = evidence::keep(cx.tx, kind, cx.wall(), envelope.text().as_str())?;
     cx.log(LogEvent::RosterDiverged { seq, device });
     let envelope_id = envelope.envelope().id;
     let at = cx.wall();
-    let alarm = Divergence { device, person, seq, ours, theirs, at, envelope_id, evidence: row };
+    let alarm =
+        DivergenceAlarm { device, person, seq, ours, theirs, at, envelope_id, evidence: row };
     standing.push(alarm);
     let text = serde_json::to_string(standing).map_err(|_| StoreError::Other)?;
     kv::set(cx.tx, kv::DIVERGENCE, &text)

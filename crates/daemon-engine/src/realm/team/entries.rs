@@ -7,19 +7,19 @@ use messaging_core::roster::{Applied, Entry, EntryStanding, Live, Op, Roster};
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::{Realm, Team};
+use super::{RealmState, TeamRealmState};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::changes::{on_device_added, on_device_removed};
 use crate::membership::{appends, flows};
 use crate::people::chats;
-use crate::people::notices::{self, Alert};
+use crate::people::notices::{self, NewAlert};
 use crate::store::{self, evidence, kv, roster};
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// The outcome of a roster entry.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Entered {
+pub(crate) enum RosterEntryOutcome {
     /// The entry is the new head.
     Applied,
     /// The chain already contains the entry.
@@ -32,7 +32,7 @@ pub(crate) enum Entered {
     Refused(Failure),
 }
 
-impl Realm {
+impl RealmState {
     /// Applies an entry as the team's new head. An invalid one changes nothing.
     fn apply(&mut self, raw: &Value, live: Option<Live>) -> Result<Applied, Failure> {
         let team = self.as_team_mut().ok_or(Failure::new(Code::NotMember, "team"))?;
@@ -49,7 +49,7 @@ impl Realm {
     }
 }
 
-impl Team {
+impl TeamRealmState {
     /// Lifts the send pauses that the new head satisfies, or that a removed member caused.
     fn unpause(&mut self) {
         let head = self.roster.head().map_or(0, |head| head.seq);
@@ -75,10 +75,10 @@ fn touched(op: &Op) -> Option<&MachineId> {
 /// applies its effects.
 pub(crate) fn enter(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     raw: &Value,
     live: Option<Live>,
-) -> Result<Entered, StoreError> {
+) -> Result<RosterEntryOutcome, StoreError> {
     let machine = raw.get("machine").and_then(Value::as_str).and_then(|id| id.parse().ok());
     let hybrid =
         machine.filter(|id| engine.realm.device(id).is_some_and(|device| device.xwing.is_some()));
@@ -94,7 +94,7 @@ pub(crate) fn enter(
                 alert_downgrade(engine, cx, &machine, &applied.entry)?;
             }
             changed(engine, cx, &applied)?;
-            Ok(Entered::Applied)
+            Ok(RosterEntryOutcome::Applied)
         }
         Err(failure) => judge_refused(&mut engine.realm, cx, raw, failure),
     }
@@ -103,7 +103,7 @@ pub(crate) fn enter(
 /// Tells the person if `entry` took away the X-Wing key that a member had.
 fn alert_downgrade(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     machine: &MachineId,
     entry: &Entry,
 ) -> Result<(), StoreError> {
@@ -123,7 +123,7 @@ fn alert_downgrade(
     };
     store::notices::forget_seen(cx.tx, &format!("a_{source}"))?;
 
-    let alert = Alert {
+    let alert = NewAlert {
         source,
         person: Some(device.person.clone()),
         device: None,
@@ -138,34 +138,39 @@ fn alert_downgrade(
 
 /// Classifies an entry that did not extend the chain. Spec: §4 "Sequencing and forks"
 fn judge_refused(
-    realm: &mut Realm,
-    cx: &mut Ctx<'_, '_>,
+    realm: &mut RealmState,
+    cx: &mut TurnContext<'_, '_>,
     raw: &Value,
     failure: Failure,
-) -> Result<Entered, StoreError> {
+) -> Result<RosterEntryOutcome, StoreError> {
     let seq = raw.get("seq").and_then(Value::as_u64).unwrap_or(0);
     let next = realm.head().map_or(0, |head| head.seq + 1);
     if seq > next {
-        return Ok(Entered::Gap);
+        return Ok(RosterEntryOutcome::Gap);
     }
     if let Some(roster) = realm.team()
         && seq < next
     {
         if holds(roster, seq, raw) {
-            return Ok(Entered::Held);
+            return Ok(RosterEntryOutcome::Held);
         }
         match roster.check_at(raw) {
-            Ok(EntryStanding::Held | EntryStanding::Next) => return Ok(Entered::Held),
+            Ok(EntryStanding::Held | EntryStanding::Next) => return Ok(RosterEntryOutcome::Held),
             Ok(EntryStanding::Fork) => {
-                evidence::keep(cx.tx, evidence::Kind::Fork, cx.wall(), &raw.to_string())?;
+                evidence::keep(
+                    cx.tx,
+                    evidence::RosterEvidenceKind::Fork,
+                    cx.wall(),
+                    &raw.to_string(),
+                )?;
                 cx.log(LogEvent::RosterFork { seq });
-                return Ok(Entered::Fork);
+                return Ok(RosterEntryOutcome::Fork);
             }
             Err(_) => {}
         }
     }
     cx.log(LogEvent::RosterRefused { seq, code: failure.code });
-    Ok(Entered::Refused(failure))
+    Ok(RosterEntryOutcome::Refused(failure))
 }
 
 /// Whether the chain has exactly this entry at its sequence number.
@@ -177,14 +182,14 @@ fn holds(roster: &Roster, seq: u64, raw: &Value) -> bool {
     }
 }
 
-fn store(cx: &mut Ctx<'_, '_>, entry: &Entry) -> Result<(), StoreError> {
+fn store(cx: &mut TurnContext<'_, '_>, entry: &Entry) -> Result<(), StoreError> {
     roster::append(cx.tx, entry.seq(), entry.hash(), entry.canonical().as_str())
 }
 
 /// Applies the effects of a new head.
 fn changed(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     applied: &Applied,
 ) -> Result<(), StoreError> {
     if let Some(team) = engine.realm.as_team_mut() {
@@ -222,7 +227,7 @@ fn changed(
 /// transaction.
 pub(crate) fn adopt(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     verified: Roster,
     config: &kv::IdentityConfig,
 ) -> Result<(), StoreError> {
@@ -237,7 +242,7 @@ pub(crate) fn adopt(
     kv::set(cx.tx, kv::REALM_ID, team.as_str())?;
     kv::set(cx.tx, kv::IDENTITY_MACHINE, machine.as_str())?;
     kv::set_identity_config(cx.tx, config)?;
-    engine.realm = Realm::of(Team { roster: verified, ..Team::default() });
+    engine.realm = RealmState::of(TeamRealmState { roster: verified, ..TeamRealmState::default() });
     engine.home.machine = Some(machine);
     engine.config.relay.clone_from(&config.relay);
     engine.config.relay_key = config.relay_key;

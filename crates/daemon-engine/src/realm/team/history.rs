@@ -8,16 +8,16 @@ use messaging_core::ids::{Label, MachineId};
 use messaging_core::roster::{Entry, Op, Role};
 use messaging_ipc::shapes::{NoticeChange, NoticeDevice, Removal, RemovalReason, Vouch};
 
-use super::Team;
-use crate::realm::{Change, DeviceSpan, Event};
+use super::TeamRealmState;
+use crate::realm::{DeviceHistoryChange, DeviceHistoryEvent, DeviceMembershipSpan};
 
-impl Team {
+impl TeamRealmState {
     /// Returns every current or former device of the team, by id. Cost: one scan of the chain.
-    pub(in crate::realm) fn stays(&self) -> BTreeMap<MachineId, DeviceSpan> {
-        let mut stays: BTreeMap<MachineId, DeviceSpan> = BTreeMap::new();
+    pub(in crate::realm) fn stays(&self) -> BTreeMap<MachineId, DeviceMembershipSpan> {
+        let mut stays: BTreeMap<MachineId, DeviceMembershipSpan> = BTreeMap::new();
         for entry in self.roster.entries() {
             if let Some(member) = entry.op().admits() {
-                let stay = DeviceSpan {
+                let stay = DeviceMembershipSpan {
                     machine: member.machine,
                     person: (&member.person).into(),
                     label: member.label.clone(),
@@ -52,48 +52,58 @@ impl Team {
 
     /// Lists the device and role changes after position `place` for the person who owns the device
     /// `own`.
-    pub(in crate::realm) fn events_after(&self, place: u64, own: &MachineId) -> Vec<Event> {
+    pub(in crate::realm) fn events_after(
+        &self,
+        place: u64,
+        own: &MachineId,
+    ) -> Vec<DeviceHistoryEvent> {
         let told: Vec<_> = self
             .roster
             .entries_after(Some(place))
             .iter()
             .filter(|entry| entry.by() != own)
             .filter_map(|entry| happened(entry.op()).map(|(what, machine)| (entry, what, machine)))
-            .filter(|(_, what, machine)| machine != own || matches!(what, What::Role(_)))
+            .filter(|(_, what, machine)| {
+                machine != own || matches!(what, RosterChangeKind::Role(_))
+            })
             .collect();
         if told.is_empty() {
             return Vec::new();
         }
         let stays = self.stays();
-        let Some(DeviceSpan { person, .. }) = stays.get(own) else { return Vec::new() };
-        let event = |(entry, what, machine): (&Arc<Entry>, What, MachineId)| {
+        let Some(DeviceMembershipSpan { person, .. }) = stays.get(own) else { return Vec::new() };
+        let event = |(entry, what, machine): (&Arc<Entry>, RosterChangeKind, MachineId)| {
             let stay = stays.get(&machine).filter(|stay| stay.person == *person)?;
             let label = stay.label.clone();
             let change = match what {
-                What::Device(change) => Change::Device(device(change, machine, label, entry)),
-                What::Role(role) => Change::Role(label, role),
+                RosterChangeKind::Device(change) => {
+                    DeviceHistoryChange::Device(device(change, machine, label, entry))
+                }
+                RosterChangeKind::Role(role) => DeviceHistoryChange::Role(label, role),
             };
-            Some(Event { place: entry.seq(), change })
+            Some(DeviceHistoryEvent { place: entry.seq(), change })
         };
         told.into_iter().filter_map(event).collect()
     }
 }
 
 #[derive(Clone, Copy, Debug)]
-enum What {
+enum RosterChangeKind {
     Device(NoticeChange),
     Role(Role),
 }
 
 /// Returns the change and device for an entry that adds or removes a device or changes its role.
 /// The genesis does not count as an addition.
-fn happened(op: &Op) -> Option<(What, MachineId)> {
+fn happened(op: &Op) -> Option<(RosterChangeKind, MachineId)> {
     match op {
         Op::MemberAdd { member } | Op::InviteRedeem { member, .. } => {
-            Some((What::Device(NoticeChange::Added), member.machine))
+            Some((RosterChangeKind::Device(NoticeChange::Added), member.machine))
         }
-        Op::MemberRemove { machine } => Some((What::Device(NoticeChange::Removed), *machine)),
-        Op::MemberRole { machine, role } => Some((What::Role(*role), *machine)),
+        Op::MemberRemove { machine } => {
+            Some((RosterChangeKind::Device(NoticeChange::Removed), *machine))
+        }
+        Op::MemberRole { machine, role } => Some((RosterChangeKind::Role(*role), *machine)),
         Op::Genesis { .. }
         | Op::MemberRekey { .. }
         | Op::InviteCreate { .. }

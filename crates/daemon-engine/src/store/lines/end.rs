@@ -8,7 +8,7 @@ use messaging_core::ids::PersonId;
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, params};
 
-use crate::store::columns::{Columns, stored};
+use crate::store::columns::{ColumnReader, stored};
 use crate::store::rooms::RoomKey;
 
 /// Deletes the chat messages that match an SQL condition, with their index entries, copies and
@@ -55,7 +55,7 @@ pub(crate) fn forget_left(tx: &mut Tx<'_>, limit: usize) -> Result<usize, StoreE
             "SELECT id FROM channels_left WHERE id NOT IN (SELECT id FROM channels)
                AND EXISTS (SELECT 1 FROM lines WHERE room_kind = 'channel' AND room_id = channels_left.id) LIMIT 1",
             (),
-            |row| Columns::of(row).value(),
+            |row| ColumnReader::of(row).value(),
         )?;
         let Some(id) = left else { break };
         gone += forget_room(tx, &RoomKey::Channel(id), limit - gone)?;
@@ -84,7 +84,7 @@ pub(crate) fn bound(
         "SELECT count(*), coalesce(sum(bytes), 0) FROM lines WHERE person = ?1",
         params![person.as_str()],
         |row| {
-            let mut c = Columns::of(row);
+            let mut c = ColumnReader::of(row);
             Ok((c.count()?, c.count()?))
         },
     )?;
@@ -99,7 +99,7 @@ pub(crate) fn bound(
         "SELECT seq, bytes FROM lines WHERE person = ?1 ORDER BY seq DESC",
         params![person.as_str()],
         |row| {
-            let mut c = Columns::of(row);
+            let mut c = ColumnReader::of(row);
             let seq = c.row_id()?;
             lines += 1;
             bytes += c.count()?;

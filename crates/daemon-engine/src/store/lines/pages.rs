@@ -4,13 +4,13 @@
 use messaging_core::ids::Ulid;
 use messaging_store::{StoreError, View, params};
 
-use super::{COLUMNS, LineRow, read};
-use crate::store::columns::{Columns, stored};
+use super::{COLUMNS, ChatMessageRow, read};
+use crate::store::columns::{ColumnReader, stored};
 use crate::store::rooms::RoomKey;
 
 /// A page's starting point and direction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Paging {
+pub(crate) enum ChatPageStart {
     /// The latest messages before a sequence number.
     Before(u64),
     /// The earliest messages after a sequence number.
@@ -22,12 +22,12 @@ pub(crate) fn page(
     view: &View<'_>,
     room: &RoomKey,
     thread: Option<&Ulid>,
-    paging: Paging,
+    paging: ChatPageStart,
     limit: u32,
-) -> Result<Vec<LineRow>, StoreError> {
+) -> Result<Vec<ChatMessageRow>, StoreError> {
     let (bound, seq, order) = match paging {
-        Paging::Before(seq) => ("<", seq, "DESC"),
-        Paging::After(seq) => (">", seq, "ASC"),
+        ChatPageStart::Before(seq) => ("<", seq, "DESC"),
+        ChatPageStart::After(seq) => (">", seq, "ASC"),
     };
     let in_room = format!("room_kind = ?1 AND room_id = ?2 AND seq {bound} ?3");
     let mut lines = match thread {
@@ -48,7 +48,7 @@ pub(crate) fn page(
             read,
         )?,
     };
-    if matches!(paging, Paging::Before(_)) {
+    if matches!(paging, ChatPageStart::Before(_)) {
         lines.reverse();
     }
     Ok(lines)
@@ -64,7 +64,7 @@ pub(crate) fn thread_of(
     let known = view.row(
         "SELECT coalesce(thread, id) FROM lines WHERE id = ?1 AND room_kind = ?2 AND room_id = ?3",
         params![line.as_str(), room.kind(), room.id()],
-        |row| Columns::of(row).value(),
+        |row| ColumnReader::of(row).value(),
     )?;
     if known.is_some() {
         return Ok(known);
@@ -73,7 +73,7 @@ pub(crate) fn thread_of(
     view.row(
         "SELECT thread FROM lines WHERE thread = ?1 AND room_kind = ?2 AND room_id = ?3 LIMIT 1",
         params![line.as_str(), room.kind(), room.id()],
-        |row| Columns::of(row).value(),
+        |row| ColumnReader::of(row).value(),
     )
 }
 
@@ -83,7 +83,7 @@ pub(crate) fn changed_after(
     view: &View<'_>,
     since: u64,
     limit: u32,
-) -> Result<Vec<LineRow>, StoreError> {
+) -> Result<Vec<ChatMessageRow>, StoreError> {
     view.rows(
         &format!("SELECT {COLUMNS} FROM lines WHERE change_seq > ?1 ORDER BY change_seq LIMIT ?2"),
         params![stored(since), limit],

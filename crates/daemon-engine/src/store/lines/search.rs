@@ -13,9 +13,9 @@ use std::collections::BTreeSet;
 use messaging_core::ids::Ulid;
 use messaging_store::{Row, StoreError, View, params};
 
-use super::{COLUMNS, LineRow, read};
+use super::{COLUMNS, ChatMessageRow, read};
 use crate::store::channels;
-use crate::store::columns::{Read, stored};
+use crate::store::columns::{ColumnResult, stored};
 use crate::store::rooms::RoomKey;
 
 /// Returns a folded text in its indexed form.
@@ -25,9 +25,9 @@ pub(super) fn indexed(fold: &str) -> String {
 
 /// The folded, non-empty search terms.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Terms(Vec<String>);
+pub(crate) struct ChatSearchTerms(Vec<String>);
 
-impl Terms {
+impl ChatSearchTerms {
     /// Splits a folded query on whitespace. Returns `None` if it has no terms.
     pub(crate) fn of(fold: &str) -> Option<Self> {
         let terms: Vec<String> = fold.split_whitespace().map(str::to_owned).collect();
@@ -59,13 +59,13 @@ fn phrase(text: &str) -> String {
 
 /// The limits of one scan.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Looks {
+pub(crate) struct ChatScanBudget {
     pub(crate) lines: u32,
     /// The maximum bytes of text. The last message may exceed the limit.
     pub(crate) bytes: usize,
 }
 
-impl Looks {
+impl ChatScanBudget {
     /// The limits for one call, which keep the daemon responsive.
     pub(crate) const ONE_CALL: Self = Self { lines: 20_000, bytes: 8 << 20 };
 
@@ -84,13 +84,14 @@ impl Looks {
 /// Also returns whether some messages were left unscanned.
 pub(crate) fn find(
     view: &View<'_>,
-    terms: &Terms,
+    terms: &ChatSearchTerms,
     room: Option<&RoomKey>,
     limit: usize,
-    looks: Looks,
-) -> Result<(Vec<LineRow>, bool), StoreError> {
+    looks: ChatScanBudget,
+) -> Result<(Vec<ChatMessageRow>, bool), StoreError> {
     let channels = channels::ids(view)?;
-    let mut finding = Finding { view, terms, room, channels, limit, looks, found: Vec::new() };
+    let mut finding =
+        ChatSearchState { view, terms, room, channels, limit, looks, found: Vec::new() };
     let small = match room {
         Some(room) => !is_large(view, room)?,
         None => false,
@@ -114,20 +115,20 @@ pub(crate) fn find(
 }
 
 /// The state of a search in progress.
-struct Finding<'v> {
+struct ChatSearchState<'v> {
     view: &'v View<'v>,
-    terms: &'v Terms,
+    terms: &'v ChatSearchTerms,
     room: Option<&'v RoomKey>,
     /// The existing channels. Messages of other channels are being deleted.
     channels: BTreeSet<Ulid>,
     limit: usize,
-    looks: Looks,
-    found: Vec<LineRow>,
+    looks: ChatScanBudget,
+    found: Vec<ChatMessageRow>,
 }
 
-impl Finding<'_> {
+impl ChatSearchState<'_> {
     /// Adds a matching message to the results, if its room is being searched.
-    fn take(&mut self, row: &Row<'_>) -> Read<()> {
+    fn take(&mut self, row: &Row<'_>) -> ColumnResult<()> {
         let line = read(row)?;
         let asked = match (self.room, &line.room) {
             (Some(room), of) => of == room,
@@ -143,7 +144,7 @@ impl Finding<'_> {
     /// Scans up to `lines` messages before sequence number `below`. If a limit stopped the scan,
     /// returns the number to continue from.
     fn look(&mut self, below: u64, lines: u32) -> Result<Option<u64>, StoreError> {
-        let mut looks = Looks { lines: lines.min(self.looks.lines), ..self.looks };
+        let mut looks = ChatScanBudget { lines: lines.min(self.looks.lines), ..self.looks };
         let mut last = below;
         let mut all = true;
         let kind = self.room.map(RoomKey::kind);
@@ -247,12 +248,12 @@ mod tests {
 
     #[test]
     fn terms_are_quoted_whatever_they_hold() {
-        let phrases = |fold: &str| Terms::of(fold).unwrap().phrases();
+        let phrases = |fold: &str| ChatSearchTerms::of(fold).unwrap().phrases();
         assert_eq!(
             phrases("one-two \"or\" not*").as_deref(),
             Some("\"one-two\" AND \"\"\"or\"\"\" AND \"not*\"")
         );
         assert_eq!(phrases("日本 ab"), None);
-        assert_eq!(Terms::of(" \t"), None);
+        assert_eq!(ChatSearchTerms::of(" \t"), None);
     }
 }

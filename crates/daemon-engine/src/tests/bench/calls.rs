@@ -3,11 +3,11 @@
 use messaging_ipc::request::{Request, RequestId};
 use serde_json::{Value, json};
 
-use super::{Bench, CONN, Session};
+use super::{CONN, DaemonEngineFixture, TestSessionHandle};
 use crate::tests::merged;
-use crate::turn::input::{ConnId, In, Tier};
+use crate::turn::input::{ConnId, DaemonInput, SocketTier};
 
-impl Bench {
+impl DaemonEngineFixture {
     /// Opens the admin connection [`CONN`] of a daemon.
     pub(crate) fn admin(&mut self, at: usize) {
         self.connect_client(at, ConnId(CONN));
@@ -15,24 +15,24 @@ impl Bench {
 
     /// Opens an admin connection for the person.
     fn connect_client(&mut self, at: usize, conn: ConnId) {
-        let lineage = crate::Lineage::default();
-        self.input(at, In::IpcOpened { conn, tier: Tier::Admin, lineage });
+        let lineage = crate::ClientProcessAncestry::default();
+        self.input(at, DaemonInput::IpcOpened { conn, tier: SocketTier::Admin, lineage });
     }
 
     /// Registers a session on a connection of its own.
-    pub(crate) fn session(&mut self, at: usize, name: &str, more: Value) -> Session {
+    pub(crate) fn session(&mut self, at: usize, name: &str, more: Value) -> TestSessionHandle {
         let conn = self.daemons[at].calls + 1;
         self.connect_client(at, ConnId(conn));
         let key = format!("{name}-{conn}-the-key-of-a-session");
         let params = merged(json!({"key": key, "agent": "codex", "name": name}), &more);
         self.call(at, conn, "session.register", params).unwrap();
-        let session = Session { daemon: at, conn, key };
+        let session = TestSessionHandle { daemon: at, conn, key };
         self.ask(&session, "events.subscribe", json!({})).unwrap();
         session
     }
 
     /// Registers `api` on the first daemon and `web` on the second, and waits for their presence.
-    pub(crate) fn api_and_web(&mut self) -> (Session, Session) {
+    pub(crate) fn api_and_web(&mut self) -> (TestSessionHandle, TestSessionHandle) {
         let api = self.session(0, "api", json!({}));
         let web = self.session(1, "web", json!({}));
         self.advance(3_000);
@@ -40,27 +40,27 @@ impl Bench {
     }
 
     /// Registers a session again, on a new connection.
-    pub(crate) fn resume(&mut self, session: &Session) -> Session {
+    pub(crate) fn resume(&mut self, session: &TestSessionHandle) -> TestSessionHandle {
         let at = session.daemon;
         self.daemons[at].calls += 1;
         let conn = 1_000_000 + self.daemons[at].calls;
         self.connect_client(at, ConnId(conn));
         let params = json!({"key": session.key, "agent": "codex"});
         self.call(at, conn, "session.register", params).unwrap();
-        let session = Session { daemon: at, conn, key: session.key.clone() };
+        let session = TestSessionHandle { daemon: at, conn, key: session.key.clone() };
         self.ask(&session, "events.subscribe", json!({})).unwrap();
         session
     }
 
     /// Ends a session's connection.
-    pub(crate) fn leave(&mut self, session: &Session) {
-        self.input(session.daemon, In::IpcClosed { conn: ConnId(session.conn) });
+    pub(crate) fn leave(&mut self, session: &TestSessionHandle) {
+        self.input(session.daemon, DaemonInput::IpcClosed { conn: ConnId(session.conn) });
     }
 
     /// Makes a call as a session.
     pub(crate) fn ask(
         &mut self,
-        session: &Session,
+        session: &TestSessionHandle,
         method: &str,
         mut params: Value,
     ) -> Result<Value, String> {
@@ -92,7 +92,7 @@ impl Bench {
             params: Some(params),
             grant: None,
         };
-        self.turn(at, [In::IpcRequest { conn: ConnId(conn), request }]);
+        self.turn(at, [DaemonInput::IpcRequest { conn: ConnId(conn), request }]);
         id
     }
 
@@ -108,21 +108,21 @@ impl Bench {
     }
 
     /// Sends a text and returns its envelope's id.
-    pub(crate) fn send(&mut self, from: &Session, to: &str, text: &str) -> String {
+    pub(crate) fn send(&mut self, from: &TestSessionHandle, to: &str, text: &str) -> String {
         let params = json!({"to": to, "parts": [{"text": text}]});
         let result = self.ask(from, "msg.send", params).unwrap();
         result["results"][0]["envelopeId"].as_str().unwrap().to_owned()
     }
 
     /// Returns the texts in a session's inbox, oldest first.
-    pub(crate) fn texts(&mut self, session: &Session) -> Vec<String> {
+    pub(crate) fn texts(&mut self, session: &TestSessionHandle) -> Vec<String> {
         let result = self.ask(session, "inbox.list", json!({"limit": 200})).unwrap();
         let items = result["items"].as_array().unwrap();
         items.iter().rev().map(|item| item["preview"].as_str().unwrap().to_owned()).collect()
     }
 
     /// Returns the stage and code of a session's sent message.
-    pub(crate) fn stage(&mut self, session: &Session, id: &str) -> String {
+    pub(crate) fn stage(&mut self, session: &TestSessionHandle, id: &str) -> String {
         let result = self.ask(session, "item.read", json!({"id": id})).unwrap();
         let stage = result["stage"].as_str().unwrap();
         match result["code"].as_str() {

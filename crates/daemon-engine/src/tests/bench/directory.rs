@@ -5,19 +5,19 @@ use messaging_core::roster::Roster;
 use messaging_core::testing::SeededRandom;
 use serde_json::{Value, json};
 
-use super::{Bench, CONN, Daemon, START};
-use crate::config::Config;
+use super::{CONN, DaemonEngineFixture, START, TestDaemonEngine};
+use crate::config::DaemonConfig;
 use crate::identity::IdentityFile;
-use crate::tests::key_directory::Directory;
+use crate::tests::key_directory::InMemoryDirectory;
 use crate::turn::input::LinkId;
 
-impl Bench {
+impl DaemonEngineFixture {
     /// Builds connected, ready daemons in a key directory, each bound to the person with its email
     /// address.
     pub(crate) fn of_directory(names: &[(&str, &str)]) -> Self {
         let mut bench = Self::over(Roster::new());
         bench.relay.up = true;
-        bench.directory = Some(Directory::new(START));
+        bench.directory = Some(InMemoryDirectory::new(START));
         for (email, label) in names {
             bench.join(email, label);
         }
@@ -29,8 +29,9 @@ impl Bench {
     pub(crate) fn join(&mut self, email: &str, label: &str) -> usize {
         let at = self.daemons.len();
         let keys = IdentityFile::generate(&mut SeededRandom::new(99 + at as u64));
-        let config = Config { realm: Some(Directory::pins()), ..Config::default() };
-        self.daemons.push(Daemon::new(keys, config, at as u64));
+        let config =
+            DaemonConfig { realm: Some(InMemoryDirectory::pins()), ..DaemonConfig::default() };
+        self.daemons.push(TestDaemonEngine::new(keys, config, at as u64));
         self.daemons[at].has_keys = false;
         self.daemons[at].email = Some(email.to_owned());
         self.start(at, super::empty_store());

@@ -72,8 +72,8 @@ pub(crate) fn write(
     store: Store,
     act: impl FnOnce(&mut Tx<'_>) -> Result<(), StoreError> + 'static,
 ) -> Store {
-    let mut running = Loop::new(store, Writer, SeededRandom::new(1));
-    let act: Act = Box::new(act);
+    let mut running = Loop::new(store, StoreSetupMachine, SeededRandom::new(1));
+    let act: StoreSetupFn = Box::new(act);
     assert!(running.turn(START, [act]).is_empty(), "the write failed");
     running.into_store()
 }
@@ -85,25 +85,25 @@ pub(super) fn empty_store() -> Store {
     Store::copy_of(&EMPTY.lock().unwrap().view(), &LAYOUT).unwrap()
 }
 
-struct Writer;
+struct StoreSetupMachine;
 
-type Act = Box<dyn FnOnce(&mut Tx<'_>) -> Result<(), StoreError>>;
+type StoreSetupFn = Box<dyn FnOnce(&mut Tx<'_>) -> Result<(), StoreError>>;
 
-impl Machine for Writer {
-    type In = Act;
+impl Machine for StoreSetupMachine {
+    type In = StoreSetupFn;
     type Out = ();
     type Ticket = ();
 
-    fn batch(_: &Act) -> Batch {
+    fn batch(_: &StoreSetupFn) -> Batch {
         Batch::Alone
     }
 
-    fn ticket(&self, _: &Act) {}
+    fn ticket(&self, _: &StoreSetupFn) {}
 
     fn handle(
         &mut self,
         turn: &mut Turn<'_>,
-        act: Act,
+        act: StoreSetupFn,
         _: &mut Effects<()>,
     ) -> Result<(), StoreError> {
         act(&mut turn.tx)

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use super::super::roster::entry;
 use super::{
-    ALICE, ALICE_PAD, BOB, BOB_PHONE, Bench, CAROL, CONN, arrives, bench, found, id, labels, lines,
-    op, room, said, say, texts,
+    ALICE, ALICE_PAD, BOB, BOB_PHONE, CAROL, CONN, DaemonEngineFixture, arrives, bench, found, id,
+    labels, lines, op, room, said, say, texts,
 };
 use crate::tests::merged;
 
@@ -25,7 +25,7 @@ fn create(n: u64, persons: &[&str], creator: &str) -> Value {
 }
 
 fn change(
-    bench: &mut Bench,
+    bench: &mut DaemonEngineFixture,
     at: usize,
     method: &str,
     name: &str,
@@ -36,7 +36,7 @@ fn change(
     changed
 }
 
-fn persons(bench: &mut Bench, at: usize, name: &str) -> Value {
+fn persons(bench: &mut DaemonEngineFixture, at: usize, name: &str) -> Value {
     room(bench, at, &format!("channel:{name}"))["persons"].clone()
 }
 
@@ -151,7 +151,7 @@ fn removing_goes_to_everybody_and_deletes_the_channel_where_the_removed_are() {
 #[test]
 fn a_channel_that_was_left_does_not_come_back_by_a_create_that_was_under_way() {
     let mut bench = bench();
-    let again = |bench: &mut Bench, n: u64| {
+    let again = |bench: &mut DaemonEngineFixture, n: u64| {
         let conv = create(1, &["bob", "alice"], "bob");
         arrives(bench, BOB, ALICE, None, op(n, conv))
     };
@@ -226,10 +226,11 @@ fn only_members_invite_and_post_and_only_creators_and_admins_remove() {
     let mut bench = bench();
     let made = create(1, &["carol", "alice"], "carol");
     arrives(&mut bench, CAROL, ALICE, None, op(10, made));
-    let by = |bench: &mut Bench, from: usize, n: u64, word: &str, persons: &[&str]| {
-        let more = if persons.is_empty() { json!({}) } else { json!({"persons": persons}) };
-        arrives(bench, from, ALICE, None, op(n, conv(word, 1, more)))
-    };
+    let by =
+        |bench: &mut DaemonEngineFixture, from: usize, n: u64, word: &str, persons: &[&str]| {
+            let more = if persons.is_empty() { json!({}) } else { json!({"persons": persons}) };
+            arrives(bench, from, ALICE, None, op(n, conv(word, 1, more)))
+        };
 
     assert_eq!(by(&mut bench, BOB, 11, "post", &[]), "rejected forbidden");
     assert_eq!(by(&mut bench, BOB, 12, "invite", &["bob"]), "rejected forbidden");
@@ -319,8 +320,8 @@ fn a_large_channel_is_gone_at_once_and_its_lines_go_in_steps() {
     bench.advance(30_500);
     bench.admin(ALICE);
 
-    let lines = |bench: &Bench| bench.count(ALICE, "SELECT count(*) FROM lines");
-    let found = |bench: &mut Bench, query: &str| {
+    let lines = |bench: &DaemonEngineFixture| bench.count(ALICE, "SELECT count(*) FROM lines");
+    let found = |bench: &mut DaemonEngineFixture, query: &str| {
         let hits = bench.call(ALICE, CONN, "search", json!({"query": query, "limit": 1})).unwrap();
         hits["hits"].as_array().unwrap().len()
     };
@@ -369,7 +370,7 @@ fn a_machine_holds_two_hundred_channels() {
     bench.advance(30_000);
     bench.admin(ALICE);
 
-    let made = |bench: &mut Bench, n: u64| {
+    let made = |bench: &mut DaemonEngineFixture, n: u64| {
         let conv = create(n, &["bob", "alice"], "bob");
         arrives(bench, BOB, ALICE, None, op(n + 100, conv))
     };

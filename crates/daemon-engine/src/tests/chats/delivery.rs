@@ -9,16 +9,17 @@ use serde_json::{Value, json};
 use super::super::forge::receipt;
 use super::super::roster::entry;
 use super::{
-    ALICE, ALICE_PAD, BOB, BOB_PHONE, Bench, CAROL, CONN, bench, found, lines, said, say, texts,
+    ALICE, ALICE_PAD, BOB, BOB_PHONE, CAROL, CONN, DaemonEngineFixture, bench, found, lines, said,
+    say, texts,
 };
 
-fn state(bench: &mut Bench, at: usize, room: &str) -> (Value, Value) {
+fn state(bench: &mut DaemonEngineFixture, at: usize, room: &str) -> (Value, Value) {
     let line = lines(bench, at, room).pop().unwrap();
     (line["state"].clone(), line["refused"].clone())
 }
 
 /// Delivers a device's receipt for its newest copy, as that device would send it.
-fn answers(bench: &mut Bench, by: usize, stage: &str, code: Option<&str>) {
+fn answers(bench: &mut DaemonEngineFixture, by: usize, stage: &str, code: Option<&str>) {
     let label = super::TEAM[by].1;
     let (_, env, _) = said(bench, ALICE).into_iter().rfind(|(to, _, _)| to == label).unwrap();
     let mut forged = receipt(env["id"].as_str().unwrap(), stage);

@@ -101,7 +101,7 @@ fn a_post_goes_to_every_machine_of_every_member_but_this_one() {
 fn a_reply_joins_the_thread_of_the_line_it_names() {
     let mut bench = bench();
     let first = say(&mut bench, ALICE, "dm:bob", "question").unwrap()["id"].clone();
-    let reply = |bench: &mut super::Bench, at, room: &str, to: &Value| {
+    let reply = |bench: &mut super::DaemonEngineFixture, at, room: &str, to: &Value| {
         let params = json!({"conversation": room, "text": "more", "thread": to});
         bench.call(at, CONN, "person.send", params).map(|sent| sent["id"].clone())
     };
@@ -198,7 +198,7 @@ fn a_line_by_an_agent_is_one_text_and_nothing_else() {
 #[test]
 fn a_repeat_with_its_id_gives_the_first_result_and_another_line_is_refused() {
     let mut bench = bench();
-    let send = |bench: &mut super::Bench, room: &str, text: &str| {
+    let send = |bench: &mut super::DaemonEngineFixture, room: &str, text: &str| {
         let params = json!({"conversation": room, "text": text, "clientId": "one"});
         bench.call(ALICE, CONN, "person.send", params)
     };
@@ -222,7 +222,7 @@ fn a_repeat_with_its_id_gives_the_first_result_and_another_line_is_refused() {
 fn a_suggestion_is_a_line_to_ones_person_and_a_request_that_waits() {
     let mut bench = bench();
     let api = bench.session(ALICE, "api", json!({}));
-    let suggest = |bench: &mut super::Bench, email: &str| {
+    let suggest = |bench: &mut super::DaemonEngineFixture, email: &str| {
         let params =
             json!({"to": "alice", "parts": [{"text": "ask them"}], "request": {"contact": email}});
         bench.ask(&api, "msg.send", params)

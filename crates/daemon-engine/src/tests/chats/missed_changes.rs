@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Bench, CONN, found, room};
+use super::{CONN, DaemonEngineFixture, found, room};
 
 const ALICE: usize = 0;
 /// The device that misses the changes.
@@ -12,8 +12,9 @@ const CAROL: usize = 2;
 const DAY: u64 = 86_400_000;
 
 /// Builds a team of Alice, Bob and a third device. Bob has an X-Wing key.
-fn team(third: &str) -> Bench {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), (third, "pc")]);
+fn team(third: &str) -> DaemonEngineFixture {
+    let mut bench =
+        DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), (third, "pc")]);
     (0..3).for_each(|at| bench.admin(at));
     bench.call(BOB, CONN, "identity.rotateEnc", json!({})).unwrap();
     bench.advance(3_000);
@@ -21,7 +22,7 @@ fn team(third: &str) -> Bench {
 }
 
 /// Starts Bob without his seed, after `meanwhile` has queued envelopes for it.
-fn lose_seed(bench: &mut Bench, meanwhile: impl FnOnce(&mut Bench)) {
+fn lose_seed(bench: &mut DaemonEngineFixture, meanwhile: impl FnOnce(&mut DaemonEngineFixture)) {
     let store = bench.kill(BOB);
     meanwhile(bench);
     bench.daemons[BOB].keys.xwing.clear();
@@ -30,7 +31,7 @@ fn lose_seed(bench: &mut Bench, meanwhile: impl FnOnce(&mut Bench)) {
     bench.advance(3_000);
 }
 
-fn change(bench: &mut Bench, op: &str, person: &str) {
+fn change(bench: &mut DaemonEngineFixture, op: &str, person: &str) {
     let (by, params) = match op {
         "leave" => (CAROL, json!({"name": "ops"})),
         _ => (ALICE, json!({"name": "ops", "persons": [person]})),
@@ -39,11 +40,11 @@ fn change(bench: &mut Bench, op: &str, person: &str) {
     bench.advance(1_000);
 }
 
-fn members(bench: &mut Bench, at: usize) -> Value {
+fn members(bench: &mut DaemonEngineFixture, at: usize) -> Value {
     room(bench, at, "channel:ops")["persons"].clone()
 }
 
-fn assert_converges(bench: &mut Bench, about: &str) {
+fn assert_converges(bench: &mut DaemonEngineFixture, about: &str) {
     bench.advance(180_000);
     assert!(members(bench, ALICE).is_array());
     assert_eq!(members(bench, BOB), members(bench, ALICE), "{about}");
@@ -125,7 +126,7 @@ fn a_restored_snapshot_resends_no_change() {
 #[test]
 fn a_block_reaches_an_own_device_that_lost_its_seed() {
     let mut bench = team("bob");
-    let chat = |bench: &mut Bench| {
+    let chat = |bench: &mut DaemonEngineFixture| {
         bench.call(BOB, CONN, "grant.list", json!({})).unwrap()["grants"][0]["chat"].clone()
     };
     lose_seed(&mut bench, |bench| {

@@ -3,7 +3,9 @@
 
 use serde_json::{Value, json};
 
-use super::{ALICE, BOB, Bench, CAROL, CONN, agent_says, arrives, bench, found, line, say};
+use super::{
+    ALICE, BOB, CAROL, CONN, DaemonEngineFixture, agent_says, arrives, bench, found, line, say,
+};
 
 #[test]
 fn fifty_lines_a_minute_go_to_a_machine_and_the_next_says_when() {
@@ -57,7 +59,7 @@ fn agents_write_thirty_lines_an_hour_to_one_person_whatever_the_room() {
 
 #[test]
 fn agents_lines_that_go_to_no_machine_have_a_machines_pace_too() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     let api = bench.session(0, "api", json!({}));
     let web = bench.session(0, "web", json!({}));
     for n in 0..50 {

@@ -4,12 +4,13 @@
 use serde_json::{Value, json};
 
 use super::{
-    ALICE, BOB, Bench, CAROL, CONN, agent_says, arrives, bench, found, id, line, room, say,
+    ALICE, BOB, CAROL, CONN, DaemonEngineFixture, agent_says, arrives, bench, found, id, line,
+    room, say,
 };
 use crate::tests::merged;
-use crate::turn::input::Tier;
+use crate::turn::input::SocketTier;
 
-fn read(bench: &mut Bench, more: Value) -> Result<(Vec<String>, bool), String> {
+fn read(bench: &mut DaemonEngineFixture, more: Value) -> Result<(Vec<String>, bool), String> {
     let params = merged(json!({"conversation": "dm:bob"}), &more);
     let page = bench.call(ALICE, CONN, "conv.read", params)?;
     assert_eq!(page["kind"], "lines");
@@ -18,7 +19,7 @@ fn read(bench: &mut Bench, more: Value) -> Result<(Vec<String>, bool), String> {
     Ok((texts, page["more"].as_bool().unwrap()))
 }
 
-fn many(bench: &mut Bench, count: u64) {
+fn many(bench: &mut DaemonEngineFixture, count: u64) {
     for n in 0..count {
         arrives(bench, BOB, ALICE, None, line(n, &format!("{n}")));
         bench.advance(1_000);
@@ -59,7 +60,7 @@ fn a_page_is_the_latest_lines_or_those_next_to_a_number_oldest_first() {
 #[test]
 fn a_page_of_a_thread_holds_its_first_line_and_its_replies() {
     let mut bench = bench();
-    let reply = |bench: &mut Bench, n: u64, to: u64, text: &str| {
+    let reply = |bench: &mut DaemonEngineFixture, n: u64, to: u64, text: &str| {
         let mut payload = line(n, text);
         payload["message"]["contextId"] = json!(id(to));
         arrives(bench, BOB, ALICE, None, payload)
@@ -128,7 +129,7 @@ fn conversations_are_listed_newest_first_with_what_is_unread() {
     arrives(&mut bench, CAROL, ALICE, None, line(3, "three"));
     say(&mut bench, ALICE, "dm:carol", "four").unwrap();
 
-    let list = |bench: &mut Bench, limit: u64| {
+    let list = |bench: &mut DaemonEngineFixture, limit: u64| {
         let list = bench.call(ALICE, CONN, "conv.list", json!({"limit": limit})).unwrap();
         list["conversations"].as_array().unwrap().clone()
     };
@@ -149,10 +150,10 @@ fn conversations_are_listed_newest_first_with_what_is_unread() {
     let conn = crate::tests::bench::CONN + 1;
     bench.input(
         ALICE,
-        crate::turn::input::In::IpcOpened {
+        crate::turn::input::DaemonInput::IpcOpened {
             conn: crate::turn::input::ConnId(conn),
-            tier: Tier::Agent,
-            lineage: crate::Lineage::default(),
+            tier: SocketTier::Agent,
+            lineage: crate::ClientProcessAncestry::default(),
         },
     );
     let contacts = bench.call(ALICE, conn, "contacts.list", json!({})).unwrap();
@@ -170,7 +171,7 @@ fn conversations_are_listed_newest_first_with_what_is_unread() {
 fn a_cursor_moves_forward_only_and_never_past_the_newest_number() {
     let mut bench = bench();
     many(&mut bench, 4);
-    let mark = |bench: &mut Bench, up_to: u64| {
+    let mark = |bench: &mut DaemonEngineFixture, up_to: u64| {
         bench
             .call(ALICE, CONN, "conv.markRead", json!({"conversation": "dm:bob", "upTo": up_to}))
             .unwrap()
@@ -193,7 +194,7 @@ fn a_subscription_is_told_what_changed_since_and_then_goes_on() {
     many(&mut bench, 3);
     let sent = say(&mut bench, ALICE, "dm:carol", "hello").unwrap();
 
-    let subscribe = |bench: &mut Bench, params: Value| {
+    let subscribe = |bench: &mut DaemonEngineFixture, params: Value| {
         bench.daemons[ALICE].events.clear();
         let answer = bench.call(ALICE, CONN, "conv.subscribe", params).unwrap();
         let events = bench.daemons[ALICE].events_of("conv");
@@ -242,7 +243,7 @@ fn a_subscription_is_told_what_changed_since_and_then_goes_on() {
 fn what_events_cannot_tell_is_a_gap() {
     let mut bench = bench();
     found(&mut bench, ALICE, "ops", &["bob"]);
-    let gap = |bench: &mut Bench, since: u64| {
+    let gap = |bench: &mut DaemonEngineFixture, since: u64| {
         bench.call(ALICE, CONN, "conv.subscribe", json!({"since": since})).unwrap()["gap"].clone()
     };
     bench.call(ALICE, CONN, "channel.leave", json!({"name": "ops"})).unwrap();

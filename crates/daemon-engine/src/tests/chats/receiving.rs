@@ -4,7 +4,8 @@
 use serde_json::{Value, json};
 
 use super::{
-    ALICE, ALICE_PAD, BOB, Bench, CAROL, CONN, arrives, bench, id, line, lines, room, texts,
+    ALICE, ALICE_PAD, BOB, CAROL, CONN, DaemonEngineFixture, arrives, bench, id, line, lines, room,
+    texts,
 };
 use crate::tests::notices::notices;
 
@@ -126,7 +127,7 @@ fn a_line_that_is_no_line_is_refused() {
 fn lines_go_with_time_and_are_not_found_any_more() {
     let mut bench = bench();
     arrives(&mut bench, BOB, ALICE, None, line(1, "forget me"));
-    let found = |bench: &mut Bench| {
+    let found = |bench: &mut DaemonEngineFixture| {
         let hits = bench.call(ALICE, CONN, "search", json!({"query": "forget"})).unwrap();
         hits["hits"].as_array().unwrap().len()
     };

@@ -3,9 +3,9 @@
 
 use serde_json::{Value, json};
 
-use super::{ALICE, BOB, Bench, CAROL, CONN, arrives, bench, found, line, say};
+use super::{ALICE, BOB, CAROL, CONN, DaemonEngineFixture, arrives, bench, found, line, say};
 
-fn find(bench: &mut Bench, query: &str) -> Vec<String> {
+fn find(bench: &mut DaemonEngineFixture, query: &str) -> Vec<String> {
     let hits = bench.call(ALICE, CONN, "search", json!({"query": query, "limit": 100})).unwrap();
     let hits = hits["hits"].as_array().unwrap().iter();
     hits.map(|hit| hit["text"].as_str().unwrap().to_owned()).collect()
@@ -188,7 +188,7 @@ fn a_large_room_is_searched_like_a_small_one() {
 
 #[test]
 fn one_call_looks_at_so_much_and_says_that_there_is_more() {
-    use crate::store::lines::{Looks, Terms, find};
+    use crate::store::lines::{ChatScanBudget, ChatSearchTerms, find};
     let store = messaging_store::Store::memory(&crate::store::LAYOUT, &[]).unwrap();
     let store = super::super::bench::write(store, |tx| {
         super::filed(tx, 0, "needle")?;
@@ -201,13 +201,13 @@ fn one_call_looks_at_so_much_and_says_that_there_is_more() {
     });
 
     let bob = "dm:bob".parse().unwrap();
-    let asked = |query: &str, room: bool, looks: Looks| {
-        let terms = Terms::of(query).unwrap();
+    let asked = |query: &str, room: bool, looks: ChatScanBudget| {
+        let terms = ChatSearchTerms::of(query).unwrap();
         let (found, more) = find(&store.view(), &terms, room.then_some(&bob), 5, looks).unwrap();
         (found.len(), more)
     };
-    let lines = |lines| Looks { lines, bytes: usize::MAX };
-    let bytes = |bytes| Looks { lines: u32::MAX, bytes };
+    let lines = |lines| ChatScanBudget { lines, bytes: usize::MAX };
+    let bytes = |bytes| ChatScanBudget { lines: u32::MAX, bytes };
 
     for room in [true, false] {
         for (query, few, all) in [
@@ -221,7 +221,7 @@ fn one_call_looks_at_so_much_and_says_that_there_is_more() {
             for looks in [lines(50), bytes(500)] {
                 assert_eq!(asked(query, room, looks), few, "{query} {room} {looks:?}");
             }
-            assert_eq!(asked(query, room, Looks::ONE_CALL), all, "{query} {room}");
+            assert_eq!(asked(query, room, ChatScanBudget::ONE_CALL), all, "{query} {room}");
         }
     }
 }

@@ -7,11 +7,11 @@ use serde_json::json;
 
 use super::super::bench::CONN;
 use super::super::forge::{mail, personal};
-use super::{THREE, Town, remove};
+use super::{ConsentFixture, THREE, remove};
 
 #[test]
 fn once_delivers_one_guarded_and_says_nothing_for_later() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let id = town.writes("may I?");
     assert_eq!(town.answer(&id, "once").unwrap(), json!([id]));
     assert_eq!((town.texts(), town.class()), (vec!["may I?".into()], "guarded".into()));
@@ -29,7 +29,7 @@ fn once_delivers_one_guarded_and_says_nothing_for_later() {
 
 #[test]
 fn always_opens_asks_and_keeps_what_else_was_said() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     town.says("alice", json!({"chat": "muted", "agentMail": "blocked"}));
     let id = town.writes("one");
     town.answer(&id, "always").unwrap();
@@ -45,7 +45,7 @@ fn always_opens_asks_and_keeps_what_else_was_said() {
 
 #[test]
 fn decline_tells_the_sender_so() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let id = town.writes("no?");
     town.answer(&id, "decline").unwrap();
     assert_eq!(town.stage(&id), "rejected declined");
@@ -55,7 +55,7 @@ fn decline_tells_the_sender_so() {
 
 #[test]
 fn block_declines_and_refuses_from_then_on() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     town.says("alice", json!({"agentMail": "blocked"}));
     let id = town.writes("one");
     town.answer(&id, "block").unwrap();
@@ -68,7 +68,7 @@ fn block_declines_and_refuses_from_then_on() {
 
 #[test]
 fn all_answers_every_ask_of_that_person_and_nobody_elses() {
-    let mut town = Town::of(&THREE);
+    let mut town = ConsentFixture::of(&THREE);
     let first = town.writes("one");
     let (task, _) = town.asks("two");
     let carols = town.bench.forge(2, 1, mail("web", "Carol's"));
@@ -82,7 +82,7 @@ fn all_answers_every_ask_of_that_person_and_nobody_elses() {
 
 #[test]
 fn a_task_that_is_let_in_is_done_like_any() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let (id, task) = town.asks("build it");
     town.answer(&id, "once").unwrap();
     let record = town.bench.ask(&town.bob, "task.get", json!({"taskId": task})).unwrap();
@@ -96,7 +96,7 @@ fn a_task_that_is_let_in_is_done_like_any() {
 
 #[test]
 fn a_declined_task_ends_at_its_requester() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let (id, task) = town.asks("build it");
     town.answer(&id, "decline").unwrap();
     let record = town.bench.ask(&town.alice, "task.get", json!({"taskId": task})).unwrap();
@@ -106,7 +106,7 @@ fn a_declined_task_ends_at_its_requester() {
 
 #[test]
 fn an_answer_is_one_of_the_kind() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let id = town.writes("x");
     assert_eq!(town.answer(&id, "accept").unwrap_err(), "invalid_request");
     assert_eq!(town.preview(&id, "accept", false).unwrap_err(), "invalid_request");
@@ -118,7 +118,7 @@ fn an_answer_is_one_of_the_kind() {
 
 #[test]
 fn each_preview_is_one_fixed_sentence_and_changes_nothing() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let id = town.writes("x");
 
     for (answer, sentence) in [
@@ -159,7 +159,7 @@ fn each_preview_is_one_fixed_sentence_and_changes_nothing() {
 
 #[test]
 fn an_ask_ends_unanswered_at_its_expiry_and_nothing_is_sent() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let env = town.bench.forge(0, 1, mail("web", "x"));
     town.bench.deliver(1, &env);
     town.bench.skip(TTL_MS - 1_000);
@@ -175,7 +175,7 @@ fn an_ask_ends_unanswered_at_its_expiry_and_nothing_is_sent() {
 
 #[test]
 fn an_ask_whose_sender_left_ends_at_the_answer() {
-    let mut town = Town::of(&THREE);
+    let mut town = ConsentFixture::of(&THREE);
     let env = town.bench.forge(2, 1, mail("web", "x"));
     town.bench.deliver(1, &env);
     remove(&mut town.bench, 2);
@@ -190,7 +190,7 @@ fn an_ask_whose_sender_left_ends_at_the_answer() {
 
 #[test]
 fn what_is_let_in_passes_the_policy_of_that_moment() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let id = town.writes("x");
     town.bench.leave(&town.bob);
     town.bench.skip(25 * 3_600_000);
@@ -203,7 +203,7 @@ fn what_is_let_in_passes_the_policy_of_that_moment() {
 
 #[test]
 fn a_block_of_another_moment_declines_what_is_answered_once() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let id = town.writes("x");
     town.says("alice", json!({"chat": "blocked"}));
     town.answer(&id, "once").unwrap();
@@ -212,7 +212,7 @@ fn a_block_of_another_moment_declines_what_is_answered_once() {
 
 #[test]
 fn once_outruns_a_level_that_is_now_no() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let id = town.writes("x");
     town.says("alice", json!({"ask": "no"}));
     town.answer(&id, "once").unwrap();
@@ -221,7 +221,7 @@ fn once_outruns_a_level_that_is_now_no() {
 
 #[test]
 fn the_loop_guard_counts_an_ask_when_it_is_let_in() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     for round in 0..2 {
         for _ in 0..20 {
             let env = town.bench.forge(0, 1, mail("web", "x"));
@@ -246,15 +246,15 @@ fn the_loop_guard_counts_an_ask_when_it_is_let_in() {
 
 #[test]
 fn no_agent_answers_for_the_person() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let id = town.writes("x");
     let conn = 7_000_000;
     town.bench.input(
         1,
-        crate::turn::input::In::IpcOpened {
+        crate::turn::input::DaemonInput::IpcOpened {
             conn: crate::turn::input::ConnId(conn),
-            tier: crate::turn::input::Tier::Agent,
-            lineage: crate::Lineage::default(),
+            tier: crate::turn::input::SocketTier::Agent,
+            lineage: crate::ClientProcessAncestry::default(),
         },
     );
     for (method, params) in [
@@ -272,7 +272,7 @@ fn no_agent_answers_for_the_person() {
 
 #[test]
 fn a_suggestion_is_listed_and_dismissed() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let id = "01HF7YAT00AAAAAAAAAAAAAAAA";
     let store = town.bench.kill(1);
     let store = super::super::bench::write(store, move |tx| {
@@ -309,7 +309,7 @@ fn a_suggestion_is_listed_and_dismissed() {
 
 #[test]
 fn message_requests_are_for_other_organisations() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     for (method, params) in [
         ("contact.request", json!({"email": "a@b.example", "text": "hello"})),
         ("contact.request.preview", json!({"email": "a@b.example"})),
@@ -320,7 +320,7 @@ fn message_requests_are_for_other_organisations() {
 
 #[test]
 fn a_task_that_is_cancelled_while_it_waits_ends_on_both_sides_and_never_begins() {
-    let mut town = Town::of(&THREE);
+    let mut town = ConsentFixture::of(&THREE);
     let (id, task) = town.asks("build it");
     let cancel = json!({"taskId": task});
     let carols = town.bench.forge(2, 1, personal(SealedType::TaskCancel, cancel.clone()));
@@ -345,7 +345,7 @@ fn a_task_that_is_cancelled_while_it_waits_ends_on_both_sides_and_never_begins()
 
 #[test]
 fn what_waits_is_listed_unopened_and_what_is_damaged_can_be_declined() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let damaged = town.writes("one");
     let whole = town.writes("two");
     let store = town.bench.kill(1);
@@ -367,7 +367,7 @@ fn what_waits_is_listed_unopened_and_what_is_damaged_can_be_declined() {
 
 /// Has Alice's agent delegate Carol's task to Bob's agent, where it is held. Returns the ids of the
 /// request and the task.
-fn handed_on(town: &mut Town, after_ms: u64) -> (String, String) {
+fn handed_on(town: &mut ConsentFixture, after_ms: u64) -> (String, String) {
     town.try_says(0, "carol", json!({"ask": "open"})).unwrap();
     let carol = town.bench.session(2, "api", json!({}));
     let params = json!({"to": "alice/api", "kind": "task", "parts": [{"text": "build it"}]});
@@ -390,7 +390,7 @@ fn handed_on(town: &mut Town, after_ms: u64) -> (String, String) {
 
 /// Asserts that a held task is rejected when it is approved after its delegation chain became
 /// invalid.
-fn refused_at_the_release(town: &mut Town, id: &str, task: &str, code: &str) {
+fn refused_at_the_release(town: &mut ConsentFixture, id: &str, task: &str, code: &str) {
     let get = json!({"taskId": task});
     assert_eq!(town.answer(id, "always").unwrap(), json!([id]), "it counts as answered");
     assert_eq!(town.stage(id), format!("rejected {code}"));
@@ -404,7 +404,7 @@ fn refused_at_the_release(town: &mut Town, id: &str, task: &str, code: &str) {
 
 #[test]
 fn a_held_task_whose_chain_lost_a_signer_is_refused_when_it_is_let_in() {
-    let mut town = Town::of(&THREE);
+    let mut town = ConsentFixture::of(&THREE);
     let (id, task) = handed_on(&mut town, 0);
     remove(&mut town.bench, 2);
     refused_at_the_release(&mut town, &id, &task, "not_member");
@@ -413,7 +413,7 @@ fn a_held_task_whose_chain_lost_a_signer_is_refused_when_it_is_let_in() {
 #[test]
 fn a_held_task_whose_chain_ended_is_refused_when_it_is_let_in() {
     const DAY_MS: u64 = 86_400_000;
-    let mut town = Town::of(&THREE);
+    let mut town = ConsentFixture::of(&THREE);
     let (id, task) = handed_on(&mut town, 4 * DAY_MS);
     // Carol's grant expires before the delegated envelope does.
     town.bench.skip(4 * DAY_MS);
@@ -424,7 +424,7 @@ fn a_held_task_whose_chain_ended_is_refused_when_it_is_let_in() {
 
 #[test]
 fn an_ask_that_nobody_answers_ends_on_both_sides_by_the_clock_alone() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let mail = town.writes("may I?");
     let (request, task) = town.asks("build it");
     let told = town.bench.receipts(1, 0).len();
@@ -450,7 +450,7 @@ fn an_ask_that_nobody_answers_ends_on_both_sides_by_the_clock_alone() {
 }
 
 /// Returns Bob's unseen request notifications.
-fn asks_told(town: &mut Town) -> Vec<String> {
+fn asks_told(town: &mut ConsentFixture) -> Vec<String> {
     let list = town.bench.call(1, CONN, "notice.list", json!({})).unwrap();
     let asks = list["notices"].as_array().unwrap().iter();
     let asks = asks.filter(|notice| notice["category"] == "request");
@@ -460,7 +460,7 @@ fn asks_told(town: &mut Town) -> Vec<String> {
 #[test]
 fn what_was_answered_is_no_news_any_more() {
     for answer in ["once", "always", "decline", "block"] {
-        let mut town = Town::new();
+        let mut town = ConsentFixture::new();
         let first = town.writes("one");
         let second = town.writes("two");
         assert_eq!(asks_told(&mut town), [format!("r_{second}"), format!("r_{first}")]);
@@ -474,7 +474,7 @@ fn what_was_answered_is_no_news_any_more() {
 
     // A request that ended without the person's answer keeps its notification, because they have
     // not seen it.
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let (id, task) = town.asks("build it");
     town.bench.ask(&town.alice, "task.cancel", json!({"taskId": task})).unwrap();
     town.bench.advance(1_000);
@@ -482,7 +482,7 @@ fn what_was_answered_is_no_news_any_more() {
     assert_eq!(asks_told(&mut town), [format!("r_{id}")]);
 
     // Dismissing a suggestion clears its notification too.
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let suggest =
         json!({"to": "bob", "parts": [{"text": "x"}], "request": {"contact": "dan@example.org"}});
     let sent = town.bench.ask(&town.bob, "msg.send", suggest).unwrap();

@@ -6,12 +6,12 @@ use messaging_core::ids::Ulid;
 use serde_json::json;
 
 use super::super::bench::CONN;
-use super::super::forge::{Forged, mail};
-use super::{THREE, Town};
+use super::super::forge::{ForgedEnvelope, mail};
+use super::{ConsentFixture, THREE};
 
 #[test]
 fn an_ask_of_the_team_waits_for_the_person_and_no_agent_hears_of_it() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let id = town.writes("may I?");
     assert_eq!(town.stage(&id), "held");
     assert!(town.texts().is_empty());
@@ -42,7 +42,7 @@ fn an_ask_of_the_team_waits_for_the_person_and_no_agent_hears_of_it() {
 
 #[test]
 fn ones_own_agents_ask_each_other_as_themselves() {
-    let mut town = Town::of(&[("alice", "laptop"), ("alice", "desk")]);
+    let mut town = ConsentFixture::of(&[("alice", "laptop"), ("alice", "desk")]);
     let id = town.bench.send(&town.alice, "alice/web@desk", "mine");
     town.bench.advance(1_000);
     assert_eq!(town.stage(&id), "delivered");
@@ -51,7 +51,7 @@ fn ones_own_agents_ask_each_other_as_themselves() {
 
 #[test]
 fn what_the_person_says_of_asks_decides_them() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     town.says("alice", json!({"ask": "open"}));
     let id = town.writes("one");
     assert_eq!((town.stage(&id), town.class()), ("delivered".into(), "guarded".into()));
@@ -69,7 +69,7 @@ fn what_the_person_says_of_asks_decides_them() {
 
 #[test]
 fn a_refused_envelope_is_remembered_and_is_not_taken_after_the_person_widens() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     town.says("alice", json!({"ask": "no"}));
     let env = town.bench.forge(0, 1, mail("web", "again?"));
     town.bench.deliver(1, &env);
@@ -82,7 +82,7 @@ fn a_refused_envelope_is_remembered_and_is_not_taken_after_the_person_widens() {
 
 #[test]
 fn a_held_envelope_that_comes_again_is_held_once() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let env = town.bench.forge(0, 1, mail("web", "once"));
     town.bench.deliver(1, &env);
     town.bench.deliver(1, &env);
@@ -93,7 +93,7 @@ fn a_held_envelope_that_comes_again_is_held_once() {
 
 #[test]
 fn a_held_id_is_not_anothers_to_use() {
-    let mut town = Town::of(&THREE);
+    let mut town = ConsentFixture::of(&THREE);
     let env = town.bench.forge(0, 1, mail("web", "mine"));
     town.bench.deliver(1, &env);
     let mut other = town.bench.forge(2, 1, mail("web", "theirs"));
@@ -107,19 +107,21 @@ fn a_held_id_is_not_anothers_to_use() {
 
 #[test]
 fn a_reply_is_an_answer_only_from_the_machine_that_was_written_to() {
-    let mut town = Town::of(&THREE);
+    let mut town = ConsentFixture::of(&THREE);
     town.says("alice", json!({"chat": "blocked", "ask": "no"}));
     let question = town.bench.send(&town.bob, "alice/api", "question");
     town.bench.advance(1_000);
     let held = town.bench.call(0, CONN, "request.list", json!({})).unwrap();
     assert_eq!(held["requests"][0]["id"], json!(question));
     let of = Ulid::parse(&question).unwrap();
-    let reply = town.bench.forge(0, 1, Forged { reply_to: Some(of), ..mail("web", "answer") });
+    let reply =
+        town.bench.forge(0, 1, ForgedEnvelope { reply_to: Some(of), ..mail("web", "answer") });
     town.bench.deliver(1, &reply);
     assert_eq!(town.texts(), ["answer"], "whatever the grants say");
     assert_eq!(town.class(), "guarded");
     // The original was not sent to Carol, so her reply counts as a new request.
-    let reply = town.bench.forge(2, 1, Forged { reply_to: Some(of), ..mail("web", "me too") });
+    let reply =
+        town.bench.forge(2, 1, ForgedEnvelope { reply_to: Some(of), ..mail("web", "me too") });
     town.bench.deliver(1, &reply);
     assert_eq!(town.bench.answer_to(1, 2, &reply).unwrap(), "held");
     // A plain message from Alice does not count as a reply either.
@@ -130,7 +132,7 @@ fn a_reply_is_an_answer_only_from_the_machine_that_was_written_to() {
 
 #[test]
 fn a_follow_up_of_a_task_comes_in_unless_its_person_is_blocked_meanwhile() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     town.says("alice", json!({"ask": "open"}));
     let (_, task) = town.asks("do this");
     town.says("alice", json!({"ask": "no"}));
@@ -147,7 +149,7 @@ fn a_follow_up_of_a_task_comes_in_unless_its_person_is_blocked_meanwhile() {
 
 #[test]
 fn a_trusted_persons_ask_is_trusted_until_the_trust_ends() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     town.says("alice", json!({"ask": "open", "trust": true}));
     town.writes("one");
     assert_eq!(town.class(), "trusted");
@@ -159,7 +161,7 @@ fn a_trusted_persons_ask_is_trusted_until_the_trust_ends() {
 
 #[test]
 fn a_trusted_persons_agent_does_not_launder_a_third_persons_task() {
-    let mut town = Town::of(&THREE);
+    let mut town = ConsentFixture::of(&THREE);
     let carol = town.bench.session(2, "ops", json!({}));
     town.bench.advance(3_000);
     town.says("alice", json!({"ask": "open", "trust": true}));
@@ -190,7 +192,7 @@ fn a_trusted_persons_agent_does_not_launder_a_third_persons_task() {
 
 #[test]
 fn a_hold_needs_a_session_that_takes_it() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     // Presences are two seconds apart, so Alice's device cannot know the second session yet, and
     // sends it the request.
     town.bench.session(1, "first", json!({}));
@@ -212,7 +214,7 @@ fn a_hold_needs_a_session_that_takes_it() {
 
 #[test]
 fn a_held_task_is_no_task_yet_and_its_chain_held() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let (id, task) = town.asks("build it");
     assert_eq!(town.stage(&id), "held");
     let get = json!({"taskId": task});
@@ -225,7 +227,7 @@ fn a_held_task_is_no_task_yet_and_its_chain_held() {
 
 #[test]
 fn twenty_asks_of_one_person_are_held_and_the_next_is_told_to_wait() {
-    let mut town = Town::of(&THREE);
+    let mut town = ConsentFixture::of(&THREE);
     for count in 0..21 {
         let env = town.bench.forge(0, 1, mail("web", "ask"));
         town.bench.deliver(1, &env);
@@ -241,16 +243,16 @@ fn twenty_asks_of_one_person_are_held_and_the_next_is_told_to_wait() {
 
 #[test]
 fn two_hundred_asks_are_held_in_all() {
-    use crate::store::held::{self, HeldRow};
+    use crate::store::held::{self, HeldRequestRow};
     use crate::store::inbox::ItemKind;
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let store = town.bench.kill(1);
     let device = town.bench.machine(0);
     let now = town.bench.now.wall;
 
     let store = super::super::bench::write(store, move |tx| {
         for number in 0..199u8 {
-            let row = HeldRow {
+            let row = HeldRequestRow {
                 device,
                 id: Ulid::from_parts(now, [number; 10]),
                 session: None,
@@ -278,7 +280,7 @@ fn two_hundred_asks_are_held_in_all() {
 
 #[test]
 fn a_channels_grant_holds_for_whoever_is_in_it_here() {
-    let mut town = Town::of(&THREE);
+    let mut town = ConsentFixture::of(&THREE);
     let id = "01HF7YAT00AAAAAAAAAAAAAAAA";
     let store = town.bench.kill(1);
     let store = super::super::bench::write(store, move |tx| {
@@ -294,7 +296,7 @@ fn a_channels_grant_holds_for_whoever_is_in_it_here() {
     town.bench.admin(1);
     town.bob = town.bench.resume(&town.bob);
 
-    let set = |town: &mut Town, params| town.bench.call(1, CONN, "grant.set", params);
+    let set = |town: &mut ConsentFixture, params| town.bench.call(1, CONN, "grant.set", params);
     let set_open = json!({"subject": {"channel": "eng-2"}, "ask": "open"});
     let grant = set(&mut town, set_open).unwrap()["grant"].clone();
     assert_eq!(grant["subject"], json!({"channel": id, "name": "eng-2"}));
@@ -320,7 +322,7 @@ fn a_channels_grant_holds_for_whoever_is_in_it_here() {
 
 #[test]
 fn a_refused_line_is_filed_nowhere_and_its_sender_hears_the_code() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     town.says("alice", json!({"chat": "blocked"}));
     let line = json!({"conversation": "dm:bob", "text": "hello?"});
     town.bench.call(0, CONN, "person.send", line.clone()).unwrap();

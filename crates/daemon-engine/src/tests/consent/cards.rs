@@ -8,10 +8,10 @@ use messaging_core::ids::PersonId;
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::super::bench::{Bench, CONN};
+use super::super::bench::{CONN, DaemonEngineFixture};
 use super::super::forge::{message, personal};
 use super::super::relay;
-use super::{TWO, Town, remove};
+use super::{ConsentFixture, TWO, remove};
 
 /// Alice has two devices, and so has Bob.
 const FOUR: [(&str, &str); 4] =
@@ -19,7 +19,7 @@ const FOUR: [(&str, &str); 4] =
 const DAY_MS: u64 = 86_400_000;
 
 /// Returns a device's view of what a person accepts.
-fn reach(town: &mut Town, at: usize, person: &str) -> Value {
+fn reach(town: &mut ConsentFixture, at: usize, person: &str) -> Value {
     let contacts = town.bench.call(at, CONN, "contacts.list", json!({})).unwrap();
     let found = contacts["reach"].as_array().unwrap().iter();
     let found = found.clone().find(|reach| reach["person"] == person).cloned().unwrap();
@@ -33,7 +33,7 @@ fn default() -> Value {
 }
 
 /// Returns the card messages that one device sent to another: `card` or `get`.
-fn about_cards(bench: &Bench, from: usize, to: usize) -> Vec<String> {
+fn about_cards(bench: &DaemonEngineFixture, from: usize, to: usize) -> Vec<String> {
     let sent = bench.relay.sent_by(from).into_iter();
     let there = sent
         .filter(|env| env["type"] == "message" && relay::device(env, "to") == bench.machine(to));
@@ -43,7 +43,7 @@ fn about_cards(bench: &Bench, from: usize, to: usize) -> Vec<String> {
 }
 
 /// Builds a card from Bob for Alice, signed by a device.
-fn card(bench: &Bench, by: usize, from: &str, seq: u64, ask: AskLevel) -> Value {
+fn card(bench: &DaemonEngineFixture, by: usize, from: &str, seq: u64, ask: AskLevel) -> Value {
     let from = PersonId::parse(from).unwrap();
     let to = PersonId::parse("alice").unwrap();
     let draft = CardDraft {
@@ -66,7 +66,7 @@ fn payload(what: &str, data: Value) -> Value {
 }
 
 /// Delivers a card to Alice's laptop, from a device of Bob's.
-fn hand_over(town: &mut Town, from: usize, card: Value) {
+fn hand_over(town: &mut ConsentFixture, from: usize, card: Value) {
     let env = town.bench.forge(
         from,
         0,
@@ -78,7 +78,7 @@ fn hand_over(town: &mut Town, from: usize, card: Value) {
 }
 
 /// Asks Bob's desk for a card as Alice's laptop.
-fn want(town: &mut Town) {
+fn want(town: &mut ConsentFixture) {
     let get = payload("get", json!({"get": true}));
     let env = town.bench.forge(0, 1, personal(SealedType::Message, get));
     town.bench.deliver(1, &env);
@@ -89,7 +89,7 @@ fn want(town: &mut Town) {
 
 #[test]
 fn whoever_a_grant_is_about_is_told_on_each_of_their_devices() {
-    let mut town = Town::of(&FOUR);
+    let mut town = ConsentFixture::of(&FOUR);
     assert_eq!(reach(&mut town, 0, "bob")["can"], default());
     assert_eq!(reach(&mut town, 0, "bob")["source"], "default");
 
@@ -134,7 +134,7 @@ fn whoever_a_grant_is_about_is_told_on_each_of_their_devices() {
 
 #[test]
 fn a_block_is_not_announced_and_shows_at_the_next_refusal() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     town.says("alice", json!({"ask": "open"}));
     town.says("alice", json!({"chat": "blocked"}));
     assert_eq!(about_cards(&town.bench, 1, 0), ["card"]);
@@ -159,7 +159,7 @@ fn a_block_is_not_announced_and_shows_at_the_next_refusal() {
 #[test]
 fn every_way_of_saying_no_drops_the_card() {
     for (levels, code) in [(json!({"ask": "no"}), "refused"), (json!({}), "declined")] {
-        let mut town = Town::new();
+        let mut town = ConsentFixture::new();
         town.says("alice", levels);
         assert_eq!(reach(&mut town, 0, "bob")["source"], "card");
         let id = town.writes("may I?");
@@ -173,14 +173,14 @@ fn every_way_of_saying_no_drops_the_card() {
         assert_eq!(reach(&mut town, 0, "bob")["source"], "card", "{code}");
     }
     // A refused chat message triggers a card request like any other refusal. Other errors do not.
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     town.says("alice", json!({"chat": "blocked"}));
     town.bench
         .call(0, CONN, "person.send", json!({"conversation": "dm:bob", "text": "hello?"}))
         .unwrap();
     town.bench.advance(1_000);
     assert_eq!(about_cards(&town.bench, 0, 1), ["get"]);
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     town.says("alice", json!({"ask": "open"}));
     let id = town.bench.send(&town.alice, "bob/nobody@desk", "anybody?");
     town.bench.advance(1_000);
@@ -190,8 +190,8 @@ fn every_way_of_saying_no_drops_the_card() {
 
 #[test]
 fn a_card_is_asked_for_once_a_day() {
-    let mut town = Town::new();
-    let get = |town: &mut Town, person: &str| {
+    let mut town = ConsentFixture::new();
+    let get = |town: &mut ConsentFixture, person: &str| {
         let asked = town.bench.call(0, CONN, "card.get", json!({"person": person}));
         town.bench.advance(1_000);
         asked.map(|asked| asked["sent"].clone())
@@ -216,7 +216,7 @@ fn a_card_is_asked_for_once_a_day() {
 
 #[test]
 fn a_wish_for_a_card_is_granted_once_a_day_to_whom_something_was_said_about() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     want(&mut town);
     assert!(about_cards(&town.bench, 1, 0).is_empty());
     town.says("alice", json!({"ask": "no"}));
@@ -234,9 +234,9 @@ fn a_wish_for_a_card_is_granted_once_a_day_to_whom_something_was_said_about() {
 
 #[test]
 fn the_card_with_the_highest_number_of_a_current_device_is_kept() {
-    let mut town = Town::of(&FOUR);
+    let mut town = ConsentFixture::of(&FOUR);
     const PHONE: usize = 3;
-    let ask = |town: &mut Town| reach(town, 0, "bob")["can"]["ask"].clone();
+    let ask = |town: &mut ConsentFixture| reach(town, 0, "bob")["can"]["ask"].clone();
 
     let newer = card(&town.bench, 1, "bob", 5, AskLevel::No);
     hand_over(&mut town, 1, newer);
@@ -281,7 +281,7 @@ fn the_card_with_the_highest_number_of_a_current_device_is_kept() {
 
 #[test]
 fn a_card_from_somebody_who_is_blocked_is_not_kept() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     town.try_says(0, "bob", json!({"chat": "blocked"})).unwrap();
     town.says("alice", json!({"ask": "open"}));
     assert_eq!(about_cards(&town.bench, 1, 0), ["card"]);
@@ -293,7 +293,7 @@ fn a_card_from_somebody_who_is_blocked_is_not_kept() {
 
 #[test]
 fn what_is_signed_anew_is_told_and_numbers_rise_when_the_clock_goes_back() {
-    let mut town = Town::of(&FOUR);
+    let mut town = ConsentFixture::of(&FOUR);
     let said = json!({"agentMail": "blocked", "ask": "open"});
     town.try_says(3, "alice", said).unwrap();
     assert_eq!(reach(&mut town, 0, "bob")["can"]["ask"], "open");
@@ -319,7 +319,7 @@ fn what_is_signed_anew_is_told_and_numbers_rise_when_the_clock_goes_back() {
 
 #[test]
 fn a_person_without_an_agent_is_listed_while_their_card_is_held() {
-    let mut bench = Bench::reserved(&TWO);
+    let mut bench = DaemonEngineFixture::reserved(&TWO);
     (0..2).for_each(|at| bench.admin(at));
     let contacts = bench.call(0, CONN, "contacts.list", json!({})).unwrap();
     assert_eq!(contacts["reach"], json!([]));

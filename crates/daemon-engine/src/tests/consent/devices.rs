@@ -10,10 +10,10 @@ use messaging_core::roster::Op;
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::super::bench::{Bench, CONN};
+use super::super::bench::{CONN, DaemonEngineFixture};
 use super::super::forge::{mail, message, personal};
 use super::super::roster::entry;
-use super::{Town, remove};
+use super::{ConsentFixture, remove};
 
 /// Bob has three devices.
 const BOBS: [(&str, &str); 4] =
@@ -23,12 +23,12 @@ const PHONE: usize = 2;
 const PAD: usize = 3;
 
 /// Returns a device's grants, without the parts that differ between devices.
-fn said(town: &mut Town, at: usize) -> Value {
+fn said(town: &mut ConsentFixture, at: usize) -> Value {
     town.grants(at)["grants"].clone()
 }
 
 /// Builds a grant from Bob, signed by one of his devices.
-fn signed(bench: &Bench, by: usize, levels: Value, ts: Ms) -> Value {
+fn signed(bench: &DaemonEngineFixture, by: usize, levels: Value, ts: Ms) -> Value {
     let bob = PersonId::parse("bob").unwrap();
     let levels: Levels = serde_json::from_value(levels).unwrap();
     let subject = Subject::Person(PersonId::parse("alice").unwrap());
@@ -39,7 +39,7 @@ fn signed(bench: &Bench, by: usize, levels: Value, ts: Ms) -> Value {
 }
 
 /// Delivers a sync message with these grants.
-fn sync(bench: &mut Bench, from: usize, to: usize, grants: Value) -> Value {
+fn sync(bench: &mut DaemonEngineFixture, from: usize, to: usize, grants: Value) -> Value {
     let payload = json!({
         "kind": "message", "conv": {"kind": "self", "what": "grant"},
         "message": {"messageId": "01HF7YAT00AAAAAAAAAAAAAAAA", "role": "ROLE_USER", "parts": [{"data": {"grants": grants}}]}
@@ -51,7 +51,7 @@ fn sync(bench: &mut Bench, from: usize, to: usize, grants: Value) -> Value {
 
 #[test]
 fn what_is_set_on_one_device_holds_on_all_of_them() {
-    let mut town = Town::of(&BOBS);
+    let mut town = ConsentFixture::of(&BOBS);
     town.says("alice", json!({"chat": "blocked"}));
     for at in [PHONE, PAD] {
         assert_eq!(said(&mut town, at), said(&mut town, DESK));
@@ -65,7 +65,7 @@ fn what_is_set_on_one_device_holds_on_all_of_them() {
 
 #[test]
 fn devices_that_could_not_hear_each_other_agree_afterwards() {
-    let mut town = Town::of(&BOBS);
+    let mut town = ConsentFixture::of(&BOBS);
     town.bench.relay.up = false;
     for at in [DESK, PHONE, PAD] {
         town.bench.cut(at);
@@ -88,7 +88,7 @@ fn devices_that_could_not_hear_each_other_agree_afterwards() {
 
 #[test]
 fn a_removed_devices_blocks_are_kept_and_what_it_let_in_waits() {
-    let mut town = Town::of(&BOBS);
+    let mut town = ConsentFixture::of(&BOBS);
     let mixed = json!({"chat": "blocked", "agentMail": "open", "ask": "request"});
     let before = town.try_says(PHONE, "alice", mixed).unwrap();
     town.try_says(PHONE, "bob", json!({"discoverable": true})).unwrap();
@@ -131,7 +131,7 @@ fn a_removed_devices_blocks_are_kept_and_what_it_let_in_waits() {
 
 #[test]
 fn a_device_that_was_away_at_the_removal_comes_to_the_same() {
-    let mut town = Town::of(&BOBS);
+    let mut town = ConsentFixture::of(&BOBS);
     // The phone's grant reaches only the desk, replacing an older one that the pad still has.
     town.says("alice", json!({"chat": "muted"}));
     let store = town.bench.kill(PAD);
@@ -149,7 +149,7 @@ fn a_device_that_was_away_at_the_removal_comes_to_the_same() {
 
 #[test]
 fn a_new_device_is_sent_everything() {
-    let mut town = Town::of(&[("alice", "laptop"), ("bob", "desk")]);
+    let mut town = ConsentFixture::of(&[("alice", "laptop"), ("bob", "desk")]);
     town.says("alice", json!({"chat": "muted"}));
     let ticket = town.bench.call(0, CONN, "team.invite", json!({"person": "bob"})).unwrap();
     let phone = town.bench.newcomer();
@@ -167,7 +167,7 @@ fn a_new_device_is_sent_everything() {
 
 #[test]
 fn each_grant_of_a_sync_stands_for_itself() {
-    let mut town = Town::of(&BOBS);
+    let mut town = ConsentFixture::of(&BOBS);
     let now = town.bench.now.wall;
     let good = signed(&town.bench, PHONE, json!({"ask": "no"}), now);
     let mut forged = good.clone();
@@ -193,7 +193,7 @@ fn each_grant_of_a_sync_stands_for_itself() {
 
 #[test]
 fn nobody_else_syncs() {
-    let mut town = Town::of(&BOBS);
+    let mut town = ConsentFixture::of(&BOBS);
     let good = signed(&town.bench, PHONE, json!({"ask": "open"}), town.bench.now.wall);
     let payload = json!({
         "kind": "message", "conv": {"kind": "self", "what": "grant"},
@@ -211,7 +211,7 @@ fn nobody_else_syncs() {
 
 #[test]
 fn two_devices_answer_at_the_same_moment_and_nothing_doubles() {
-    let mut town = Town::of(&BOBS);
+    let mut town = ConsentFixture::of(&BOBS);
     let phone = town.bench.session(PHONE, "web", json!({}));
     town.bench.advance(3_000);
     let at_desk = town.bench.send(&town.alice, "bob/web@desk", "to the desk");
@@ -237,8 +237,8 @@ fn two_devices_answer_at_the_same_moment_and_nothing_doubles() {
 
 /// Has the phone replace the desk's grant while the pad is offline. The pad returns after the phone
 /// is removed.
-fn withdrawn(before: Value, on_the_phone: Value) -> (Town, Value) {
-    let mut town = Town::of(&BOBS);
+fn withdrawn(before: Value, on_the_phone: Value) -> (ConsentFixture, Value) {
+    let mut town = ConsentFixture::of(&BOBS);
     let first = town.says("alice", before);
     let store = town.bench.kill(PAD);
     town.try_says(PHONE, "alice", on_the_phone).unwrap();
@@ -293,7 +293,7 @@ fn a_device_that_joins_later_is_told_what_lapsed() {
 
 #[test]
 fn a_lapse_leaves_alone_what_was_said_later_and_what_only_keeps_out() {
-    let mut town = Town::of(&BOBS);
+    let mut town = ConsentFixture::of(&BOBS);
     let now = town.bench.now.wall;
     let realm = *town.bench.relay.roster.team_id().unwrap();
     for (levels, stays) in [(json!({"ask": "open"}), true), (json!({"chat": "blocked"}), false)] {
@@ -323,7 +323,7 @@ fn a_lapse_leaves_alone_what_was_said_later_and_what_only_keeps_out() {
 #[test]
 fn what_waits_for_a_removal_is_judged_by_what_the_removed_device_kept_out() {
     for levels in [json!({"chat": "blocked"}), json!({"chat": "blocked", "ask": "open"})] {
-        let mut town = Town::of(&BOBS);
+        let mut town = ConsentFixture::of(&BOBS);
         town.try_says(PHONE, "alice", levels).unwrap();
         assert_eq!(said(&mut town, DESK)[0]["chat"], "blocked");
         let op = Op::MemberRemove { machine: town.bench.machine(PHONE) };
@@ -342,7 +342,7 @@ fn what_waits_for_a_removal_is_judged_by_what_the_removed_device_kept_out() {
 
 #[test]
 fn what_was_dated_ahead_is_sent_again_when_its_time_has_come() {
-    let mut town = Town::of(&BOBS);
+    let mut town = ConsentFixture::of(&BOBS);
     town.says("alice", json!({"ask": "open"}));
     town.bench.now.wall = town.bench.now.wall.minus(CLOCK_SKEW_MS + 60_000);
     let second = town.says("alice", json!({"chat": "blocked"}));

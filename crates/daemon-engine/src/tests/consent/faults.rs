@@ -5,7 +5,7 @@ use messaging_store::{Fault, FaultPlan, How, StoreError};
 use serde_json::{Value, json};
 
 use super::super::bench::CONN;
-use super::Town;
+use super::ConsentFixture;
 
 /// Bob has two devices, so that his grants are synced. His agent is on the first.
 const NAMES: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("bob", "phone")];
@@ -14,21 +14,21 @@ const PHONE: usize = 2;
 
 /// A request's kind and its answer.
 #[derive(Clone, Copy, Debug)]
-struct Case {
+struct RequestAnswerCase {
     task: bool,
     answer: &'static str,
 }
 
 /// How a write goes wrong.
 #[derive(Clone, Copy, Debug)]
-enum StoreHealth {
+enum WriteFailureMode {
     /// The write fails, and the daemon continues.
     Fails(How),
     /// The daemon dies, so neither this write nor any later one happens.
     Dies,
 }
 
-impl StoreHealth {
+impl WriteFailureMode {
     fn plan(self, step: u64) -> FaultPlan {
         match self {
             Self::Fails(how) => FaultPlan::nth(step, how, StoreError::Full),
@@ -43,8 +43,8 @@ impl StoreHealth {
 
 /// Sets up an unanswered request from Alice's agent. Bob's desk is offline, so its envelopes stay
 /// in its outbox.
-fn asked(case: Case) -> (Town, String) {
-    let mut town = Town::of(&NAMES);
+fn asked(case: RequestAnswerCase) -> (ConsentFixture, String) {
+    let mut town = ConsentFixture::of(&NAMES);
     // Bob's existing grant levels for Alice must stay unchanged.
     town.says("alice", json!({"agentMail": "blocked"}));
     let id = if case.task {
@@ -61,7 +61,7 @@ fn asked(case: Case) -> (Town, String) {
 }
 
 /// Returns the database's row counts for the request and its answer.
-fn stands(town: &Town) -> Vec<i64> {
+fn stands(town: &ConsentFixture) -> Vec<i64> {
     let counts = [
         "SELECT count(*) FROM held",
         "SELECT count(*) FROM notices WHERE acked_at IS NULL",
@@ -76,13 +76,13 @@ fn stands(town: &Town) -> Vec<i64> {
     counts.iter().map(|sql| town.bench.count(DESK, sql)).collect()
 }
 
-fn answer(town: &mut Town, id: &str, case: Case) -> Result<Value, String> {
+fn answer(town: &mut ConsentFixture, id: &str, case: RequestAnswerCase) -> Result<Value, String> {
     let params = json!({"id": id, "answer": case.answer});
     town.bench.call(DESK, CONN, "request.answer", params)
 }
 
 /// Restarts Bob's desk, still offline.
-fn restart(town: &mut Town) {
+fn restart(town: &mut ConsentFixture) {
     let store = town.bench.kill(DESK);
     town.bench.start(DESK, store);
     town.bench.settle();
@@ -91,7 +91,7 @@ fn restart(town: &mut Town) {
 }
 
 /// Asserts that the request was answered exactly once, despite any faults.
-fn check(town: &mut Town, id: &str, case: Case, what: &str) {
+fn check(town: &mut ConsentFixture, id: &str, case: RequestAnswerCase, what: &str) {
     town.bench.relay.up = true;
     town.bench.advance(120_000);
     assert!(town.requests(DESK).is_empty(), "{what}");
@@ -133,7 +133,7 @@ fn check(town: &mut Town, id: &str, case: Case, what: &str) {
 }
 
 /// Injects a fault at each write of one answer in turn.
-fn at_every_write(case: Case, trouble: StoreHealth) {
+fn at_every_write(case: RequestAnswerCase, trouble: WriteFailureMode) {
     let (mut town, id) = asked(case);
     let before = stands(&town);
     assert_eq!(before[0], 1, "it is held");
@@ -149,7 +149,7 @@ fn at_every_write(case: Case, trouble: StoreHealth) {
         let (mut town, id) = asked(case);
         town.bench.set_faults(DESK, trouble.plan(step));
         let first = answer(&mut town, &id, case);
-        if matches!(trouble, StoreHealth::Dies) {
+        if matches!(trouble, WriteFailureMode::Dies) {
             restart(&mut town);
         }
         town.bench.set_faults(DESK, FaultPlan::none());
@@ -171,7 +171,7 @@ fn at_every_write(case: Case, trouble: StoreHealth) {
 fn an_answer_in_which_a_write_fails_is_given_wholly_or_not_at_all() {
     for answer in ["once", "always", "decline", "block"] {
         for how in [How::Lost, How::AppliedButReportedLost, How::EndsTransaction] {
-            at_every_write(Case { task: true, answer }, StoreHealth::Fails(how));
+            at_every_write(RequestAnswerCase { task: true, answer }, WriteFailureMode::Fails(how));
         }
     }
 }
@@ -180,7 +180,7 @@ fn an_answer_in_which_a_write_fails_is_given_wholly_or_not_at_all() {
 fn an_answer_in_which_the_daemon_dies_is_given_wholly_or_not_at_all() {
     for answer in ["once", "always", "decline", "block"] {
         for task in [false, true] {
-            at_every_write(Case { task, answer }, StoreHealth::Dies);
+            at_every_write(RequestAnswerCase { task, answer }, WriteFailureMode::Dies);
         }
     }
 }

@@ -5,11 +5,11 @@ use messaging_core::limits::{TRUST_DEFAULT_MS, TRUST_MAX_MS};
 use serde_json::{Value, json};
 
 use super::super::bench::CONN;
-use super::{THREE, Town};
+use super::{ConsentFixture, THREE};
 
 #[test]
 fn a_grant_says_the_whole_and_none_at_all_is_a_clear() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let first = town.says("alice", json!({"chat": "muted", "ask": "no"}));
     assert_eq!(first["by"], json!(town.bench.machine(1)));
     assert_eq!(first["subject"], json!({"person": "alice"}));
@@ -24,7 +24,7 @@ fn a_grant_says_the_whole_and_none_at_all_is_a_clear() {
 
 #[test]
 fn a_later_grant_wins_also_when_the_clock_went_back() {
-    let mut town = Town::of(&[("alice", "laptop"), ("bob", "desk"), ("bob", "phone")]);
+    let mut town = ConsentFixture::of(&[("alice", "laptop"), ("bob", "desk"), ("bob", "phone")]);
     let first = town.says("alice", json!({"ask": "open"}));
     town.bench.now.wall = town.bench.now.wall.minus(60_000);
     let second = town.says("alice", json!({"chat": "blocked"}));
@@ -35,7 +35,7 @@ fn a_later_grant_wins_also_when_the_clock_went_back() {
 
 #[test]
 fn trust_has_an_end_of_thirty_days_or_another_within_ninety() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let now = town.bench.now.wall;
     let grant = town.says("alice", json!({"ask": "open", "trust": true}));
     assert_eq!(grant["trustedUntil"], json!(now.plus(TRUST_DEFAULT_MS)));
@@ -57,7 +57,7 @@ fn trust_has_an_end_of_thirty_days_or_another_within_ninety() {
 
 #[test]
 fn of_oneself_one_says_only_whether_one_is_found() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     assert_eq!(town.says("bob", json!({"discoverable": false}))["discoverable"], false);
     for levels in [json!({"ask": "open"}), json!({"chat": "open"}), json!({"agentMail": "open"})] {
         assert_eq!(town.try_says(1, "bob", levels).unwrap_err(), "invalid_request");
@@ -67,7 +67,7 @@ fn of_oneself_one_says_only_whether_one_is_found() {
 
 #[test]
 fn grants_are_listed_newest_first_and_by_subject() {
-    let mut town = Town::of(&THREE);
+    let mut town = ConsentFixture::of(&THREE);
     let alice = town.says("alice", json!({"ask": "no"}));
     let carol = town.says("carol", json!({"chat": "blocked"}));
     assert_eq!(town.grants(1), json!({"grants": [carol, alice], "review": []}));
@@ -80,7 +80,7 @@ fn grants_are_listed_newest_first_and_by_subject() {
 
 #[test]
 fn two_thousand_grants_are_held() {
-    let mut town = Town::of(&THREE);
+    let mut town = ConsentFixture::of(&THREE);
     town.says("alice", json!({"ask": "no"}));
     let store = town.bench.kill(1);
     let store = super::super::bench::write(store, |tx| {
@@ -101,7 +101,7 @@ fn two_thousand_grants_are_held() {
 
 #[test]
 fn each_preview_is_one_fixed_sentence_of_the_same_call() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let mut preview = |params: Value| town.bench.call(1, CONN, "grant.set.preview", params);
     let alice = json!({"person": "alice"});
 
@@ -161,13 +161,13 @@ fn each_preview_is_one_fixed_sentence_of_the_same_call() {
 
 #[test]
 fn the_person_is_told_a_week_before_trust_ends_and_once() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let grant = town.says("alice", json!({"ask": "open", "trust": true}));
     let week = 7 * 86_400_000;
     town.bench.skip(TRUST_DEFAULT_MS - week - 180_000);
     town.bench.advance(60_000);
 
-    let alerts = |town: &mut Town| {
+    let alerts = |town: &mut ConsentFixture| {
         let list = town.bench.call(1, CONN, "notice.list", json!({})).unwrap();
         let notices = list["notices"].as_array().unwrap().clone();
         notices.into_iter().filter(|notice| notice["category"] == "alert").collect::<Vec<_>>()
@@ -198,7 +198,7 @@ fn the_person_is_told_a_week_before_trust_ends_and_once() {
 
 #[test]
 fn a_person_is_shown_with_what_was_said_about_them() {
-    let mut town = Town::of(&THREE);
+    let mut town = ConsentFixture::of(&THREE);
     let grant = town.says("alice", json!({"chat": "muted", "ask": "no"}));
     let mut shown = |person: &str| {
         let detail = town.bench.call(1, CONN, "people.get", json!({"person": person})).unwrap();
@@ -210,7 +210,7 @@ fn a_person_is_shown_with_what_was_said_about_them() {
 
 #[test]
 fn what_cannot_be_said_names_the_parameter() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let found = json!({"name": "ops", "persons": ["alice"]});
     town.bench.call(1, CONN, "channel.create", found).unwrap();
     let alice = json!({"person": "alice"});

@@ -5,10 +5,10 @@ use messaging_store::{FaultPlan, How, StoreError};
 use serde_json::{Value, json};
 
 use super::super::bench::CONN;
-use super::Town;
-use crate::config::Config;
+use super::ConsentFixture;
+use crate::config::DaemonConfig;
 use crate::events::LogEvent;
-use crate::turn::input::{In, WakeEnd};
+use crate::turn::input::{DaemonInput, WakeAttemptOutcome};
 
 const ALICE: usize = 0;
 const BOB: usize = 1;
@@ -18,7 +18,7 @@ fn enforcing() -> Value {
     json!({"argv": ["/judge"], "mode": "enforce"})
 }
 
-impl Town {
+impl ConsentFixture {
     /// Bob accepts Alice's requests, and the device `at` has a judge.
     fn judged(at: usize, judge: Value) -> Self {
         let mut town = Self::new();
@@ -28,7 +28,7 @@ impl Town {
     }
 
     fn set_judge(&mut self, at: usize, config: Value) {
-        self.bench.daemons[at].config.judge = Config::read(&config).unwrap().0.judge;
+        self.bench.daemons[at].config.judge = DaemonConfig::read(&config).unwrap().0.judge;
         self.bench.daemons[at].questions.clear();
         self.restart(at);
     }
@@ -42,10 +42,10 @@ impl Town {
             .collect()
     }
 
-    fn ends(&mut self, at: usize, text: &str, output: Result<&str, WakeEnd>) {
+    fn ends(&mut self, at: usize, text: &str, output: Result<&str, WakeAttemptOutcome>) {
         let index = self.running(at).iter().position(|running| *running == text).unwrap();
         let (call, _) = self.bench.daemons[at].questions.remove(index);
-        self.bench.input(at, In::Judged { call, output: output.map(Into::into) });
+        self.bench.input(at, DaemonInput::Judged { call, output: output.map(Into::into) });
         self.bench.advance(500);
     }
 
@@ -84,7 +84,7 @@ impl Town {
 
 #[test]
 fn another_persons_requests_and_items_have_flags_and_own_mail_has_none() {
-    let mut town = Town::new();
+    let mut town = ConsentFixture::new();
     let id = town.writes(&format!("{HOSTILE} ada@example.com"));
     let flags = json!(["forged-marker", "override-cue", "hidden-characters"]);
     assert_eq!(town.requests(BOB)[0]["flags"], flags);
@@ -102,7 +102,7 @@ fn another_persons_requests_and_items_have_flags_and_own_mail_has_none() {
 
 #[test]
 fn an_incoming_message_is_delivered_held_or_refused_by_its_verdict() {
-    let mut town = Town::judged(BOB, enforcing());
+    let mut town = ConsentFixture::judged(BOB, enforcing());
     let ids = ["pass", "hold", "refuse", "ada@example.com"].map(|text| town.writes(text));
     let asked = json!({"side": "in", "from": "alice/api@laptop", "to": "bob/web@desk", "flags": ["pii"], "text": "ada@example.com"});
     assert_eq!(town.bench.daemons[BOB].questions[3].1, asked);
@@ -127,7 +127,7 @@ fn an_incoming_message_is_delivered_held_or_refused_by_its_verdict() {
 
 #[test]
 fn the_judge_sees_a_request_only_after_consent_and_never_own_mail() {
-    let mut town = Town::judged(BOB, enforcing());
+    let mut town = ConsentFixture::judged(BOB, enforcing());
     town.says("alice", json!({"ask": "request"}));
     let id = town.writes("may I?");
     let other = town.bench.session(BOB, "other", json!({}));
@@ -141,7 +141,7 @@ fn the_judge_sees_a_request_only_after_consent_and_never_own_mail() {
 
 #[test]
 fn four_run_at_once_and_a_burst_arrives_in_order() {
-    let mut town = Town::judged(BOB, enforcing());
+    let mut town = ConsentFixture::judged(BOB, enforcing());
     let texts: Vec<String> = (0..25).map(|n| n.to_string()).collect();
     texts.iter().for_each(|text| _ = town.writes(text));
     assert_eq!(town.running(BOB), ["0", "1", "2", "3"]);
@@ -155,11 +155,18 @@ fn four_run_at_once_and_a_burst_arrives_in_order() {
 
 #[test]
 fn anything_but_a_verdict_passes_when_open_and_holds_when_closed() {
-    let answers =
-        [Err(WakeEnd::Killed), Ok(""), Ok("pass"), Ok("[]"), Ok(r#"{"verdict": "redact"}"#)];
+    let answers = [
+        Err(WakeAttemptOutcome::Killed),
+        Ok(""),
+        Ok("pass"),
+        Ok("[]"),
+        Ok(r#"{"verdict": "redact"}"#),
+    ];
     for (fail, stage) in [("open", "delivered"), ("closed", "held")] {
-        let mut town =
-            Town::judged(BOB, json!({"argv": ["/judge"], "mode": "enforce", "fail": fail}));
+        let mut town = ConsentFixture::judged(
+            BOB,
+            json!({"argv": ["/judge"], "mode": "enforce", "fail": fail}),
+        );
         for answer in answers {
             let id = town.writes("x");
             town.ends(BOB, "x", answer);
@@ -171,7 +178,7 @@ fn anything_but_a_verdict_passes_when_open_and_holds_when_closed() {
 #[test]
 fn shadow_mode_delivers_at_once_and_only_logs() {
     for at in [ALICE, BOB] {
-        let mut town = Town::judged(at, json!({"argv": ["/judge"], "fail": "closed"}));
+        let mut town = ConsentFixture::judged(at, json!({"argv": ["/judge"], "fail": "closed"}));
         let id = town.writes("x");
         assert_eq!(town.texts(), ["x"]);
         town.decides(at, "x", "refuse");
@@ -186,7 +193,7 @@ fn shadow_mode_delivers_at_once_and_only_logs() {
 #[test]
 fn without_a_command_a_warning_holds_incoming_mail_and_refuses_outgoing_mail() {
     for (at, stage) in [(BOB, "held"), (ALICE, "rejected refused")] {
-        let mut town = Town::judged(at, json!({"mode": "enforce"}));
+        let mut town = ConsentFixture::judged(at, json!({"mode": "enforce"}));
         let ids = [HOSTILE, "ada@example.com\n```"].map(|text| town.writes(text));
         assert_eq!(ids.map(|id| town.stage(&id)), [stage, "delivered"]);
     }
@@ -194,7 +201,7 @@ fn without_a_command_a_warning_holds_incoming_mail_and_refuses_outgoing_mail() {
 
 #[test]
 fn a_restart_asks_again_and_turning_the_judge_off_releases_the_mail() {
-    let mut town = Town::judged(BOB, enforcing());
+    let mut town = ConsentFixture::judged(BOB, enforcing());
     ["one", "two"].iter().for_each(|text| _ = town.writes(text));
     town.set_judge(BOB, json!({"judge": enforcing()}));
     town.decides(BOB, "one", "pass");
@@ -207,7 +214,7 @@ fn a_restart_asks_again_and_turning_the_judge_off_releases_the_mail() {
 #[test]
 fn a_verdict_whose_write_fails_is_asked_for_again() {
     for step in 0..12 {
-        let mut town = Town::judged(BOB, enforcing());
+        let mut town = ConsentFixture::judged(BOB, enforcing());
         town.writes("x");
         town.bench.set_faults(BOB, FaultPlan::nth(step, How::Lost, StoreError::Full));
         town.decides(BOB, "x", "pass");
@@ -225,7 +232,7 @@ fn a_follow_up_shares_the_fate_of_the_request_that_it_overtook() {
     for (verdict, stage) in
         [("pass", "delivered"), ("hold", "held"), ("refuse", "rejected not_found")]
     {
-        let mut town = Town::judged(BOB, enforcing());
+        let mut town = ConsentFixture::judged(BOB, enforcing());
         let (request, task) = town.asks("do it");
         let more = town.follows_up(&task, "and this");
         town.decides(BOB, "and this", "pass");
@@ -241,7 +248,7 @@ fn a_follow_up_shares_the_fate_of_the_request_that_it_overtook() {
 
 #[test]
 fn a_cancel_or_a_block_during_the_verdict_delivers_nothing() {
-    let mut town = Town::judged(BOB, enforcing());
+    let mut town = ConsentFixture::judged(BOB, enforcing());
     let (_, task) = town.asks("do it");
     town.follows_up(&task, "and this");
     town.bench.ask(&town.alice, "task.cancel", json!({"taskId": task})).unwrap();
@@ -257,7 +264,7 @@ fn a_cancel_or_a_block_during_the_verdict_delivers_nothing() {
 
 #[test]
 fn outgoing_mail_leaves_in_order_and_only_after_a_pass() {
-    let mut town = Town::judged(ALICE, enforcing());
+    let mut town = ConsentFixture::judged(ALICE, enforcing());
     let calls = [("one", "message"), ("secret", "task"), ("two", "message")]
         .map(|(text, kind)| town.begins(text, kind));
     assert_eq!(town.bench.daemons[ALICE].questions[0].1["side"], "out");
@@ -277,7 +284,7 @@ fn outgoing_mail_leaves_in_order_and_only_after_a_pass() {
 
 #[test]
 fn a_slow_verdict_on_outgoing_mail_comes_after_the_answer_and_survives_a_restart() {
-    let mut town = Town::judged(ALICE, enforcing());
+    let mut town = ConsentFixture::judged(ALICE, enforcing());
     let call = town.begins("slow", "message");
     town.bench.advance(5_000);
     let sent = town.sent(&call).unwrap();

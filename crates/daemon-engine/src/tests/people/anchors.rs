@@ -5,13 +5,13 @@ use messaging_core::realm::Anchor;
 use messaging_wire::ClientFrame;
 use serde_json::{Value, json};
 
-use super::super::bench::Bench;
+use super::super::bench::DaemonEngineFixture;
 use super::super::forge::{mail, message};
 use super::{ALICE, BOB, THREE};
 
 /// Builds mail from Alice to Bob's agent. Its anchor is a tree head that has this `root` and is
 /// `ahead` epochs past Bob's.
-fn names(bench: &mut Bench, ahead: i64, root: [u8; 32]) -> Value {
+fn names(bench: &mut DaemonEngineFixture, ahead: i64, root: [u8; 32]) -> Value {
     let mut env = bench.forge(ALICE, BOB, mail("web", "x"));
     let Anchor::Epoch { size, .. } = bench.engine(BOB).realm.anchor().unwrap() else {
         panic!("a team");
@@ -24,7 +24,7 @@ fn names(bench: &mut Bench, ahead: i64, root: [u8; 32]) -> Value {
 }
 
 /// Whether Bob's device acknowledged an envelope to the relay.
-fn is_acked(bench: &Bench, env: &Value) -> bool {
+fn is_acked(bench: &DaemonEngineFixture, env: &Value) -> bool {
     bench.directory.as_ref().unwrap().heard.iter().any(|(from, frame)| match frame {
         ClientFrame::RecvAck(ack) => *from == BOB && json!(ack.id) == env["id"],
         _ => false,
@@ -32,7 +32,7 @@ fn is_acked(bench: &Bench, env: &Value) -> bool {
 }
 
 /// Delivers an envelope repeatedly, as a relay does until it is acknowledged.
-fn insist(bench: &mut Bench, env: &Value) {
+fn insist(bench: &mut DaemonEngineFixture, env: &Value) {
     for _ in 0..4 {
         bench.deliver(BOB, env);
         bench.advance(3_000);
@@ -42,7 +42,7 @@ fn insist(bench: &mut Bench, env: &Value) {
 
 #[test]
 fn an_envelope_stays_unacknowledged_while_its_tree_head_is_not_reached() {
-    let mut bench = Bench::of_directory(&THREE[..2]);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
     let agent = bench.session(BOB, "web", json!({}));
     super::write(&mut bench, ALICE, BOB, "hello").unwrap();
     let env = names(&mut bench, 100, [1; 32]);
@@ -63,7 +63,7 @@ fn an_envelope_stays_unacknowledged_while_its_tree_head_is_not_reached() {
 
 #[test]
 fn an_envelope_stays_unacknowledged_while_nobody_says_how_its_tree_head_stands() {
-    let mut bench = Bench::of_directory(&THREE[..2]);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
     let agent = bench.session(BOB, "web", json!({}));
     super::write(&mut bench, ALICE, BOB, "hello").unwrap();
     let refusal = ("dir.sth", Code::Internal);

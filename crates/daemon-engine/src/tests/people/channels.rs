@@ -3,11 +3,11 @@
 use messaging_core::roster::Role;
 use serde_json::json;
 
-use super::{ALICE, BOB, Bench, CAROL, CONN, THREE};
+use super::{ALICE, BOB, CAROL, CONN, DaemonEngineFixture, THREE};
 
 /// Sets up a channel of Alice and Bob, to which Alice adds Carol, whom Bob never met.
-fn with_carol_added() -> Bench {
-    let mut bench = Bench::of_directory(&THREE);
+fn with_carol_added() -> DaemonEngineFixture {
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     for (method, at) in [("channel.create", BOB), ("channel.invite", CAROL)] {
         let params = json!({"name": "ops", "persons": [bench.person(at)]});
         bench.wait(ALICE, CONN, method, params).unwrap();

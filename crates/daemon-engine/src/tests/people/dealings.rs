@@ -10,11 +10,11 @@ use messaging_wire::ClientFrame;
 use messaging_wire::directory::DirAsk;
 use serde_json::json;
 
-use super::super::bench::{Bench, CONN};
+use super::super::bench::{CONN, DaemonEngineFixture};
 use super::{ALICE, BOB, THREE};
 
 /// Makes Alice's client look up six hundred unknown persons.
-fn ask_for_nobody(bench: &mut Bench, seed: u64) {
+fn ask_for_nobody(bench: &mut DaemonEngineFixture, seed: u64) {
     let mut rng = SeededRandom::new(seed);
     let mut nobody = || {
         let letters = random::bytes::<26>(&mut rng).map(|byte| char::from(b'a' + byte % 26));
@@ -30,7 +30,7 @@ fn ask_for_nobody(bench: &mut Bench, seed: u64) {
 }
 
 /// Returns the persons that Alice's device watches.
-fn watched(bench: &Bench) -> BTreeSet<HostedPerson> {
+fn watched(bench: &DaemonEngineFixture) -> BTreeSet<HostedPerson> {
     let heard = bench.directory.as_ref().unwrap().heard.iter().rev();
     let mut lists = heard.filter(|(from, _)| *from == ALICE).filter_map(|(_, frame)| match frame {
         ClientFrame::Directory(request) => match &request.ask {
@@ -44,7 +44,7 @@ fn watched(bench: &Bench) -> BTreeSet<HostedPerson> {
 
 #[test]
 fn whoever_is_written_to_or_writes_is_watched_however_many_were_asked_for() {
-    let mut bench = Bench::of_directory(&THREE[..2]);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
     let bob = HostedPerson::parse(bench.person(BOB).as_str()).unwrap();
     super::write(&mut bench, ALICE, BOB, "hello").unwrap();
     assert!(watched(&bench).contains(&bob));

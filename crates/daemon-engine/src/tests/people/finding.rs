@@ -5,11 +5,11 @@ use messaging_core::ids::PersonId;
 use messaging_ipc::error::BY_ID;
 use serde_json::{Value, json};
 
-use super::super::bench::{Bench, CONN};
+use super::super::bench::{CONN, DaemonEngineFixture};
 use super::{ALICE, BOB, CAROL, THREE, get, write};
 
 /// Returns the names that a search finds, each with its relation to the searcher.
-fn search(bench: &mut Bench, at: usize, query: &str) -> Vec<(String, String)> {
+fn search(bench: &mut DaemonEngineFixture, at: usize, query: &str) -> Vec<(String, String)> {
     let found = bench.wait(at, CONN, "people.search", json!({"query": query})).unwrap();
     let word = |person: &Value, name: &str| person[name].as_str().unwrap_or_default().to_owned();
     let persons = found["persons"].as_array().unwrap().iter();
@@ -22,7 +22,7 @@ fn pair(name: &str, relation: &str) -> (String, String) {
 
 #[test]
 fn colleagues_are_found_by_the_start_of_anything_and_others_by_their_whole_address() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     for query in ["bo", "BOB", "bob@"] {
         assert_eq!(search(&mut bench, ALICE, query), [pair("Bob", "org")], "{query}");
     }
@@ -44,7 +44,7 @@ fn colleagues_are_found_by_the_start_of_anything_and_others_by_their_whole_addre
 
 #[test]
 fn a_stranger_who_calls_themself_like_a_colleague_stands_behind_them_as_a_stranger() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let evil = bench.join("a.bob@home.test", "desk");
     let machine = bench.machine(evil);
     // Each name needs a new binding, so use only as many names as the directory allows bindings of
@@ -70,7 +70,7 @@ fn a_stranger_who_calls_themself_like_a_colleague_stands_behind_them_as_a_strang
 
 #[test]
 fn a_search_without_the_directory_says_so_and_who_is_known_is_shown_all_the_same() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let bob = bench.person(BOB);
     get(&mut bench, ALICE, &bob).unwrap();
     bench.relay.up = false;
@@ -82,8 +82,8 @@ fn a_search_without_the_directory_says_so_and_who_is_known_is_shown_all_the_same
 
 #[test]
 fn agents_find_colleagues_but_no_stranger_and_known_names_without_the_directory() {
-    let mut bench = Bench::of_directory(&THREE);
-    let find = |bench: &mut Bench, query: &str, local: bool| {
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
+    let find = |bench: &mut DaemonEngineFixture, query: &str, local: bool| {
         let found =
             bench.wait(ALICE, CONN, "contacts.find", json!({"query": query, "local": local}))?;
         let ids = |list: &str| -> Vec<Value> {
@@ -108,7 +108,7 @@ fn agents_find_colleagues_but_no_stranger_and_known_names_without_the_directory(
 
 #[test]
 fn whoever_has_no_device_left_can_still_be_looked_at() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let bob = bench.person(BOB);
     write(&mut bench, BOB, ALICE, "bye").unwrap();
     let device = bench.machine(BOB);
@@ -121,7 +121,7 @@ fn whoever_has_no_device_left_can_still_be_looked_at() {
     );
     assert_eq!(shown["deviceChanges"][0]["change"], "removed");
     // A removed team member can be shown too.
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     bench.admin(0);
     let machine = bench.machine(1);
     bench.call(0, CONN, "team.remove", json!({"machine": machine})).unwrap();
@@ -136,12 +136,12 @@ fn whoever_has_no_device_left_can_still_be_looked_at() {
 
 #[test]
 fn a_label_that_two_devices_of_a_person_have_names_neither() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let twin = bench.join("bob@example.org", "desk");
     let bob = bench.person(BOB);
     let agent = bench.session(ALICE, "api", json!({}));
     get(&mut bench, ALICE, &bob).unwrap();
-    let send = |bench: &mut Bench, to: &str| {
+    let send = |bench: &mut DaemonEngineFixture, to: &str| {
         let params = json!({"to": format!("{bob}/{to}"), "parts": [{"text": "hello"}]});
         bench.wait(ALICE, agent.conn, "msg.send", {
             let mut params = params;
@@ -163,7 +163,7 @@ fn a_label_that_two_devices_of_a_person_have_names_neither() {
 
 #[test]
 fn who_writes_to_a_name_as_in_a_team_is_told_how_addresses_begin() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let agent = bench.session(ALICE, "web", json!({}));
     for (to, code) in [("bob/worker", "no_recipients"), ("bob", "not_found")] {
         let params = json!({"key": agent.key, "to": to, "parts": [{"text": "hello"}]});

@@ -3,11 +3,11 @@
 use messaging_core::limits::DIR_FRESH_FIRST_MS;
 use serde_json::json;
 
-use super::{ALICE, BOB, Bench, CONN, THREE, get, write};
+use super::{ALICE, BOB, CONN, DaemonEngineFixture, THREE, get, write};
 
 #[test]
 fn a_card_is_not_a_first_message() {
-    let mut bench = Bench::of_directory(&THREE[..2]);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
     let bob = bench.person(BOB);
     get(&mut bench, ALICE, &bob).unwrap();
     bench.advance(DIR_FRESH_FIRST_MS + 60_000);

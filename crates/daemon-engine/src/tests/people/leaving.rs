@@ -5,11 +5,11 @@ use messaging_store::{FaultPlan, How, StoreError};
 use messaging_wire::ClientFrame;
 use serde_json::{Value, json};
 
-use super::super::bench::{Bench, CONN};
+use super::super::bench::{CONN, DaemonEngineFixture};
 use super::{ALICE, BOB, CAROL, THREE};
 
 /// Counts the envelopes that Alice's device sent to the relay for a device.
-fn sent_to(bench: &Bench, device: &Value) -> usize {
+fn sent_to(bench: &DaemonEngineFixture, device: &Value) -> usize {
     let heard = bench.directory.as_ref().unwrap().heard.iter();
     let is_sent = |frame: &ClientFrame| match frame {
         ClientFrame::Send(env) => env["to"]["device"] == *device,
@@ -19,18 +19,18 @@ fn sent_to(bench: &Bench, device: &Value) -> usize {
 }
 
 /// Returns the address of Bob's agent, whether or not Alice's device knows it.
-fn agent_of(bench: &Bench, at: usize) -> String {
+fn agent_of(bench: &DaemonEngineFixture, at: usize) -> String {
     format!("{}/web@desk", bench.person(at))
 }
 
 /// Makes the directory reject requests with this name.
-fn refuse(bench: &mut Bench, what: &'static str, code: Code) {
+fn refuse(bench: &mut DaemonEngineFixture, what: &'static str, code: Code) {
     bench.directory.as_mut().unwrap().refuses.extend([(what, code); 2_000]);
 }
 
 #[test]
 fn a_first_message_waits_for_a_view_of_ten_minutes_also_when_it_was_sealed_to_an_older_one() {
-    let mut bench = Bench::of_directory(&THREE[..2]);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
     let agent = bench.session(ALICE, "api", json!({}));
     let _web = bench.session(BOB, "web", json!({}));
     bench.advance(5_000);
@@ -72,7 +72,7 @@ fn a_first_message_waits_for_a_view_of_ten_minutes_also_when_it_was_sealed_to_an
 
 #[test]
 fn mail_for_a_person_who_was_erased_meanwhile_ends_here() {
-    let mut bench = Bench::of_directory(&THREE[..2]);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
     let agent = bench.session(ALICE, "api", json!({}));
     let _web = bench.session(BOB, "web", json!({}));
     bench.advance(5_000);
@@ -101,7 +101,7 @@ fn mail_for_a_person_who_was_erased_meanwhile_ends_here() {
 
 #[test]
 fn what_the_relay_put_off_waits_its_time_whoever_is_read_meanwhile() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let device = json!(bench.machine(BOB));
     super::write(&mut bench, ALICE, BOB, "hello").unwrap();
     refuse(&mut bench, "send", Code::RateLimited);
@@ -120,12 +120,12 @@ fn what_the_relay_put_off_waits_its_time_whoever_is_read_meanwhile() {
 
 #[test]
 fn nothing_goes_to_a_removed_device_whichever_write_of_its_removal_failed() {
-    let mut first = Bench::of_directory(&THREE[..2]);
+    let mut first = DaemonEngineFixture::of_directory(&THREE[..2]);
     let steps = removal(&mut first, None);
     assert!(steps > 3, "{steps}");
     for step in 0..steps {
         for how in [How::Lost, How::AppliedButReportedLost, How::EndsTransaction] {
-            let mut bench = Bench::of_directory(&THREE[..2]);
+            let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
             removal(&mut bench, Some(FaultPlan::nth(step, how, StoreError::Full)));
         }
     }
@@ -133,7 +133,7 @@ fn nothing_goes_to_a_removed_device_whichever_write_of_its_removal_failed() {
 
 /// Has Bob's phone remove itself while Alice's database follows the fault plan. Returns how many
 /// steps that database took.
-fn removal(bench: &mut Bench, faults: Option<FaultPlan>) -> u64 {
+fn removal(bench: &mut DaemonEngineFixture, faults: Option<FaultPlan>) -> u64 {
     super::write(bench, ALICE, BOB, "hello").unwrap();
     let phone = bench.join("bob@example.org", "phone");
     bench.advance(10_000);
@@ -153,7 +153,7 @@ fn removal(bench: &mut Bench, faults: Option<FaultPlan>) -> u64 {
 
 #[test]
 fn what_a_call_says_is_not_written_out_while_it_waits_for_the_directory() {
-    let mut bench = Bench::of_directory(&THREE[..2]);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
     let conversation = format!("dm:{}", bench.person(BOB));
     let line = json!({"conversation": conversation, "text": "between you and me"});
     bench.begin(ALICE, CONN, "person.send", line);

@@ -6,27 +6,32 @@ use messaging_core::envelope::SealedType;
 use messaging_wire::ClientFrame;
 use serde_json::{Value, json};
 
-use super::super::bench::{Bench, CONN, write as write_store};
+use super::super::bench::{CONN, DaemonEngineFixture, write as write_store};
 use super::super::forge::{message, personal};
-use super::super::key_directory::Directory;
+use super::super::key_directory::InMemoryDirectory;
 use super::{ALICE, BOB, CAROL, THREE, get, last, write};
 use crate::store::contacts::{self, ContactRow};
-use crate::turn::input::{ConnId, In, Tier};
+use crate::turn::input::{ConnId, DaemonInput, SocketTier};
 
 /// Sends a contact request from `at` to the owner of an email address.
-fn ask(bench: &mut Bench, at: usize, email: &str, text: &str) -> Result<Value, String> {
+fn ask(
+    bench: &mut DaemonEngineFixture,
+    at: usize,
+    email: &str,
+    text: &str,
+) -> Result<Value, String> {
     let asked = bench.wait(at, CONN, "contact.request", json!({"email": email, "text": text}));
     bench.advance(2_000);
     asked
 }
 
 /// Returns the requests that await a person on one device.
-fn waiting(bench: &mut Bench, at: usize) -> Vec<Value> {
+fn waiting(bench: &mut DaemonEngineFixture, at: usize) -> Vec<Value> {
     let list = bench.call(at, CONN, "request.list", json!({})).unwrap();
     list["requests"].as_array().unwrap().clone()
 }
 
-fn answer(bench: &mut Bench, at: usize, answer: &str) -> Result<Value, String> {
+fn answer(bench: &mut DaemonEngineFixture, at: usize, answer: &str) -> Result<Value, String> {
     let id = waiting(bench, at)[0]["id"].clone();
     let answered = bench.call(at, CONN, "request.answer", json!({"id": id, "answer": answer}));
     bench.advance(2_000);
@@ -34,12 +39,12 @@ fn answer(bench: &mut Bench, at: usize, answer: &str) -> Result<Value, String> {
 }
 
 /// Returns the delivery state of the last message that `at` sent to a person.
-fn state(bench: &mut Bench, at: usize, with: usize) -> Value {
+fn state(bench: &mut DaemonEngineFixture, at: usize, with: usize) -> Value {
     last(bench, at, with).1
 }
 
 /// Returns the envelopes that a daemon sent to the relay.
-fn sent(bench: &Bench, at: usize) -> Vec<Value> {
+fn sent(bench: &DaemonEngineFixture, at: usize) -> Vec<Value> {
     let heard = bench.directory.as_ref().unwrap().heard.iter();
     let envelopes = heard.filter(|(from, _)| *from == at).filter_map(|(_, frame)| match frame {
         ClientFrame::Send(envelope) => Some(envelope.clone()),
@@ -50,7 +55,7 @@ fn sent(bench: &Bench, at: usize) -> Vec<Value> {
 
 #[test]
 fn a_strangers_request_waits_for_the_person_who_sees_whom_the_directory_verified() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let agent = bench.session(CAROL, "web", json!({}));
     let [alice, carol] = [ALICE, CAROL].map(|at| bench.person(at));
     let asked =
@@ -81,7 +86,7 @@ fn a_strangers_request_waits_for_the_person_who_sees_whom_the_directory_verified
 
 #[test]
 fn whoever_asks_sends_one_copy_a_device_and_no_card() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let phone = bench.join("carol@home.test", "tablet");
     let before = sent(&bench, ALICE).len();
     ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
@@ -100,7 +105,7 @@ fn whoever_asks_sends_one_copy_a_device_and_no_card() {
 
 #[test]
 fn a_request_that_is_accepted_is_the_first_line_of_a_contact() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
     answer(&mut bench, CAROL, "accept").unwrap();
     assert_eq!(state(&mut bench, ALICE, CAROL), "delivered");
@@ -124,7 +129,7 @@ fn a_request_that_is_accepted_is_the_first_line_of_a_contact() {
 #[test]
 fn a_request_that_is_declined_or_blocked_is_refused_on_the_side_that_asked() {
     for (word, chat) in [("decline", Value::Null), ("block", json!("blocked"))] {
-        let mut bench = Bench::of_directory(&THREE);
+        let mut bench = DaemonEngineFixture::of_directory(&THREE);
         ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
         assert_eq!(answer(&mut bench, CAROL, "once").unwrap_err(), "invalid_request");
         answer(&mut bench, CAROL, word).unwrap();
@@ -140,7 +145,7 @@ fn a_request_that_is_declined_or_blocked_is_refused_on_the_side_that_asked() {
 #[test]
 fn what_is_said_on_one_device_answers_on_every_other() {
     for (word, line) in [("accept", "hello"), ("block", ""), ("decline", "")] {
-        let mut bench = Bench::of_directory(&THREE);
+        let mut bench = DaemonEngineFixture::of_directory(&THREE);
         let tablet = bench.join("carol@home.test", "tablet");
         ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
         assert_eq!(waiting(&mut bench, tablet).len(), 1);
@@ -160,7 +165,7 @@ fn what_is_said_on_one_device_answers_on_every_other() {
 
 #[test]
 fn an_address_that_nobody_has_and_one_that_may_not_be_found_are_told_apart_by_nobody() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let carol = bench.person(CAROL);
     let hide = json!({"subject": {"person": carol}, "discoverable": false});
     bench.wait(CAROL, CONN, "grant.set", hide).unwrap();
@@ -195,7 +200,7 @@ fn an_address_that_nobody_has_and_one_that_may_not_be_found_are_told_apart_by_no
 }
 
 /// Returns the discoverability values that a daemon sent to the directory.
-fn discoverable(bench: &Bench, at: usize) -> Vec<bool> {
+fn discoverable(bench: &DaemonEngineFixture, at: usize) -> Vec<bool> {
     use messaging_wire::directory::DirAsk;
     let heard = bench.directory.as_ref().unwrap().heard.iter().filter(|(from, _)| *from == at);
     let said = heard.filter_map(|(_, frame)| match frame {
@@ -210,7 +215,7 @@ fn discoverable(bench: &Bench, at: usize) -> Vec<bool> {
 
 #[test]
 fn one_asks_somebody_else_whom_one_does_not_block_and_one_person_alone() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let carol = bench.person(CAROL);
     let own = ask(&mut bench, ALICE, "alice@example.org", "me");
     assert_eq!(own.unwrap_err(), "invalid_request");
@@ -227,14 +232,14 @@ fn one_asks_somebody_else_whom_one_does_not_block_and_one_person_alone() {
 
 #[test]
 fn one_request_waits_for_a_person_and_twenty_persons_are_asked_a_day() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
     assert_eq!(ask(&mut bench, ALICE, "carol@home.test", "hello?").unwrap_err(), "rate_limited");
     let now = bench.now.wall;
     let store = bench.kill(BOB);
     let store = write_store(store, move |tx| {
         (0..20).try_for_each(|n| {
-            let person = Directory::person(&format!("p{n}@home.test"));
+            let person = InMemoryDirectory::person(&format!("p{n}@home.test"));
             contacts::asked(tx, &person, &"01HF7YAT00AAAAAAAAAAAAAAAA".parse().unwrap(), now)
         })
     });
@@ -252,7 +257,7 @@ fn one_request_waits_for_a_person_and_twenty_persons_are_asked_a_day() {
 
 #[test]
 fn a_request_that_the_relay_has_too_many_of_is_refused_for_good() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     bench.directory.as_mut().unwrap().refuses.push_back(("send", Code::RateLimited));
     ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
     assert_eq!(state(&mut bench, ALICE, CAROL), "refused");
@@ -262,7 +267,7 @@ fn a_request_that_the_relay_has_too_many_of_is_refused_for_good() {
 
 #[test]
 fn a_stranger_with_many_devices_waits_once() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let second = bench.join("alice@example.org", "server");
     ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
     // An honest relay would block all of these, but a colluding one delivers them.
@@ -283,7 +288,7 @@ fn a_stranger_with_many_devices_waits_once() {
 
 #[test]
 fn two_hundred_strangers_wait_and_no_more() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let now = bench.now.wall;
     let device = bench.machine(BOB);
     let store = bench.kill(CAROL);
@@ -292,7 +297,7 @@ fn two_hundred_strangers_wait_and_no_more() {
             let row = ContactRow {
                 device,
                 id: format!("01HF7YAT00AAAAAAAAAAAAA{n:03}").parse().unwrap(),
-                person: Directory::person(&format!("p{n}@home.test")),
+                person: InMemoryDirectory::person(&format!("p{n}@home.test")),
                 at: now,
                 exp: now.plus(86_400_000),
             };
@@ -315,7 +320,7 @@ fn two_hundred_strangers_wait_and_no_more() {
 
 #[test]
 fn a_team_takes_no_message_request() {
-    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     let asks = json!({"kind": "message", "message": message("hello"), "conv": {"kind": "request"}});
     let env = bench.forge(0, 1, personal(SealedType::Message, asks));
     bench.deliver(1, &env);
@@ -324,10 +329,10 @@ fn a_team_takes_no_message_request() {
 
 #[test]
 fn an_agent_suggests_a_contact_and_its_person_follows_or_dismisses_it() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let agent = bench.session(ALICE, "web", json!({}));
     let alice = bench.person(ALICE);
-    let suggest = |bench: &mut Bench| {
+    let suggest = |bench: &mut DaemonEngineFixture| {
         let wish = json!({"to": alice, "parts": [{"text": "we need Carol"}],
             "request": {"contact": "carol@home.test"}});
         bench.ask(&agent, "msg.send", wish).unwrap();
@@ -348,10 +353,10 @@ fn an_agent_suggests_a_contact_and_its_person_follows_or_dismisses_it() {
 
 #[test]
 fn no_agent_asks_for_a_contact_or_answers_one() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let conn = ConnId(77);
-    let lineage = crate::Lineage::default();
-    bench.input(ALICE, In::IpcOpened { conn, tier: Tier::Agent, lineage });
+    let lineage = crate::ClientProcessAncestry::default();
+    bench.input(ALICE, DaemonInput::IpcOpened { conn, tier: SocketTier::Agent, lineage });
     for method in ["contact.request", "contact.request.preview", "request.list", "request.answer"] {
         let asked = bench.call(ALICE, conn.0, method, json!({"email": "carol@home.test"}));
         assert_eq!(asked.unwrap_err(), "forbidden");
@@ -360,7 +365,7 @@ fn no_agent_asks_for_a_contact_or_answers_one() {
 
 #[test]
 fn a_credential_in_a_request_is_refused_before_anybody_is_looked_for() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let text = "use AKIAIOSFODNN7EXAMPLQ";
     let heard = bench.directory.as_ref().unwrap().heard.len();
     assert_eq!(ask(&mut bench, ALICE, "carol@home.test", text).unwrap_err(), "secret_refused");
@@ -370,7 +375,7 @@ fn a_credential_in_a_request_is_refused_before_anybody_is_looked_for() {
 
 #[test]
 fn somebody_who_was_erased_is_answered_without_a_word() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
     let token = bench.directory.as_ref().unwrap().token(
         "alice@example.org",

@@ -4,15 +4,15 @@
 use messaging_core::code::Code;
 use serde_json::{Value, json};
 
-use super::{ALICE, BOB, Bench, CAROL, CONN, THREE, get, last, write};
+use super::{ALICE, BOB, CAROL, CONN, DaemonEngineFixture, THREE, get, last, write};
 
-fn waiting(bench: &mut Bench, line: &Value) -> Value {
+fn waiting(bench: &mut DaemonEngineFixture, line: &Value) -> Value {
     bench.call(ALICE, CONN, "outbox.status", json!({"id": line["id"]})).unwrap()["waiting"].clone()
 }
 
 #[test]
 fn paced_mail_says_why_it_waits_delays_nobody_else_and_goes_when_its_target_writes() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let open = json!({"subject": {"person": bench.person(ALICE)}, "chat": "open"});
     // Do not set a grant here: it would send a card, which the relay counts as an answer.
     for _ in 0..20 {
@@ -33,7 +33,7 @@ fn paced_mail_says_why_it_waits_delays_nobody_else_and_goes_when_its_target_writ
 
 #[test]
 fn without_the_relay_no_call_waits_and_mail_to_a_known_person_is_queued() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let [bob, carol] = [BOB, CAROL].map(|at| bench.person(at));
     get(&mut bench, ALICE, &bob).unwrap();
     bench.relay.up = false;
@@ -59,7 +59,7 @@ fn without_the_relay_no_call_waits_and_mail_to_a_known_person_is_queued() {
 
 #[test]
 fn a_call_is_answered_before_its_client_gives_up_when_the_directory_does_not_serve() {
-    let mut bench = Bench::of_directory(&THREE);
+    let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let bob = bench.person(BOB);
     bench.directory.as_mut().unwrap().refuses.extend([("dir.lookup", Code::Internal); 100]);
     let began = bench.now.mono;
@@ -70,9 +70,9 @@ fn a_call_is_answered_before_its_client_gives_up_when_the_directory_does_not_ser
 #[test]
 fn a_lapsed_sign_in_and_a_failing_relay_are_named_until_they_end() {
     for delay in ["sign_in_lapsed", "relay_failing"] {
-        let mut bench = Bench::of_directory(&THREE);
+        let mut bench = DaemonEngineFixture::of_directory(&THREE);
         write(&mut bench, ALICE, BOB, "first").unwrap();
-        let set_fault = |bench: &mut Bench, is_on: bool| {
+        let set_fault = |bench: &mut DaemonEngineFixture, is_on: bool| {
             let directory = bench.directory.as_mut().unwrap();
             match delay {
                 "relay_failing" => {
@@ -83,8 +83,9 @@ fn a_lapsed_sign_in_and_a_failing_relay_are_named_until_they_end() {
             bench.cut(ALICE);
             bench.advance(10_000);
         };
-        let status =
-            |bench: &mut Bench| bench.call(ALICE, CONN, "daemon.status", json!({})).unwrap();
+        let status = |bench: &mut DaemonEngineFixture| {
+            bench.call(ALICE, CONN, "daemon.status", json!({})).unwrap()
+        };
 
         set_fault(&mut bench, true);
         let line = write(&mut bench, ALICE, BOB, "second").unwrap();

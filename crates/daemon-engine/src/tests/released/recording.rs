@@ -13,9 +13,9 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 /// One recording, and a folder for copies of its files.
-pub(super) struct Recording(PathBuf, TempDir);
+pub(super) struct ReleasedDataFixture(PathBuf, TempDir);
 
-impl Recording {
+impl ReleasedDataFixture {
     pub(super) fn of(name: &str) -> Self {
         let above = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
         let mut places = above.map(|root| root.join("crates/daemon-engine/src/tests/released"));

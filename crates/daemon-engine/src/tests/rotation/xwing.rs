@@ -10,13 +10,13 @@ use super::*;
 use crate::identity::IdentityFile;
 
 /// Alice has a classical key, as after an upgrade. Bob has rotated his.
-struct Scene {
-    bench: Bench,
-    alice: Session,
-    bob: Session,
+struct XWingRotationFixture {
+    bench: DaemonEngineFixture,
+    alice: TestSessionHandle,
+    bob: TestSessionHandle,
 }
 
-impl Scene {
+impl XWingRotationFixture {
     fn new() -> Self {
         let mut bench = manual();
         rotate(&mut bench).unwrap();
@@ -76,7 +76,7 @@ fn delivered(is_hybrid: bool) -> (bool, String) {
 
 #[test]
 fn an_upgraded_device_gets_padded_mail_until_its_next_rotation() {
-    let mut scene = Scene::new();
+    let mut scene = XWingRotationFixture::new();
     assert_eq!(scene.send(), delivered(true));
     let receipt = scene.bench.relay.sent_by(1).pop().unwrap();
     assert_eq!((receipt.get("xwing"), receipt["body"].as_str().unwrap().len()), (None, 704));
@@ -104,7 +104,7 @@ fn a_device_that_joins_has_an_xwing_key_at_once() {
 
 #[test]
 fn no_refusal_silence_or_restored_relay_causes_a_fallback() {
-    let mut scene = Scene::new();
+    let mut scene = XWingRotationFixture::new();
     for code in Code::ALL {
         scene.bench.relay.nacks.push_back((*code, Some(1)));
         assert!(scene.send().0, "{code}");
@@ -129,7 +129,7 @@ fn no_refusal_silence_or_restored_relay_causes_a_fallback() {
 
 #[test]
 fn mail_that_a_wrong_clock_dated_is_resealed_with_xwing() {
-    let mut scene = Scene::new();
+    let mut scene = XWingRotationFixture::new();
     scene.bench.daemons[0].clock = 3_600_000;
     scene.bench.send(&scene.alice, "bob/web", "early");
     scene.bench.advance(5_000);
@@ -148,7 +148,7 @@ fn a_malformed_key_or_an_admins_splits_no_roster_and_raises_a_notice() {
     let own =
         [json!(unreduced), json!(valid[4..]), json!(format!("{valid}==")), json!(7), Value::Null];
     for (by, xwing) in own.map(|key| (1, key)).into_iter().chain([(0, json!(valid))]) {
-        let mut scene = Scene::new();
+        let mut scene = XWingRotationFixture::new();
         scene.rekey(by, current(&scene.bench), Some(xwing));
         assert_eq!(scene.bench.engine(0).realm.head(), scene.bench.relay.roster.head());
         assert!(scene.notices(0).contains("bob@desk lost its post-quantum key"));
@@ -160,8 +160,8 @@ fn a_malformed_key_or_an_admins_splits_no_roster_and_raises_a_notice() {
 
 #[test]
 fn a_message_a_task_and_a_chat_to_a_revoked_key_are_refused_until_the_device_rotates() {
-    let Scene { mut bench, alice, bob } = Scene::new();
-    let refusals = |bench: &mut Bench| {
+    let XWingRotationFixture { mut bench, alice, bob } = XWingRotationFixture::new();
+    let refusals = |bench: &mut DaemonEngineFixture| {
         let mail = |kind| json!({"to": "bob/web", "kind": kind, "parts": [{"text": "hi"}]});
         [
             bench.ask(&alice, "msg.send", mail("message")),
@@ -182,7 +182,7 @@ fn a_message_a_task_and_a_chat_to_a_revoked_key_are_refused_until_the_device_rot
 
 #[test]
 fn current_keys_open_everything_and_old_keys_tell_the_sender() {
-    let mut scene = Scene::new();
+    let mut scene = XWingRotationFixture::new();
     let backup = scene.file();
     assert_eq!(scene.restart_with(&backup), "delivered");
 
@@ -206,7 +206,7 @@ fn current_keys_open_everything_and_old_keys_tell_the_sender() {
 #[test]
 fn a_missing_or_wrong_seed_is_replaced_at_once() {
     for seed in [None, Some(b64::encode(&[3; 32]))] {
-        let mut scene = Scene::new();
+        let mut scene = XWingRotationFixture::new();
         let mut file = scene.file();
         let members = file.as_object_mut().unwrap();
         members.remove("xwingKey");
@@ -221,7 +221,7 @@ fn a_missing_or_wrong_seed_is_replaced_at_once() {
 
 #[test]
 fn a_spare_key_that_an_older_version_published_becomes_current() {
-    let mut scene = Scene::new();
+    let mut scene = XWingRotationFixture::new();
     let spare = *scene.bench.daemons[1].keys.spare.as_ref().unwrap().public();
     scene.rekey(1, spare, None);
     is_settled(&scene.bench, "the older version died before it wrote the file");
@@ -233,9 +233,9 @@ fn a_spare_key_that_an_older_version_published_becomes_current() {
 
 #[test]
 fn a_seed_opens_late_mail_and_is_erased_with_its_key() {
-    let mut scene = Scene::new();
+    let mut scene = XWingRotationFixture::new();
     let old = scene.file();
-    let holds = |scene: &Scene, at| {
+    let holds = |scene: &XWingRotationFixture, at| {
         scene.file().to_string().contains(old.pointer(at).unwrap().as_str().unwrap())
     };
     scene.bench.relay.holds_back = true;
@@ -254,7 +254,7 @@ fn a_seed_opens_late_mail_and_is_erased_with_its_key() {
 
 #[test]
 fn the_alert_about_a_revoked_key_ends_with_each_recovery() {
-    let mut scene = Scene::new();
+    let mut scene = XWingRotationFixture::new();
     let machine = scene.bench.machine(1);
     for _ in 0..2 {
         scene.bench.call(0, CONN, "team.rekey", json!({"machine": machine})).unwrap();

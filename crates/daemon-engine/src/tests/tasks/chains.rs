@@ -3,22 +3,28 @@
 
 use serde_json::{Value, json};
 
-use super::{Asked, THREE, asked, record, request, update};
-use crate::tests::bench::{Bench, Session};
+use super::{RequestedTestTask, THREE, asked, record, request, update};
+use crate::tests::bench::{DaemonEngineFixture, TestSessionHandle};
 use crate::tests::merged;
 
 const FIVE: [(&str, &str); 5] =
     [("alice", "a"), ("bob", "b"), ("carol", "c"), ("dave", "d"), ("erin", "e")];
 
-fn team(names: &[(&str, &str)]) -> (Bench, Vec<Session>) {
-    let mut bench = Bench::connected(names);
+fn team(names: &[(&str, &str)]) -> (DaemonEngineFixture, Vec<TestSessionHandle>) {
+    let mut bench = DaemonEngineFixture::connected(names);
     let sessions = (0..names.len()).map(|at| bench.session(at, "api", json!({}))).collect();
     bench.advance(3_000);
     (bench, sessions)
 }
 
 /// Requests a task on behalf of another.
-fn hand_on(bench: &mut Bench, from: &Session, to: &str, of: &Asked, more: Value) -> Value {
+fn hand_on(
+    bench: &mut DaemonEngineFixture,
+    from: &TestSessionHandle,
+    to: &str,
+    of: &RequestedTestTask,
+    more: Value,
+) -> Value {
     let wish = merged(json!({"taskId": of.task}), &more);
     let result = request(bench, from, to, "x", json!({"onBehalfOf": wish}));
     bench.advance(1_000);

@@ -5,7 +5,7 @@ use messaging_core::code::Code;
 use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};
 use serde_json::json;
 
-use super::{Asked, Pair};
+use super::{RequestedTestTask, TaskFixture};
 
 const DAY: u64 = 86_400_000;
 const STATES: [&[&str]; 7] = [
@@ -20,7 +20,7 @@ const STATES: [&[&str]; 7] = [
 
 #[test]
 fn a_cancel_ends_a_live_task_and_leaves_an_ended_one_alone() {
-    let (mut pair, _) = Pair::asked();
+    let (mut pair, _) = TaskFixture::asked();
     for states in STATES {
         let asked = pair.ask("x");
         for state in states {
@@ -48,7 +48,7 @@ fn a_cancel_ends_a_live_task_and_leaves_an_ended_one_alone() {
 
 #[test]
 fn a_result_that_came_while_its_asker_was_away_is_its_successors() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     let old = pair.ask("long ago");
     pair.say(&old, "COMPLETED");
     pair.bench.doze(DAY + 60_000);
@@ -63,7 +63,7 @@ fn a_result_that_came_while_its_asker_was_away_is_its_successors() {
 
 #[test]
 fn a_cancel_that_meets_the_end_on_its_way_changes_nothing() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     pair.bench.relay.holds_back = true;
     pair.say(&asked, "COMPLETED");
     let answer = pair.cancel(&asked);
@@ -89,7 +89,7 @@ fn a_cancel_that_meets_the_end_on_its_way_changes_nothing() {
 #[test]
 fn a_task_that_waits_ends_after_a_day_of_silence() {
     for state in ["INPUT_REQUIRED", "AUTH_REQUIRED"] {
-        let (mut pair, asked) = Pair::asked();
+        let (mut pair, asked) = TaskFixture::asked();
         pair.say(&asked, state);
         pair.events(0);
         pair.events(1);
@@ -106,7 +106,7 @@ fn a_task_that_waits_ends_after_a_day_of_silence() {
 
 #[test]
 fn a_day_begins_again_with_every_word_and_only_for_those_who_wait() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     let waiting = pair.ask("submitted");
     let working = pair.ask("working");
     pair.say(&working, "WORKING");
@@ -126,7 +126,7 @@ fn a_day_begins_again_with_every_word_and_only_for_those_who_wait() {
 
 #[test]
 fn a_request_that_the_relay_refuses_is_rejected() {
-    let mut pair = Pair::new();
+    let mut pair = TaskFixture::new();
     pair.bench.relay.nacks.push_back((Code::UnknownDevice, None));
     let asked = pair.ask("x");
     let [record, _] = [super::record(&mut pair.bench, &pair.alice, &asked), json!(null)];
@@ -141,7 +141,7 @@ fn a_request_that_the_relay_refuses_is_rejected() {
 #[test]
 fn a_request_that_nobody_took_in_time_has_failed() {
     for relayed in [false, true] {
-        let mut pair = Pair::new();
+        let mut pair = TaskFixture::new();
         let store = pair.bench.kill(1);
         pair.bench.relay.up = relayed;
         if !relayed {
@@ -170,7 +170,7 @@ fn a_request_that_nobody_took_in_time_has_failed() {
 
 #[test]
 fn an_executor_that_speaks_after_its_request_expired_changes_no_state() {
-    let mut pair = Pair::new();
+    let mut pair = TaskFixture::new();
     // The request reaches Bob, but none of Bob's updates reach Alice.
     let asked = pair.ask("x");
     let store = pair.bench.kill(0);
@@ -202,7 +202,7 @@ fn an_executor_that_speaks_after_its_request_expired_changes_no_state() {
 fn either_side_may_start_again_in_every_state() {
     for restarted in [0, 1] {
         for states in STATES {
-            let (mut pair, asked) = Pair::asked();
+            let (mut pair, asked) = TaskFixture::asked();
             for state in states {
                 pair.restart(restarted);
                 pair.say(&asked, state);
@@ -221,7 +221,7 @@ fn either_side_may_start_again_in_every_state() {
 #[test]
 fn what_was_said_while_the_other_side_was_away_arrives() {
     for away in [0, 1] {
-        let (mut pair, asked) = Pair::asked();
+        let (mut pair, asked) = TaskFixture::asked();
         let store = pair.bench.kill(away);
         if away == 0 {
             pair.say_alone(&asked, "WORKING");
@@ -241,7 +241,7 @@ fn what_was_said_while_the_other_side_was_away_arrives() {
 
 #[test]
 fn a_requester_that_was_away_too_long_still_learns_the_end() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     let store = pair.bench.kill(0);
     pair.say_alone(&asked, "WORKING");
     let done = json!({"state": "TASK_STATE_COMPLETED", "artifact": super::artifact("r", "x")});
@@ -258,7 +258,7 @@ fn a_requester_that_was_away_too_long_still_learns_the_end() {
 #[test]
 fn results_that_expired_before_the_end_did_still_arrive() {
     for is_end_known in [false, true] {
-        let (mut pair, asked) = Pair::asked();
+        let (mut pair, asked) = TaskFixture::asked();
         pair.bench.relay.holds_back = true;
         for (text, append) in [("a", false), ("b", true)] {
             let piece = json!({"artifact": super::artifact("r", text), "append": append});
@@ -293,7 +293,7 @@ fn results_that_expired_before_the_end_did_still_arrive() {
 
 #[test]
 fn updates_that_expire_one_after_the_other_are_said_again_once() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     let store = pair.bench.kill(0);
     for text in ["a", "b", "c"] {
         let piece = json!({"artifact": super::artifact("r", text), "append": true});
@@ -316,7 +316,7 @@ fn updates_that_expire_one_after_the_other_are_said_again_once() {
 
 #[test]
 fn ended_tasks_go_after_their_days_and_open_ones_stay() {
-    let (mut pair, ended) = Pair::asked();
+    let (mut pair, ended) = TaskFixture::asked();
     let open = pair.ask("open");
     pair.say(&ended, "COMPLETED");
     for at in [0, 1] {
@@ -331,9 +331,9 @@ fn ended_tasks_go_after_their_days_and_open_ones_stay() {
     assert_eq!(pair.bench.count(0, &left), 1);
 }
 
-impl Pair {
+impl TaskFixture {
     /// Reports a state as the executor while the requester's daemon is down.
-    fn say_alone(&mut self, asked: &Asked, state: &str) {
+    fn say_alone(&mut self, asked: &RequestedTestTask, state: &str) {
         let state = json!({"state": format!("TASK_STATE_{state}")});
         super::update(&mut self.bench, &self.bob, asked, state).unwrap();
         self.bench.advance(1_000);

@@ -3,12 +3,12 @@
 use messaging_core::ids::Ulid;
 use serde_json::json;
 
-use super::{Pair, THREE};
-use crate::tests::forge::{Forged, mail};
+use super::{THREE, TaskFixture};
+use crate::tests::forge::{ForgedEnvelope, mail};
 
 #[test]
 fn a_follow_up_joins_the_task_on_both_sides_and_its_stage_is_known() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     pair.say(&asked, "INPUT_REQUIRED");
     pair.events(1);
 
@@ -49,7 +49,7 @@ fn a_follow_up_joins_the_task_on_both_sides_and_its_stage_is_known() {
 
 #[test]
 fn the_newest_twenty_are_kept_in_sight() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     for at in 0..23 {
         pair.reply(&asked, &format!("m{at}")).unwrap();
         pair.bench.advance(30_000);
@@ -63,7 +63,7 @@ fn the_newest_twenty_are_kept_in_sight() {
 
 #[test]
 fn a_follow_up_goes_to_the_executor_of_a_live_task_of_ones_own() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     let other = pair.bench.session(0, "other", json!({}));
     let text = json!([{"text": "x"}]);
     let send = |to: &str| json!({"to": to, "taskId": asked.task, "parts": text});
@@ -84,7 +84,7 @@ fn a_follow_up_goes_to_the_executor_of_a_live_task_of_ones_own() {
 
 #[test]
 fn a_repeated_call_gets_its_first_result_though_the_task_has_ended_since() {
-    let mut pair = Pair::of(&THREE);
+    let mut pair = TaskFixture::of(&THREE);
     pair.bench.session(2, "api", json!({}));
     pair.bench.advance(3_000);
     let asked = pair.ask("x");
@@ -113,13 +113,13 @@ fn a_repeated_call_gets_its_first_result_though_the_task_has_ended_since() {
 
 #[test]
 fn the_executor_takes_them_from_the_requesters_machine_while_the_task_lives() {
-    let mut pair = Pair::of(&THREE);
+    let mut pair = TaskFixture::of(&THREE);
     let asked = pair.ask("x");
-    let forged = |pair: &mut Pair, from: usize, to: &'static str| {
+    let forged = |pair: &mut TaskFixture, from: usize, to: &'static str| {
         let mut letter = mail(to, "more");
         letter.payload["message"]["taskId"] = json!(asked.task);
         let reply_to = Some(Ulid::parse(&asked.request).unwrap());
-        let env = pair.bench.forge(from, 1, Forged { reply_to, ..letter });
+        let env = pair.bench.forge(from, 1, ForgedEnvelope { reply_to, ..letter });
         pair.bench.deliver(1, &env);
         pair.bench.advance(1_000);
         pair.bench.answer_to(1, from, &env).unwrap()
@@ -135,7 +135,7 @@ fn the_executor_takes_them_from_the_requesters_machine_while_the_task_lives() {
 
 #[test]
 fn a_follow_up_may_answer_a_message_of_its_own_choice() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     let params =
         json!({"to": "alice/api", "parts": [{"text": "a question"}], "replyTo": asked.request});
     let question = pair.bench.ask(&pair.bob, "msg.send", params).unwrap();

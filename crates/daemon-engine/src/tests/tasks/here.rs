@@ -3,11 +3,11 @@
 use serde_json::json;
 
 use super::{artifact, asked, record, request, update};
-use crate::tests::bench::Bench;
+use crate::tests::bench::DaemonEngineFixture;
 
 #[test]
 fn two_sessions_of_one_machine_share_a_task() {
-    let mut bench = Bench::offline(&[("alice", "laptop")]);
+    let mut bench = DaemonEngineFixture::offline(&[("alice", "laptop")]);
     let boss = bench.session(0, "boss", json!({}));
     let hand = bench.session(0, "hand", json!({}));
 
@@ -47,7 +47,7 @@ fn two_sessions_of_one_machine_share_a_task() {
 
 #[test]
 fn a_cancel_within_one_machine_is_done_at_once() {
-    let mut bench = Bench::offline(&[("alice", "laptop")]);
+    let mut bench = DaemonEngineFixture::offline(&[("alice", "laptop")]);
     let boss = bench.session(0, "boss", json!({}));
     let hand = bench.session(0, "hand", json!({}));
     let task = asked(&request(&mut bench, &boss, "alice/hand", "x", json!({})));
@@ -65,7 +65,7 @@ fn a_cancel_within_one_machine_is_done_at_once() {
 
 #[test]
 fn a_terminal_of_this_machine_refuses_at_once() {
-    let mut bench = Bench::offline(&[("alice", "laptop")]);
+    let mut bench = DaemonEngineFixture::offline(&[("alice", "laptop")]);
     let boss = bench.session(0, "boss", json!({}));
     bench.session(0, "cli", json!({"agent": "cli"}));
     let params = json!({"to": "alice/cli", "kind": "task", "parts": [{"text": "x"}]});

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Pair, request};
+use super::{TaskFixture, request};
 
 fn ids(page: &Value) -> Vec<&str> {
     page["tasks"].as_array().unwrap().iter().map(|task| task["id"].as_str().unwrap()).collect()
@@ -10,15 +10,16 @@ fn ids(page: &Value) -> Vec<&str> {
 
 #[test]
 fn a_list_is_filtered_and_most_recently_updated_first() {
-    let (mut pair, first) = Pair::asked();
+    let (mut pair, first) = TaskFixture::asked();
     let second = pair.ask("second");
     let more = json!({"contextId": "c"});
     let third = request(&mut pair.bench, &pair.alice, "bob/web", "third", more);
     let third = third["taskId"].as_str().unwrap().to_owned();
     pair.bench.advance(1_000);
 
-    let list =
-        |pair: &mut Pair, params: Value| pair.bench.ask(&pair.alice, "task.list", params).unwrap();
+    let list = |pair: &mut TaskFixture, params: Value| {
+        pair.bench.ask(&pair.alice, "task.list", params).unwrap()
+    };
     let all = list(&mut pair, json!({}));
     assert_eq!(ids(&all), [&*third, &*second.task, &*first.task]);
     assert_eq!(all["total"], 3);
@@ -47,7 +48,7 @@ fn a_list_is_filtered_and_most_recently_updated_first() {
 
 #[test]
 fn pages_follow_one_another_without_a_gap() {
-    let mut pair = Pair::new();
+    let mut pair = TaskFixture::new();
     // All are created in one millisecond, so only the id orders them.
     for _ in 0..7 {
         request(&mut pair.bench, &pair.alice, "bob/web", "x", json!({}));

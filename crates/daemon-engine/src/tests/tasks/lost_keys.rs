@@ -4,12 +4,12 @@ use messaging_core::limits::TTL_MS;
 use messaging_ipc::shapes::TaskListItem;
 use serde_json::json;
 
-use super::{Asked, Pair, artifact, update};
+use super::{RequestedTestTask, TaskFixture, artifact, update};
 use crate::identity::IdentityFile;
 use crate::tests::bench::CONN;
 
 /// Rotates a device's key, and returns the new keys.
-fn rotate(pair: &mut Pair, at: usize) -> IdentityFile {
+fn rotate(pair: &mut TaskFixture, at: usize) -> IdentityFile {
     pair.bench.admin(at);
     pair.bench.call(at, CONN, "identity.rotateEnc", json!({})).unwrap();
     pair.bench.advance(3_000);
@@ -17,7 +17,7 @@ fn rotate(pair: &mut Pair, at: usize) -> IdentityFile {
 }
 
 /// Reports a result in two pieces, then the end. The requester restarts with `keys` after `queued` of these three.
-fn finish(pair: &mut Pair, asked: &Asked, keys: IdentityFile, queued: usize) {
+fn finish(pair: &mut TaskFixture, asked: &RequestedTestTask, keys: IdentityFile, queued: usize) {
     let updates = [
         json!({"artifact": artifact("r", "a")}),
         json!({"artifact": artifact("r", "b"), "append": true}),
@@ -41,7 +41,7 @@ fn finish(pair: &mut Pair, asked: &Asked, keys: IdentityFile, queued: usize) {
 #[test]
 fn updates_for_a_lost_seed_are_resent_once_and_before_the_end() {
     for (queued, envelopes) in [(1, 5), (2, 5), (3, 6)] {
-        let (mut pair, asked) = Pair::asked();
+        let (mut pair, asked) = TaskFixture::asked();
         let mut keys = rotate(&mut pair, 0);
         keys.xwing.clear();
         finish(&mut pair, &asked, keys, queued);
@@ -56,7 +56,7 @@ fn updates_for_a_lost_seed_are_resent_once_and_before_the_end() {
 
 #[test]
 fn resends_back_off_until_a_restored_device_has_its_keys() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     let old = rotate(&mut pair, 0);
     let current = rotate(&mut pair, 0);
     finish(&mut pair, &asked, old, 3);
@@ -73,7 +73,7 @@ fn resends_back_off_until_a_restored_device_has_its_keys() {
 
 #[test]
 fn the_end_does_not_overtake_an_artifact_whose_rejection_is_still_to_come() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     rotate(&mut pair, 0);
     pair.bench.relay.holds_back = true;
     pair.update(&asked, json!({"artifact": artifact("r", "a")})).unwrap();
@@ -92,7 +92,7 @@ fn the_end_does_not_overtake_an_artifact_whose_rejection_is_still_to_come() {
 #[test]
 fn a_cancel_that_was_undecrypted_or_expired_still_stops_the_executor() {
     for loses_seed in [true, false] {
-        let (mut pair, asked) = Pair::asked();
+        let (mut pair, asked) = TaskFixture::asked();
         pair.say(&asked, "WORKING");
         rotate(&mut pair, 1);
         let store = pair.bench.kill(1);
@@ -123,7 +123,7 @@ fn a_cancel_that_was_undecrypted_or_expired_still_stops_the_executor() {
 #[test]
 fn a_receipt_for_a_missing_key_raises_an_alert_if_a_message_waits_for_one() {
     for is_revoked in [true, false] {
-        let (mut pair, asked) = Pair::asked();
+        let (mut pair, asked) = TaskFixture::asked();
         let old = rotate(&mut pair, 1);
         if is_revoked {
             pair.bench.admin(0);

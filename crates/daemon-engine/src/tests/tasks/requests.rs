@@ -2,12 +2,12 @@
 
 use serde_json::json;
 
-use super::{Pair, asked, record, request};
-use crate::tests::bench::Bench;
+use super::{TaskFixture, asked, record, request};
+use crate::tests::bench::DaemonEngineFixture;
 
 #[test]
 fn both_sides_record_a_request() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     let [requester, executor] = pair.records(&asked);
     for (record, role, session, peer) in [
         (&requester, "requester", "api", "bob/web@desk"),
@@ -54,7 +54,7 @@ fn both_sides_record_a_request() {
 
 #[test]
 fn who_takes_a_task_over_has_its_request_and_how_it_may_run() {
-    let (mut pair, open) = Pair::asked();
+    let (mut pair, open) = TaskFixture::asked();
     let ended = pair.ask("and this");
     for asked in [&open, &ended] {
         pair.bench.ask(&pair.bob, "item.read", json!({"id": asked.request})).unwrap();
@@ -74,7 +74,7 @@ fn who_takes_a_task_over_has_its_request_and_how_it_may_run() {
 
 #[test]
 fn a_terminal_takes_no_task_and_may_ask_for_one() {
-    let mut pair = Pair::new();
+    let mut pair = TaskFixture::new();
     // Presences are two seconds apart, so Alice's device cannot know the second session yet.
     pair.bench.session(1, "first", json!({}));
     let terminal = pair.bench.session(1, "cli", json!({"agent": "cli"}));
@@ -104,7 +104,7 @@ fn a_terminal_takes_no_task_and_may_ask_for_one() {
 
 #[test]
 fn a_request_to_nobody_is_rejected_with_its_code() {
-    let mut pair = Pair::new();
+    let mut pair = TaskFixture::new();
     let result = request(&mut pair.bench, &pair.alice, "bob/nobody@desk", "x", json!({}));
     assert_eq!(result["stage"], "accepted");
     pair.bench.advance(1_000);
@@ -117,7 +117,7 @@ fn a_request_to_nobody_is_rejected_with_its_code() {
 
 #[test]
 fn a_repeated_call_asks_once() {
-    let mut pair = Pair::new();
+    let mut pair = TaskFixture::new();
     let once = json!({"idempotencyKey": "k"});
     let first = request(&mut pair.bench, &pair.alice, "bob/web", "x", once.clone());
     pair.bench.advance(1_000);
@@ -130,7 +130,7 @@ fn a_repeated_call_asks_once() {
 
 #[test]
 fn a_task_is_asked_for_once_under_its_id() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     let first = pair.sent(0, "message").remove(0);
     // The same request in another envelope: its chain is valid, but its task already exists.
     let payload = pair.bench.opened(1, &first);
@@ -148,8 +148,8 @@ fn a_task_is_asked_for_once_under_its_id() {
 
 #[test]
 fn a_request_needs_a_chain_for_this_very_hop() {
-    let (mut pair, _) = Pair::asked();
-    let carol = Bench::connected(&super::THREE);
+    let (mut pair, _) = TaskFixture::asked();
+    let carol = DaemonEngineFixture::connected(&super::THREE);
     drop(carol);
 
     let first = pair.sent(0, "message").remove(0);

@@ -4,12 +4,12 @@
 
 use serde_json::{Value, json};
 
-use super::{Asked, Pair, artifact, asked, record, request};
+use super::{RequestedTestTask, TaskFixture, artifact, asked, record, request};
 use crate::tests::bench::CONN;
 
 const DAY: u64 = 86_400_000;
 
-impl Pair {
+impl TaskFixture {
     /// Makes a call as a device's person.
     fn person(&mut self, at: usize, method: &str, params: Value) -> Value {
         self.bench.admin(at);
@@ -18,11 +18,11 @@ impl Pair {
         answer
     }
 
-    fn stored(&mut self, at: usize, asked: &Asked) -> Value {
+    fn stored(&mut self, at: usize, asked: &RequestedTestTask) -> Value {
         self.person(at, "agents.task", json!({"taskId": asked.task}))["task"].clone()
     }
 
-    fn states(&mut self, asked: &Asked) -> [Value; 2] {
+    fn states(&mut self, asked: &RequestedTestTask) -> [Value; 2] {
         [0, 1].map(|at| self.stored(at, asked)["status"]["state"].clone())
     }
 }
@@ -30,7 +30,7 @@ impl Pair {
 #[test]
 fn the_person_on_either_side_cancels_an_agents_task() {
     for at in [0, 1] {
-        let (mut pair, asked) = Pair::asked();
+        let (mut pair, asked) = TaskFixture::asked();
         pair.say(&asked, "WORKING");
         assert_eq!(pair.person(at, "agents.tasks", json!({}))["tasks"][0]["id"], asked.task);
         assert_eq!(
@@ -49,7 +49,7 @@ fn the_person_on_either_side_cancels_an_agents_task() {
 
 #[test]
 fn a_task_between_own_agents_is_listed_once_and_canceled_on_both_sides() {
-    let mut pair = Pair::new();
+    let mut pair = TaskFixture::new();
     let other = pair.bench.session(0, "docs", json!({}));
     let asked = asked(&request(&mut pair.bench, &pair.alice, "alice/docs", "do this", json!({})));
     assert_eq!(pair.person(0, "agents.tasks", json!({}))["total"], 1);
@@ -64,7 +64,7 @@ fn a_task_between_own_agents_is_listed_once_and_canceled_on_both_sides() {
 
 #[test]
 fn a_block_cancels_open_tasks_and_withdraws_results_that_have_not_left() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     pair.say(&asked, "WORKING");
     pair.bench.relay.up = false;
     pair.bench.cut(1);
@@ -82,7 +82,7 @@ fn a_block_cancels_open_tasks_and_withdraws_results_that_have_not_left() {
 
 #[test]
 fn a_task_whose_agent_is_gone_fails_on_both_sides() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     pair.say(&asked, "WORKING");
     pair.bench.leave(&pair.bob);
     for _ in 0..16 {
@@ -94,7 +94,7 @@ fn a_task_whose_agent_is_gone_fails_on_both_sides() {
 
 #[test]
 fn a_request_that_was_approved_and_never_taken_fails_on_both_sides_for_good() {
-    let mut pair = Pair::new();
+    let mut pair = TaskFixture::new();
     pair.person(1, "grant.set", json!({"subject": {"person": "alice"}, "ask": "request"}));
     let asked = pair.ask("do this");
     pair.person(1, "request.answer", json!({"id": asked.request, "answer": "once"}));
@@ -110,7 +110,7 @@ fn a_request_that_was_approved_and_never_taken_fails_on_both_sides_for_good() {
 
 #[test]
 fn a_cancel_that_expires_ends_the_task_and_a_result_after_it_is_late() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     pair.say(&asked, "WORKING");
     let store = pair.bench.kill(1);
     pair.cancel(&asked);
@@ -138,7 +138,7 @@ fn a_cancel_that_expires_ends_the_task_and_a_result_after_it_is_late() {
 
 #[test]
 fn a_task_on_a_removed_device_fails() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     pair.say(&asked, "WORKING");
     let machine = pair.bench.machine(1);
     pair.person(0, "team.remove", json!({"machine": machine}));
@@ -147,7 +147,7 @@ fn a_task_on_a_removed_device_fails() {
 
 #[test]
 fn a_cancel_that_overtakes_its_request_still_ends_both_sides() {
-    let mut pair = Pair::new();
+    let mut pair = TaskFixture::new();
     pair.bench.relay.nacks.push_back((messaging_core::code::Code::RateLimited, Some(30_000)));
     let asked = pair.ask("do this");
     pair.cancel(&asked);

@@ -6,12 +6,12 @@ use messaging_core::ids::Ulid;
 use messaging_core::task::TaskState;
 use serde_json::{Value, json};
 
-use super::{Asked, Pair, THREE, artifact, update};
-use crate::tests::forge::{Forged, personal};
+use super::{RequestedTestTask, THREE, TaskFixture, artifact, update};
+use crate::tests::forge::{ForgedEnvelope, personal};
 
 #[test]
 fn work_goes_from_request_to_result() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     pair.events(0);
     pair.events(1);
 
@@ -68,7 +68,7 @@ fn work_goes_from_request_to_result() {
 
 #[test]
 fn every_transition_is_as_the_table_says() {
-    let (mut pair, _) = Pair::asked();
+    let (mut pair, _) = TaskFixture::asked();
     let route = |state: TaskState| -> &[&str] {
         match state {
             TaskState::Submitted => &[],
@@ -112,7 +112,7 @@ fn every_transition_is_as_the_table_says() {
 
 #[test]
 fn results_go_with_every_live_state_and_with_completion() {
-    let (mut pair, _) = Pair::asked();
+    let (mut pair, _) = TaskFixture::asked();
     for state in TaskState::ALL {
         let asked = pair.ask("x");
         let word = state.as_str().strip_prefix("TASK_STATE_").unwrap();
@@ -135,7 +135,7 @@ fn results_go_with_every_live_state_and_with_completion() {
 
 #[test]
 fn only_the_executor_updates_and_only_the_requester_cancels() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     let other = pair.bench.session(1, "other", json!({}));
     let working = json!({"state": "TASK_STATE_WORKING"});
     for session in [&pair.alice, &other] {
@@ -148,7 +148,8 @@ fn only_the_executor_updates_and_only_the_requester_cancels() {
         let get = pair.bench.ask(&other, "task.get", json!({"taskId": asked.task}));
         assert_eq!(get, Err("not_found".into()));
     }
-    let unknown = Asked { task: "01ARZ3NDEKTSV4RRFFQ69G5FAV".into(), request: String::new() };
+    let unknown =
+        RequestedTestTask { task: "01ARZ3NDEKTSV4RRFFQ69G5FAV".into(), request: String::new() };
     assert_eq!(pair.update(&unknown, working), Err("not_found".into()));
     let answer = pair.bench.ask(&pair.alice, "task.cancel", json!({"taskId": unknown.task}));
     assert_eq!(answer, Err("not_found".into()));
@@ -157,7 +158,7 @@ fn only_the_executor_updates_and_only_the_requester_cancels() {
 }
 
 /// Delivers an update forged by a member's device.
-fn forged(pair: &mut Pair, from: usize, to: usize, reply_to: &str, payload: Value) -> Value {
+fn forged(pair: &mut TaskFixture, from: usize, to: usize, reply_to: &str, payload: Value) -> Value {
     let kind = if payload.get("status").is_some() {
         SealedType::TaskStatus
     } else if payload.get("artifact").is_some() {
@@ -166,7 +167,7 @@ fn forged(pair: &mut Pair, from: usize, to: usize, reply_to: &str, payload: Valu
         SealedType::TaskCancel
     };
     let reply_to = Some(Ulid::parse(reply_to).unwrap());
-    let env = pair.bench.forge(from, to, Forged { reply_to, ..personal(kind, payload) });
+    let env = pair.bench.forge(from, to, ForgedEnvelope { reply_to, ..personal(kind, payload) });
     pair.bench.deliver(to, &env);
     pair.bench.advance(1_000);
     env
@@ -174,7 +175,7 @@ fn forged(pair: &mut Pair, from: usize, to: usize, reply_to: &str, payload: Valu
 
 #[test]
 fn an_update_is_taken_from_the_executors_machine_about_its_request_only() {
-    let mut pair = Pair::of(&THREE);
+    let mut pair = TaskFixture::of(&THREE);
     let asked = pair.ask("x");
     let other = pair.ask("y");
     let status =
@@ -214,7 +215,7 @@ fn updates_in_any_order_and_twice_lead_to_the_same_end() {
     ];
 
     for order in orders {
-        let (mut pair, asked) = Pair::asked();
+        let (mut pair, asked) = TaskFixture::asked();
         pair.bench.relay.holds_back = true;
         pair.say(&asked, "WORKING");
         for (text, append) in [("a", false), ("b", true), ("c", true)] {
@@ -250,7 +251,7 @@ fn updates_in_any_order_and_twice_lead_to_the_same_end() {
 
 #[test]
 fn a_straggler_does_not_take_a_task_back() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     pair.bench.relay.holds_back = true;
     pair.say(&asked, "WORKING");
     pair.say(&asked, "INPUT_REQUIRED");
@@ -263,7 +264,7 @@ fn a_straggler_does_not_take_a_task_back() {
 
 #[test]
 fn a_record_has_bounds_and_says_so_before_anything_is_sent() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     let sends = pair.sent(1, "task").len();
     let big = json!({"artifact": artifact("a", &"x".repeat(524_288))});
     assert_eq!(pair.update(&asked, big), Err("too_large".into()));
@@ -288,7 +289,7 @@ fn a_record_has_bounds_and_says_so_before_anything_is_sent() {
 
 #[test]
 fn a_record_that_is_full_can_still_be_read_and_ended() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     let piece = json!({"artifact": artifact("big", &"x".repeat(500_000)), "append": true});
     let mut taken = 0;
     while pair.update(&asked, piece.clone()).is_ok() {
@@ -302,7 +303,7 @@ fn a_record_that_is_full_can_still_be_read_and_ended() {
 
 #[test]
 fn what_is_said_stays_in_order_when_the_clock_is_set_back() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     let piece =
         |text: &str, append: bool| json!({"artifact": artifact("a", text), "append": append});
     pair.update(&asked, piece("old", false)).unwrap();
@@ -320,7 +321,7 @@ fn what_is_said_stays_in_order_when_the_clock_is_set_back() {
 
 #[test]
 fn an_executors_own_record_is_in_order_whatever_becomes_of_the_clock() {
-    let (mut pair, asked) = Pair::asked();
+    let (mut pair, asked) = TaskFixture::asked();
     let piece =
         |text: &str, append: bool| json!({"artifact": artifact("a", text), "append": append});
     pair.update(&asked, piece("old", false)).unwrap();
@@ -335,7 +336,7 @@ fn an_executors_own_record_is_in_order_whatever_becomes_of_the_clock() {
 fn resealed_pieces_stay_behind_those_that_left_while_the_clock_was_ahead() {
     for ahead in [0, 60_000, 200_000] {
         for wrong in [3_600_000, -3_600_000] {
-            let (mut pair, asked) = Pair::asked();
+            let (mut pair, asked) = TaskFixture::asked();
             for (clock, text) in [(ahead, "1"), (wrong, "2"), (wrong, "3"), (0, "4")] {
                 pair.bench.daemons[1].clock = clock;
                 pair.bench.advance(1_000);

@@ -12,13 +12,13 @@ use messaging_store::StoreError;
 use messaging_wire::{Nack, RosterOk, text};
 
 use super::errors::BEHIND;
-use super::{Link, roster};
+use super::{RelayLink, roster};
 use crate::engine::DaemonEngine;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// The roster entries that the relay is missing: all after one position.
 #[derive(Debug)]
-pub(super) struct Lack {
+pub(super) struct RosterBackfill {
     /// The sequence number of the relay's newest entry.
     after: u64,
     /// The request that sent the next entry. `None` if the rate limit delayed it.
@@ -27,14 +27,14 @@ pub(super) struct Lack {
     again: Mono,
 }
 
-impl Lack {
+impl RosterBackfill {
     /// Whether `req` is the pending backfill request.
     pub(super) fn awaits(&self, req: &Req) -> bool {
         self.req.as_ref() == Some(req)
     }
 }
 
-impl Link {
+impl RelayLink {
     /// Whether the relay accepts mail anchored at this device's head: the link is ready and no
     /// entry is missing.
     pub(crate) fn takes_mail(&self) -> bool {
@@ -48,7 +48,7 @@ impl Link {
 }
 
 /// Sends the relay the entry that follows `after`, which is the relay's newest.
-pub(super) fn give_back(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, after: u64) {
+pub(super) fn give_back(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>, after: u64) {
     if engine.link.lack.is_none() {
         engine.link.report(cx, BEHIND);
     }
@@ -66,12 +66,12 @@ pub(super) fn give_back(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, after: 
     } else {
         (None, now.plus(wait))
     };
-    engine.link.lack = Some(Lack { after, req, again });
+    engine.link.lack = Some(RosterBackfill { after, req, again });
 }
 
 /// Retries the backfill when due. A retry can help because an older relay may not have answered, or
 /// because another member may since have supplied an entry that this device is not allowed to send.
-pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     let is_due = engine.link.gives_back_at().is_some_and(|at| at <= cx.mono());
     if is_due && let Some(after) = engine.link.lack.as_ref().map(|lack| lack.after) {
         give_back(engine, cx, after);
@@ -81,7 +81,7 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
 /// Handles the relay's confirmation of a backfilled entry. The relay may have more entries by now.
 pub(super) fn taken(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     ok: &RosterOk,
 ) -> Result<(), StoreError> {
     // Without progress, retry later instead of in a tight loop.
@@ -95,7 +95,7 @@ pub(super) fn taken(
 /// chain has diverged.
 pub(super) fn refused(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     nack: &Nack,
 ) -> Result<(), StoreError> {
     let Some(after) = engine.link.lack.as_ref().map(|lack| lack.after) else { return Ok(()) };
@@ -107,7 +107,7 @@ pub(super) fn refused(
 }
 
 /// Ends the backfill, because the relay lacks nothing that this device can send.
-pub(super) fn over(link: &mut Link) {
+pub(super) fn over(link: &mut RelayLink) {
     link.lack = None;
     // The error is reported only while the relay is behind.
     link.last_error = link.last_error.filter(|error| error.words != BEHIND);

@@ -6,12 +6,12 @@ use messaging_ipc::error::TURNED_AWAY;
 pub use messaging_ipc::latest::Cause;
 use messaging_wire::CloseCode;
 
-use crate::turn::input::LinkFault;
+use crate::turn::input::RelayLinkError;
 
 /// Returns the cause for a `relay.lastError` text, or `None` if waiting is the only remedy.
 #[must_use]
 pub fn cause_of(words: &str) -> Option<Cause> {
-    use LinkFault as Fault;
+    use RelayLinkError as Fault;
     let of = |fault: Fault| fault.as_str() == words;
     if words == FAR_APART || of(Fault::NotAtThisTime) {
         Some(Cause::Clock)
@@ -76,7 +76,7 @@ pub(super) fn of_directory(code: Code, is_hello: bool) -> Option<&'static str> {
 }
 
 /// Describes why a link ended.
-pub(super) fn of_close(code: Option<CloseCode>, why: LinkFault) -> &'static str {
+pub(super) fn of_close(code: Option<CloseCode>, why: RelayLinkError) -> &'static str {
     match code {
         Some(CloseCode::AuthFailed) => "the relay refused this device",
         Some(CloseCode::Removed) => "the relay says that this device was removed",
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn every_way_that_waiting_does_not_mend_has_its_cause() {
-        use LinkFault as Fault;
+        use RelayLinkError as Fault;
         for (fault, cause) in [
             (Fault::NotAtThisTime, Some(Cause::Clock)),
             (Fault::ProxyRefused, Some(Cause::ProxyRefused)),

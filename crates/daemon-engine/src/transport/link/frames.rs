@@ -10,21 +10,21 @@ use messaging_store::StoreError;
 use messaging_wire::directory::DirReply;
 use messaging_wire::{Challenge, ClientFrame, FrameError, Hello, Nack, RelayFrame, Welcome};
 
-use super::{GREETING_MS, Phase, Wait, backfill, errors, fail, place, roster};
+use super::{GREETING_MS, ReconnectDelay, RelayLinkPhase, backfill, errors, fail, place, roster};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::inbound;
 use crate::membership::{appends, flows, key_directory};
-use crate::people::notices::{self, Alert};
-use crate::transport::link::Link;
+use crate::people::notices::{self, NewAlert};
+use crate::transport::link::RelayLink;
 use crate::transport::outbox;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 use crate::turn::input::LinkId;
 
 /// Handles a text frame from the relay.
 pub(crate) fn frame(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     link: LinkId,
     text: &str,
 ) -> Result<(), StoreError> {
@@ -38,7 +38,12 @@ pub(crate) fn frame(
             return Ok(());
         }
         Err(FrameError::NoFrame) => {
-            return fail(engine, cx, "the relay sent data that is not a frame", Wait::Usual);
+            return fail(
+                engine,
+                cx,
+                "the relay sent data that is not a frame",
+                ReconnectDelay::Usual,
+            );
         }
     };
 
@@ -46,32 +51,36 @@ pub(crate) fn frame(
     let may_be_long = matches!(&frame, RelayFrame::Roster(_))
         || matches!(&frame, RelayFrame::Directory(reply) if matches!(**reply, DirReply::Persons(_)));
     if text.len() > FRAME_BYTES && !may_be_long {
-        return fail(engine, cx, "the relay sent an oversized frame", Wait::Usual);
+        return fail(engine, cx, "the relay sent an oversized frame", ReconnectDelay::Usual);
     }
 
     match (engine.link.phase, frame) {
-        (Phase::Open { .. }, RelayFrame::Challenge(challenge)) => {
+        (RelayLinkPhase::Open { .. }, RelayFrame::Challenge(challenge)) => {
             challenged(engine, cx, &challenge)
         }
-        (Phase::Guest, frame) => flows::frame(engine, cx, frame),
-        (Phase::Greeting { .. }, RelayFrame::Welcome(welcome)) => welcomed(engine, cx, welcome),
-        (Phase::Greeting { .. }, RelayFrame::Directory(reply))
+        (RelayLinkPhase::Guest, frame) => flows::frame(engine, cx, frame),
+        (RelayLinkPhase::Greeting { .. }, RelayFrame::Welcome(welcome)) => {
+            welcomed(engine, cx, welcome)
+        }
+        (RelayLinkPhase::Greeting { .. }, RelayFrame::Directory(reply))
             if matches!(*reply, DirReply::Welcome(_)) =>
         {
             admitted(engine, cx);
             key_directory::on_reply(engine, cx, *reply)
         }
-        (Phase::Visiting, RelayFrame::Directory(reply)) => {
+        (RelayLinkPhase::Visiting, RelayFrame::Directory(reply)) => {
             key_directory::on_reply(engine, cx, *reply)
         }
-        (Phase::Visiting, RelayFrame::Nack(nack)) => {
+        (RelayLinkPhase::Visiting, RelayFrame::Nack(nack)) => {
             key_directory::refused(engine, cx, &nack).map(drop)
         }
         (
-            Phase::Open { .. } | Phase::Visiting | Phase::Greeting { .. },
+            RelayLinkPhase::Open { .. }
+            | RelayLinkPhase::Visiting
+            | RelayLinkPhase::Greeting { .. },
             RelayFrame::Error(error),
         ) => {
-            let is_hello = matches!(engine.link.phase, Phase::Greeting { .. });
+            let is_hello = matches!(engine.link.phase, RelayLinkPhase::Greeting { .. });
             let words = engine.realm.directory().and(errors::of_directory(error.code, is_hello));
             engine.link.report(cx, words.unwrap_or(errors::of_hello(error.code)));
             match error.code {
@@ -81,36 +90,41 @@ pub(crate) fn frame(
             }
             key_directory::on_hello_refused(engine, cx, error.code)
         }
-        (Phase::Welcomed { .. }, frame) => served(engine, cx, frame),
+        (RelayLinkPhase::Welcomed { .. }, frame) => served(engine, cx, frame),
         _ => Ok(()),
     }
 }
 
 fn challenged(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     challenge: &Challenge,
 ) -> Result<(), StoreError> {
     let url = engine.link.guest.clone().or_else(|| place(engine));
     // A relay that claims to be another relay's origin could forward this hello to that other
     // relay.
     if !url.is_some_and(|url| is_same_relay(url.as_str(), &challenge.relay)) {
-        return fail(engine, cx, errors::OTHER_ORIGIN, Wait::Long);
+        return fail(engine, cx, errors::OTHER_ORIGIN, ReconnectDelay::Long);
     }
     if engine.link.guest.is_some() {
-        engine.link.become_phase(cx, Phase::Guest);
+        engine.link.become_phase(cx, RelayLinkPhase::Guest);
         return flows::challenge(engine, cx, challenge);
     }
     if engine.realm.directory().is_some() {
-        engine.link.become_phase(cx, Phase::Visiting);
+        engine.link.become_phase(cx, RelayLinkPhase::Visiting);
         return key_directory::challenged(engine, cx, challenge);
     }
     let Some(text) = hello(engine, challenge, cx.wall()) else {
-        return fail(engine, cx, "this device cannot authenticate to the relay", Wait::Long);
+        return fail(
+            engine,
+            cx,
+            "this device cannot authenticate to the relay",
+            ReconnectDelay::Long,
+        );
     };
     engine.link.send(cx, text);
     let by = cx.mono().plus(GREETING_MS);
-    engine.link.become_phase(cx, Phase::Greeting { by });
+    engine.link.become_phase(cx, RelayLinkPhase::Greeting { by });
     Ok(())
 }
 
@@ -122,8 +136,8 @@ pub(crate) fn hello(engine: &DaemonEngine, challenge: &Challenge, now: Ms) -> Op
 }
 
 /// Records that the relay accepted the `hello`, which also confirms this device's clock.
-fn admitted(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
-    engine.link.become_phase(cx, Phase::Welcomed { at: cx.mono(), roster_first: true });
+fn admitted(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
+    engine.link.become_phase(cx, RelayLinkPhase::Welcomed { at: cx.mono(), roster_first: true });
     engine.link.turned_away = false;
     engine.link.is_sign_in_due = false;
     engine.clock.confirm(cx.now);
@@ -131,7 +145,7 @@ fn admitted(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
 
 fn welcomed(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     welcome: Welcome,
 ) -> Result<(), StoreError> {
     cx.log(LogEvent::RelayWelcome { head: welcome.head.seq });
@@ -143,8 +157,11 @@ fn welcomed(
 }
 
 /// Marks the link as ready for envelopes, once this device's roster and the relay's have caught up.
-pub(crate) fn ready(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
-    if let Phase::Welcomed { roster_first, .. } = &mut engine.link.phase {
+pub(crate) fn ready(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
+    if let RelayLinkPhase::Welcomed { roster_first, .. } = &mut engine.link.phase {
         *roster_first = false;
     }
     engine.presence.linked();
@@ -157,7 +174,7 @@ pub(crate) fn ready(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(
 
 fn served(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     frame: RelayFrame,
 ) -> Result<(), StoreError> {
     match frame {
@@ -184,7 +201,11 @@ fn served(
 
 /// Handles an error frame after the welcome. A directory sends one before a sign-in lapses, and
 /// another once it has.
-fn warned(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, code: Code) -> Result<(), StoreError> {
+fn warned(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    code: Code,
+) -> Result<(), StoreError> {
     let is_directory = engine.realm.directory().is_some();
     if !(is_directory && code == Code::AdmissionInvalid) {
         let words = if is_directory { errors::of_directory(code, false) } else { None };
@@ -196,7 +217,7 @@ fn warned(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, code: Code) -> Result
         _ => return Ok(()),
     };
     engine.link.is_sign_in_due = true;
-    let alert = Alert {
+    let alert = NewAlert {
         // At most one a day, however often the device reconnects.
         source: format!("sign_in_{code}_{}", cx.wall().0 / 86_400_000),
         person: None,
@@ -210,13 +231,21 @@ fn warned(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, code: Code) -> Result
 }
 
 /// Whether `req` is the pending backfill request.
-fn gave_back(link: &Link, req: &Req) -> bool {
+fn gave_back(link: &RelayLink, req: &Req) -> bool {
     link.lack.as_ref().is_some_and(|lack| lack.awaits(req))
 }
 
-fn nacked(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, nack: &Nack) -> Result<(), StoreError> {
+fn nacked(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    nack: &Nack,
+) -> Result<(), StoreError> {
     if engine.link.sync.as_ref().is_some_and(|sync| sync.req == nack.id) {
-        let wait = if nack.code == Code::RateLimited { Wait::Long } else { Wait::Usual };
+        let wait = if nack.code == Code::RateLimited {
+            ReconnectDelay::Long
+        } else {
+            ReconnectDelay::Usual
+        };
         return fail(engine, cx, "the relay refused to send roster entries", wait);
     }
     if gave_back(&engine.link, &nack.id) {

@@ -8,12 +8,12 @@ use messaging_core::time::Mono;
 /// The remaining budget at the relay. It outlives a connection, because the relay counts across
 /// connections.
 #[derive(Debug)]
-pub(super) struct Pace {
+pub(super) struct RelaySendBudget {
     frames: TokenBucket,
     bytes: TokenBucket,
 }
 
-impl Default for Pace {
+impl Default for RelaySendBudget {
     fn default() -> Self {
         Self {
             frames: TokenBucket::new(RELAY_FRAMES_PER_MINUTE, MINUTE_MS, Mono(0)),
@@ -22,7 +22,7 @@ impl Default for Pace {
     }
 }
 
-impl Pace {
+impl RelaySendBudget {
     /// Counts a sent frame of this size.
     pub(super) fn said(&mut self, bytes: usize, now: Mono) {
         // Control frames are sent even without budget.
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     /// Returns how many envelopes can be sent back to back without a wait.
-    fn burst(pace: &mut Pace, bytes: usize, now: Mono) -> u64 {
+    fn burst(pace: &mut RelaySendBudget, bytes: usize, now: Mono) -> u64 {
         let mut sent = 0;
         while pace.wait_for(bytes as u64, now) == 0 {
             pace.said(bytes, now);
@@ -60,7 +60,7 @@ mod tests {
 
     #[test]
     fn a_burst_leaves_at_once_and_the_rest_at_the_relays_pace() {
-        let mut pace = Pace::default();
+        let mut pace = RelaySendBudget::default();
         let start = Mono(5_000);
         assert_eq!(burst(&mut pace, 1_000, start), RELAY_FRAMES_PER_MINUTE - KEPT_FRAMES);
         assert_eq!(pace.wait_for(1_000, start), 100, "ten a second");
@@ -69,7 +69,7 @@ mod tests {
 
     #[test]
     fn large_envelopes_are_counted_by_their_bytes() {
-        let mut pace = Pace::default();
+        let mut pace = RelaySendBudget::default();
         let start = Mono(0);
         assert_eq!(burst(&mut pace, 1_048_576, start), 30);
         assert!((1..=2_000).contains(&pace.wait_for(1_048_576, start)));
@@ -77,7 +77,7 @@ mod tests {
 
     #[test]
     fn what_else_is_said_leaves_less_for_envelopes() {
-        let mut pace = Pace::default();
+        let mut pace = RelaySendBudget::default();
         let start = Mono(0);
         for _ in 0..2 * RELAY_FRAMES_PER_MINUTE {
             pace.said(100, start);

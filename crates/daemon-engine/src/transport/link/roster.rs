@@ -11,27 +11,27 @@ use messaging_wire::{ClientFrame, RosterPage, RosterSync};
 use serde_json::Value;
 
 use super::frames::ready;
-use super::{Phase, Wait, backfill, fail};
+use super::{ReconnectDelay, RelayLinkPhase, backfill, fail};
 use crate::engine::DaemonEngine;
 use crate::inbound;
 use crate::membership::appends;
-use crate::realm::{self, Entered};
-use crate::transport::link::Link;
+use crate::realm::{self, RosterEntryOutcome};
+use crate::transport::link::RelayLink;
 use crate::transport::outbox;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::TurnContext;
 
 /// A pending request for a roster page.
 #[derive(Debug)]
-pub(super) struct Sync {
+pub(super) struct RosterPageRequest {
     pub(super) req: Req,
     /// The deadline for the page.
     pub(super) by: Mono,
-    plan: Plan,
+    plan: RosterFetchPlan,
 }
 
 /// The state of a roster fetch.
 #[derive(Clone, Copy, Debug)]
-struct Plan {
+struct RosterFetchPlan {
     /// The requested page starts after this sequence number.
     after: u64,
     /// The sequence number to reach.
@@ -49,7 +49,7 @@ struct Plan {
 /// Whichever side is behind gets the missing entries. Spec: §7 "Welcome, client side"
 pub(super) fn catch_up(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     head: &RosterHead,
 ) -> Result<(), StoreError> {
     let own = engine.realm.head().map_or(0, |head| head.seq);
@@ -76,7 +76,7 @@ pub(super) fn catch_up(
 /// can still arrive.
 pub(super) fn contradicted(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     seq: u64,
 ) -> Result<(), StoreError> {
     engine.link.report(cx, CONTRADICTS);
@@ -89,12 +89,12 @@ pub(super) fn contradicted(
 
 /// Fetches the entries up to `target`, for an envelope whose sender has seen them. A fetch in
 /// progress finishes first.
-pub(crate) fn sync_to(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, target: u64) {
+pub(crate) fn sync_to(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>, target: u64) {
     match &mut engine.link.sync {
         // Nothing to do during a probe: a delivery that is still waiting afterwards requests the
         // entries again.
-        Some(Sync { plan, .. }) if plan.probe => {}
-        Some(Sync { plan, .. }) => plan.target = plan.target.max(target),
+        Some(RosterPageRequest { plan, .. }) if plan.probe => {}
+        Some(RosterPageRequest { plan, .. }) => plan.target = plan.target.max(target),
         None => {
             let own = engine.realm.head().map_or(0, |head| head.seq);
             ask(&mut engine.link, cx, own, target);
@@ -103,45 +103,45 @@ pub(crate) fn sync_to(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, target: u
 }
 
 /// Fetches new entries after the relay rejected an envelope's head.
-pub(crate) fn sync_for_outbox(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(crate) fn sync_for_outbox(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     sync_past_head(engine, cx);
 }
 
 /// Fetches new entries after the relay rejected an entry's head.
-pub(crate) fn sync_for_append(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+pub(crate) fn sync_for_append(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     sync_past_head(engine, cx);
 }
 
-fn sync_past_head(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+fn sync_past_head(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     let own = engine.realm.head().map_or(0, |head| head.seq);
     sync_to(engine, cx, own.saturating_add(1));
 }
 
-fn ask(link: &mut Link, cx: &mut Ctx<'_, '_>, after: u64, target: u64) {
+fn ask(link: &mut RelayLink, cx: &mut TurnContext<'_, '_>, after: u64, target: u64) {
     let pages = target.saturating_sub(after).div_ceil(ROSTER_PAGE_ENTRIES as u64).max(1);
-    let plan = Plan { after, target, asked: target, pages, probe: false };
+    let plan = RosterFetchPlan { after, target, asked: target, pages, probe: false };
     request(link, cx, plan);
 }
 
 /// Requests the relay's entry at `seq`. If it differs from this chain's, members were shown two
 /// histories.
-fn probe(link: &mut Link, cx: &mut Ctx<'_, '_>, seq: u64, asked: u64) {
+fn probe(link: &mut RelayLink, cx: &mut TurnContext<'_, '_>, seq: u64, asked: u64) {
     let after = seq.saturating_sub(1);
-    request(link, cx, Plan { after, target: seq, asked, pages: 1, probe: true });
+    request(link, cx, RosterFetchPlan { after, target: seq, asked, pages: 1, probe: true });
 }
 
-fn request(link: &mut Link, cx: &mut Ctx<'_, '_>, plan: Plan) {
+fn request(link: &mut RelayLink, cx: &mut TurnContext<'_, '_>, plan: RosterFetchPlan) {
     let req = link.req();
     let frame = ClientFrame::RosterSync(RosterSync { req: req.clone(), after: Some(plan.after) });
     link.send(cx, frame.print());
     let by = cx.mono().plus(PAGE_MS);
-    link.sync = Some(Sync { req, by, plan });
+    link.sync = Some(RosterPageRequest { req, by, plan });
 }
 
 /// Handles roster entries from a requested page or a broadcast.
 pub(super) fn page(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     page: RosterPage,
 ) -> Result<(), StoreError> {
     match (&page.req, &engine.link.sync) {
@@ -153,36 +153,38 @@ pub(super) fn page(
 
 fn take_page(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     page: RosterPage,
 ) -> Result<(), StoreError> {
-    let Some(Sync { mut plan, .. }) = engine.link.sync.take() else { return Ok(()) };
+    let Some(RosterPageRequest { mut plan, .. }) = engine.link.sync.take() else { return Ok(()) };
     for raw in &page.entries {
         if raw.get("seq").and_then(Value::as_u64) != plan.after.checked_add(1) {
             break;
         }
         match realm::enter(engine, cx, raw, None)? {
-            Entered::Applied | Entered::Held => plan.after = plan.after.saturating_add(1),
-            Entered::Fork => {
+            RosterEntryOutcome::Applied | RosterEntryOutcome::Held => {
+                plan.after = plan.after.saturating_add(1)
+            }
+            RosterEntryOutcome::Fork => {
                 engine.link.report(cx, FORK);
                 return finish(engine, cx, plan.asked);
             }
-            Entered::Gap | Entered::Refused(_) if plan.probe => {
+            RosterEntryOutcome::Gap | RosterEntryOutcome::Refused(_) if plan.probe => {
                 engine.link.report(cx, CONTRADICTS);
                 return finish(engine, cx, plan.asked);
             }
-            Entered::Refused(Failure { code: Code::RosterConflict, .. }) => {
+            RosterEntryOutcome::Refused(Failure { code: Code::RosterConflict, .. }) => {
                 // The entry's predecessor is not this chain's last entry.
                 let own = engine.realm.head().map_or(0, |head| head.seq);
                 probe(&mut engine.link, cx, own, plan.asked);
                 return Ok(());
             }
-            Entered::Gap | Entered::Refused(_) => {
-                return fail(engine, cx, JUNK, Wait::Long);
+            RosterEntryOutcome::Gap | RosterEntryOutcome::Refused(_) => {
+                return fail(engine, cx, JUNK, ReconnectDelay::Long);
             }
         }
 
-        if !matches!(engine.link.phase, Phase::Welcomed { .. }) {
+        if !matches!(engine.link.phase, RelayLinkPhase::Welcomed { .. }) {
             // The entry removed this device, so the link is closed.
             return Ok(());
         }
@@ -190,12 +192,12 @@ fn take_page(
     if plan.probe && plan.after >= plan.target {
         // The probed entry matches this chain's last one, so the entry that the relay sent after it
         // does not belong to the team's chain.
-        return fail(engine, cx, JUNK, Wait::Long);
+        return fail(engine, cx, JUNK, ReconnectDelay::Long);
     }
 
     let last = page.entries.last().and_then(|raw| raw.get("seq")).and_then(Value::as_u64);
     if plan.after < plan.target && page.more && last == Some(plan.after) && plan.pages > 1 {
-        request(&mut engine.link, cx, Plan { pages: plan.pages - 1, ..plan });
+        request(&mut engine.link, cx, RosterFetchPlan { pages: plan.pages - 1, ..plan });
         return Ok(());
     }
     if plan.after < plan.target && plan.asked < plan.target {
@@ -209,8 +211,12 @@ fn take_page(
 }
 
 /// Ends the fetch, and resumes everything that waited for the roster up to `asked`.
-fn finish(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, asked: u64) -> Result<(), StoreError> {
-    if let Phase::Welcomed { roster_first: true, .. } = engine.link.phase {
+fn finish(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    asked: u64,
+) -> Result<(), StoreError> {
+    if let RelayLinkPhase::Welcomed { roster_first: true, .. } = engine.link.phase {
         return ready(engine, cx);
     }
     outbox::synced(&mut engine.outbox, cx)?;
@@ -221,20 +227,20 @@ fn finish(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, asked: u64) -> Result
 /// Handles an entry that the relay broadcasts. Spec: §4 "Live entries"
 fn broadcast(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     entries: &[Value],
 ) -> Result<(), StoreError> {
     for raw in entries {
         match realm::enter(engine, cx, raw, Some(Live::broadcast(cx.wall())))? {
-            Entered::Applied => inbound::resume(engine, cx)?,
-            Entered::Held => {}
-            Entered::Gap => {
+            RosterEntryOutcome::Applied => inbound::resume(engine, cx)?,
+            RosterEntryOutcome::Held => {}
+            RosterEntryOutcome::Gap => {
                 if let Some(seq) = raw.get("seq").and_then(Value::as_u64) {
                     sync_to(engine, cx, seq);
                 }
             }
-            Entered::Fork => engine.link.report(cx, FORK),
-            Entered::Refused(_) => engine.link.report(cx, JUNK),
+            RosterEntryOutcome::Fork => engine.link.report(cx, FORK),
+            RosterEntryOutcome::Refused(_) => engine.link.report(cx, JUNK),
         }
     }
     Ok(())

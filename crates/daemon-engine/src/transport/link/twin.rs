@@ -13,13 +13,13 @@ use messaging_core::time::{Mono, Ms};
 
 /// The recent times at which another process replaced this link.
 #[derive(Debug, Default)]
-pub(super) struct Twin {
+pub(super) struct DuplicateInstanceDetector {
     recent: [Option<Mono>; 3],
     stands: bool,
     since: Option<Ms>,
 }
 
-impl Twin {
+impl DuplicateInstanceDetector {
     /// Records that another process replaced the link. Returns whether a duplicate instance is
     /// active.
     pub(super) fn replaced(&mut self, now: Mono, wall: Ms) -> bool {
@@ -83,7 +83,7 @@ mod tests {
 
     #[test]
     fn three_replacements_within_ten_minutes_are_a_twin_and_two_are_none() {
-        let mut twin = Twin::default();
+        let mut twin = DuplicateInstanceDetector::default();
         assert!(!twin.replaced(minutes(0), Ms(0)));
         assert!(!twin.replaced(minutes(1), Ms(1)));
         assert!(!twin.replaced(minutes(11), Ms(2)), "the first is too long ago");
@@ -94,7 +94,7 @@ mod tests {
 
     #[test]
     fn one_word_of_it_is_enough() {
-        let mut twin = Twin::default();
+        let mut twin = DuplicateInstanceDetector::default();
         twin.heard(minutes(5), Ms(5));
         twin.heard(minutes(100), Ms(6));
         assert!(twin.stands(minutes(219)) && !twin.stands(minutes(220)));
@@ -105,7 +105,7 @@ mod tests {
 
     #[test]
     fn a_twin_stands_while_it_is_met_again_and_two_hours_longer() {
-        let mut twin = Twin::default();
+        let mut twin = DuplicateInstanceDetector::default();
         (0..3).for_each(|n| _ = twin.replaced(minutes(n), Ms(n)));
         assert!(twin.replaced(minutes(40), Ms(9)), "one is enough now");
         assert!(twin.stands(minutes(159)));

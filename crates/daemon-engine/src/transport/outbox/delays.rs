@@ -9,7 +9,7 @@ use messaging_ipc::latest::Delay;
 use messaging_store::{StoreError, View};
 use messaging_wire::{Nack, refusals};
 
-use crate::store::outbox::{self, Among};
+use crate::store::outbox::{self, OutboxFilter};
 
 /// The refusals that are shown as `waiting`. The daemon resolves the others by itself.
 pub(super) const SHOWN: [Code; 4] =
@@ -18,14 +18,14 @@ pub(super) const SHOWN: [Code; 4] =
 /// The cause of the latest deferral, by recipient. It is not stored, because each new connection
 /// tries the messages again.
 #[derive(Debug, Default)]
-pub(crate) struct Delays(pub(super) BTreeMap<MachineId, Delay>);
+pub(crate) struct RelayDeferralCauses(pub(super) BTreeMap<MachineId, Delay>);
 
-impl Delays {
+impl RelayDeferralCauses {
     /// Returns the most serious cause among some queued envelopes.
     pub(crate) fn worst(
         &self,
         view: &View<'_>,
-        among: Among<'_>,
+        among: OutboxFilter<'_>,
     ) -> Result<Option<Delay>, StoreError> {
         if self.0.is_empty() {
             return Ok(None);

@@ -16,15 +16,18 @@ use messaging_store::StoreError;
 use serde_json::Value;
 
 use crate::engine::DaemonEngine;
-use crate::realm::Recipient;
+use crate::realm::EnvelopeRecipient;
 use crate::store::outbox::{self, OutboxRow, SealKeys};
 use crate::store::tasks;
-use crate::transport::outbound::{self, Sealed, Unsealed};
-use crate::turn::ctx::Ctx;
+use crate::transport::outbound::{self, SealedOutboxEnvelope, UnsealedEnvelope};
+use crate::turn::ctx::TurnContext;
 
 /// Seals the misdated rows again, and also every row queued after the first of them, because a
 /// task's updates are ordered by their timestamps.
-pub(super) fn misdated(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn misdated(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let now = cx.wall();
     let rows = outbox::since_misdated(cx.tx, now.plus(CLOCK_SKEW_MS))?;
     // Date the rows a millisecond apart, and all before the next new envelope.
@@ -33,7 +36,7 @@ pub(super) fn misdated(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<()
         let old = outbox::envelope(cx.tx, row.seq)?.zip(outbox::seal_keys(cx.tx, row.seq)?);
         let ts = keep_order(cx, row, at)?;
         match old.and_then(|(text, keys)| again(engine, cx, &text, &keys, ts).ok()) {
-            Some((Sealed { id, ts, exp, envelope, keys, .. }, chain)) => {
+            Some((SealedOutboxEnvelope { id, ts, exp, envelope, keys, .. }, chain)) => {
                 outbox::replace(cx.tx, &id, (ts, exp), envelope.text.as_str(), &keys)?;
                 if let Some((task, summary)) = chain {
                     tasks::set_chain(cx.tx, &task, &summary)?;
@@ -49,7 +52,7 @@ pub(super) fn misdated(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<()
 
 /// Returns a row's new time: `at`, unless an earlier update of its task left while the clock was
 /// ahead. The requester would then sort this one first, and drop what it appends.
-fn keep_order(cx: &mut Ctx<'_, '_>, row: &OutboxRow, at: Ms) -> Result<Ms, StoreError> {
+fn keep_order(cx: &mut TurnContext<'_, '_>, row: &OutboxRow, at: Ms) -> Result<Ms, StoreError> {
     let Some((task, last)) = outbox::previous_update(cx.tx, row)? else { return Ok(at) };
     let ts = outbound::later_than(last, at);
     if ts > at {
@@ -62,11 +65,11 @@ fn keep_order(cx: &mut Ctx<'_, '_>, row: &OutboxRow, at: Ms) -> Result<Ms, Store
 /// summary of its new chain.
 fn again(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     text: &str,
     keys: &SealKeys,
     at: Ms,
-) -> Result<(Sealed, Option<(Ulid, Value)>), Failure> {
+) -> Result<(SealedOutboxEnvelope, Option<(Ulid, Value)>), Failure> {
     let old = Checked::read(json::parse(text.as_bytes(), FRAME_BYTES)?)?;
     let mut payload = reopen(&old, keys.secret, &keys.recipient)?;
     let chain =
@@ -74,10 +77,10 @@ fn again(
     let envelope = old.envelope();
     let sealed = envelope.sealed().ok_or(Failure::invalid("enc"))?;
     let device = engine.realm.device(&sealed.to.device).ok_or(Failure::invalid("to"))?;
-    let letter = Unsealed {
+    let letter = UnsealedEnvelope {
         kind: sealed.kind,
         from_agent: envelope.from.agent.as_ref(),
-        to: &Recipient::of(device, sealed.to.agent.clone()),
+        to: &EnvelopeRecipient::of(device, sealed.to.agent.clone()),
         reply_to: sealed.reply_to,
         payload: &payload,
         at,

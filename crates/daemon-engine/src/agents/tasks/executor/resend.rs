@@ -9,23 +9,29 @@ use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_store::StoreError;
 
-use super::{Artifact, Change, DAEMON, Told, artifact_change, of, seal, status_change, target};
+use super::{
+    DAEMON, PendingTaskChange, ReportedArtifact, TaskUpdateRoute, artifact_change, of, seal,
+    status_change, target,
+};
 use crate::agents::tasks::{next_change, status};
 use crate::engine::DaemonEngine;
 use crate::people::consent;
 use crate::store::sent;
 use crate::store::tasks::{self, TaskRow};
-use crate::transport::outbound::{self, Sealed};
-use crate::turn::ctx::{CallResult, Ctx, split_refusal};
+use crate::transport::outbound::{self, SealedOutboxEnvelope};
+use crate::turn::ctx::{CallResult, TurnContext, split_refusal};
 
 /// A sealed update, with its type.
-type Letter = (SealedType, Sealed);
+type SealedTaskUpdate = (SealedType, SealedOutboxEnvelope);
 
 /// Resends a task's full state after one of its updates expired, so that a requester who was
 /// offline for a long time still learns the result.
 ///
 /// A task's updates expire one by one, but a single resend replaces them all.
-pub(crate) fn expired(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn expired(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     for task in sent::unheard(cx.tx, cx.wall())? {
         let Some(row) = of(cx, &task)? else { continue };
         // Skip a task that was resent recently. Only a resend is dated later than the task's
@@ -41,7 +47,7 @@ pub(crate) fn expired(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 /// Resends a task's results and state. A blocked person gets only the state. Spec: §6.2
 pub(crate) fn say_again(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     row: &TaskRow,
 ) -> CallResult<()> {
     let mut row = row.clone();
@@ -68,11 +74,11 @@ pub(crate) fn say_again(
 /// ends its wait. Advances `at` past them.
 pub(super) fn before_state(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     row: &TaskRow,
     next: Option<TaskState>,
     at: &mut Ms,
-) -> CallResult<Vec<Letter>> {
+) -> CallResult<Vec<SealedTaskUpdate>> {
     let ends_wait = next.is_some_and(|next| next != TaskState::Working);
     let rekeyed_at = engine.realm.rekeyed(&row.peer_device).map_or(Ms(0), |rekeyed| rekeyed.at);
     if ends_wait && sent::has_doubtful_artifact(cx.tx, &row.id, rekeyed_at)? {
@@ -84,9 +90,9 @@ pub(super) fn before_state(
 /// Queues resent updates in place of those that were lost.
 pub(super) fn post(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     row: &TaskRow,
-    letters: Vec<Letter>,
+    letters: Vec<SealedTaskUpdate>,
 ) -> Result<(), StoreError> {
     if !letters.is_empty() {
         sent::delete_lost(cx.tx, &row.id, row.role)?;
@@ -100,10 +106,10 @@ pub(super) fn post(
 /// Seals every stored piece, unless the requester is blocked. Advances `at` past them.
 fn seal_artifacts(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     row: &TaskRow,
     at: &mut Ms,
-) -> CallResult<Vec<Letter>> {
+) -> CallResult<Vec<SealedTaskUpdate>> {
     let mut letters = Vec::new();
     if consent::is_blocked(engine, cx, &row.peer_person)? {
         return Ok(letters);
@@ -115,7 +121,7 @@ fn seal_artifacts(
         // An artifact's first piece replaces whatever the requester has already received of that
         // artifact.
         let append = !known.insert(id);
-        let artifact = Artifact { value: piece.artifact, append, last_chunk: None };
+        let artifact = ReportedArtifact { value: piece.artifact, append, last_chunk: None };
         letters.extend(seal_change(engine, cx, row, artifact_change(row, artifact, None)?, *at)?);
         *at = at.plus(1);
     }
@@ -124,14 +130,14 @@ fn seal_artifacts(
 
 fn seal_change(
     engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     row: &TaskRow,
-    change: Change,
+    change: PendingTaskChange,
     at: Ms,
-) -> CallResult<Option<Letter>> {
+) -> CallResult<Option<SealedTaskUpdate>> {
     let kind = change.kind;
     Ok(match seal(engine, cx, row, &[change], DAEMON, at)?.pop() {
-        Some(Told::Sealed(sealed)) => Some((kind, sealed)),
+        Some(TaskUpdateRoute::Sealed(sealed)) => Some((kind, sealed)),
         _ => None,
     })
 }

@@ -12,27 +12,27 @@ use messaging_ipc::error::Refusal;
 use messaging_ipc::results::team::Claimed;
 use messaging_store::StoreError;
 
-use super::{ANSWER_MS, Goal, Guest, Step, end, fail, make_room};
-use crate::clients::ipc::Reply;
+use super::{ANSWER_MS, JoinFlow, JoinFlowGoal, JoinFlowStep, end, fail, make_room};
+use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
-use crate::membership::flows::intent::Intent;
+use crate::membership::flows::intent::JoinIntent;
 use crate::membership::flows::joining::check_free;
 use crate::membership::flows::pairing;
 use crate::transport::link;
-use crate::turn::ctx::{CallResult as Done, Ctx};
-use crate::turn::input::Out;
+use crate::turn::ctx::{CallResult as Done, TurnContext};
+use crate::turn::input::DaemonEffect;
 
 /// Polls the relay until the pending keys are admitted, for at most `wait_ms`. Always tries at
 /// least once.
 pub(crate) fn claim(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    reply: Reply,
+    cx: &mut TurnContext<'_, '_>,
+    reply: ReplyHandle,
     wait_ms: u64,
 ) -> Done<()> {
     check_free(engine)?;
     let (held, place) = pairing::waiting(&engine.home)?;
-    let intent = Intent {
+    let intent = JoinIntent {
         relay: place.relay.clone(),
         relay_key: place.relay_key,
         team: place.team,
@@ -43,7 +43,7 @@ pub(crate) fn claim(
     let keys = held.identity();
     let now = cx.mono();
     let until = now.plus(wait_ms);
-    let mut guest = Guest::new(Goal::Claim { until }, intent, keys, Some(reply), now);
+    let mut guest = JoinFlow::new(JoinFlowGoal::Claim { until }, intent, keys, Some(reply), now);
     guest.answer_by = until.plus(ANSWER_MS);
     make_room(engine, cx);
     super::dial(engine, cx, guest);
@@ -54,13 +54,13 @@ pub(crate) fn claim(
 /// still waiting.
 pub(super) fn lost(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    mut guest: Guest,
+    cx: &mut TurnContext<'_, '_>,
+    mut guest: JoinFlow,
     until: messaging_core::time::Mono,
 ) -> Result<(), StoreError> {
     let now = cx.mono();
     if now < until {
-        guest.step = Step::Resting { until: now.plus(BETWEEN_MS).min(until) };
+        guest.step = JoinFlowStep::Resting { until: now.plus(BETWEEN_MS).min(until) };
         engine.flows.guest = Some(guest);
         return Ok(());
     }
@@ -76,30 +76,30 @@ pub(super) fn lost(
 }
 
 /// Whether the relay reported that these keys are not admitted yet.
-fn is_unknown(guest: &Guest) -> bool {
-    matches!(guest.step, Step::Greeting { .. })
+fn is_unknown(guest: &JoinFlow) -> bool {
+    matches!(guest.step, JoinFlowStep::Greeting { .. })
         && matches!(guest.refused, Some(Code::NotMember | Code::UnknownDevice))
 }
 
 /// Saves the admitted keys as the home's identity, once the verified roster lists them.
 pub(super) fn keep(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    mut guest: Guest,
+    cx: &mut TurnContext<'_, '_>,
+    mut guest: JoinFlow,
 ) -> Result<(), StoreError> {
     guest.intent.store(cx)?;
     let token = engine.save_tokens.next();
-    cx.emit(Out::SaveIdentity { token, identity: Box::new(guest.keys.clone()) });
-    guest.step = Step::Keeping(token);
+    cx.emit(DaemonEffect::SaveIdentity { token, identity: Box::new(guest.keys.clone()) });
+    guest.step = JoinFlowStep::Keeping(token);
     engine.flows.guest = Some(guest);
     Ok(())
 }
 
 /// Ends a claim that is still polling, because its keys are being discarded.
-pub(in crate::membership::flows) fn leave(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
-    let asks = |guest: &mut Guest| {
-        matches!(guest.goal, Goal::Claim { .. })
-            && !matches!(guest.step, Step::Keeping(_) | Step::Configuring(_))
+pub(in crate::membership::flows) fn leave(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
+    let asks = |guest: &mut JoinFlow| {
+        matches!(guest.goal, JoinFlowGoal::Claim { .. })
+            && !matches!(guest.step, JoinFlowStep::Keeping(_) | JoinFlowStep::Configuring(_))
     };
     let Some(guest) = engine.flows.guest.take_if(asks) else { return };
     link::hang_up(engine, cx);

@@ -12,18 +12,20 @@ use messaging_wire::{
 };
 use serde_json::Value;
 
-use super::{Goal, Guest, Step, Talk, adopt, begin, claim, dial, fail, lost};
+use super::{
+    JoinConnection, JoinFlow, JoinFlowGoal, JoinFlowStep, adopt, begin, claim, dial, fail, lost,
+};
 use crate::engine::DaemonEngine;
 use crate::identity::IdentityFile;
 use crate::membership::flows::recovery;
 use crate::transport::link;
-use crate::transport::link::Link;
-use crate::turn::ctx::Ctx;
+use crate::transport::link::RelayLink;
+use crate::turn::ctx::TurnContext;
 
 /// Answers the relay's challenge with the guest's request.
 pub(in crate::membership::flows) fn challenged(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     challenge: &Challenge,
 ) -> Result<(), StoreError> {
     let Some(guest) = engine.flows.guest.take() else {
@@ -31,23 +33,25 @@ pub(in crate::membership::flows) fn challenged(
         return Ok(());
     };
     let since = cx.mono();
-    let talk = Talk { challenge: challenge.clone(), since, frames: 0, by: since };
-    if guest.unsettled || matches!(guest.goal, Goal::Settle | Goal::Claim { .. }) {
+    let talk = JoinConnection { challenge: challenge.clone(), since, frames: 0, by: since };
+    if guest.unsettled || matches!(guest.goal, JoinFlowGoal::Settle | JoinFlowGoal::Claim { .. }) {
         return greet(engine, cx, guest, talk);
     }
     match &guest.goal {
-        Goal::Found { genesis } => {
+        JoinFlowGoal::Found { genesis } => {
             let genesis = genesis.clone();
             append(engine, cx, guest, talk, genesis)
         }
-        Goal::Join { .. } | Goal::Claim { .. } | Goal::Settle => ask_page(engine, cx, guest, talk),
+        JoinFlowGoal::Join { .. } | JoinFlowGoal::Claim { .. } | JoinFlowGoal::Settle => {
+            ask_page(engine, cx, guest, talk)
+        }
     }
 }
 
 /// Handles a frame from the relay.
 pub(in crate::membership::flows) fn heard(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     frame: RelayFrame,
 ) -> Result<(), StoreError> {
     let Some(mut guest) = engine.flows.guest.take() else { return Ok(()) };
@@ -55,38 +59,38 @@ pub(in crate::membership::flows) fn heard(
         guest.refused = Some(error.code);
     }
 
-    let step = std::mem::replace(&mut guest.step, Step::Dialing);
+    let step = std::mem::replace(&mut guest.step, JoinFlowStep::Dialing);
     match (step, frame) {
-        (Step::Paging { req, talk }, RelayFrame::Roster(page))
+        (JoinFlowStep::Paging { req, talk }, RelayFrame::Roster(page))
             if page.req.as_ref() == Some(&req) =>
         {
             paged(engine, cx, guest, talk, &page)
         }
-        (Step::Paging { req, .. }, RelayFrame::Nack(nack)) if nack.id == req => {
+        (JoinFlowStep::Paging { req, .. }, RelayFrame::Nack(nack)) if nack.id == req => {
             fail(engine, cx, guest, refusal(&nack))
         }
-        (Step::Appending { req, next, .. }, RelayFrame::RosterOk(ok)) if ok.req == req => {
+        (JoinFlowStep::Appending { req, next, .. }, RelayFrame::RosterOk(ok)) if ok.req == req => {
             if next.head() == Some(ok.head) {
                 guest.chain = *next;
                 return adopt(engine, cx, guest);
             }
             fail(engine, cx, guest, inconsistent("the relay confirmed a different roster entry"))
         }
-        (Step::Appending { req, talk, .. }, RelayFrame::Nack(nack)) if nack.id == req => {
+        (JoinFlowStep::Appending { req, talk, .. }, RelayFrame::Nack(nack)) if nack.id == req => {
             append_refused(engine, cx, guest, talk, &nack)
         }
-        (Step::Greeting { talk }, RelayFrame::Welcome(welcome)) => {
+        (JoinFlowStep::Greeting { talk }, RelayFrame::Welcome(welcome)) => {
             guest.idle_dials = 0;
             // From here on the device is a member, whatever else arrives.
             guest.under_way = true;
             sync(engine, cx, guest, talk, welcome.head)
         }
-        (Step::Syncing { req, head, talk }, RelayFrame::Roster(page))
+        (JoinFlowStep::Syncing { req, head, talk }, RelayFrame::Roster(page))
             if page.req.as_ref() == Some(&req) =>
         {
             synced(engine, cx, guest, talk, head, &page)
         }
-        (Step::Syncing { req, .. }, RelayFrame::Nack(nack)) if nack.id == req => {
+        (JoinFlowStep::Syncing { req, .. }, RelayFrame::Nack(nack)) if nack.id == req => {
             fail(engine, cx, guest, refusal(&nack))
         }
         (step, _) => {
@@ -100,9 +104,9 @@ pub(in crate::membership::flows) fn heard(
 /// Sends a hello as a member, which this device may already be.
 fn greet(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    mut guest: Guest,
-    talk: Talk,
+    cx: &mut TurnContext<'_, '_>,
+    mut guest: JoinFlow,
+    talk: JoinConnection,
 ) -> Result<(), StoreError> {
     let signing = &guest.keys.identity.signing;
     let hello = RosterHello::sign(&talk.challenge, &guest.intent.team, cx.wall(), signing);
@@ -110,7 +114,7 @@ fn greet(
         Ok(RosterHello { team, machine, ts, sig }) => {
             let hello = ClientFrame::Hello(Hello { team, machine, ts, sig });
             let talk = say(&mut engine.link, cx, talk, &hello);
-            guest.step = Step::Greeting { talk };
+            guest.step = JoinFlowStep::Greeting { talk };
             engine.flows.guest = Some(guest);
             Ok(())
         }
@@ -121,11 +125,11 @@ fn greet(
 /// Requests the roster entries after the last known one.
 fn ask_page(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    mut guest: Guest,
-    talk: Talk,
+    cx: &mut TurnContext<'_, '_>,
+    mut guest: JoinFlow,
+    talk: JoinConnection,
 ) -> Result<(), StoreError> {
-    let Goal::Join { ticket } = &guest.goal else { return Ok(()) };
+    let JoinFlowGoal::Join { ticket } = &guest.goal else { return Ok(()) };
     // Reconnect unless this connection still allows one frame for the redeem entry, and enough time
     // for its answer.
     if talk.frames >= MAX_PAGES_A_TALK || cx.mono().since(talk.since) >= TALK_MS {
@@ -145,7 +149,7 @@ fn ask_page(
         after: guest.chain.head().map(|head| head.seq),
     };
     let talk = say(&mut engine.link, cx, talk, &ClientFrame::Join(join));
-    guest.step = Step::Paging { req, talk };
+    guest.step = JoinFlowStep::Paging { req, talk };
     engine.flows.guest = Some(guest);
     Ok(())
 }
@@ -153,9 +157,9 @@ fn ask_page(
 /// Applies a roster page, then requests the next page or redeems the ticket.
 fn paged(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    mut guest: Guest,
-    talk: Talk,
+    cx: &mut TurnContext<'_, '_>,
+    mut guest: JoinFlow,
+    talk: JoinConnection,
     page: &RosterPage,
 ) -> Result<(), StoreError> {
     if let Err(refusal) = take_page(&mut guest, page) {
@@ -187,7 +191,7 @@ fn paged(
 
 /// Verifies and applies a roster page. It must belong to the intended team, and must not be empty
 /// if it promises more.
-fn take_page(guest: &mut Guest, page: &RosterPage) -> Result<(), Refusal> {
+fn take_page(guest: &mut JoinFlow, page: &RosterPage) -> Result<(), Refusal> {
     if page.more && page.entries.is_empty() {
         return Err(inconsistent("the relay sent an empty roster page before the end"));
     }
@@ -202,8 +206,8 @@ fn take_page(guest: &mut Guest, page: &RosterPage) -> Result<(), Refusal> {
 }
 
 /// Signs the entry that redeems the ticket, on top of the latest known roster head.
-fn redeem(guest: &Guest, cx: &Ctx<'_, '_>) -> Result<Value, Failure> {
-    let Goal::Join { ticket } = &guest.goal else {
+fn redeem(guest: &JoinFlow, cx: &TurnContext<'_, '_>) -> Result<Value, Failure> {
+    let JoinFlowGoal::Join { ticket } = &guest.goal else {
         return Err(Failure::new(Code::Internal, "goal"));
     };
     let op = ticket.redeem(&guest.intent.team, &guest.keys.identity, &guest.intent.label)?;
@@ -214,14 +218,16 @@ fn redeem(guest: &Guest, cx: &Ctx<'_, '_>) -> Result<Value, Failure> {
 /// Validates an entry as the relay will, so that local errors need no round trip, and sends it.
 fn append(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    mut guest: Guest,
-    talk: Talk,
+    cx: &mut TurnContext<'_, '_>,
+    mut guest: JoinFlow,
+    talk: JoinConnection,
     entry: Value,
 ) -> Result<(), StoreError> {
     let mut next = match guest.goal {
-        Goal::Found { .. } => Roster::new(),
-        Goal::Join { .. } | Goal::Claim { .. } | Goal::Settle => guest.chain.clone(),
+        JoinFlowGoal::Found { .. } => Roster::new(),
+        JoinFlowGoal::Join { .. } | JoinFlowGoal::Claim { .. } | JoinFlowGoal::Settle => {
+            guest.chain.clone()
+        }
     };
     if let Err(failure) = next.apply(&entry, Some(Live::append(cx.wall()))) {
         return fail(engine, cx, guest, judged_here(&entry, failure));
@@ -229,7 +235,7 @@ fn append(
     let req = engine.link.req();
     let frame = ClientFrame::RosterAppend(RosterAppend { req: req.clone(), entry });
     let talk = say(&mut engine.link, cx, talk, &frame);
-    guest.step = Step::Appending { req, next: Box::new(next), talk };
+    guest.step = JoinFlowStep::Appending { req, next: Box::new(next), talk };
     engine.flows.guest = Some(guest);
     Ok(())
 }
@@ -255,9 +261,9 @@ fn judged_here(entry: &Value, failure: Failure) -> Refusal {
 /// Handles the relay's rejection of an entry.
 fn append_refused(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    mut guest: Guest,
-    talk: Talk,
+    cx: &mut TurnContext<'_, '_>,
+    mut guest: JoinFlow,
+    talk: JoinConnection,
     nack: &Nack,
 ) -> Result<(), StoreError> {
     match (nack.code, &guest.goal) {
@@ -271,13 +277,13 @@ fn append_refused(
         }
         // The relay already has this genesis, and the answer to the first attempt was lost. A hello
         // confirms that.
-        (Code::RosterConflict, Goal::Found { .. }) if guest.conflicts < MAX_CONFLICTS => {
+        (Code::RosterConflict, JoinFlowGoal::Found { .. }) if guest.conflicts < MAX_CONFLICTS => {
             guest.conflicts += 1;
             guest.unsettled = true;
             dial(engine, cx, guest);
             Ok(())
         }
-        (Code::RosterConflict, Goal::Join { .. }) if guest.conflicts < MAX_CONFLICTS => {
+        (Code::RosterConflict, JoinFlowGoal::Join { .. }) if guest.conflicts < MAX_CONFLICTS => {
             guest.conflicts += 1;
             ask_page(engine, cx, guest, talk)
         }
@@ -288,9 +294,9 @@ fn append_refused(
 /// Syncs the roster as a member, up to the head in the welcome.
 fn sync(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    mut guest: Guest,
-    talk: Talk,
+    cx: &mut TurnContext<'_, '_>,
+    mut guest: JoinFlow,
+    talk: JoinConnection,
     head: RosterHead,
 ) -> Result<(), StoreError> {
     let known = guest.chain.head().map(|head| head.seq);
@@ -300,16 +306,16 @@ fn sync(
     let req = engine.link.req();
     let sync = RosterSync { req: req.clone(), after: known };
     let talk = say(&mut engine.link, cx, talk, &ClientFrame::RosterSync(sync));
-    guest.step = Step::Syncing { req, head, talk };
+    guest.step = JoinFlowStep::Syncing { req, head, talk };
     engine.flows.guest = Some(guest);
     Ok(())
 }
 
 fn synced(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    mut guest: Guest,
-    talk: Talk,
+    cx: &mut TurnContext<'_, '_>,
+    mut guest: JoinFlow,
+    talk: JoinConnection,
     head: RosterHead,
     page: &RosterPage,
 ) -> Result<(), StoreError> {
@@ -327,8 +333,8 @@ fn synced(
 /// Completes the join. The verified roster must list exactly these keys and names.
 fn take_place(
     engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    guest: Guest,
+    cx: &mut TurnContext<'_, '_>,
+    guest: JoinFlow,
 ) -> Result<(), StoreError> {
     let is_ours = guest.chain.member(&guest.intent.machine).is_some_and(|member| {
         // Restored keys may be older than the last rotation; the device then raises the alarm `restored`.
@@ -338,17 +344,24 @@ fn take_place(
     });
     if is_ours {
         return match guest.goal {
-            Goal::Claim { .. } => claim::keep(engine, cx, guest),
-            Goal::Found { .. } | Goal::Join { .. } | Goal::Settle => adopt(engine, cx, guest),
+            JoinFlowGoal::Claim { .. } => claim::keep(engine, cx, guest),
+            JoinFlowGoal::Found { .. } | JoinFlowGoal::Join { .. } | JoinFlowGoal::Settle => {
+                adopt(engine, cx, guest)
+            }
         };
     }
     let words = "the team's roster lists this device with different keys or names";
     fail(engine, cx, guest, Refusal::new(Code::Forbidden, words))
 }
 
-fn say(link: &mut Link, cx: &mut Ctx<'_, '_>, talk: Talk, frame: &ClientFrame) -> Talk {
+fn say(
+    link: &mut RelayLink,
+    cx: &mut TurnContext<'_, '_>,
+    talk: JoinConnection,
+    frame: &ClientFrame,
+) -> JoinConnection {
     link.send(cx, frame.print());
-    Talk { frames: talk.frames + 1, by: cx.mono().plus(REPLY_MS), ..talk }
+    JoinConnection { frames: talk.frames + 1, by: cx.mono().plus(REPLY_MS), ..talk }
 }
 
 /// Converts a relay's nack to an error whose text comes from this program. The relay's internal

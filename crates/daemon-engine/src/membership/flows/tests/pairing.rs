@@ -7,34 +7,34 @@ use messaging_core::ticket::{AdmitCard, InviteTicket, TeamCard, TextForm};
 
 use super::*;
 
-fn pairing_to(bench: &Bench) -> Value {
+fn pairing_to(bench: &DaemonEngineFixture) -> Value {
     let team = bench.relay.roster.team_id().unwrap();
     json!({"relay": URL, "team": team, "person": "bob", "label": "desk"})
 }
 
-fn pair(bench: &mut Bench, at: usize) -> Result<Value, String> {
+fn pair(bench: &mut DaemonEngineFixture, at: usize) -> Result<Value, String> {
     let params = pairing_to(bench);
     bench.call(at, CONN, "team.pair", params)
 }
 
-fn add(bench: &mut Bench, card: &Value) -> Result<Value, String> {
+fn add(bench: &mut DaemonEngineFixture, card: &Value) -> Result<Value, String> {
     let AdmitCard { machine, enc, person, label, .. } =
         AdmitCard::decode(card["card"].as_str().unwrap()).unwrap();
     let params = json!({"machine": machine, "enc": enc, "person": person, "label": label});
     bench.call(0, CONN, "team.add", params)
 }
 
-fn claim(bench: &mut Bench, at: usize, wait_ms: u64) -> Result<Value, String> {
+fn claim(bench: &mut DaemonEngineFixture, at: usize, wait_ms: u64) -> Result<Value, String> {
     let id = bench.begin(at, CONN, "team.claim", json!({"waitMs": wait_ms}));
     bench.advance(wait_ms + 60_000);
     bench.answer(at, &id).expect("an answer")
 }
 
-fn cancel(bench: &mut Bench, at: usize) -> Result<Value, String> {
+fn cancel(bench: &mut DaemonEngineFixture, at: usize) -> Result<Value, String> {
     bench.call(at, CONN, "team.pairCancel", json!({}))
 }
 
-fn is_in(bench: &Bench, at: usize) {
+fn is_in(bench: &DaemonEngineFixture, at: usize) {
     assert_eq!(standing(bench, at), MemberStatus::Member);
     assert!(bench.engine(at).link.is_ready());
     assert!(!intends(bench, at));
@@ -169,7 +169,7 @@ fn one_purpose_at_a_time() {
 
 #[test]
 fn founding_keys_are_known_before_the_team_and_are_its_founders() {
-    let mut bench = Bench::homeless();
+    let mut bench = DaemonEngineFixture::homeless();
     connect(&mut bench, 0);
     let prepared = bench.call(0, CONN, "team.prepare", json!({})).unwrap();
     restart(&mut bench, 0);
@@ -389,7 +389,7 @@ fn an_admin_cuts_a_key_off() {
     claim(&mut bench, at, 0).unwrap();
     let machine = bench.machine(at);
     let own = bench.machine(0);
-    let rekey = |bench: &mut Bench, by: usize, machine: MachineId| {
+    let rekey = |bench: &mut DaemonEngineFixture, by: usize, machine: MachineId| {
         bench.call(by, CONN, "team.rekey", json!({"machine": machine}))
     };
     assert_eq!(rekey(&mut bench, 0, own), Err("invalid_request".into()));

@@ -6,8 +6,8 @@ fn names() -> Value {
     json!({"team": "Mine", "person": "alice", "label": "laptop"})
 }
 
-fn personal() -> Bench {
-    let mut bench = Bench::homeless();
+fn personal() -> DaemonEngineFixture {
+    let mut bench = DaemonEngineFixture::homeless();
     connect(&mut bench, 0);
     bench.call(0, CONN, "team.createPersonal", names()).unwrap();
     bench
@@ -32,7 +32,7 @@ fn a_personal_team_never_dials_and_moves_to_a_relay_after_any_time() {
 #[test]
 fn a_crash_at_any_step_of_creation_keeps_the_first_keys() {
     for steps in 0..4 {
-        let mut bench = Bench::homeless();
+        let mut bench = DaemonEngineFixture::homeless();
         connect(&mut bench, 0);
         bench.begin(0, CONN, "team.createPersonal", names());
         (0..steps).for_each(|_| _ = bench.step());

@@ -7,15 +7,17 @@ use messaging_wire::directory::DirAsk;
 use serde_json::{Value, json};
 
 use crate::events::LogEvent;
-use crate::tests::bench::{Bench, CONN, Session};
-use crate::tests::key_directory::Directory;
+use crate::tests::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use crate::tests::key_directory::InMemoryDirectory;
 
 const URL: &str = "https://id.example/hosts/hst_1/wake";
 
 /// A device of Alice's under a host, and one of Bob's.
-fn rig() -> Bench {
-    let mut bench =
-        Bench::of_directory(&[("alice@example.org", "desk"), ("bob@example.org", "desk")]);
+fn rig() -> DaemonEngineFixture {
+    let mut bench = DaemonEngineFixture::of_directory(&[
+        ("alice@example.org", "desk"),
+        ("bob@example.org", "desk"),
+    ]);
     bench.configure(0, |config| config.deployment = Some(Deployment::Jelly));
     bench.advance(10_000);
     bench.admin(0);
@@ -24,29 +26,33 @@ fn rig() -> Bench {
 }
 
 /// Builds a ticket that the relay accepts. `name` distinguishes it from others.
-fn ticket(bench: &Bench, name: &str) -> String {
+fn ticket(bench: &DaemonEngineFixture, name: &str) -> String {
     let exp = bench.now.wall.0 / 1_000 + 86_400;
     let header = json!({"typ": "jelly-wake+jwt", "alg": "EdDSA"});
     Issuer::new([9; 32], "h").sign_with(&header, &json!({"exp": exp, "jti": name}))
 }
 
-fn arm_with(bench: &mut Bench, ticket: &str, agents: &[&str]) -> Result<Value, String> {
+fn arm_with(
+    bench: &mut DaemonEngineFixture,
+    ticket: &str,
+    agents: &[&str],
+) -> Result<Value, String> {
     let params = json!({"url": URL, "ticket": ticket, "agents": agents});
     bench.wait(0, CONN, "wake.arm", params)
 }
 
-fn arm(bench: &mut Bench, name: &str) -> Result<Value, String> {
+fn arm(bench: &mut DaemonEngineFixture, name: &str) -> Result<Value, String> {
     let ticket = ticket(bench, name);
     arm_with(bench, &ticket, &["api"])
 }
 
-fn disarm(bench: &mut Bench) {
+fn disarm(bench: &mut DaemonEngineFixture) {
     assert_eq!(bench.call(0, CONN, "wake.disarm", json!({})), Ok(json!({"ok": true})));
 }
 
 /// Returns the ticket requests that the relay received since the last call: each ticket's name, or
 /// `-` for a revocation.
-fn heard(bench: &mut Bench) -> Vec<String> {
+fn heard(bench: &mut DaemonEngineFixture) -> Vec<String> {
     let frames = std::mem::take(&mut bench.directory.as_mut().unwrap().heard);
     let word = |frame| match frame {
         (0, ClientFrame::Directory(request)) => match request.ask {
@@ -67,15 +73,15 @@ fn name(ticket: &str) -> String {
 }
 
 /// Counts the database rows that record tickets.
-fn rows(bench: &Bench) -> i64 {
+fn rows(bench: &DaemonEngineFixture) -> i64 {
     bench.count(0, "SELECT count(*) FROM kv WHERE key LIKE 'wake.%'")
 }
 
-fn is_pending(bench: &Bench) -> bool {
+fn is_pending(bench: &DaemonEngineFixture) -> bool {
     bench.count(0, "SELECT count(*) FROM kv WHERE key = 'wake.pending'") == 1
 }
 
-fn up(bench: &mut Bench, is_up: bool) {
+fn up(bench: &mut DaemonEngineFixture, is_up: bool) {
     bench.relay.up = is_up;
     if !is_up {
         bench.cut(0);
@@ -83,7 +89,7 @@ fn up(bench: &mut Bench, is_up: bool) {
     bench.advance(70_000);
 }
 
-fn outcomes(bench: &Bench) -> Vec<(&'static str, &'static str)> {
+fn outcomes(bench: &DaemonEngineFixture) -> Vec<(&'static str, &'static str)> {
     let outcome = |event: &LogEvent| match event {
         LogEvent::WakeArmed { outcome } => Some(("armed", *outcome)),
         LogEvent::WakeDisarmed { outcome } => Some(("disarmed", *outcome)),
@@ -147,7 +153,7 @@ fn a_ticket_whose_answer_was_lost_is_given_again() {
 #[test]
 fn what_the_relay_refuses_is_told_and_not_sent_again() {
     let mut bench = rig();
-    let refuse = |bench: &mut Bench, code| {
+    let refuse = |bench: &mut DaemonEngineFixture, code| {
         bench.directory.as_mut().unwrap().refuses.push_back(("wake.arm", code));
     };
     for code in [messaging_core::code::Code::Forbidden, messaging_core::code::Code::InvalidRequest]
@@ -187,7 +193,7 @@ fn a_host_that_woke_needs_no_ticket_and_a_machine_that_noticed_a_pause_keeps_it(
     arm(&mut bench, "one").unwrap();
     // The daemon's own clock reports a wake-up, perhaps just before the host sleeps. That must not
     // disarm the ticket.
-    bench.input(0, crate::turn::input::In::Woke);
+    bench.input(0, crate::turn::input::DaemonInput::Woke);
     bench.advance(10_000);
     assert_eq!(heard(&mut bench), ["one"]);
     assert_eq!(bench.call(0, CONN, "daemon.woke", json!({})), Ok(json!({"ok": true})));
@@ -215,7 +221,7 @@ fn only_a_bound_device_of_a_host_leaves_tickets_and_only_for_its_issuers_route()
         assert_eq!(bench.call(1, CONN, method, params), Err("invalid_state".into()), "no host");
     }
 
-    let mut team = Bench::connected(&[("alice", "laptop")]);
+    let mut team = DaemonEngineFixture::connected(&[("alice", "laptop")]);
     team.admin(0);
     assert_eq!(team.call(0, CONN, "wake.arm", params), Err("invalid_state".into()), "a team");
 }
@@ -225,7 +231,7 @@ fn a_device_that_nobody_bound_leaves_no_ticket() {
     let mut bench = rig();
     let at = bench.newcomer();
     bench.configure(at, |config| {
-        config.realm = Some(Directory::pins());
+        config.realm = Some(InMemoryDirectory::pins());
         config.deployment = Some(Deployment::Jelly);
     });
     bench.admin(at);
@@ -274,13 +280,13 @@ fn the_requests_of_the_named_agents_that_have_not_ended_may_wake_the_host() {
 }
 
 /// Requests a task from Bob's agent. Returns the ids of the request's envelope and of the task.
-fn request(bench: &mut Bench, from: &Session) -> (String, String) {
+fn request(bench: &mut DaemonEngineFixture, from: &TestSessionHandle) -> (String, String) {
     let sent = send(bench, from, "task");
     let text = |value: &Value| value.as_str().unwrap().to_owned();
     (text(&sent["results"][0]["envelopeId"]), text(&sent["results"][0]["taskId"]))
 }
 
-fn send(bench: &mut Bench, from: &Session, kind: &str) -> Value {
+fn send(bench: &mut DaemonEngineFixture, from: &TestSessionHandle, kind: &str) -> Value {
     let to = format!("{}/web", bench.person(1));
     let params = json!({"key": from.key, "to": to, "kind": kind, "parts": [{"text": "do this"}]});
     let sent = bench.wait(0, from.conn, "msg.send", params).unwrap();

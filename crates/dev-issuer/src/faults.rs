@@ -2,13 +2,13 @@
 
 /// The faults to inject. The default is none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Faults {
+pub struct IssuerFaultPlan {
     /// Every document and route returns 503, except the pages that turn the fault off.
     pub down: bool,
     /// The delay of every response, in ms.
     pub slow_ms: u64,
     /// The key that signs tokens.
-    pub signs_with: SignsWith,
+    pub signs_with: TokenSigningKeyChoice,
     /// The clock offset in seconds: ahead if positive, behind if negative.
     pub clock_ahead_s: i64,
     /// A fixed HTTP status for every wake request, which skips validation.
@@ -17,7 +17,7 @@ pub struct Faults {
 
 /// The key that signs tokens.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum SignsWith {
+pub enum TokenSigningKeyChoice {
     /// The published key.
     #[default]
     Current,
@@ -27,7 +27,7 @@ pub enum SignsWith {
     Revoked,
 }
 
-impl SignsWith {
+impl TokenSigningKeyChoice {
     pub(crate) const ALL: [Self; 3] = [Self::Current, Self::Unknown, Self::Revoked];
 
     /// Returns the value used in HTML forms.

@@ -31,8 +31,8 @@ mod serve;
 mod service;
 mod wake;
 
-pub use faults::{Faults, SignsWith};
+pub use faults::{IssuerFaultPlan, TokenSigningKeyChoice};
 pub use messaging_issuer::{Answer, Ask, Body};
 pub use serve::DevIssuer;
-pub use service::{AccountService, Denied, Settings};
-pub use wake::Presented;
+pub use service::{AccountService, DevIssuerSettings, TokenDeniedError};
+pub use wake::RecordedWakeRequest;

@@ -7,8 +7,8 @@ use messaging_core::json;
 use messaging_core::keys::fingerprint;
 use messaging_issuer::SignIn;
 
-use crate::faults::{Faults, SignsWith};
-use crate::service::{Account, Settings};
+use crate::faults::{IssuerFaultPlan, TokenSigningKeyChoice};
+use crate::service::{DevIssuerAccount, DevIssuerSettings};
 
 fn page(title: &str, body: &str) -> String {
     format!(
@@ -65,9 +65,9 @@ pub(crate) fn decided(found: bool, approved: bool) -> String {
 
 /// Renders the home page, with all manual controls.
 pub(crate) fn home<'a>(
-    settings: &Settings,
-    faults: &Faults,
-    accounts: impl Iterator<Item = (&'a str, &'a Account)>,
+    settings: &DevIssuerSettings,
+    faults: &IssuerFaultPlan,
+    accounts: impl Iterator<Item = (&'a str, &'a DevIssuerAccount)>,
 ) -> String {
     let mut rows = String::new();
     for (name, account) in accounts {
@@ -85,14 +85,14 @@ pub(crate) fn home<'a>(
         rows.push_str("<li>None yet: an account exists once it is named.</li>");
     }
 
-    let signs: String = SignsWith::ALL
+    let signs: String = TokenSigningKeyChoice::ALL
         .into_iter()
         .map(|one| {
             let selected = if one == faults.signs_with { " selected" } else { "" };
             format!("<option{selected}>{}</option>", one.word())
         })
         .collect();
-    let Settings { issuer, resource, .. } = settings;
+    let DevIssuerSettings { issuer, resource, .. } = settings;
     let down = if faults.down { " checked" } else { "" };
     let wake = faults.wake_status.map_or(String::new(), |status| status.to_string());
 

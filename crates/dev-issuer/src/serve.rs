@@ -14,17 +14,17 @@ use messaging_runtime::clock;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 
-use crate::service::{AccountService, Denied, Settings};
+use crate::service::{AccountService, DevIssuerSettings, TokenDeniedError};
 
 /// An account service that listens on a loopback address until it is dropped.
 #[derive(Debug)]
 pub struct DevIssuer {
-    shared: Arc<Shared>,
+    shared: Arc<DevIssuerState>,
     serving: JoinHandle<Infallible>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct DevIssuerState {
     service: Mutex<AccountService>,
     url: String,
     /// The URL where the client that reads the account event feed publishes its keys.
@@ -36,18 +36,21 @@ impl DevIssuer {
     ///
     /// Call it inside a tokio runtime. Errors: no port is free.
     pub async fn start(resource: &str) -> io::Result<Self> {
-        Self::start_on(0, |url| Settings::new(url, resource)).await
+        Self::start_on(0, |url| DevIssuerSettings::new(url, resource)).await
     }
 
     /// Starts an issuer on `port`, or on a free port for 0. `settings` receives the issuer's URL.
     ///
     /// Call it inside a tokio runtime. Errors: the port is in use.
-    pub async fn start_on(port: u16, settings: impl FnOnce(&str) -> Settings) -> io::Result<Self> {
+    pub async fn start_on(
+        port: u16,
+        settings: impl FnOnce(&str) -> DevIssuerSettings,
+    ) -> io::Result<Self> {
         // The service has no authentication, so it only listens on loopback.
         let listener = TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port))).await?;
         let url = format!("http://{}", listener.local_addr()?);
         let service = Mutex::new(AccountService::new(settings(&url)));
-        let shared = Arc::new(Shared { service, url, client_keys: Mutex::default() });
+        let shared = Arc::new(DevIssuerState { service, url, client_keys: Mutex::default() });
         let served = Arc::clone(&shared);
         let serving =
             tokio::spawn(http::serve(listener, move |request| Arc::clone(&served).answer(request)));
@@ -69,7 +72,11 @@ impl DevIssuer {
     /// their `acc_` prefix.
     ///
     /// Errors: the account is deleted, or its name is invalid.
-    pub fn host_token(&self, account: &str, device: &MachineId) -> Result<String, Denied> {
+    pub fn host_token(
+        &self,
+        account: &str,
+        device: &MachineId,
+    ) -> Result<String, TokenDeniedError> {
         self.with(|service, now| service.host_token(account, device, now))
     }
 
@@ -86,7 +93,7 @@ impl Drop for DevIssuer {
     }
 }
 
-impl Shared {
+impl DevIssuerState {
     fn with<T>(&self, act: impl FnOnce(&mut AccountService, Ms) -> T) -> T {
         act(&mut lock(&self.service), clock::wall())
     }

@@ -11,13 +11,13 @@ use messaging_core::time::Ms;
 use messaging_issuer::{Answer, Ask, KeyChain, Outcome, Service, Signer};
 use serde_json::{Value, json};
 
-use crate::faults::{Faults, SignsWith};
+use crate::faults::{IssuerFaultPlan, TokenSigningKeyChoice};
 use crate::pages;
-use crate::wake::{self, Presented, Wakes};
+use crate::wake::{self, RecordedWakeRequest, WakeTicketRegistry};
 
 /// The service's configuration.
 #[derive(Clone, Debug)]
-pub struct Settings {
+pub struct DevIssuerSettings {
     /// The issuer, exactly as in its tokens' `iss`: an origin without a trailing slash.
     pub issuer: String,
     /// The resource, exactly as in its tokens' `aud`.
@@ -34,7 +34,7 @@ pub struct Settings {
     pub seed: u64,
 }
 
-impl Settings {
+impl DevIssuerSettings {
     /// Creates the default settings for an issuer and a resource.
     #[must_use]
     pub fn new(issuer: &str, resource: &str) -> Self {
@@ -55,20 +55,20 @@ impl Settings {
 #[derive(Debug)]
 pub struct AccountService {
     /// The injected faults.
-    pub faults: Faults,
-    settings: Settings,
+    pub faults: IssuerFaultPlan,
+    settings: DevIssuerSettings,
     service: Service,
     /// An unpublished key, whose signatures cannot be verified.
     unknown: SigningKey,
     /// The key that was revoked last.
     revoked: Option<Signer>,
-    accounts: BTreeMap<String, Account>,
-    wakes: Wakes,
+    accounts: BTreeMap<String, DevIssuerAccount>,
+    wakes: WakeTicketRegistry,
     random: SeededRandom,
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Account {
+pub(crate) struct DevIssuerAccount {
     /// The account's email address, if it is not derived from its name.
     email: Option<String>,
     pub(crate) deleted: bool,
@@ -76,24 +76,24 @@ pub(crate) struct Account {
 
 /// The error when no token is issued: the account is deleted, or its name is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Denied;
+pub struct TokenDeniedError;
 
-impl std::fmt::Display for Denied {
+impl std::fmt::Display for TokenDeniedError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("no token for this account")
     }
 }
 
-impl std::error::Error for Denied {}
+impl std::error::Error for TokenDeniedError {}
 
 impl AccountService {
     /// Creates a service with no accounts.
     #[must_use]
-    pub fn new(settings: Settings) -> Self {
+    pub fn new(settings: DevIssuerSettings) -> Self {
         let mut random = SeededRandom::new(settings.seed);
         let keys = KeyChain::new(signer(1, &mut random));
         Self {
-            faults: Faults::default(),
+            faults: IssuerFaultPlan::default(),
             service: Service {
                 client: settings.client.clone(),
                 poll_interval_s: settings.poll_interval_s,
@@ -103,7 +103,7 @@ impl AccountService {
             unknown: SigningKey::from_seed(&random::bytes(&mut random)),
             revoked: None,
             accounts: BTreeMap::new(),
-            wakes: Wakes::new(&mut random),
+            wakes: WakeTicketRegistry::new(&mut random),
             random,
             settings,
         }
@@ -111,15 +111,15 @@ impl AccountService {
 
     /// Returns the service's settings.
     #[must_use]
-    pub fn settings(&self) -> &Settings {
+    pub fn settings(&self) -> &DevIssuerSettings {
         &self.settings
     }
 
     /// Returns an account's person id.
     ///
     /// Errors: the name is invalid.
-    pub fn person(&self, account: &str) -> Result<HostedPerson, Denied> {
-        person_id(&self.settings.issuer, &format!("acc_{account}")).map_err(|_| Denied)
+    pub fn person(&self, account: &str) -> Result<HostedPerson, TokenDeniedError> {
+        person_id(&self.settings.issuer, &format!("acc_{account}")).map_err(|_| TokenDeniedError)
     }
 
     /// Returns the host id in a device's tokens.
@@ -132,7 +132,7 @@ impl AccountService {
     /// Sets an account's email address, which later tokens carry.
     ///
     /// Errors: the name is invalid.
-    pub fn set_email(&mut self, account: &str, email: &str) -> Result<(), Denied> {
+    pub fn set_email(&mut self, account: &str, email: &str) -> Result<(), TokenDeniedError> {
         self.account(account)?.email = Some(email.to_owned());
         Ok(())
     }
@@ -145,7 +145,7 @@ impl AccountService {
         account: &str,
         device: &MachineId,
         now: Ms,
-    ) -> Result<String, Denied> {
+    ) -> Result<String, TokenDeniedError> {
         let mut claims = self.claims(account, device, now)?;
         claims.as_object_mut().and_then(|claims| claims.remove("src"));
         claims["hst"] = json!(self.host_of(device));
@@ -160,7 +160,7 @@ impl AccountService {
         account: &str,
         device: &MachineId,
         now: Ms,
-    ) -> Result<String, Denied> {
+    ) -> Result<String, TokenDeniedError> {
         let claims = self.claims(account, device, now)?;
         Ok(self.sign(&claims, now))
     }
@@ -168,7 +168,7 @@ impl AccountService {
     /// Deletes an account: adds the event to the feed, and refuses further tokens.
     ///
     /// Errors: the name is invalid.
-    pub fn delete_account(&mut self, account: &str, now: Ms) -> Result<(), Denied> {
+    pub fn delete_account(&mut self, account: &str, now: Ms) -> Result<(), TokenDeniedError> {
         let held = self.account(account)?;
         if !std::mem::replace(&mut held.deleted, true) {
             self.event("account.deleted", account, now)?;
@@ -179,8 +179,13 @@ impl AccountService {
     /// Adds an event of any kind to the feed.
     ///
     /// Errors: the name is invalid.
-    pub fn event(&mut self, kind: &'static str, account: &str, now: Ms) -> Result<(), Denied> {
-        let id = AccountId::parse(&format!("acc_{account}")).map_err(|_| Denied)?;
+    pub fn event(
+        &mut self,
+        kind: &'static str,
+        account: &str,
+        now: Ms,
+    ) -> Result<(), TokenDeniedError> {
+        let id = AccountId::parse(&format!("acc_{account}")).map_err(|_| TokenDeniedError)?;
         self.service.feed.add(kind, &id, now);
         Ok(())
     }
@@ -223,7 +228,7 @@ impl AccountService {
 
     /// Returns all wake requests, in order.
     #[must_use]
-    pub fn presented(&self) -> &[Presented] {
+    pub fn presented(&self) -> &[RecordedWakeRequest] {
         &self.wakes.presented
     }
 
@@ -263,7 +268,7 @@ impl AccountService {
             Some(status) => status,
             None => self.wakes.present(host, ticket, &self.settings.issuer, now),
         };
-        self.wakes.presented.push(Presented { host: host.to_owned(), status });
+        self.wakes.presented.push(RecordedWakeRequest { host: host.to_owned(), status });
         Answer::json(status, json!({"ok": status == 202}))
     }
 
@@ -296,17 +301,17 @@ impl AccountService {
             }
             (true, "/dev/delete") => match self.delete_account(account, now) {
                 Ok(()) => Answer::see("/"),
-                Err(Denied) => Answer::refusal(400, "invalid_request"),
+                Err(TokenDeniedError) => Answer::refusal(400, "invalid_request"),
             },
             (true, "/dev/key") => {
                 self.replace_key(ask.field("revoke") == "on", now);
                 Answer::see("/")
             }
             (true, "/dev/token") => {
-                let device = MachineId::parse(ask.field("device")).map_err(|_| Denied);
+                let device = MachineId::parse(ask.field("device")).map_err(|_| TokenDeniedError);
                 match device.and_then(|device| self.host_token(account, &device, now)) {
                     Ok(token) => Answer::json(200, json!({"access_token": token})),
-                    Err(Denied) => Answer::refusal(400, "access_denied"),
+                    Err(TokenDeniedError) => Answer::refusal(400, "access_denied"),
                 }
             }
             _ => return None,
@@ -314,37 +319,42 @@ impl AccountService {
     }
 
     /// Returns the account with this name, creating it if needed.
-    fn account(&mut self, name: &str) -> Result<&mut Account, Denied> {
-        AccountId::parse(&format!("acc_{name}")).map_err(|_| Denied)?;
+    fn account(&mut self, name: &str) -> Result<&mut DevIssuerAccount, TokenDeniedError> {
+        AccountId::parse(&format!("acc_{name}")).map_err(|_| TokenDeniedError)?;
         Ok(self.accounts.entry(name.to_owned()).or_default())
     }
 
-    fn claims(&mut self, account: &str, device: &MachineId, now: Ms) -> Result<Value, Denied> {
+    fn claims(
+        &mut self,
+        account: &str,
+        device: &MachineId,
+        now: Ms,
+    ) -> Result<Value, TokenDeniedError> {
         let held = self.account(account)?.clone();
         if held.deleted {
-            return Err(Denied);
+            return Err(TokenDeniedError);
         }
         let ahead_ms = self.faults.clock_ahead_s.unsigned_abs().saturating_mul(1_000);
         let at = match self.faults.clock_ahead_s {
             0.. => now.plus(ahead_ms),
             _ => now.minus(ahead_ms),
         };
-        let id = AccountId::parse(&format!("acc_{account}")).map_err(|_| Denied)?;
+        let id = AccountId::parse(&format!("acc_{account}")).map_err(|_| TokenDeniedError)?;
         let email = held.email.unwrap_or_else(|| format!("{account}@{}", self.settings.domain));
         Ok(self.service.claims(&id, (&email, Some(account)), device, at, &mut self.random))
     }
 
     fn sign(&mut self, claims: &Value, now: Ms) -> String {
-        if self.faults.signs_with == SignsWith::Revoked && self.revoked.is_none() {
+        if self.faults.signs_with == TokenSigningKeyChoice::Revoked && self.revoked.is_none() {
             self.replace_key(true, now);
         }
         let current = self.service.keys.signer();
         match self.faults.signs_with {
-            SignsWith::Current => current.sign(claims),
-            SignsWith::Unknown => {
+            TokenSigningKeyChoice::Current => current.sign(claims),
+            TokenSigningKeyChoice::Unknown => {
                 Signer { kid: current.kid.clone(), key: self.unknown.clone() }.sign(claims)
             }
-            SignsWith::Revoked => self.revoked.as_ref().unwrap_or(current).sign(claims),
+            TokenSigningKeyChoice::Revoked => self.revoked.as_ref().unwrap_or(current).sign(claims),
         }
     }
 }
@@ -353,12 +363,15 @@ fn signer(number: usize, random: &mut SeededRandom) -> Signer {
     Signer { kid: format!("dev-{number}"), key: SigningKey::from_seed(&random::bytes(random)) }
 }
 
-fn read_faults(ask: &Ask<'_>) -> Faults {
+fn read_faults(ask: &Ask<'_>) -> IssuerFaultPlan {
     let word = ask.field("signs_with");
-    Faults {
+    IssuerFaultPlan {
         down: ask.field("down") == "on",
         slow_ms: ask.field("slow_ms").parse().unwrap_or(0),
-        signs_with: SignsWith::ALL.into_iter().find(|one| one.word() == word).unwrap_or_default(),
+        signs_with: TokenSigningKeyChoice::ALL
+            .into_iter()
+            .find(|one| one.word() == word)
+            .unwrap_or_default(),
         clock_ahead_s: ask.field("clock_ahead_s").parse().unwrap_or(0),
         wake_status: ask.field("wake_status").parse().ok().filter(|s| (200..600).contains(s)),
     }

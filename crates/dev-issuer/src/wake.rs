@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 /// A recorded wake request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Presented {
+pub struct RecordedWakeRequest {
     /// The host to wake.
     pub host: String,
     /// The response's status. 202 means that the host was woken.
@@ -21,14 +21,14 @@ pub struct Presented {
 
 /// The hosts' key, and the tickets presented so far.
 #[derive(Debug)]
-pub(crate) struct Wakes {
+pub(crate) struct WakeTicketRegistry {
     /// One key for all hosts. Each ticket names its host.
     key: SigningKey,
     spent: BTreeSet<String>,
-    pub(crate) presented: Vec<Presented>,
+    pub(crate) presented: Vec<RecordedWakeRequest>,
 }
 
-impl Wakes {
+impl WakeTicketRegistry {
     pub(crate) fn new(random: &mut impl Random) -> Self {
         let key = SigningKey::from_seed(&random::bytes(random));
         Self { key, spent: BTreeSet::new(), presented: Vec::new() }

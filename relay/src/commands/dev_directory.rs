@@ -11,7 +11,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use clap::Args;
 use messaging_core::keys::SigningKey;
 use messaging_core::random;
-use messaging_dev_issuer::{DevIssuer, Settings};
+use messaging_dev_issuer::{DevIssuer, DevIssuerSettings};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::log::{Level, Logger};
 use messaging_runtime::stop::StopSignal;
@@ -53,9 +53,9 @@ impl DevDirectory {
         let folder = tempfile::tempdir().map_err(refused)?;
 
         let seed = u64::from_le_bytes(random::bytes(&mut SystemRandom));
-        let issuer = DevIssuer::start_on(self.issuer_port, |url| Settings {
+        let issuer = DevIssuer::start_on(self.issuer_port, |url| DevIssuerSettings {
             seed,
-            ..Settings::new(url, RESOURCE)
+            ..DevIssuerSettings::new(url, RESOURCE)
         })
         .await
         .map_err(refused)?;

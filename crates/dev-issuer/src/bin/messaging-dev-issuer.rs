@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use messaging_core::random;
-use messaging_dev_issuer::{DevIssuer, Settings};
+use messaging_dev_issuer::{DevIssuer, DevIssuerSettings};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::stop::StopSignal;
 
@@ -15,7 +15,7 @@ use messaging_runtime::stop::StopSignal;
 /// Listens only on 127.0.0.1, and generates new keys at each start. Its web page lists the available actions.
 #[derive(Parser)]
 #[command(name = "messaging-dev-issuer", version)]
-struct Flags {
+struct DevIssuerArgs {
     /// Listen on this port; 0 picks a free port
     #[arg(long, default_value_t = 8090)]
     port: u16,
@@ -31,7 +31,7 @@ struct Flags {
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    match run(Flags::parse()).await {
+    match run(DevIssuerArgs::parse()).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let _ = writeln!(
@@ -44,12 +44,12 @@ async fn main() -> ExitCode {
     }
 }
 
-async fn run(flags: Flags) -> std::io::Result<()> {
+async fn run(flags: DevIssuerArgs) -> std::io::Result<()> {
     let mut stop = StopSignal::listen()?;
     let seed = u64::from_le_bytes(random::bytes(&mut SystemRandom));
-    let issuer = DevIssuer::start_on(flags.port, |url| Settings {
+    let issuer = DevIssuer::start_on(flags.port, |url| DevIssuerSettings {
         seed,
-        ..Settings::new(url, &flags.resource)
+        ..DevIssuerSettings::new(url, &flags.resource)
     })
     .await?;
     if let Some(url) = &flags.client_keys {

@@ -15,7 +15,7 @@ const ISSUER: &str = "http://127.0.0.1:9";
 const RESOURCE: &str = "https://messaging.example";
 
 fn service() -> AccountService {
-    AccountService::new(Settings::new(ISSUER, RESOURCE))
+    AccountService::new(DevIssuerSettings::new(ISSUER, RESOURCE))
 }
 
 fn device() -> MachineId {
@@ -67,17 +67,17 @@ fn tokens_of_both_kinds_verify_by_its_documents_alone() {
     let token = JellyToken::decode(&token).unwrap();
     assert_eq!(token.claims().minted_by(), Some(MintedBy::SignIn));
     assert_eq!(token.claims().person().unwrap(), service.person("alice").unwrap());
-    assert_eq!(service.host_token("no such name", &device(), AT), Err(Denied));
+    assert_eq!(service.host_token("no such name", &device(), AT), Err(TokenDeniedError));
 }
 
 #[test]
 fn each_fault_is_refused_as_what_it_is() {
     use messaging_core::code::Code;
-    type Fault = fn(&mut Faults);
+    type Fault = fn(&mut IssuerFaultPlan);
     let faults: [(Fault, Result<(), Code>); 6] = [
         (|_| {}, Ok(())),
-        (|faults| faults.signs_with = SignsWith::Unknown, Err(Code::BindingInvalid)),
-        (|faults| faults.signs_with = SignsWith::Revoked, Err(Code::BindingInvalid)),
+        (|faults| faults.signs_with = TokenSigningKeyChoice::Unknown, Err(Code::BindingInvalid)),
+        (|faults| faults.signs_with = TokenSigningKeyChoice::Revoked, Err(Code::BindingInvalid)),
         (|faults| faults.clock_ahead_s = 61, Err(Code::BindingInvalid)),
         (|faults| faults.clock_ahead_s = -900, Err(Code::BindingInvalid)),
         (|faults| faults.down = true, Err(Code::JellyUnavailable)),
@@ -222,8 +222,10 @@ fn only_the_known_reader_reads_the_feed_and_each_assertion_once() {
 #[test]
 fn the_feed_comes_in_pages_and_an_old_cursor_is_gone() {
     let key = SigningKey::from_seed(&[5; 32]);
-    let mut service =
-        AccountService::new(Settings { events_per_page: 2, ..Settings::new(ISSUER, RESOURCE) });
+    let mut service = AccountService::new(DevIssuerSettings {
+        events_per_page: 2,
+        ..DevIssuerSettings::new(ISSUER, RESOURCE)
+    });
     service.trust_client(
         &json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "x": key.machine(), "kid": "s1"}]}),
     );
@@ -255,7 +257,7 @@ fn the_feed_comes_in_pages_and_an_old_cursor_is_gone() {
     service.forget_cursors();
     assert_eq!(read(&mut service, &cursor).status, 410);
     assert_eq!(read(&mut service, "").status, 200);
-    assert_eq!(service.host_token("a", &device(), AT), Err(Denied));
+    assert_eq!(service.host_token("a", &device(), AT), Err(TokenDeniedError));
 }
 
 #[test]
@@ -278,7 +280,7 @@ fn a_ticket_wakes_its_own_host_once() {
     assert_eq!(ask(&mut service, &path, &form, AT).status, 429);
     assert_eq!(
         service.presented().last(),
-        Some(&Presented { host: host.as_str().to_owned(), status: 429 })
+        Some(&RecordedWakeRequest { host: host.as_str().to_owned(), status: 429 })
     );
 }
 
@@ -288,10 +290,10 @@ fn what_is_wrong_is_set_and_undone_on_its_page() {
     let form =
         [("down", "on"), ("slow_ms", "7"), ("signs_with", "revoked"), ("wake_status", "503")];
     assert_eq!(ask(&mut service, "/dev/faults", &form, AT).status, 303);
-    let expected = Faults {
+    let expected = IssuerFaultPlan {
         down: true,
         slow_ms: 7,
-        signs_with: SignsWith::Revoked,
+        signs_with: TokenSigningKeyChoice::Revoked,
         clock_ahead_s: 0,
         wake_status: Some(503),
     };
@@ -300,5 +302,5 @@ fn what_is_wrong_is_set_and_undone_on_its_page() {
     assert_eq!((answer.status, answer.delay_ms), (503, 7));
     assert_eq!(ask(&mut service, "/", &[], AT).status, 200);
     ask(&mut service, "/dev/faults", &[("slow_ms", "0")], AT);
-    assert_eq!(service.faults, Faults::default());
+    assert_eq!(service.faults, IssuerFaultPlan::default());
 }

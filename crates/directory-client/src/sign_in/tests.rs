@@ -4,7 +4,7 @@
 use messaging_core::directory::{JellyKeyring, JellyToken, MintedBy, Prepared};
 use messaging_core::ids::Hash;
 use messaging_core::keys::SigningKey;
-use messaging_dev_issuer::{AccountService, Ask, Body, Settings};
+use messaging_dev_issuer::{AccountService, Ask, Body, DevIssuerSettings};
 use serde_json::Value;
 
 use super::*;
@@ -54,7 +54,7 @@ impl Desk {
     /// Starts a sign-in and runs it until the code is available.
     fn new() -> Self {
         let (sign_in, ask) = begin();
-        let service = AccountService::new(Settings::new(ISSUER, RESOURCE));
+        let service = AccountService::new(DevIssuerSettings::new(ISSUER, RESOURCE));
         let mut desk = Self { service, sign_in, ms: 0, polls: Vec::new() };
         let Next::Ask(ask) = desk.ask(&ask) else { panic!("no question for a code") };
         assert_eq!(desk.ask(&ask), Next::Shown);
@@ -139,7 +139,7 @@ fn a_code_is_asked_for_this_devices_key_label_and_kind() {
     ] {
         let (mut sign_in, ask) = begin_as(kind);
         assert_eq!((ask.url.as_str(), &ask.form), (METADATA, &None));
-        let mut service = AccountService::new(Settings::new(ISSUER, RESOURCE));
+        let mut service = AccountService::new(DevIssuerSettings::new(ISSUER, RESOURCE));
         let answer = answer_of(&mut service, &ask, BEGIN.wall);
         let Next::Ask(ask) = sign_in.answered(answer, BEGIN) else { panic!("no question") };
         let key = format!(r#"{{"crv":"Ed25519","kty":"OKP","x":"{}"}}"#, device());

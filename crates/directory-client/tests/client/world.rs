@@ -8,7 +8,7 @@ use messaging_core::directory::testing::{ISSUER, RESOURCE, START};
 use messaging_core::ids::{HostedPerson, RelayUrl};
 use messaging_core::limits::ROSTER_FRAME_BYTES;
 use messaging_core::time::{Mono, Now};
-use messaging_dev_issuer::{AccountService, Ask, Body, Settings};
+use messaging_dev_issuer::{AccountService, Ask, Body, DevIssuerSettings};
 use messaging_directory_client::{
     Act, DirectoryClient, Done, Effect, Event, Freshness, Pins, Refused, Step, Visit, WebAnswer,
     WebAsk, WebId,
@@ -63,7 +63,7 @@ impl World {
         let mut world = Self {
             now,
             relay,
-            accounts: AccountService::new(Settings::new(ISSUER, RESOURCE)),
+            accounts: AccountService::new(DevIssuerSettings::new(ISSUER, RESOURCE)),
             homes: Vec::new(),
             pins,
             agenda: BTreeMap::new(),

@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use messaging_dev_issuer::{DevIssuer, Settings};
+use messaging_dev_issuer::{DevIssuer, DevIssuerSettings};
 use tokio::runtime::Runtime;
 
 use super::{Problem, Process, Relay};
@@ -38,9 +38,9 @@ impl Directory {
     pub fn start_with(executable: &Path, folder: &Path, more: &[&str]) -> Result<Self, Problem> {
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-        let issuer = runtime.block_on(DevIssuer::start_on(0, |url| Settings {
+        let issuer = runtime.block_on(DevIssuer::start_on(0, |url| DevIssuerSettings {
             poll_interval_s: 1,
-            ..Settings::new(url, RESOURCE)
+            ..DevIssuerSettings::new(url, RESOURCE)
         }))?;
         let keys = [folder.join("epoch.jwk"), folder.join("service.jwk")];
         let made =

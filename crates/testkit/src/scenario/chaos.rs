@@ -2,7 +2,7 @@
 
 use super::{Reminder, Scenario};
 use crate::world::{Crash, FileFault, Party};
-use messaging_dev_issuer::Faults;
+use messaging_dev_issuer::IssuerFaultPlan;
 use messaging_store::{Fault, FaultPlan, How, StoreError};
 
 /// A fault to heal.
@@ -143,7 +143,7 @@ impl Scenario {
             Recovery::Join(machine) => self.world.set_cut_off(machine, false),
             Recovery::Accounts => {
                 if let Some(outside) = self.world.outside_mut() {
-                    outside.accounts.faults = Faults::default();
+                    outside.accounts.faults = IssuerFaultPlan::default();
                 }
             }
             Recovery::Store(party) => self.world.set_faults(party, FaultPlan::none()),

@@ -9,7 +9,7 @@ use messaging_core::directory::testing::{ISSUER, RESOURCE};
 use messaging_core::directory::{InOrder, KeyDocument, WitnessLine};
 use messaging_core::ids::RelayUrl;
 use messaging_core::time::{Ms, Now};
-use messaging_dev_issuer::{AccountService, Ask, Body, Settings};
+use messaging_dev_issuer::{AccountService, Ask, Body, DevIssuerSettings};
 use messaging_directory_client::{Pins, WebAnswer, WebAsk, WebId};
 use messaging_relay_engine::{Answer, Config, Errand, In, RelayEngine};
 use messaging_store::Store;
@@ -30,7 +30,7 @@ pub struct Outside {
 
 impl Outside {
     fn new() -> Self {
-        let accounts = AccountService::new(Settings::new(ISSUER, RESOURCE));
+        let accounts = AccountService::new(DevIssuerSettings::new(ISSUER, RESOURCE));
         Self { accounts, witness: Vec::new(), rekeyed_at: None }
     }
 

@@ -10,7 +10,7 @@ use messaging_core::ids::{Hash, Label, PersonId, RelayUrl};
 use messaging_core::peer_text::one_line;
 use messaging_daemon_engine::config::{self, CONFIG_BYTES, ConfigFileError, DaemonConfig};
 use messaging_daemon_engine::events::ConfigKey;
-use messaging_directory_client::Pins;
+use messaging_directory_client::DirectoryPins;
 use messaging_ipc::hello::Deployment;
 use serde_json::{Map, Value};
 
@@ -60,14 +60,14 @@ pub(crate) fn save_team(home: &Home, team: &Hash) -> Result<(), StartError> {
 /// Saves the directory realm that this home joined, keeping the file's other contents.
 ///
 /// Errors: as [`save_membership`].
-pub(crate) fn save_realm(home: &Home, realm: &Pins) -> Result<(), StartError> {
+pub(crate) fn save_realm(home: &Home, realm: &DirectoryPins) -> Result<(), StartError> {
     write(home, &DaemonConfig::with_realm(&read(home)?, realm))
 }
 
 /// Marks a home as run by a supervising host, and saves the host's realm if the home has none yet.
 ///
 /// Errors: as [`save_membership`].
-pub(crate) fn save_host(home: &Home, realm: Option<&Pins>) -> Result<(), StartError> {
+pub(crate) fn save_host(home: &Home, realm: Option<&DirectoryPins>) -> Result<(), StartError> {
     let mut members = read(home)?;
     if let Some(realm) = realm {
         members = DaemonConfig::with_realm(&members, realm);

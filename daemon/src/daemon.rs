@@ -16,7 +16,7 @@ use messaging_daemon_engine::{
     DaemonEngine, DaemonInput, EngineStartError as EngineError, EngineStartParams, LAYOUT,
     SocketTier, SupervisedService,
 };
-use messaging_directory_client::WebAsk;
+use messaging_directory_client::IssuerHttpRequest;
 use messaging_ipc::hello::{Deployment, Hello, release};
 use messaging_ipc::shapes::DaemonHealth;
 use messaging_runtime::clock::SystemClock;
@@ -101,7 +101,7 @@ impl Daemon {
         let proxies = environment.proxies.clone();
         let trust = environment.trust.clone();
         let ways = Connector { proxies, trust, home: Some(home.root().to_owned()) };
-        let ask = async |ask: WebAsk| web::answer(&ask, &ways).await;
+        let ask = async |ask: IssuerHttpRequest| web::answer(&ask, &ways).await;
         let (config, unknown_keys) = host::settle(&home, supervision, ask).await?;
 
         let (agents, admins) = match supervision {

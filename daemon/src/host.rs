@@ -18,7 +18,7 @@ use std::path::PathBuf;
 use messaging_core::directory::DeviceKind;
 use messaging_core::ids::Label;
 use messaging_daemon_engine::SupervisingHost;
-use messaging_directory_client::Pins;
+use messaging_directory_client::DirectoryPins;
 use messaging_runtime::access;
 
 use crate::exit::StartError;
@@ -42,7 +42,7 @@ pub struct Supervision {
     /// Whether that group may read a snapshot, which is the whole store in plain text.
     pub shares_snapshots: bool,
     /// The realm, if the host specifies it. Otherwise it comes from the home's configuration.
-    pub realm: Option<Pins>,
+    pub realm: Option<DirectoryPins>,
 }
 
 impl Supervision {

@@ -400,7 +400,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 mod tests {
     use futures_util::FutureExt as _;
     use messaging_daemon_engine::LinkId;
-    use messaging_directory_client::{WebAnswer, WebId};
+    use messaging_directory_client::{IssuerHttpResponse, WebRequestId};
 
     use super::*;
 
@@ -434,9 +434,13 @@ mod tests {
 
     #[test]
     fn an_answer_of_the_account_service_is_weighed_by_its_body() {
-        let answer = WebAnswer { status: 200, retry_after_ms: None, body: vec![0; 262_144] };
-        assert_eq!(units_of(&DaemonInput::Answered { id: WebId(1), answer: Some(answer) }), 256);
-        assert_eq!(units_of(&DaemonInput::Answered { id: WebId(1), answer: None }), 0);
+        let answer =
+            IssuerHttpResponse { status: 200, retry_after_ms: None, body: vec![0; 262_144] };
+        assert_eq!(
+            units_of(&DaemonInput::Answered { id: WebRequestId(1), answer: Some(answer) }),
+            256
+        );
+        assert_eq!(units_of(&DaemonInput::Answered { id: WebRequestId(1), answer: None }), 0);
     }
 
     #[test]

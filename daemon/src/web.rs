@@ -7,7 +7,7 @@
 //! never logged, because both may contain credentials.
 
 use messaging_daemon_engine::DaemonInput;
-use messaging_directory_client::{WebAnswer, WebAsk, WebId};
+use messaging_directory_client::{IssuerHttpRequest, IssuerHttpResponse, WebRequestId};
 use messaging_egress::{Request, Unanswered, WAIT};
 use tokio::runtime::Handle;
 
@@ -27,7 +27,7 @@ impl Web {
     }
 
     /// Starts a request. Its result arrives as [`DaemonInput::Answered`].
-    pub(crate) fn begin(&self, id: WebId, ask: WebAsk) {
+    pub(crate) fn begin(&self, id: WebRequestId, ask: IssuerHttpRequest) {
         let inbox = self.inbox.clone();
         let ways = self.ways.clone();
         self.runtime.spawn(async move {
@@ -39,11 +39,17 @@ impl Web {
 }
 
 /// Sends one request. Returns `None` if no response arrives in time.
-pub(crate) async fn answer(ask: &WebAsk, ways: &Connector) -> Option<WebAnswer> {
+pub(crate) async fn answer(
+    ask: &IssuerHttpRequest,
+    ways: &Connector,
+) -> Option<IssuerHttpResponse> {
     carry(ask, ways).await.ok()
 }
 
-async fn carry(ask: &WebAsk, ways: &Connector) -> Result<WebAnswer, Unanswered> {
+async fn carry(
+    ask: &IssuerHttpRequest,
+    ways: &Connector,
+) -> Result<IssuerHttpResponse, Unanswered> {
     let request = match &ask.form {
         None => Request::get(&ask.url)?,
         Some(form) => Request::post(&ask.url, form.iter().map(|(name, value)| (name, value)))?,
@@ -56,7 +62,7 @@ async fn carry(ask: &WebAsk, ways: &Connector) -> Result<WebAnswer, Unanswered> 
     let status = reply.status;
     let retry_after_ms = reply.retry_after_ms;
     let body = reply.body;
-    Ok(WebAnswer { status, retry_after_ms, body })
+    Ok(IssuerHttpResponse { status, retry_after_ms, body })
 }
 
 #[cfg(test)]

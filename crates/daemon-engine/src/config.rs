@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 
 use messaging_core::code::Failure;
 use messaging_core::ids::{Hash, Label, PersonId, RelayUrl, RosterPerson, SessionName};
-use messaging_directory_client::Pins;
+use messaging_directory_client::DirectoryPins;
 use messaging_ipc::hello::Deployment;
 use serde_json::{Map, Value, json};
 
@@ -60,7 +60,7 @@ pub struct DaemonConfig {
     pub team_id: Option<Hash>,
     /// The directory realm that this home permanently belongs to. A home with its own relay and
     /// person has none.
-    pub realm: Option<Pins>,
+    pub realm: Option<DirectoryPins>,
     /// The host that runs the daemon on the person's behalf. Requires a directory realm.
     pub deployment: Option<Deployment>,
     /// The inbox quota for each sending device.
@@ -249,7 +249,7 @@ impl DaemonConfig {
     /// Sets the home's directory realm, and preserves the rest of the file. A home's realm never
     /// changes, so the caller must have checked that none is set.
     #[must_use]
-    pub fn with_realm(file: &Map<String, Value>, realm: &Pins) -> Map<String, Value> {
+    pub fn with_realm(file: &Map<String, Value>, realm: &DirectoryPins) -> Map<String, Value> {
         let mut file = file.clone();
         file.insert("realm".into(), realm.to_value());
         file

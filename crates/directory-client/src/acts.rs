@@ -11,16 +11,16 @@ use messaging_wire::directory::{Arm, Found, Resolve, Search};
 
 use crate::{AlarmKind, LoginState};
 
-/// Identifies one [`Act`] until it has ended.
+/// Identifies one [`DirectoryOp`] until it has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct JobId(pub u64);
 
 /// An operation that this device performs at the directory.
 #[derive(Clone, PartialEq)]
-pub enum Act {
+pub enum DirectoryOp {
     /// Binds this device to a person, using a token from the account service. The first call adds
     /// the device's first log entry; later calls add an entry that vouches for it again. While this
-    /// device is being replaced, this is the same as [`Act::Replace`].
+    /// device is being replaced, this is the same as [`DirectoryOp::Replace`].
     Bind {
         /// The token, bound to this device's key.
         token: String,
@@ -30,22 +30,22 @@ pub enum Act {
         kind: Option<DeviceKind>,
     },
     /// Starts a browser sign-in and uses the resulting token. Starting a new sign-in cancels the
-    /// previous one. [`Event::Login`] reports progress.
+    /// previous one. [`DirectoryClientEvent::Login`] reports progress.
     Login {
         /// What the token will be used for.
-        purpose: LoginFor,
-        /// As for [`Act::Bind`].
+        purpose: PostLoginAction,
+        /// As for [`DirectoryOp::Bind`].
         label: Option<Label>,
-        /// As for [`Act::Bind`].
+        /// As for [`DirectoryOp::Bind`].
         kind: Option<DeviceKind>,
     },
     /// Asks another of the person's devices to approve this one.
     /// [`link`](crate::DirectoryClient::link) immediately returns the request to show to that
     /// device. A new request replaces the previous one.
     Link {
-        /// As for [`Act::Bind`].
+        /// As for [`DirectoryOp::Bind`].
         label: Option<Label>,
-        /// As for [`Act::Bind`].
+        /// As for [`DirectoryOp::Bind`].
         kind: Option<DeviceKind>,
     },
     /// Approves the device that made a link request. Call
@@ -65,7 +65,7 @@ pub enum Act {
         /// A token for this device's key. `None` when the device removes itself.
         token: Option<String>,
     },
-    /// Replaces this device's keys, one step at a time: see [`Replacing`].
+    /// Replaces this device's keys, one step at a time: see [`ReplacementProgress`].
     Replace {
         /// A token for the new keys, once they exist.
         token: Option<String>,
@@ -94,13 +94,13 @@ pub enum Act {
     /// Registers a wake ticket, which lets the relay wake this device while it is offline. Fails
     /// immediately with `relay_unavailable` if there is no connection.
     Arm(Box<Arm>),
-    /// Cancels the wake ticket. Fails like [`Act::Arm`].
+    /// Cancels the wake ticket. Fails like [`DirectoryOp::Arm`].
     Disarm,
 }
 
 /// What a sign-in is for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LoginFor {
+pub enum PostLoginAction {
     /// To bind this device, or to vouch for it again.
     Bind,
     /// To remove another device.
@@ -116,7 +116,7 @@ pub enum LoginFor {
     Erase,
 }
 
-impl fmt::Debug for Act {
+impl fmt::Debug for DirectoryOp {
     // An act may contain a token or a person's address, so print only the variant name.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -137,9 +137,9 @@ impl fmt::Debug for Act {
     }
 }
 
-/// The result of a successful [`Act`].
+/// The result of a successful [`DirectoryOp`].
 #[derive(Clone, Debug, PartialEq)]
-pub enum Done {
+pub enum DirectoryOpOutput {
     /// The directory accepted an entry for this person's log: a device was bound, vouched for
     /// again, approved or removed. The next epoch commits it.
     Entry {
@@ -151,7 +151,7 @@ pub enum Done {
         seq: LogSeq,
     },
     /// A device replacement advanced by one step.
-    Replacing(Replacing),
+    Replacing(ReplacementProgress),
     /// The directory forgets this person with the next epoch.
     Erased {
         /// The person.
@@ -176,7 +176,7 @@ pub enum Done {
 
 /// The progress of a device replacement.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Replacing {
+pub enum ReplacementProgress {
     /// The caller must generate new keys and save them in place of the old ones. Until a step
     /// provides the new keys, every attempt to continue the replacement returns this.
     MakeKeys,
@@ -203,27 +203,27 @@ pub enum Replacing {
 
 /// Why a request was refused, and when to retry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Refused {
+pub struct DirectoryOpError {
     /// The refusal.
     pub failure: Failure,
     /// The delay before retrying, in ms, if the directory gave one.
     pub retry_after_ms: Option<u64>,
 }
 
-impl From<Failure> for Refused {
+impl From<Failure> for DirectoryOpError {
     fn from(failure: Failure) -> Self {
         Self { failure, retry_after_ms: None }
     }
 }
 
 /// Creates a refusal that comes from this client rather than the directory.
-pub(crate) fn refused(code: Code, at: &'static str) -> Refused {
-    Refused::from(Failure::new(code, at))
+pub(crate) fn refused(code: Code, at: &'static str) -> DirectoryOpError {
+    DirectoryOpError::from(Failure::new(code, at))
 }
 
 /// An event reported to the client's owner.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Event {
+pub enum DirectoryClientEvent {
     /// Envelopes may now be sent and received on this connection: the latest tree head is adopted,
     /// this device has checked its person's log at that head, and the directory has committed its
     /// key. Emitted once per connection.
@@ -259,7 +259,7 @@ pub enum Event {
         /// The job that ended.
         job: JobId,
         /// The job's result.
-        outcome: Result<Done, Refused>,
+        outcome: Result<DirectoryOpOutput, DirectoryOpError>,
     },
     /// A sign-in changed state. Its code is available only from
     /// [`login`](crate::DirectoryClient::login), and must not appear in any event that the owner

@@ -8,7 +8,10 @@ use messaging_core::time::Ms;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{DirectoryClient, Effect, Event, Record, Step};
+use crate::{
+    ClientStepContext, DirectoryClient, DirectoryClientEffect, DirectoryClientEvent,
+    DirectoryStoreRecord,
+};
 
 /// The cause of an alarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,7 +26,7 @@ pub enum AlarmKind {
 
 /// An active alarm.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Alarm {
+pub struct DirectoryAlarm {
     /// The cause.
     pub kind: AlarmKind,
     /// When the alarm was raised.
@@ -34,7 +37,7 @@ pub struct Alarm {
     pub evidence: Value,
 }
 
-impl std::fmt::Debug for Alarm {
+impl std::fmt::Debug for DirectoryAlarm {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Alarm({:?} at {})", self.kind, self.at)
     }
@@ -44,7 +47,7 @@ impl std::fmt::Debug for Alarm {
 /// envelope.
 const ALARM_BYTES: usize = 16 * 1_048_576;
 
-impl Alarm {
+impl DirectoryAlarm {
     /// Parses a stored alarm.
     ///
     /// Errors: `invalid_request` for a damaged row, so that damage cannot clear an alarm.
@@ -57,7 +60,7 @@ impl Alarm {
 impl DirectoryClient {
     /// Returns the active alarm. A directory alarm takes precedence over a restored-home alarm.
     #[must_use]
-    pub fn alarm(&self) -> Option<&Alarm> {
+    pub fn alarm(&self) -> Option<&DirectoryAlarm> {
         self.alarm.as_ref().or(self.restored.as_ref())
     }
 
@@ -82,29 +85,33 @@ impl DirectoryClient {
     }
 
     /// Raises the directory alarm, unless one is already active.
-    pub(crate) fn raise(&mut self, step: &mut Step<'_>, evidence: Value) {
+    pub(crate) fn raise(&mut self, step: &mut ClientStepContext<'_>, evidence: Value) {
         if self.alarm.is_some() {
             return;
         }
-        let alarm = Alarm { kind: AlarmKind::Directory, at: step.now.wall, evidence };
-        step.out.push(Effect::Keep(Record::Alarm(messaging_wire::directory::text::json(&alarm))));
+        let alarm = DirectoryAlarm { kind: AlarmKind::Directory, at: step.now.wall, evidence };
+        step.out.push(DirectoryClientEffect::Keep(DirectoryStoreRecord::Alarm(
+            messaging_wire::directory::text::json(&alarm),
+        )));
         self.alarm = Some(alarm);
-        step.out.push(Effect::Told(Event::Alarm(AlarmKind::Directory)));
+        step.out
+            .push(DirectoryClientEffect::Told(DirectoryClientEvent::Alarm(AlarmKind::Directory)));
     }
 
     /// Raises the alarm that this home was restored from an older backup.
-    pub(crate) fn raise_restored(&mut self, step: &mut Step<'_>) {
+    pub(crate) fn raise_restored(&mut self, step: &mut ClientStepContext<'_>) {
         if self.restored.is_some() {
             return;
         }
         self.own.restored = Some(step.now.wall);
         self.restored = Some(restored(step.now.wall));
         self.keep_own(step);
-        step.out.push(Effect::Told(Event::Alarm(AlarmKind::Restored)));
+        step.out
+            .push(DirectoryClientEffect::Told(DirectoryClientEvent::Alarm(AlarmKind::Restored)));
     }
 }
 
 /// Creates the alarm for a home restored from an older backup.
-pub(crate) fn restored(at: Ms) -> Alarm {
-    Alarm { kind: AlarmKind::Restored, at, evidence: Value::Null }
+pub(crate) fn restored(at: Ms) -> DirectoryAlarm {
+    DirectoryAlarm { kind: AlarmKind::Restored, at, evidence: Value::Null }
 }

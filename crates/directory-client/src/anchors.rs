@@ -11,15 +11,18 @@ use messaging_core::time::Mono;
 use messaging_wire::directory::{DirAsk, SthAsk, SthIs};
 use serde_json::{Value, json};
 
-use crate::line::About;
-use crate::{AlarmKind, DirectoryClient, Effect, Event, Record, Step};
+use crate::line::DirectoryRequestPurpose;
+use crate::{
+    AlarmKind, ClientStepContext, DirectoryClient, DirectoryClientEffect, DirectoryClientEvent,
+    DirectoryStoreRecord,
+};
 
 /// The anchors that are being checked, keyed by size and root.
 #[derive(Debug, Default)]
-pub(crate) struct Anchors(BTreeMap<(u64, Hash), Open>);
+pub(crate) struct AnchorChecks(BTreeMap<(u64, Hash), PendingAnchorCheck>);
 
 #[derive(Debug)]
-struct Open {
+struct PendingAnchorCheck {
     since: Mono,
     by: Mono,
     /// The directory's proof was invalid.
@@ -31,7 +34,7 @@ const WAIT_MS: u64 = 20_000;
 
 impl DirectoryClient {
     /// Determines how an envelope's anchor relates to the adopted tree head. The result is an
-    /// [`Event::Settled`], possibly within this step:
+    /// [`DirectoryClientEvent::Settled`], possibly within this step:
     ///
     /// - `Consistent`: the envelope may be verified;
     /// - `Ahead`: the anchor is beyond the directory's latest tree head. The ack is withheld;
@@ -42,16 +45,22 @@ impl DirectoryClient {
     ///   is raised;
     /// - `directory_inconsistent`: the directory's proof is invalid. That also raises the
     ///   directory's alarm.
-    pub fn settle(&mut self, step: &mut Step<'_>, size: u64, root: Hash) {
+    pub fn settle(&mut self, step: &mut ClientStepContext<'_>, size: u64, root: Hash) {
         let now = step.now.mono;
-        let open = Open { since: now, by: now.plus(WAIT_MS), broken: false };
+        let open = PendingAnchorCheck { since: now, by: now.plus(WAIT_MS), broken: false };
         self.anchors.0.entry((size, root)).or_insert(open);
         self.tend(step);
     }
 
     /// Adds an envelope with a diverged anchor to the evidence of the alarm that it raised, unless
     /// the evidence already has an envelope.
-    pub fn testify(&mut self, step: &mut Step<'_>, size: u64, root: &Hash, envelope: &Value) {
+    pub fn testify(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        size: u64,
+        root: &Hash,
+        envelope: &Value,
+    ) {
         let Some(alarm) = self.alarm.as_mut().filter(|alarm| alarm.kind == AlarmKind::Directory)
         else {
             return;
@@ -65,15 +74,19 @@ impl DirectoryClient {
             members.insert("envelope".to_owned(), envelope.clone());
         }
         let text = messaging_wire::directory::text::json(alarm);
-        step.out.push(Effect::Keep(Record::Alarm(text)));
+        step.out.push(DirectoryClientEffect::Keep(DirectoryStoreRecord::Alarm(text)));
     }
 
     /// Advances every open anchor check, and reports those that are settled.
-    pub(crate) fn tend_anchors(&mut self, step: &mut Step<'_>) {
+    pub(crate) fn tend_anchors(&mut self, step: &mut ClientStepContext<'_>) {
         for ((size, root), open) in std::mem::take(&mut self.anchors.0) {
             match self.relation(step, size, root, &open) {
                 Some(outcome) => {
-                    step.out.push(Effect::Told(Event::Settled { size, root, outcome }));
+                    step.out.push(DirectoryClientEffect::Told(DirectoryClientEvent::Settled {
+                        size,
+                        root,
+                        outcome,
+                    }));
                 }
                 None => {
                     self.wake_at(open.by);
@@ -85,10 +98,10 @@ impl DirectoryClient {
 
     fn relation(
         &mut self,
-        step: &mut Step<'_>,
+        step: &mut ClientStepContext<'_>,
         size: u64,
         root: Hash,
-        open: &Open,
+        open: &PendingAnchorCheck,
     ) -> Option<Result<Relation, Failure>> {
         let held = self.heads.held().map(|held| (held.sth.clone(), held.fetched));
         let relation = self.view.as_ref().map(|view| view.relate(&Anchor::Epoch { size, root }));
@@ -113,14 +126,14 @@ impl DirectoryClient {
             }
             (Some(Relation::Unsettled), Some((sth, _))) => {
                 if !self.line.waits_for(
-                    |about| matches!(about, About::Anchor(anchor) if anchor.is(size, &root)),
+                    |about| matches!(about, DirectoryRequestPurpose::Anchor(anchor) if anchor.is(size, &root)),
                 ) {
                     let ask = SthAsk {
                         size: Some(sth.size.get()),
                         from: Some(size),
                         epoch: Some(size.saturating_sub(1)),
                     };
-                    let about = About::Anchor(Box::new(Asked { size, root, at: sth }));
+                    let about = DirectoryRequestPurpose::Anchor(Box::new(AnchorProofRequest { size, root, at: sth }));
                     self.line.ask(step, about, DirAsk::Sth(ask));
                 }
             }
@@ -131,8 +144,13 @@ impl DirectoryClient {
 
     /// Handles the directory's proofs for an anchor: that the log at the anchor's size is a prefix
     /// of the adopted log, and what the root was at that size.
-    pub(crate) fn anchor_came(&mut self, step: &mut Step<'_>, asked: &Asked, is: &SthIs) {
-        let Asked { size, root, at } = asked;
+    pub(crate) fn anchor_came(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        asked: &AnchorProofRequest,
+        is: &SthIs,
+    ) {
+        let AnchorProofRequest { size, root, at } = asked;
         let epoch = is.epoch.as_ref().filter(|epoch| epoch.index == size.saturating_sub(1));
         let ours = epoch.and_then(|epoch| epoch.root_then(at).ok());
         let relation = if is.sth != *at {
@@ -159,7 +177,11 @@ impl DirectoryClient {
     }
 
     /// Handles a refused proof request. A refusal is not evidence, so the anchor stays unsettled.
-    pub(crate) fn anchor_refused(&mut self, step: &Step<'_>, asked: &Asked) {
+    pub(crate) fn anchor_refused(
+        &mut self,
+        step: &ClientStepContext<'_>,
+        asked: &AnchorProofRequest,
+    ) {
         if let Some(open) = self.anchors.0.get_mut(&(asked.size, asked.root)) {
             open.by = step.now.mono;
         }
@@ -167,7 +189,7 @@ impl DirectoryClient {
 
     fn raise_anchor(
         &mut self,
-        step: &mut Step<'_>,
+        step: &mut ClientStepContext<'_>,
         size: u64,
         root: &Hash,
         at: &TreeHead,
@@ -181,13 +203,13 @@ impl DirectoryClient {
 
 /// An anchor, and the tree head at which its proof was requested.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Asked {
+pub(crate) struct AnchorProofRequest {
     size: u64,
     root: Hash,
     at: TreeHead,
 }
 
-impl Asked {
+impl AnchorProofRequest {
     fn is(&self, size: u64, root: &Hash) -> bool {
         self.size == size && self.root == *root
     }

@@ -12,11 +12,14 @@ use messaging_core::relay_auth::HostedHello;
 use messaging_core::time::{Mono, Ms, Now};
 
 use crate::own::place_of;
-use crate::{DirectoryClient, Effect, Event, Record, Step};
+use crate::{
+    ClientStepContext, DirectoryClient, DirectoryClientEffect, DirectoryClientEvent,
+    DirectoryStoreRecord,
+};
 
 /// The purpose for which a connection is needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Visit {
+pub enum ConnectionNeed {
     /// No connection is needed.
     Nothing,
     /// An unauthenticated (visitor) connection, to bind or link this device or to check whether it
@@ -38,7 +41,7 @@ pub enum BindingState {
     },
     /// The device belongs to a person. Until the first epoch after its binding, its name comes from
     /// local state rather than the log.
-    Bound(Seat),
+    Bound(BoundDeviceInfo),
     /// It was removed, or its person erased. It is never bound again.
     Removed {
         /// The person that it belonged to.
@@ -57,7 +60,7 @@ pub enum BindingState {
 
 /// A bound device.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Seat {
+pub struct BoundDeviceInfo {
     /// The person that it belongs to.
     pub person: HostedPerson,
     /// Its name.
@@ -67,7 +70,7 @@ pub struct Seat {
     /// Who vouches for it; none before the first epoch.
     pub vouch: Option<Vouch>,
     /// How the device was added.
-    pub via: Option<Via>,
+    pub via: Option<DeviceBindMethod>,
     /// When the device must be vouched for again. `None` if the account service never vouched for
     /// it.
     pub attest_due: Option<Ms>,
@@ -75,7 +78,7 @@ pub struct Seat {
 
 /// How a device was added to its person.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Via {
+pub enum DeviceBindMethod {
     /// The application that hosts it got a token from the account service.
     Host,
     /// Its person signed in through the browser.
@@ -100,7 +103,7 @@ pub(crate) enum BindingPhase {
 
 /// A pending check of whether the directory still has this device, with its start time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Question {
+pub(crate) struct PendingBindingCheck {
     since: Mono,
     /// The device may not read its person's log: it was never in that log, or the person was
     /// erased.
@@ -146,9 +149,9 @@ impl DirectoryClient {
         }
     }
 
-    fn seat(&self, person: HostedPerson) -> Seat {
+    fn seat(&self, person: HostedPerson) -> BoundDeviceInfo {
         let Some((state, bound)) = self.bound() else {
-            return Seat {
+            return BoundDeviceInfo {
                 person,
                 label: self.own.label.clone().unwrap_or_else(|| self.nameless.clone()),
                 kind: self.own.kind.unwrap_or(DeviceKind::Laptop),
@@ -158,7 +161,7 @@ impl DirectoryClient {
             };
         };
         let (via, vouched) = how(state, &bound.device);
-        Seat {
+        BoundDeviceInfo {
             person,
             label: bound.label.clone(),
             kind: bound.kind,
@@ -175,7 +178,8 @@ impl DirectoryClient {
             return true;
         }
         let checked = self.own.subject().and_then(|person| self.persons.get(person));
-        let is_recent = |at: crate::stamp::Stamp| at.age(now).is_some_and(|age| age < UNCHECKED_MS);
+        let is_recent =
+            |at: crate::stamp::DualClockTime| at.age(now).is_some_and(|age| age < UNCHECKED_MS);
         is_recent(self.opened) || checked.is_some_and(|known| is_recent(known.at))
     }
 
@@ -233,13 +237,13 @@ impl DirectoryClient {
     }
 
     /// Stores this device's own state.
-    pub(crate) fn keep_own(&self, step: &mut Step<'_>) {
-        step.out.push(Effect::Keep(Record::Own(self.own.row())));
+    pub(crate) fn keep_own(&self, step: &mut ClientStepContext<'_>) {
+        step.out.push(DirectoryClientEffect::Keep(DirectoryStoreRecord::Own(self.own.row())));
     }
 
     /// Records which keys the step provides. Until this home is first bound, its keys may change
     /// between steps.
-    pub(crate) fn know_keys(&mut self, step: &mut Step<'_>) {
+    pub(crate) fn know_keys(&mut self, step: &mut ClientStepContext<'_>) {
         let machine = step.keys.map(|keys| *keys.machine());
         if machine != self.machine {
             // The connection was made for the previous keys.
@@ -261,7 +265,7 @@ impl DirectoryClient {
     }
 
     /// Updates state and emits events according to this device's current status in the log.
-    pub(crate) fn see_self(&mut self, step: &mut Step<'_>) {
+    pub(crate) fn see_self(&mut self, step: &mut ClientStepContext<'_>) {
         self.see_replacement(step);
         let place = self.place();
         if matches!(place, BindingPhase::Current | BindingPhase::Removed) {
@@ -277,12 +281,12 @@ impl DirectoryClient {
         }
         let is_in = |place| matches!(place, BindingPhase::Admitted | BindingPhase::Current);
         if place == BindingPhase::Removed && self.told != BindingPhase::Removed {
-            step.out.push(Effect::Told(Event::Removed));
+            step.out.push(DirectoryClientEffect::Told(DirectoryClientEvent::Removed));
         } else if is_in(place)
             && !is_in(self.told)
             && let Some(person) = self.own.subject()
         {
-            step.out.push(Effect::Told(Event::Bound(person.clone())));
+            step.out.push(DirectoryClientEffect::Told(DirectoryClientEvent::Bound(person.clone())));
         }
         self.told = place;
     }
@@ -290,7 +294,7 @@ impl DirectoryClient {
     /// Starts checking the person's log after a hint that this device was removed. Only the log can
     /// confirm a removal.
     pub(crate) fn doubt(&mut self, now: Mono) {
-        self.question = Some(Question { since: now, forbidden: false });
+        self.question = Some(PendingBindingCheck { since: now, forbidden: false });
         self.reads.precede();
     }
 
@@ -305,7 +309,7 @@ impl DirectoryClient {
 
     /// Checks whether the directory has this device by reading its person's log, which a visitor
     /// may do with the device's key. Returns whether the check has just finished.
-    pub(crate) fn tend_question(&mut self, step: &mut Step<'_>) -> bool {
+    pub(crate) fn tend_question(&mut self, step: &mut ClientStepContext<'_>) -> bool {
         let now = step.now.mono;
         if self.question.is_none() && self.place() == BindingPhase::Unknown && self.has_keys() {
             self.doubt(now);
@@ -357,36 +361,36 @@ impl DirectoryClient {
     }
 
     /// Returns the purpose for which a connection is currently needed.
-    pub(crate) fn visits(&self) -> Visit {
+    pub(crate) fn visits(&self) -> ConnectionNeed {
         if !self.has_keys() {
-            return Visit::Nothing;
+            return ConnectionNeed::Nothing;
         }
         match self.place() {
-            BindingPhase::Removed => Visit::Nothing,
-            BindingPhase::Unbound if self.jobs.needs_visit() => Visit::Visitor,
-            BindingPhase::Unbound => Visit::Nothing,
-            _ if self.question.is_some() && !self.is_frozen() => Visit::Visitor,
-            _ => Visit::Device,
+            BindingPhase::Removed => ConnectionNeed::Nothing,
+            BindingPhase::Unbound if self.jobs.needs_visit() => ConnectionNeed::Visitor,
+            BindingPhase::Unbound => ConnectionNeed::Nothing,
+            _ if self.question.is_some() && !self.is_frozen() => ConnectionNeed::Visitor,
+            _ => ConnectionNeed::Device,
         }
     }
 
     /// Sends `hello` as soon as this device is bound, and closes an unauthenticated connection
     /// before the relay times it out.
-    pub(crate) fn tend_visit(&mut self, step: &mut Step<'_>) {
+    pub(crate) fn tend_visit(&mut self, step: &mut ClientStepContext<'_>) {
         let Some(challenge) = self.line.challenge().cloned() else { return };
         let now = step.now;
         match (self.visits(), self.own.subject().cloned(), step.keys) {
-            (Visit::Device, Some(person), Some(keys)) => {
+            (ConnectionNeed::Device, Some(person), Some(keys)) => {
                 if !self.line.greets(now.mono) {
                     return self.redial(step);
                 }
                 let realm = &self.pins.realm.realm;
                 let hello = HostedHello::sign(&challenge, realm, &person, now.wall, &keys.signing);
                 if let Ok(hello) = hello {
-                    step.out.push(Effect::Hello(hello));
+                    step.out.push(DirectoryClientEffect::Hello(hello));
                 }
             }
-            (Visit::Visitor, ..) if !self.line.waits() => match self.line.visit_ends() {
+            (ConnectionNeed::Visitor, ..) if !self.line.waits() => match self.line.visit_ends() {
                 Some(at) if at <= now.mono => self.redial(step),
                 at => self.wake_at_some(at),
             },
@@ -406,7 +410,7 @@ impl DirectoryClient {
     }
 
     /// Reports, once per connection, that envelopes may flow.
-    pub(crate) fn tell_ready(&mut self, step: &mut Step<'_>) {
+    pub(crate) fn tell_ready(&mut self, step: &mut ClientStepContext<'_>) {
         let (Some(linked), Some(person)) = (self.line.linked(), self.own.subject().cloned()) else {
             return;
         };
@@ -420,7 +424,7 @@ impl DirectoryClient {
         // After a contradiction no new head is adopted, so the cached state stays in use.
         if !self.ready && is_seated && (is_checked || self.is_frozen()) {
             self.ready = true;
-            step.out.push(Effect::Told(Event::Ready));
+            step.out.push(DirectoryClientEffect::Told(DirectoryClientEvent::Ready));
         }
     }
 
@@ -432,15 +436,15 @@ impl DirectoryClient {
 }
 
 /// Returns how a device was added, and when the account service last vouched for it.
-fn how(state: &VerifiedPerson, device: &MachineId) -> (Option<Via>, Option<Ms>) {
+fn how(state: &VerifiedPerson, device: &MachineId) -> (Option<DeviceBindMethod>, Option<Ms>) {
     let about =
         |entry: &LogEntry| entry.device() == device && !matches!(entry.op(), LogOp::Unbind { .. });
     let mut entries = state.log.entries().iter().rev().filter(|logged| about(&logged.entry));
     let vouched = entries.clone().find(|logged| logged.claims.is_some());
     let via = match vouched.and_then(|logged| logged.claims.as_ref()?.minted_by()) {
-        Some(MintedBy::Host(_)) => Some(Via::Host),
-        Some(MintedBy::SignIn) => Some(Via::Browser),
-        None => entries.next().map(|_| Via::Link),
+        Some(MintedBy::Host(_)) => Some(DeviceBindMethod::Host),
+        Some(MintedBy::SignIn) => Some(DeviceBindMethod::Browser),
+        None => entries.next().map(|_| DeviceBindMethod::Link),
     };
     (via, vouched.map(|logged| logged.entry.ts()))
 }

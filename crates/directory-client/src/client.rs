@@ -17,48 +17,51 @@ use messaging_core::url;
 use messaging_wire::Nack;
 use messaging_wire::directory::{ChangedPersons, DirReply};
 
-use crate::alarm::{Alarm, restored};
-use crate::anchors::Anchors;
-use crate::binding::{BindingPhase, Question};
-use crate::discoverable::Discoverable;
-use crate::heads::Heads;
-use crate::issuer::{Issuer, IssuerRequest};
-use crate::jobs::Jobs;
-use crate::line::{About, Line};
-use crate::own::Own;
-use crate::persons::{self, Known};
-use crate::reads::Reads;
-use crate::stamp::Stamp;
-use crate::statement::Statement;
-use crate::watches::Watches;
-use crate::{Kept, Pins, Refused, Step, Visit, WebAnswer, WebId};
+use crate::alarm::{DirectoryAlarm, restored};
+use crate::anchors::AnchorChecks;
+use crate::binding::{BindingPhase, PendingBindingCheck};
+use crate::discoverable::DiscoverabilitySync;
+use crate::heads::TrustedTreeHeads;
+use crate::issuer::{IssuerKeyCache, IssuerRequest};
+use crate::jobs::DirectoryJobQueue;
+use crate::line::{DirectoryConnection, DirectoryRequestPurpose};
+use crate::own::OwnDeviceState;
+use crate::persons::{self, CachedPersonInfo};
+use crate::reads::PersonReadQueue;
+use crate::stamp::DualClockTime;
+use crate::statement::KeysStatementState;
+use crate::watches::PersonWatchList;
+use crate::{
+    ClientStepContext, ConnectionNeed, DirectoryOpError, DirectoryPins, IssuerHttpResponse,
+    StoredDirectoryState, WebRequestId,
+};
 
 /// A device's side of a key directory.
 ///
-/// The client never blocks: each method takes an input, appends its effects to [`Step::out`], and
+/// The client never blocks: each method takes an input, appends its effects to [`ClientStepContext::out`], and
 /// returns. After every step, check [`wants`](Self::wants) and [`deadline`](Self::deadline).
 #[derive(Debug)]
 pub struct DirectoryClient {
-    pub(crate) pins: Pins,
-    pub(crate) heads: Heads,
+    pub(crate) pins: DirectoryPins,
+    pub(crate) heads: TrustedTreeHeads,
     pub(crate) view: Option<DirectoryView>,
-    pub(crate) persons: BTreeMap<HostedPerson, Known>,
-    pub(crate) issuer: Issuer,
-    pub(crate) own: Own,
+    pub(crate) persons: BTreeMap<HostedPerson, CachedPersonInfo>,
+    pub(crate) issuer: IssuerKeyCache,
+    pub(crate) own: OwnDeviceState,
     /// The directory alarm.
-    pub(crate) alarm: Option<Alarm>,
-    pub(crate) restored: Option<Alarm>,
-    pub(crate) line: Line,
-    pub(crate) reads: Reads,
-    pub(crate) jobs: Jobs,
-    pub(crate) statement: Statement,
-    pub(crate) watches: Watches,
-    pub(crate) discoverable: Discoverable,
-    pub(crate) anchors: Anchors,
+    pub(crate) alarm: Option<DirectoryAlarm>,
+    pub(crate) restored: Option<DirectoryAlarm>,
+    pub(crate) line: DirectoryConnection,
+    pub(crate) reads: PersonReadQueue,
+    pub(crate) jobs: DirectoryJobQueue,
+    pub(crate) statement: KeysStatementState,
+    pub(crate) watches: PersonWatchList,
+    pub(crate) discoverable: DiscoverabilitySync,
+    pub(crate) anchors: AnchorChecks,
     /// The device ID of the keys passed in with each step.
     pub(crate) machine: Option<MachineId>,
     /// A pending check of whether this device still belongs to the person.
-    pub(crate) question: Option<Question>,
+    pub(crate) question: Option<PendingBindingCheck>,
     /// When a connection was last closed because the directory reported this device as removed.
     doubted: Option<Mono>,
     /// When the directory accepted this device's first binding, while no epoch seen so far commits
@@ -68,10 +71,10 @@ pub struct DirectoryClient {
     pub(crate) told: BindingPhase,
     /// Envelopes may flow on this connection.
     pub(crate) ready: bool,
-    pub(crate) opened: Stamp,
+    pub(crate) opened: DualClockTime,
     /// The default device name.
     pub(crate) nameless: Label,
-    visit: Visit,
+    visit: ConnectionNeed,
     wake: Option<Mono>,
 }
 
@@ -90,36 +93,36 @@ impl DirectoryClient {
     ///
     /// Call [`tick`](Self::tick) next. Cost: one or two signature checks for each entry of each person. Errors:
     /// `invalid_request` for a damaged `dir.head`, `dir.own` or `dir.alarm`, which no directory can replace.
-    pub fn open(pins: Pins, kept: Kept, now: Ms) -> Result<Self, Failure> {
+    pub fn open(pins: DirectoryPins, kept: StoredDirectoryState, now: Ms) -> Result<Self, Failure> {
         let heads = match kept.head.as_deref() {
-            Some(text) => Heads::replay(text, &pins)?,
-            None => Heads::new(&pins),
+            Some(text) => TrustedTreeHeads::replay(text, &pins)?,
+            None => TrustedTreeHeads::new(&pins),
         };
-        let own = kept.own.as_deref().map(Own::read).transpose()?.unwrap_or_default();
-        let alarm = kept.alarm.as_deref().map(Alarm::read).transpose()?;
+        let own = kept.own.as_deref().map(OwnDeviceState::read).transpose()?.unwrap_or_default();
+        let alarm = kept.alarm.as_deref().map(DirectoryAlarm::read).transpose()?;
 
         let mut client = Self {
             view: heads.held().map(|held| DirectoryView::new(&held.sth)),
             persons: BTreeMap::new(),
-            issuer: Issuer::replay(kept.archive),
+            issuer: IssuerKeyCache::replay(kept.archive),
             restored: own.restored.map(restored),
             alarm,
-            line: Line::default(),
-            reads: Reads::default(),
-            jobs: Jobs::default(),
-            statement: Statement::default(),
-            watches: Watches::default(),
-            discoverable: Discoverable::default(),
-            anchors: Anchors::default(),
+            line: DirectoryConnection::default(),
+            reads: PersonReadQueue::default(),
+            jobs: DirectoryJobQueue::default(),
+            statement: KeysStatementState::default(),
+            watches: PersonWatchList::default(),
+            discoverable: DiscoverabilitySync::default(),
+            anchors: AnchorChecks::default(),
             machine: None,
             question: None,
             doubted: None,
             admitted: None,
             told: BindingPhase::Unbound,
             ready: false,
-            opened: Stamp::stored(now),
+            opened: DualClockTime::stored(now),
             nameless: Label::parse("device")?,
-            visit: Visit::Nothing,
+            visit: ConnectionNeed::Nothing,
             wake: None,
             pins,
             heads,
@@ -146,9 +149,9 @@ impl DirectoryClient {
                 // person who has a log as a contact.
                 let is_there =
                     matches!(&state, PersonState::Live(live) if live.log.head().is_some());
-                let known = Known {
+                let known = CachedPersonInfo {
                     size: row.size,
-                    at: Stamp::stored(row.verified_at),
+                    at: DualClockTime::stored(row.verified_at),
                     erased: state == PersonState::Erased,
                     changed: None,
                     dealt: if is_there { row.verified_at } else { Ms(0) },
@@ -174,7 +177,7 @@ impl DirectoryClient {
 
     /// Returns the home's pinned realm settings.
     #[must_use]
-    pub fn pins(&self) -> &Pins {
+    pub fn pins(&self) -> &DirectoryPins {
         &self.pins
     }
 
@@ -185,9 +188,9 @@ impl DirectoryClient {
     }
 
     /// Returns the purpose for which a connection is needed. The caller should connect unless this
-    /// is [`Visit::Nothing`], and disconnect when it becomes that.
+    /// is [`ConnectionNeed::Nothing`], and disconnect when it becomes that.
     #[must_use]
-    pub fn wants(&self) -> Visit {
+    pub fn wants(&self) -> ConnectionNeed {
         self.visit
     }
 
@@ -199,7 +202,7 @@ impl DirectoryClient {
 
     /// Handles the challenge on a new connection. Nothing is sent to a relay whose origin differs
     /// from the pinned one, because that relay could forward what this device signs.
-    pub fn challenged(&mut self, step: &mut Step<'_>, challenge: &Challenge) {
+    pub fn challenged(&mut self, step: &mut ClientStepContext<'_>, challenge: &Challenge) {
         self.unlinked();
         if url::is_same_relay(self.pins.url.as_str(), &challenge.relay) {
             self.line.visit(challenge.clone(), step.now.mono);
@@ -210,7 +213,7 @@ impl DirectoryClient {
     }
 
     /// Handles a message from the directory.
-    pub fn heard(&mut self, step: &mut Step<'_>, reply: DirReply) {
+    pub fn heard(&mut self, step: &mut ClientStepContext<'_>, reply: DirReply) {
         self.compare(step, &reply);
         match reply {
             DirReply::Welcome(sth) => {
@@ -247,14 +250,14 @@ impl DirectoryClient {
 
     /// Handles a refusal. Returns whether it answers one of this client's requests; if not, the
     /// caller must handle it.
-    pub fn refused(&mut self, step: &mut Step<'_>, nack: &Nack) -> bool {
+    pub fn refused(&mut self, step: &mut ClientStepContext<'_>, nack: &Nack) -> bool {
         let Some(about) = self.line.answered(&nack.id) else { return false };
         let failure = Failure::new(nack.code, "the directory refused");
         // Clamp the delay, so that the directory can neither force an immediate retry nor postpone
         // it forever.
         let retry_after_ms =
             nack.retry_after_ms.map(|ms| ms.clamp(RETRY_DELAY_RANGE_MS.0, RETRY_DELAY_RANGE_MS.1));
-        let refused = Refused { failure, retry_after_ms };
+        let refused = DirectoryOpError { failure, retry_after_ms };
         self.refuse(step, &about, refused);
         self.tend(step);
         true
@@ -262,7 +265,7 @@ impl DirectoryClient {
 
     /// Handles the relay's rejection of the `hello` with this code. The relay closes the
     /// connection.
-    pub fn turned_away(&mut self, step: &mut Step<'_>, code: Code) {
+    pub fn turned_away(&mut self, step: &mut ClientStepContext<'_>, code: Code) {
         if code == Code::UnknownDevice && self.line.is_greeting() {
             self.doubt(step.now.mono);
         }
@@ -270,7 +273,7 @@ impl DirectoryClient {
     }
 
     /// Handles a closed connection.
-    pub fn closed(&mut self, step: &mut Step<'_>) {
+    pub fn closed(&mut self, step: &mut ClientStepContext<'_>) {
         self.line.end();
         self.unlinked();
         self.tend(step);
@@ -278,18 +281,23 @@ impl DirectoryClient {
 
     /// Handles the account service's answer. `None` means that the service was unreachable, or its
     /// answer was too late or too large.
-    pub fn answered(&mut self, step: &mut Step<'_>, id: WebId, answer: Option<WebAnswer>) {
+    pub fn answered(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        id: WebRequestId,
+        answer: Option<IssuerHttpResponse>,
+    ) {
         self.web_answered(step, id, answer);
         self.tend(step);
     }
 
     /// Runs any work that is due. Safe to call at any time.
-    pub fn tick(&mut self, step: &mut Step<'_>) {
+    pub fn tick(&mut self, step: &mut ClientStepContext<'_>) {
         self.tend(step);
     }
 
     /// Runs all pending work. Each part that has to wait registers its deadline.
-    pub(crate) fn tend(&mut self, step: &mut Step<'_>) {
+    pub(crate) fn tend(&mut self, step: &mut ClientStepContext<'_>) {
         self.wake = None;
         self.know_keys(step);
         self.give_up(step);
@@ -326,7 +334,7 @@ impl DirectoryClient {
     }
 
     /// Times out overdue requests. Reconnects if the relay does not answer.
-    fn give_up(&mut self, step: &mut Step<'_>) {
+    fn give_up(&mut self, step: &mut ClientStepContext<'_>) {
         let now = step.now.mono;
         if self.line.overdue_at().is_some_and(|by| by <= now) {
             self.redial(step);
@@ -339,7 +347,12 @@ impl DirectoryClient {
         self.wake_at_some(self.issuer.overdue_at());
     }
 
-    fn web_answered(&mut self, step: &mut Step<'_>, id: WebId, answer: Option<WebAnswer>) {
+    fn web_answered(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        id: WebRequestId,
+        answer: Option<IssuerHttpResponse>,
+    ) {
         match self.issuer.answered(id) {
             Some(IssuerRequest::Keys(document)) => {
                 self.issuer.fetched(step, document, answer.as_ref())
@@ -350,7 +363,7 @@ impl DirectoryClient {
     }
 
     /// Closes this connection and requests a new one.
-    pub(crate) fn redial(&mut self, step: &mut Step<'_>) {
+    pub(crate) fn redial(&mut self, step: &mut ClientStepContext<'_>) {
         self.line.redial(step);
         self.unlinked();
     }
@@ -370,7 +383,7 @@ impl DirectoryClient {
 
     /// Schedules a read of a changed person, at a tree head at least as new as the change
     /// notification.
-    fn changed(&mut self, step: &Step<'_>, person: &HostedPerson) {
+    fn changed(&mut self, step: &ClientStepContext<'_>, person: &HostedPerson) {
         let now = step.now.mono;
         if let Some(known) = self.persons.get_mut(person) {
             known.changed = Some(now);
@@ -380,39 +393,65 @@ impl DirectoryClient {
         }
     }
 
-    fn answer(&mut self, step: &mut Step<'_>, about: About, reply: DirReply) {
+    fn answer(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        about: DirectoryRequestPurpose,
+        reply: DirReply,
+    ) {
         match (about, reply) {
-            (About::Head(asked), DirReply::SthIs(is)) => self.head_came(step, asked, &is),
-            (About::Views, DirReply::Persons(reply)) => self.views_came(step, reply),
-            (About::PersonHead { person, asked }, DirReply::HeadsAre(reply)) => {
+            (DirectoryRequestPurpose::Head(asked), DirReply::SthIs(is)) => {
+                self.head_came(step, asked, &is)
+            }
+            (DirectoryRequestPurpose::Views, DirReply::Persons(reply)) => {
+                self.views_came(step, reply)
+            }
+            (DirectoryRequestPurpose::PersonHead { person, asked }, DirReply::HeadsAre(reply)) => {
                 self.person_head_came(step, person, asked, &reply);
             }
-            (About::Job(job), reply) => self.job_answered(step, job, reply),
-            (About::Statement, DirReply::Ok(_)) => self.statement_taken(step),
-            (About::Watch, DirReply::Ok(_)) => self.watches.taken(),
-            (About::WatchPresence, DirReply::Ok(_)) => {}
-            (About::Owner, DirReply::HeadsAre(reply)) => self.owner_came(step, &reply),
-            (About::Anchor(asked), DirReply::SthIs(is)) => self.anchor_came(step, &asked, &is),
-            (About::Discoverable(said), DirReply::Ok(_)) => self.discoverable.taken(said),
+            (DirectoryRequestPurpose::Job(job), reply) => self.job_answered(step, job, reply),
+            (DirectoryRequestPurpose::Statement, DirReply::Ok(_)) => self.statement_taken(step),
+            (DirectoryRequestPurpose::Watch, DirReply::Ok(_)) => self.watches.taken(),
+            (DirectoryRequestPurpose::WatchPresence, DirReply::Ok(_)) => {}
+            (DirectoryRequestPurpose::Owner, DirReply::HeadsAre(reply)) => {
+                self.owner_came(step, &reply)
+            }
+            (DirectoryRequestPurpose::Anchor(asked), DirReply::SthIs(is)) => {
+                self.anchor_came(step, &asked, &is)
+            }
+            (DirectoryRequestPurpose::Discoverable(said), DirReply::Ok(_)) => {
+                self.discoverable.taken(said)
+            }
             // Treat an answer of the wrong kind as a refusal.
             (about, _) => {
                 let failure = Failure::new(Code::Internal, "answer");
-                self.refuse(step, &about, Refused::from(failure));
+                self.refuse(step, &about, DirectoryOpError::from(failure));
             }
         }
     }
 
-    fn refuse(&mut self, step: &mut Step<'_>, about: &About, refused: Refused) {
+    fn refuse(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        about: &DirectoryRequestPurpose,
+        refused: DirectoryOpError,
+    ) {
         match about {
-            About::Head(_) | About::Views | About::PersonHead { .. } => {
+            DirectoryRequestPurpose::Head(_)
+            | DirectoryRequestPurpose::Views
+            | DirectoryRequestPurpose::PersonHead { .. } => {
                 self.read_refused(step, about, refused);
             }
-            About::Owner => self.owner_refused(step, refused),
-            About::Anchor(asked) => self.anchor_refused(step, asked),
-            About::Job(job) => self.job_refused(step, *job, refused),
-            About::Discoverable(_) => self.discoverable.refused(step.now.mono, refused),
-            About::Statement => self.statement_refused(step, refused),
-            About::Watch | About::WatchPresence => self.watches.refused(step.now.mono, refused),
+            DirectoryRequestPurpose::Owner => self.owner_refused(step, refused),
+            DirectoryRequestPurpose::Anchor(asked) => self.anchor_refused(step, asked),
+            DirectoryRequestPurpose::Job(job) => self.job_refused(step, *job, refused),
+            DirectoryRequestPurpose::Discoverable(_) => {
+                self.discoverable.refused(step.now.mono, refused)
+            }
+            DirectoryRequestPurpose::Statement => self.statement_refused(step, refused),
+            DirectoryRequestPurpose::Watch | DirectoryRequestPurpose::WatchPresence => {
+                self.watches.refused(step.now.mono, refused)
+            }
         }
     }
 }

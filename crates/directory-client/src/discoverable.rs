@@ -4,12 +4,12 @@
 use messaging_core::time::Mono;
 use messaging_wire::directory::DirAsk;
 
-use crate::line::About;
-use crate::{DirectoryClient, Refused, Step};
+use crate::line::DirectoryRequestPurpose;
+use crate::{ClientStepContext, DirectoryClient, DirectoryOpError};
 
 /// The desired setting, and the value last sent to the directory.
 #[derive(Debug)]
-pub(crate) struct Discoverable {
+pub(crate) struct DiscoverabilitySync {
     wanted: bool,
     /// The value that the directory last accepted, on any connection.
     taken: Option<bool>,
@@ -18,7 +18,7 @@ pub(crate) struct Discoverable {
     rest_until: Mono,
 }
 
-impl Default for Discoverable {
+impl Default for DiscoverabilitySync {
     fn default() -> Self {
         Self { wanted: true, taken: None, is_due: true, rest_until: Mono(0) }
     }
@@ -29,8 +29,8 @@ const REFUSED_MS: u64 = 60_000;
 
 impl DirectoryClient {
     /// Sends the setting once per connection, and whenever it changes.
-    pub(crate) fn tend_discoverable(&mut self, step: &mut Step<'_>) {
-        let Discoverable { wanted, is_due, rest_until, .. } = self.discoverable;
+    pub(crate) fn tend_discoverable(&mut self, step: &mut ClientStepContext<'_>) {
+        let DiscoverabilitySync { wanted, is_due, rest_until, .. } = self.discoverable;
         if !is_due || self.line.linked().is_none() {
             return;
         }
@@ -38,11 +38,15 @@ impl DirectoryClient {
             return self.wake_at(rest_until);
         }
         self.discoverable.is_due = false;
-        self.line.ask(step, About::Discoverable(wanted), DirAsk::Discoverable(wanted));
+        self.line.ask(
+            step,
+            DirectoryRequestPurpose::Discoverable(wanted),
+            DirAsk::Discoverable(wanted),
+        );
     }
 }
 
-impl Discoverable {
+impl DiscoverabilitySync {
     pub(crate) fn set(&mut self, wanted: bool) {
         self.is_due |= self.wanted != wanted;
         self.wanted = wanted;
@@ -59,7 +63,7 @@ impl Discoverable {
 
     /// Handles a refusal. A device may send the setting ten times a day, so it retries only if the
     /// directory lacks the desired value.
-    pub(crate) fn refused(&mut self, now: Mono, refused: Refused) {
+    pub(crate) fn refused(&mut self, now: Mono, refused: DirectoryOpError) {
         self.is_due = self.taken != Some(self.wanted);
         self.rest_until = now.plus(refused.retry_after_ms.unwrap_or(REFUSED_MS));
     }

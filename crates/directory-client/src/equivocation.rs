@@ -6,11 +6,11 @@ use messaging_core::directory::TreeHead;
 use messaging_wire::directory::DirReply;
 use serde_json::json;
 
-use crate::{DirectoryClient, Step};
+use crate::{ClientStepContext, DirectoryClient};
 
 impl DirectoryClient {
     /// Checks a reply for equivocation: two different signed heads of the same size.
-    pub(crate) fn compare(&mut self, step: &mut Step<'_>, reply: &DirReply) {
+    pub(crate) fn compare(&mut self, step: &mut ClientStepContext<'_>, reply: &DirReply) {
         let sth = match reply {
             DirReply::Welcome(sth) | DirReply::Unbound { sth, .. } => Some(sth),
             DirReply::Changed(changed) => Some(&changed.sth),
@@ -25,13 +25,13 @@ impl DirectoryClient {
     }
 
     /// Compares a newly adopted head with the head that the directory announced earlier.
-    pub(crate) fn compare_told(&mut self, step: &mut Step<'_>) {
+    pub(crate) fn compare_told(&mut self, step: &mut ClientStepContext<'_>) {
         if let Some(told) = self.heads.reached() {
             self.compare_head(step, &told);
         }
     }
 
-    fn compare_head(&mut self, step: &mut Step<'_>, sth: &TreeHead) {
+    fn compare_head(&mut self, step: &mut ClientStepContext<'_>, sth: &TreeHead) {
         let Some(other) = self.heads.contradicts(sth) else { return };
         let parts = json!({"older": other, "newer": sth});
         let evidence = self.heads.evidence(&self.pins, "fork", parts, step.now.wall);

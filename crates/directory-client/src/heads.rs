@@ -15,13 +15,13 @@ use messaging_wire::directory::SthIs;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::Pins;
-use crate::stamp::Stamp;
+use crate::DirectoryPins;
+use crate::stamp::DualClockTime;
 
 /// The trusted state of the directory's log.
 #[derive(Clone, Debug)]
-pub(crate) struct Heads {
-    held: Option<Held>,
+pub(crate) struct TrustedTreeHeads {
+    held: Option<AdoptedTreeHead>,
     /// The largest head that the directory attached to its answers. It is compared once that size
     /// is adopted.
     told: Option<TreeHead>,
@@ -34,19 +34,19 @@ pub(crate) struct Heads {
 
 /// The adopted tree head.
 #[derive(Clone, Debug)]
-pub(crate) struct Held {
+pub(crate) struct AdoptedTreeHead {
     pub(crate) sth: TreeHead,
     /// Its last leaf.
     pub(crate) head: EpochProof,
     /// When the head was requested. It was the latest at that time.
-    pub(crate) fetched: Stamp,
+    pub(crate) fetched: DualClockTime,
 }
 
 /// The stored row `dir.head`. `rotations` and `kept` are specific to this implementation:
 /// `rotations` lets anyone with the pinned key check evidence, and §15.7 requires `kept`.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Row {
+struct TreeHeadRow {
     sth: TreeHead,
     head: EpochProof,
     trusted: MachineId,
@@ -67,9 +67,9 @@ const ROW_BYTES: usize = 1_048_576;
 /// divided by this.
 const PARTS: u64 = 8;
 
-impl Heads {
+impl TrustedTreeHeads {
     /// Creates a state that trusts only the pinned key.
-    pub(crate) fn new(pins: &Pins) -> Self {
+    pub(crate) fn new(pins: &DirectoryPins) -> Self {
         Self {
             held: Default::default(),
             told: Default::default(),
@@ -83,25 +83,25 @@ impl Heads {
     ///
     /// Errors: `invalid_request` for a row that is damaged or belongs to another realm. Ignoring
     /// the row would make the client accept any history.
-    pub(crate) fn replay(text: &str, pins: &Pins) -> Result<Self, Failure> {
+    pub(crate) fn replay(text: &str, pins: &DirectoryPins) -> Result<Self, Failure> {
         let damaged = || Failure::invalid("dir.head");
-        let row: Row =
+        let row: TreeHeadRow =
             json::decode(&json::parse(text.as_bytes(), ROW_BYTES)?).map_err(|_| damaged())?;
-        let Row { sth, head, trusted, keys, rotations, kept, fetched_at } = row;
+        let TreeHeadRow { sth, head, trusted, keys, rotations, kept, fetched_at } = row;
         let is_ours = sth.realm == pins.realm.realm
             && keys.first() == Some(&pins.key)
             && keys.last() == Some(&trusted);
         if !is_ours || !sth.is_signed_by(&trusted) || sth.verify_last(&head).is_err() {
             return Err(damaged());
         }
-        let held = Held { sth, head, fetched: Stamp::stored(fetched_at) };
+        let held = AdoptedTreeHead { sth, head, fetched: DualClockTime::stored(fetched_at) };
         Ok(Self { held: Some(held), told: None, keys, rotations, kept: KeptHeads::of(kept) })
     }
 
     /// Returns the row `dir.head`, or `None` before the first head.
     pub(crate) fn row(&self) -> Option<String> {
-        let Held { sth, head, fetched } = self.held.clone()?;
-        let row = Row {
+        let AdoptedTreeHead { sth, head, fetched } = self.held.clone()?;
+        let row = TreeHeadRow {
             sth,
             head,
             trusted: *self.trusted()?,
@@ -114,7 +114,7 @@ impl Heads {
     }
 
     /// The adopted head.
-    pub(crate) fn held(&self) -> Option<&Held> {
+    pub(crate) fn held(&self) -> Option<&AdoptedTreeHead> {
         self.held.as_ref()
     }
 
@@ -149,7 +149,12 @@ impl Heads {
     ///
     /// Errors: `directory_inconsistent`. The state is then unchanged, and [`lie`](Self::lie)
     /// returns the evidence.
-    pub(crate) fn adopt(&mut self, pins: &Pins, is: &SthIs, asked: Now) -> Result<(), Failure> {
+    pub(crate) fn adopt(
+        &mut self,
+        pins: &DirectoryPins,
+        is: &SthIs,
+        asked: Now,
+    ) -> Result<(), Failure> {
         let realm = &pins.realm.realm;
         let rotations = is.all_rotations();
         let trusted = *self.trusted().unwrap_or(&pins.key);
@@ -164,15 +169,18 @@ impl Heads {
         self.rotations.extend(adopted.rotations);
         self.kept.keep(&adopted.sth);
         self.kept = thinned(&self.kept);
-        self.held =
-            Some(Held { sth: adopted.sth, head: is.head.clone(), fetched: Stamp::from(asked) });
+        self.held = Some(AdoptedTreeHead {
+            sth: adopted.sth,
+            head: is.head.clone(),
+            fetched: DualClockTime::from(asked),
+        });
         Ok(())
     }
 
     /// Whether the adopted head is current to within `bound` ms. This keeps a head from staying
     /// valid forever because newer ones are withheld or because it is dated in the future.
     pub(crate) fn is_signed_within(&self, bound: u64, now: Ms) -> bool {
-        self.held.as_ref().is_some_and(|Held { sth, .. }| {
+        self.held.as_ref().is_some_and(|AdoptedTreeHead { sth, .. }| {
             now.since(sth.ts) <= bound.saturating_add(EPOCH_HEARTBEAT_MS)
                 && sth.ts <= now.plus(CLOCK_SKEW_MS)
         })
@@ -213,7 +221,7 @@ impl Heads {
     }
 
     /// Returns evidence that a rejected head contradicts the trusted state.
-    pub(crate) fn lie(&self, pins: &Pins, is: &SthIs, now: Ms) -> Value {
+    pub(crate) fn lie(&self, pins: &DirectoryPins, is: &SthIs, now: Ms) -> Value {
         let mut told = self.clone();
         told.follow(pins, is.all_rotations());
         let (kind, parts) = lies::shown(&told, pins, is);
@@ -231,7 +239,7 @@ impl Heads {
 
     /// Applies key rotations as far as they are valid. Used only to build evidence, since no head
     /// was adopted with them.
-    fn follow(&mut self, pins: &Pins, rotations: &[KeyRotation]) {
+    fn follow(&mut self, pins: &DirectoryPins, rotations: &[KeyRotation]) {
         for rotation in rotations {
             let above = self.rotations.last().map_or(0, |last| last.from_size);
             let goes_on = Some(&rotation.old) == self.trusted()
@@ -247,7 +255,13 @@ impl Heads {
     /// Builds evidence about this realm in the auditor's file format, which anyone can check with
     /// `messaging-audit verify`. The auditor cannot check the kinds `past` and `anchor`, which
     /// depend on what this device had verified.
-    pub(crate) fn evidence(&self, pins: &Pins, kind: &str, parts: Value, now: Ms) -> Value {
+    pub(crate) fn evidence(
+        &self,
+        pins: &DirectoryPins,
+        kind: &str,
+        parts: Value,
+        now: Ms,
+    ) -> Value {
         let mut members = match parts {
             Value::Object(members) => members,
             _ => Map::new(),

@@ -12,15 +12,18 @@ use messaging_core::json;
 use messaging_core::time::{Mono, Ms};
 use serde::{Deserialize, Serialize};
 
-use crate::{Effect, Record, Step, WebAnswer, WebAsk, WebId};
+use crate::{
+    ClientStepContext, DirectoryClientEffect, DirectoryStoreRecord, IssuerHttpRequest,
+    IssuerHttpResponse, WebRequestId,
+};
 
 /// The account service's known keys and pending requests.
 #[derive(Debug, Default)]
-pub(crate) struct Issuer {
+pub(crate) struct IssuerKeyCache {
     pub(crate) keys: JellyKeyring,
     /// The archive as it was stored last.
     kept: String,
-    open: BTreeMap<WebId, (IssuerRequest, Mono)>,
+    open: BTreeMap<WebRequestId, (IssuerRequest, Mono)>,
     last: u64,
 }
 
@@ -33,7 +36,7 @@ pub(crate) enum IssuerRequest {
 
 /// A row of `dir.archive`. A key without a validity window has no `nbf`.
 #[derive(Serialize, Deserialize)]
-struct Row {
+struct IssuerKeyRow {
     kid: String,
     x: MachineId,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -46,7 +49,7 @@ struct Row {
     checked_at: Ms,
 }
 
-impl Row {
+impl IssuerKeyRow {
     fn of(kid: &str, held: &ArchivedKey) -> Self {
         let window = held.key.window;
         Self {
@@ -72,45 +75,51 @@ const ARCHIVE_BYTES: usize = 1_048_576;
 /// after ten seconds.
 const ANSWER_MS: u64 = 20_000;
 
-impl Issuer {
+impl IssuerKeyCache {
     /// Loads the stored keys. A damaged archive counts as empty, so the keys are fetched again.
     pub(crate) fn replay(text: Option<String>) -> Self {
         let kept = text.unwrap_or_default();
         let rows = json::parse(kept.as_bytes(), ARCHIVE_BYTES)
             .ok()
-            .and_then(|raw| json::decode::<Vec<Row>>(&raw).ok())
+            .and_then(|raw| json::decode::<Vec<IssuerKeyRow>>(&raw).ok())
             .unwrap_or_default();
-        let keys = JellyKeyring::new(rows.into_iter().map(Row::key));
+        let keys = JellyKeyring::new(rows.into_iter().map(IssuerKeyRow::key));
         Self { keys, kept, ..Self::default() }
     }
 
     /// Stores the archive if it has changed.
-    pub(crate) fn keep(&mut self, step: &mut Step<'_>) {
-        let rows: Vec<Row> = self.keys.archive().map(|(kid, held)| Row::of(kid, held)).collect();
+    pub(crate) fn keep(&mut self, step: &mut ClientStepContext<'_>) {
+        let rows: Vec<IssuerKeyRow> =
+            self.keys.archive().map(|(kid, held)| IssuerKeyRow::of(kid, held)).collect();
         let text = messaging_wire::directory::text::json(&rows);
         if text != self.kept && !rows.is_empty() {
             self.kept.clone_from(&text);
-            step.out.push(Effect::Keep(Record::Archive(text)));
+            step.out.push(DirectoryClientEffect::Keep(DirectoryStoreRecord::Archive(text)));
         }
     }
 
     /// Sends a request to the account service.
-    pub(crate) fn ask(&mut self, step: &mut Step<'_>, errand: IssuerRequest, ask: WebAsk) -> WebId {
+    pub(crate) fn ask(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        errand: IssuerRequest,
+        ask: IssuerHttpRequest,
+    ) -> WebRequestId {
         self.last = self.last.saturating_add(1);
-        let id = WebId(self.last);
+        let id = WebRequestId(self.last);
         self.open.insert(id, (errand, step.now.mono.plus(ANSWER_MS)));
-        step.out.push(Effect::Web { id, ask });
+        step.out.push(DirectoryClientEffect::Web { id, ask });
         id
     }
 
     /// Removes and returns the request that an answer belongs to, or `None` if it is no longer
     /// pending.
-    pub(crate) fn answered(&mut self, id: WebId) -> Option<IssuerRequest> {
+    pub(crate) fn answered(&mut self, id: WebRequestId) -> Option<IssuerRequest> {
         self.open.remove(&id).map(|(errand, _)| errand)
     }
 
     /// Returns a request that has timed out.
-    pub(crate) fn overdue(&self, now: Mono) -> Option<WebId> {
+    pub(crate) fn overdue(&self, now: Mono) -> Option<WebRequestId> {
         self.open.iter().find(|(_, (_, by))| *by <= now).map(|(id, _)| *id)
     }
 
@@ -122,9 +131,9 @@ impl Issuer {
     /// Handles a fetched key document.
     pub(crate) fn fetched(
         &mut self,
-        step: &Step<'_>,
+        step: &ClientStepContext<'_>,
         document: KeyDocument,
-        answer: Option<&WebAnswer>,
+        answer: Option<&IssuerHttpResponse>,
     ) {
         let text = answer.filter(|answer| answer.status == 200).map(|answer| &*answer.body);
         self.keys.fetched(document, text, step.now);
@@ -134,7 +143,7 @@ impl Issuer {
     /// ones.
     pub(crate) fn is_ready<'a>(
         &mut self,
-        step: &mut Step<'_>,
+        step: &mut ClientStepContext<'_>,
         issuer: &str,
         kids: impl IntoIterator<Item = &'a str>,
     ) -> bool {
@@ -144,7 +153,11 @@ impl Issuer {
                 ready = false;
                 let errand = IssuerRequest::Keys(document);
                 if !self.open.values().any(|(open, _)| *open == errand) {
-                    self.ask(step, errand, WebAsk { url: document.url(issuer), form: None });
+                    self.ask(
+                        step,
+                        errand,
+                        IssuerHttpRequest { url: document.url(issuer), form: None },
+                    );
                 }
             }
         }

@@ -22,21 +22,24 @@ use std::collections::BTreeMap;
 use crate::acts::refused;
 use crate::binding::BindingPhase;
 use crate::client::NEVER;
-use crate::line::About;
-use crate::{Act, DirectoryClient, Done, Effect, Event, JobId, LoginState, Refused, Step};
+use crate::line::DirectoryRequestPurpose;
+use crate::{
+    ClientStepContext, DirectoryClient, DirectoryClientEffect, DirectoryClientEvent, DirectoryOp,
+    DirectoryOpError, DirectoryOpOutput, JobId, LoginState,
+};
 
-pub use link::{Newcomer, ShownLink};
+pub use link::{DeviceLinkOffer, DeviceToApprove};
 
-use bind::Bind;
-use entry::Entry;
-use link::Linking;
-use login::Login;
-use token::Token;
+use bind::DeviceBindJob;
+use entry::LogEntryJob;
+use link::DeviceLinkJob;
+use login::BrowserLoginJob;
+use token::AccountToken;
 
 /// The jobs, in the order in which they were begun.
 #[derive(Debug, Default)]
-pub(crate) struct Jobs {
-    all: Vec<Job>,
+pub(crate) struct DirectoryJobQueue {
+    all: Vec<DirectoryJob>,
     last: u64,
     /// The state of the last sign-in, and its job.
     login: LoginState,
@@ -47,44 +50,44 @@ pub(crate) struct Jobs {
 
 /// An operation in progress.
 #[derive(Debug)]
-struct Job {
+struct DirectoryJob {
     id: JobId,
     /// The deadline after which the caller gets an error that the directory did not answer.
     by: Mono,
-    doing: Doing,
+    doing: DirectoryJobState,
     /// The job's result, once an answer has ended it.
-    end: Option<Result<Done, Refused>>,
+    end: Option<Result<DirectoryOpOutput, DirectoryOpError>>,
 }
 
 #[derive(Debug)]
-enum Doing {
+enum DirectoryJobState {
     /// Nothing is left to do.
-    Over(Done),
+    Over(DirectoryOpOutput),
     /// Appending this device's first log entry.
-    Bind(Bind),
+    Bind(DeviceBindJob),
     /// Appending any other log entry.
-    Entry(Entry),
+    Entry(LogEntryJob),
     /// Publishing a key that the caller provided.
     Publish(EncKey),
     /// A sign-in. The job then continues as another kind under the same ID.
-    Login(Box<Login>),
+    Login(Box<BrowserLoginJob>),
     /// Asking another device to approve this one.
-    Link(Box<Linking>),
+    Link(Box<DeviceLinkJob>),
     /// A query or command that changes no log.
     Ask(DirAsk),
 }
 
 /// A job's next step.
-enum Next {
+enum DirectoryJobStep {
     Wait,
-    End(Result<Done, Refused>),
+    End(Result<DirectoryOpOutput, DirectoryOpError>),
     /// The job continues as another kind.
-    Become(Doing),
+    Become(DirectoryJobState),
 }
 
 /// A wait for a tree head newer than those already seen.
 #[derive(Clone, Copy, Debug)]
-struct Newer {
+struct NewerTreeHeadWait {
     /// The head must have been the latest at this time.
     since: Mono,
     /// The head must cover more epochs than this.
@@ -101,52 +104,62 @@ const CONFLICT_MS: u64 = 2 * EPOCH_MIN_MS + 5_000;
 const LOOK_MS: u64 = 1_500;
 
 impl DirectoryClient {
-    /// Starts an operation. It ends with an [`Event::Ended`], possibly within this step.
+    /// Starts an operation. It ends with an [`DirectoryClientEvent::Ended`], possibly within this step.
     ///
     /// Errors: any failure that can be detected immediately. `no_identity` without keys or before
     /// this device is bound, `unknown_device` once it was removed, `directory_inconsistent` while
     /// that alarm is active; `invalid_state`, `forbidden`, `not_found`, `invalid_request`,
     /// `device_limit`, `expired` as §8.2 specifies for each act; `binding_invalid` for a token of
     /// another account or device.
-    pub fn begin(&mut self, step: &mut Step<'_>, act: Act) -> Result<JobId, Refused> {
+    pub fn begin(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        act: DirectoryOp,
+    ) -> Result<JobId, DirectoryOpError> {
         self.know_keys(step);
         let doing = match act {
-            Act::Bind { token, label, kind } if self.own.replace.is_some() => {
+            DirectoryOp::Bind { token, label, kind } if self.own.replace.is_some() => {
                 self.begin_replace(step, Some(token), label, kind)?
             }
-            Act::Bind { token, label, kind } => self.begin_bind(step, token, label, kind)?,
-            Act::Login { purpose, label, kind } => self.begin_login(step, purpose, label, kind)?,
-            Act::Link { label, kind } => self.begin_link(step, label, kind)?,
-            Act::Approve { link, sas } => self.begin_approve(step, link, &sas)?,
-            Act::Remove { device, reason, token } => {
+            DirectoryOp::Bind { token, label, kind } => {
+                self.begin_bind(step, token, label, kind)?
+            }
+            DirectoryOp::Login { purpose, label, kind } => {
+                self.begin_login(step, purpose, label, kind)?
+            }
+            DirectoryOp::Link { label, kind } => self.begin_link(step, label, kind)?,
+            DirectoryOp::Approve { link, sas } => self.begin_approve(step, link, &sas)?,
+            DirectoryOp::Remove { device, reason, token } => {
                 self.begin_remove(step, device, reason, token)?
             }
-            Act::Replace { token, label, kind } => self.begin_replace(step, token, label, kind)?,
-            Act::Erase { token } => self.begin_erase(step, token)?,
-            Act::Publish { enc } => {
+            DirectoryOp::Replace { token, label, kind } => {
+                self.begin_replace(step, token, label, kind)?
+            }
+            DirectoryOp::Erase { token } => self.begin_erase(step, token)?,
+            DirectoryOp::Publish { enc } => {
                 self.seated()?;
                 if self.restored.is_some() {
                     return Err(refused(Code::InvalidState, "restored"));
                 }
-                Doing::Publish(enc)
+                DirectoryJobState::Publish(enc)
             }
-            Act::Resolve(resolve) => {
+            DirectoryOp::Resolve(resolve) => {
                 self.seated()?;
-                Doing::Ask(DirAsk::Resolve(resolve))
+                DirectoryJobState::Ask(DirAsk::Resolve(resolve))
             }
-            Act::Search(search) => {
+            DirectoryOp::Search(search) => {
                 self.seated()?;
-                Doing::Ask(DirAsk::Search(search))
+                DirectoryJobState::Ask(DirAsk::Search(search))
             }
-            Act::Discoverable(discoverable) => {
+            DirectoryOp::Discoverable(discoverable) => {
                 self.discoverable.set(discoverable);
-                Doing::Over(Done::Said)
+                DirectoryJobState::Over(DirectoryOpOutput::Said)
             }
-            Act::Arm(_) | Act::Disarm if self.line.linked().is_none() => {
+            DirectoryOp::Arm(_) | DirectoryOp::Disarm if self.line.linked().is_none() => {
                 return Err(refused(Code::RelayUnavailable, "relay"));
             }
-            Act::Arm(arm) => Doing::Ask(DirAsk::Arm(arm)),
-            Act::Disarm => Doing::Ask(DirAsk::Disarm),
+            DirectoryOp::Arm(arm) => DirectoryJobState::Ask(DirAsk::Arm(arm)),
+            DirectoryOp::Disarm => DirectoryJobState::Ask(DirAsk::Disarm),
         };
 
         let id = self.add_job(step, doing);
@@ -156,7 +169,7 @@ impl DirectoryClient {
 
     /// Cancels a job. No event is emitted, except for a sign-in. Requests that were already sent
     /// may still take effect.
-    pub fn cancel(&mut self, step: &mut Step<'_>, job: JobId) {
+    pub fn cancel(&mut self, step: &mut ClientStepContext<'_>, job: JobId) {
         if self.jobs.signed_in == Some(job) {
             // A sign-in that was already approved completes its purpose and reports the result.
             self.cancel_login(step);
@@ -166,25 +179,25 @@ impl DirectoryClient {
         self.tend(step);
     }
 
-    fn add_job(&mut self, step: &Step<'_>, doing: Doing) -> JobId {
+    fn add_job(&mut self, step: &ClientStepContext<'_>, doing: DirectoryJobState) -> JobId {
         self.jobs.last = self.jobs.last.saturating_add(1);
         let id = JobId(self.jobs.last);
         let by = match &doing {
             // These jobs handle their own timeouts.
-            Doing::Login(_) | Doing::Link(_) => NEVER,
+            DirectoryJobState::Login(_) | DirectoryJobState::Link(_) => NEVER,
             _ => step.now.mono.plus(WAIT_MS),
         };
-        if matches!(doing, Doing::Login(_)) {
+        if matches!(doing, DirectoryJobState::Login(_)) {
             self.jobs.signed_in = Some(id);
         }
-        self.jobs.all.push(Job { id, by, doing, end: None });
+        self.jobs.all.push(DirectoryJob { id, by, doing, end: None });
         id
     }
 
     /// Checks that this device can act for its person.
     ///
     /// Errors: `no_identity`, `unknown_device`, `directory_inconsistent`.
-    pub(crate) fn seated(&self) -> Result<(), Refused> {
+    pub(crate) fn seated(&self) -> Result<(), DirectoryOpError> {
         self.unfrozen()?;
         match self.place() {
             BindingPhase::Removed => Err(refused(Code::UnknownDevice, "device")),
@@ -198,12 +211,12 @@ impl DirectoryClient {
 
     /// Errors: `directory_inconsistent` while the directory alarm is active, since the current log
     /// cannot be trusted and so no entry can be appended to it.
-    fn unfrozen(&self) -> Result<(), Refused> {
+    fn unfrozen(&self) -> Result<(), DirectoryOpError> {
         if self.is_frozen() { Err(refused(Code::DirectoryInconsistent, "alarm")) } else { Ok(()) }
     }
 
     /// Advances every job, and reports those that have ended.
-    pub(crate) fn tend_jobs(&mut self, step: &mut Step<'_>) {
+    pub(crate) fn tend_jobs(&mut self, step: &mut ClientStepContext<'_>) {
         let now = step.now.mono;
         // One entry at a time: each extends the one before.
         let mut is_free = true;
@@ -223,22 +236,28 @@ impl DirectoryClient {
         }
     }
 
-    fn end_job(&mut self, step: &mut Step<'_>, job: JobId, outcome: Result<Done, Refused>) {
+    fn end_job(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        job: JobId,
+        outcome: Result<DirectoryOpOutput, DirectoryOpError>,
+    ) {
         if self.jobs.signed_in == Some(job) {
             self.jobs.signed_in = None;
             self.login_ended(step, &outcome);
         }
-        step.out.push(Effect::Told(Event::Ended { job, outcome }));
+        step.out.push(DirectoryClientEffect::Told(DirectoryClientEvent::Ended { job, outcome }));
     }
 
     fn go_on(
         &mut self,
-        step: &mut Step<'_>,
-        job: &mut Job,
+        step: &mut ClientStepContext<'_>,
+        job: &mut DirectoryJob,
         is_free: &mut bool,
-    ) -> Option<Result<Done, Refused>> {
+    ) -> Option<Result<DirectoryOpOutput, DirectoryOpError>> {
         loop {
-            let extends = matches!(job.doing, Doing::Bind(_) | Doing::Entry(_));
+            let extends =
+                matches!(job.doing, DirectoryJobState::Bind(_) | DirectoryJobState::Entry(_));
             if extends && !*is_free {
                 // The timeout starts with the job's turn, unless the connection is down.
                 if self.line.is_up() {
@@ -248,25 +267,25 @@ impl DirectoryClient {
             }
 
             let next = match &mut job.doing {
-                Doing::Over(done) => Next::End(Ok(done.clone())),
-                Doing::Bind(bind) => self.go_on_with_bind(step, job.id, bind),
-                Doing::Entry(entry) => self.go_on_with_entry(step, job.id, entry),
-                Doing::Publish(enc) => {
+                DirectoryJobState::Over(done) => DirectoryJobStep::End(Ok(done.clone())),
+                DirectoryJobState::Bind(bind) => self.go_on_with_bind(step, job.id, bind),
+                DirectoryJobState::Entry(entry) => self.go_on_with_entry(step, job.id, entry),
+                DirectoryJobState::Publish(enc) => {
                     let enc = *enc;
-                    self.publish(step, &enc).map_or(Next::Wait, Next::End)
+                    self.publish(step, &enc).map_or(DirectoryJobStep::Wait, DirectoryJobStep::End)
                 }
-                Doing::Login(login) => self.go_on_with_login(step, login),
-                Doing::Link(linking) => self.go_on_with_link(step, linking),
-                Doing::Ask(ask) => self.go_on_with_ask(step, job.id, ask),
+                DirectoryJobState::Login(login) => self.go_on_with_login(step, login),
+                DirectoryJobState::Link(linking) => self.go_on_with_link(step, linking),
+                DirectoryJobState::Ask(ask) => self.go_on_with_ask(step, job.id, ask),
             };
 
             match next {
-                Next::Wait => {
+                DirectoryJobStep::Wait => {
                     *is_free &= !extends;
                     return None;
                 }
-                Next::End(end) => return Some(end),
-                Next::Become(doing) => {
+                DirectoryJobStep::End(end) => return Some(end),
+                DirectoryJobStep::Become(doing) => {
                     job.doing = doing;
                     job.by = step.now.mono.plus(WAIT_MS);
                 }
@@ -274,48 +293,65 @@ impl DirectoryClient {
         }
     }
 
-    fn go_on_with_ask(&mut self, step: &mut Step<'_>, id: JobId, ask: &DirAsk) -> Next {
+    fn go_on_with_ask(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        id: JobId,
+        ask: &DirAsk,
+    ) -> DirectoryJobStep {
         if self.line.linked().is_none() {
             // Fail instead of waiting: the host application is responsible for submitting a wake
             // ticket again.
             return match ask {
                 DirAsk::Arm(_) | DirAsk::Disarm => {
-                    Next::End(Err(refused(Code::RelayUnavailable, "relay")))
+                    DirectoryJobStep::End(Err(refused(Code::RelayUnavailable, "relay")))
                 }
-                _ => Next::Wait,
+                _ => DirectoryJobStep::Wait,
             };
         }
-        if !self.line.waits_for(|about| *about == About::Job(id)) {
-            self.line.ask(step, About::Job(id), ask.clone());
+        if !self.line.waits_for(|about| *about == DirectoryRequestPurpose::Job(id)) {
+            self.line.ask(step, DirectoryRequestPurpose::Job(id), ask.clone());
         }
-        Next::Wait
+        DirectoryJobStep::Wait
     }
 
     /// Handles the directory's acceptance of a job's request.
-    pub(crate) fn job_answered(&mut self, step: &Step<'_>, id: JobId, reply: DirReply) {
+    pub(crate) fn job_answered(
+        &mut self,
+        step: &ClientStepContext<'_>,
+        id: JobId,
+        reply: DirReply,
+    ) {
         let Some(job) = self.jobs.all.iter_mut().find(|job| job.id == id) else { return };
         match (&mut job.doing, reply) {
             // The job continues from there when it is next polled.
-            (Doing::Bind(_), DirReply::Ok(_)) => self.admitted = Some(step.now.mono),
-            (Doing::Entry(entry), DirReply::Ok(_)) => entry.is_taken = true,
-            (Doing::Ask(_), DirReply::Ok(_)) => job.end = Some(Ok(Done::Said)),
-            (Doing::Ask(_), DirReply::Resolved { persons, .. }) => {
-                job.end = Some(Ok(Done::Found(persons)));
+            (DirectoryJobState::Bind(_), DirReply::Ok(_)) => self.admitted = Some(step.now.mono),
+            (DirectoryJobState::Entry(entry), DirReply::Ok(_)) => entry.is_taken = true,
+            (DirectoryJobState::Ask(_), DirReply::Ok(_)) => {
+                job.end = Some(Ok(DirectoryOpOutput::Said))
+            }
+            (DirectoryJobState::Ask(_), DirReply::Resolved { persons, .. }) => {
+                job.end = Some(Ok(DirectoryOpOutput::Found(persons)));
             }
             _ => job.end = Some(Err(refused(Code::Internal, "answer"))),
         }
     }
 
     /// Handles the directory's refusal of a job's request.
-    pub(crate) fn job_refused(&mut self, step: &mut Step<'_>, id: JobId, refused: Refused) {
+    pub(crate) fn job_refused(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        id: JobId,
+        refused: DirectoryOpError,
+    ) {
         let now = step.now.mono;
         let size = self.heads.size();
         let code = refused.failure.code;
         let Some(job) = self.jobs.all.iter_mut().find(|job| job.id == id) else { return };
-        let is_bind = matches!(job.doing, Doing::Bind(_));
+        let is_bind = matches!(job.doing, DirectoryJobState::Bind(_));
         let newer = match &mut job.doing {
-            Doing::Bind(bind) => Some(&mut bind.newer),
-            Doing::Entry(entry) => Some(&mut entry.newer),
+            DirectoryJobState::Bind(bind) => Some(&mut bind.newer),
+            DirectoryJobState::Entry(entry) => Some(&mut entry.newer),
             _ => None,
         };
         // Both errors may mean that our copy of the log is behind. An entry accepted moments ago is
@@ -324,7 +360,8 @@ impl DirectoryClient {
         let is_behind = matches!(code, Code::LogConflict | Code::Internal);
         if is_behind && newer.is_some_and(|newer| newer.again(now, size)) {
             job.by = job.by.max(now.plus(CONFLICT_MS));
-        } else if let (Doing::Bind(bind), Code::BindingInvalid) = (&mut job.doing, code) {
+        } else if let (DirectoryJobState::Bind(bind), Code::BindingInvalid) = (&mut job.doing, code)
+        {
             // The directory also returns this error for a device that is already bound.
             bind.refused = Some(refused);
         } else {
@@ -336,7 +373,7 @@ impl DirectoryClient {
     }
 
     /// Whether the adopted tree head satisfies `newer`. If not, requests a newer one.
-    fn has_newer_head(&mut self, now: Mono, newer: &mut Newer) -> bool {
+    fn has_newer_head(&mut self, now: Mono, newer: &mut NewerTreeHeadWait) -> bool {
         let fetched = self.heads.held().map(|held| held.fetched);
         if fetched.is_some_and(|at| at.is_since(newer.since)) {
             if self.heads.size() > newer.beyond {
@@ -353,14 +390,16 @@ impl DirectoryClient {
     }
 }
 
-impl Jobs {
+impl DirectoryJobQueue {
     /// Whether an unbound device has a job that needs a connection.
     pub(crate) fn needs_visit(&self) -> bool {
-        self.all.iter().any(|job| matches!(job.doing, Doing::Bind(_) | Doing::Link(_)))
+        self.all
+            .iter()
+            .any(|job| matches!(job.doing, DirectoryJobState::Bind(_) | DirectoryJobState::Link(_)))
     }
 }
 
-impl Newer {
+impl NewerTreeHeadWait {
     fn than(now: Mono) -> Self {
         Self { since: now, beyond: 0, until: None }
     }
@@ -374,18 +413,20 @@ impl Newer {
     }
 }
 
-impl Job {
+impl DirectoryJob {
     /// Returns the error for a job that timed out.
-    fn too_late(&self) -> Refused {
+    fn too_late(&self) -> DirectoryOpError {
         let newer = match &self.doing {
-            Doing::Bind(Bind { refused: Some(refused), .. }) => return *refused,
-            Doing::Bind(bind) => bind.newer.until,
-            Doing::Entry(entry) => entry.newer.until,
+            DirectoryJobState::Bind(DeviceBindJob { refused: Some(refused), .. }) => {
+                return *refused;
+            }
+            DirectoryJobState::Bind(bind) => bind.newer.until,
+            DirectoryJobState::Entry(entry) => entry.newer.until,
             _ => None,
         };
         match newer {
             Some(_) => refused(Code::LogConflict, "the device log changed concurrently"),
-            None => Refused::from(Failure::new(Code::DirectoryUnavailable, "directory")),
+            None => DirectoryOpError::from(Failure::new(Code::DirectoryUnavailable, "directory")),
         }
     }
 }

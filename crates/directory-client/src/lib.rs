@@ -9,12 +9,12 @@
 //! head is trusted.
 //!
 //! # Driving it
-//! [`DirectoryClient::open`] restores the client from [`Kept`] state. Each method takes a [`Step`]
-//! and appends its [`Effect`]s to it; [`Pins`] identify the realm. [`DirectoryClient::wants`]
+//! [`DirectoryClient::open`] restores the client from [`StoredDirectoryState`] state. Each method takes a [`ClientStepContext`]
+//! and appends its [`DirectoryClientEffect`]s to it; [`DirectoryPins`] identify the realm. [`DirectoryClient::wants`]
 //! returns whether and why a connection is needed.
 //! # Asking it
 //! [`DirectoryClient::view`] returns the realm for a verifier, [`DirectoryClient::read`] fetches
-//! persons, and [`DirectoryClient::begin`] starts an [`Act`], which ends with an [`Event`].
+//! persons, and [`DirectoryClient::begin`] starts an [`DirectoryOp`], which ends with an [`DirectoryClientEvent`].
 //! # Inside
 //! `heads` adopts tree heads, `equivocation` compares them, `reads` fetches persons at the adopted
 //! head, and `issuer` finds the account service's keys. `own` and `binding` track this device,
@@ -45,14 +45,19 @@ mod step;
 mod watches;
 mod web;
 
-pub use acts::{Act, Done, Event, JobId, LoginFor, Refused, Replacing};
-pub use alarm::{Alarm, AlarmKind};
-pub use binding::{BindingState, Seat, Via, Visit};
+pub use acts::{
+    DirectoryClientEvent, DirectoryOp, DirectoryOpError, DirectoryOpOutput, JobId, PostLoginAction,
+    ReplacementProgress,
+};
+pub use alarm::{AlarmKind, DirectoryAlarm};
+pub use binding::{BindingState, BoundDeviceInfo, ConnectionNeed, DeviceBindMethod};
 pub use client::DirectoryClient;
-pub use jobs::{Newcomer, ShownLink};
+pub use jobs::{DeviceLinkOffer, DeviceToApprove};
 pub use login::{LoginPurpose, LoginState};
-pub use persons::Freshness;
-pub use pins::{Difference, Pins};
-pub use sign_in::Shown;
-pub use step::{Effect, Kept, PersonRow, Record, Step};
-pub use web::{WebAnswer, WebAsk, WebId};
+pub use persons::RequiredFreshness;
+pub use pins::{DirectoryPins, PinMismatch};
+pub use sign_in::SignInPrompt;
+pub use step::{
+    ClientStepContext, DirectoryClientEffect, DirectoryStoreRecord, PersonRow, StoredDirectoryState,
+};
+pub use web::{IssuerHttpRequest, IssuerHttpResponse, WebRequestId};

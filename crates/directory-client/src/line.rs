@@ -13,23 +13,23 @@ use messaging_core::relay_auth::Challenge;
 use messaging_core::time::{Mono, Now};
 use messaging_wire::directory::{DirAsk, DirRequest};
 
-use crate::anchors::Asked;
-use crate::{Effect, JobId, Step};
+use crate::anchors::AnchorProofRequest;
+use crate::{ClientStepContext, DirectoryClientEffect, JobId};
 
 /// The connection's state and its pending requests.
 #[derive(Debug, Default)]
-pub(crate) struct Line {
-    phase: Phase,
-    pending: BTreeMap<Req, Pending>,
+pub(crate) struct DirectoryConnection {
+    phase: DirectoryConnPhase,
+    pending: BTreeMap<Req, PendingDirectoryRequest>,
     last: u64,
 }
 
 #[derive(Debug, Default)]
-enum Phase {
+enum DirectoryConnPhase {
     /// Disconnected, or about to reconnect.
     #[default]
     Down,
-    Visiting(Visit),
+    Visiting(VisitorConnection),
     /// The `hello` was sent.
     Greeting,
     Linked {
@@ -40,21 +40,21 @@ enum Phase {
 }
 
 #[derive(Debug)]
-struct Visit {
+struct VisitorConnection {
     challenge: Challenge,
     since: Mono,
     said: u32,
 }
 
 #[derive(Debug)]
-struct Pending {
-    about: About,
+struct PendingDirectoryRequest {
+    about: DirectoryRequestPurpose,
     by: Mono,
 }
 
 /// The purpose of a pending request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum About {
+pub(crate) enum DirectoryRequestPurpose {
     /// The latest tree head, requested at this time.
     Head(Now),
     /// Persons' views. `reads` tracks which persons.
@@ -64,7 +64,7 @@ pub(crate) enum About {
     /// The person who owns this device.
     Owner,
     /// Whether an envelope's anchor belongs to the adopted log.
-    Anchor(Box<Asked>),
+    Anchor(Box<AnchorProofRequest>),
     /// A job's request.
     Job(JobId),
     /// This device's keys statement.
@@ -77,32 +77,32 @@ pub(crate) enum About {
     Discoverable(bool),
 }
 
-impl Line {
+impl DirectoryConnection {
     /// Starts a visitor connection once the relay has sent its challenge.
     pub(crate) fn visit(&mut self, challenge: Challenge, since: Mono) {
         self.end();
-        self.phase = Phase::Visiting(Visit { challenge, since, said: 0 });
+        self.phase = DirectoryConnPhase::Visiting(VisitorConnection { challenge, since, said: 0 });
     }
 
     /// Records the relay's `welcome`. Returns whether one was expected.
     pub(crate) fn welcome(&mut self, since: Mono, size: u64) -> bool {
-        let is_due = matches!(self.phase, Phase::Greeting);
+        let is_due = matches!(self.phase, DirectoryConnPhase::Greeting);
         if is_due {
-            self.phase = Phase::Linked { since, size };
+            self.phase = DirectoryConnPhase::Linked { since, size };
         }
         is_due
     }
 
     /// Marks the connection as closed and drops its pending requests.
     pub(crate) fn end(&mut self) {
-        self.phase = Phase::Down;
+        self.phase = DirectoryConnPhase::Down;
         self.pending.clear();
     }
 
     /// Returns the challenge, as long as this device has not sent `hello`.
     pub(crate) fn challenge(&self) -> Option<&Challenge> {
         match &self.phase {
-            Phase::Visiting(visit) => Some(&visit.challenge),
+            DirectoryConnPhase::Visiting(visit) => Some(&visit.challenge),
             _ => None,
         }
     }
@@ -110,7 +110,7 @@ impl Line {
     /// Returns when this device's connection was authenticated.
     pub(crate) fn linked(&self) -> Option<Mono> {
         match self.phase {
-            Phase::Linked { since, .. } => Some(since),
+            DirectoryConnPhase::Linked { since, .. } => Some(since),
             _ => None,
         }
     }
@@ -118,25 +118,25 @@ impl Line {
     /// Returns the size of the tree head in the `welcome`.
     pub(crate) fn welcomed_at(&self) -> u64 {
         match self.phase {
-            Phase::Linked { size, .. } => size,
+            DirectoryConnPhase::Linked { size, .. } => size,
             _ => 0,
         }
     }
 
     /// Whether a `hello` was sent and is still unanswered.
     pub(crate) fn is_greeting(&self) -> bool {
-        matches!(self.phase, Phase::Greeting)
+        matches!(self.phase, DirectoryConnPhase::Greeting)
     }
 
     /// Whether requests can be sent.
     pub(crate) fn is_up(&self) -> bool {
-        matches!(self.phase, Phase::Visiting(_) | Phase::Linked { .. })
+        matches!(self.phase, DirectoryConnPhase::Visiting(_) | DirectoryConnPhase::Linked { .. })
     }
 
     /// Returns when to close an idle visitor connection, before the relay does.
     pub(crate) fn visit_ends(&self) -> Option<Mono> {
         match &self.phase {
-            Phase::Visiting(visit) => Some(visit.since.plus(VISIT_MS)),
+            DirectoryConnPhase::Visiting(visit) => Some(visit.since.plus(VISIT_MS)),
             _ => None,
         }
     }
@@ -147,7 +147,7 @@ impl Line {
     }
 
     /// Whether a matching request is pending.
-    pub(crate) fn waits_for(&self, is_it: impl Fn(&About) -> bool) -> bool {
+    pub(crate) fn waits_for(&self, is_it: impl Fn(&DirectoryRequestPurpose) -> bool) -> bool {
         self.pending.values().any(|pending| is_it(&pending.about))
     }
 
@@ -157,17 +157,22 @@ impl Line {
     }
 
     /// Removes the pending request `req` and returns its purpose.
-    pub(crate) fn answered(&mut self, req: &Req) -> Option<About> {
+    pub(crate) fn answered(&mut self, req: &Req) -> Option<DirectoryRequestPurpose> {
         self.pending.remove(req).map(|pending| pending.about)
     }
 
     /// Sends a request, and returns whether it was sent. If it would exceed a visitor's limits,
     /// requests a reconnect instead; the caller tries again in a later step.
-    pub(crate) fn ask(&mut self, step: &mut Step<'_>, about: About, ask: DirAsk) -> bool {
+    pub(crate) fn ask(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        about: DirectoryRequestPurpose,
+        ask: DirAsk,
+    ) -> bool {
         let now = step.now.mono;
         match &mut self.phase {
-            Phase::Linked { .. } => {}
-            Phase::Visiting(visit) => {
+            DirectoryConnPhase::Linked { .. } => {}
+            DirectoryConnPhase::Visiting(visit) => {
                 // Reserve one frame for the `hello`.
                 let has_room = visit.said.saturating_add(1) < PRE_AUTH_FRAMES;
                 if !has_room || now.since(visit.since) >= VISIT_MS {
@@ -176,32 +181,33 @@ impl Line {
                 }
                 visit.said = visit.said.saturating_add(1);
             }
-            Phase::Down | Phase::Greeting => return false,
+            DirectoryConnPhase::Down | DirectoryConnPhase::Greeting => return false,
         }
         self.last = self.last.saturating_add(1);
         let Ok(req) = Req::parse(&format!("d{}", self.last)) else { return false };
-        self.pending.insert(req.clone(), Pending { about, by: now.plus(ANSWER_MS) });
-        step.out.push(Effect::Ask(DirRequest { req, ask }));
+        self.pending
+            .insert(req.clone(), PendingDirectoryRequest { about, by: now.plus(ANSWER_MS) });
+        step.out.push(DirectoryClientEffect::Ask(DirRequest { req, ask }));
         true
     }
 
     /// Returns whether there is still time to send a `hello` and, if so, marks it as sent.
     pub(crate) fn greets(&mut self, now: Mono) -> bool {
         let can = match &self.phase {
-            Phase::Visiting(visit) => now.since(visit.since) < GREET_MS,
+            DirectoryConnPhase::Visiting(visit) => now.since(visit.since) < GREET_MS,
             _ => false,
         };
         if can {
-            self.phase = Phase::Greeting;
+            self.phase = DirectoryConnPhase::Greeting;
         }
         can
     }
 
     /// Closes the connection and requests a new one.
-    pub(crate) fn redial(&mut self, step: &mut Step<'_>) {
-        if !matches!(self.phase, Phase::Down) {
+    pub(crate) fn redial(&mut self, step: &mut ClientStepContext<'_>) {
+        if !matches!(self.phase, DirectoryConnPhase::Down) {
             self.end();
-            step.out.push(Effect::Redial);
+            step.out.push(DirectoryClientEffect::Redial);
         }
     }
 }

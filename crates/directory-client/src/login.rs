@@ -3,7 +3,7 @@
 
 use messaging_core::code::Failure;
 
-use crate::{Done, Shown};
+use crate::{DirectoryOpOutput, SignInPrompt};
 
 /// The state of the last sign-in. It is kept in memory only, so a restart cancels it.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -21,14 +21,14 @@ pub enum LoginState {
         /// The sign-in's purpose.
         purpose: LoginPurpose,
         /// The page and the code.
-        shown: Shown,
+        shown: SignInPrompt,
     },
     /// The person approved the sign-in, and its operation is done.
     Done {
         /// The sign-in's purpose.
         purpose: LoginPurpose,
         /// The operation's result.
-        done: Done,
+        done: DirectoryOpOutput,
     },
     /// The sign-in or its operation failed.
     Failed {

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 /// `replace.earlier` are specific to this implementation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Own {
+pub(crate) struct OwnDeviceState {
     /// This home's person, once one of its devices has been bound.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) person: Option<HostedPerson>,
@@ -62,12 +62,12 @@ pub(crate) struct Own {
     pub(crate) restored: Option<Ms>,
     /// The replacement in progress, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) replace: Option<Replace>,
+    pub(crate) replace: Option<DeviceReplacement>,
 }
 
 /// A device replacement in progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Replace {
+pub(crate) struct DeviceReplacement {
     /// The device that is replaced.
     pub(crate) predecessor: MachineId,
     /// Earlier devices that were replaced but not removed, or that may have been bound before their
@@ -85,7 +85,7 @@ pub(crate) struct Replace {
     pub(crate) unbound: bool,
 }
 
-impl Replace {
+impl DeviceReplacement {
     /// Returns the next device to remove.
     pub(crate) fn next(&self) -> MachineId {
         self.earlier.first().copied().unwrap_or(self.predecessor)
@@ -104,7 +104,7 @@ const STATEMENTS: usize = 64;
 /// Maximum size of a stored row, in bytes.
 const ROW_BYTES: usize = 4 * 1_048_576;
 
-impl Own {
+impl OwnDeviceState {
     /// Parses the stored row.
     ///
     /// Errors: `invalid_request` for a damaged row, which cannot be recovered from anywhere else.
@@ -196,13 +196,13 @@ mod tests {
             Hash::from_bytes(&bytes)
         };
         let logged = hash(7);
-        let mut own = Own::default();
+        let mut own = OwnDeviceState::default();
         for number in 0..20_000 {
             own.signs(hash(number), |old| *old == logged);
         }
         assert!(own.row().len() < ROW_BYTES / 4);
         assert!(own.entries.contains(&logged), "a log has it");
         assert!(own.entries.contains(&hash(19_999)) && !own.entries.contains(&hash(8)));
-        assert_eq!(Own::read(&own.row()), Ok(own));
+        assert_eq!(OwnDeviceState::read(&own.row()), Ok(own));
     }
 }

@@ -13,11 +13,11 @@ use messaging_wire::directory::text;
 use serde_json::Value;
 
 use crate::PersonRow;
-use crate::stamp::Stamp;
+use crate::stamp::DualClockTime;
 
 /// How recently a cached person must have been verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Freshness {
+pub enum RequiredFreshness {
     /// For previous recipients and for queued messages: 24 hours.
     Usual,
     /// For a first message to a person: ten minutes.
@@ -26,7 +26,7 @@ pub enum Freshness {
     Latest,
 }
 
-impl Freshness {
+impl RequiredFreshness {
     /// Returns the maximum age, in ms. It is 0 for the latest view.
     pub(crate) const fn within(self) -> u64 {
         match self {
@@ -39,11 +39,11 @@ impl Freshness {
 
 /// Metadata about a cached person. Their verified state is in the view.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Known {
+pub(crate) struct CachedPersonInfo {
     /// The size of the tree head at which they were verified last.
     pub(crate) size: u64,
     /// When that tree head was the latest.
-    pub(crate) at: Stamp,
+    pub(crate) at: DualClockTime,
     pub(crate) erased: bool,
     /// When the directory reported that they changed. The cached state is stale from then on.
     pub(crate) changed: Option<Mono>,
@@ -53,7 +53,11 @@ pub(crate) struct Known {
 }
 
 /// Builds the row for a verified person.
-pub(crate) fn row(person: &HostedPerson, state: &PersonState, known: &Known) -> PersonRow {
+pub(crate) fn row(
+    person: &HostedPerson,
+    state: &PersonState,
+    known: &CachedPersonInfo,
+) -> PersonRow {
     let (log, keys) = match state {
         PersonState::Live(held) => {
             let entries: Vec<&str> =

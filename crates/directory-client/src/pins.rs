@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 /// A directory realm as its home pins it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Pins {
+pub struct DirectoryPins {
     /// The relay's full connect address.
     pub url: RelayUrl,
     /// The realm's id, its issuer, and the resource that tokens name.
@@ -27,8 +27,8 @@ pub struct Pins {
 
 /// The first difference between two sets of pins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Difference<'a> {
-    /// The member of [`Pins::to_value`] that differs.
+pub struct PinMismatch<'a> {
+    /// The member of [`DirectoryPins::to_value`] that differs.
     pub member: &'static str,
     /// Its value in the pins that the method was called on.
     pub here: &'a str,
@@ -39,9 +39,9 @@ pub struct Difference<'a> {
 /// A realm's serialized form, used in a home's configuration and by the directory itself.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Written {
+struct DirectoryPinsJson {
     #[serde(rename = "kind")]
-    _kind: Kind,
+    _kind: RealmKindTag,
     url: RelayUrl,
     issuer: String,
     resource: String,
@@ -51,14 +51,14 @@ struct Written {
 
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
-enum Kind {
+enum RealmKindTag {
     Directory,
 }
 
 /// The JSON members of a serialized realm.
 const MEMBERS: &[&str] = &["kind", "url", "issuer", "resource", "key", "orgDomains"];
 
-impl Pins {
+impl DirectoryPins {
     /// Pins a realm. Its ID is derived from the relay's origin, the issuer and the key.
     ///
     /// Errors: `invalid_request`, naming the member, for an invalid relay or issuer address, an
@@ -87,7 +87,7 @@ impl Pins {
     ///
     /// Errors: `invalid_request`, naming the member.
     pub fn read(value: &Value) -> Result<Self, Failure> {
-        let Written { url, issuer, resource, key, org_domains, .. } =
+        let DirectoryPinsJson { url, issuer, resource, key, org_domains, .. } =
             json::decode(value).map_err(|misshape| Failure::invalid(member_of(&misshape.path)))?;
         Self::new(url, issuer, resource, key, org_domains.unwrap_or_default())
     }
@@ -96,7 +96,7 @@ impl Pins {
     #[must_use]
     pub fn to_value(&self) -> Value {
         let mut value = json!({
-            "kind": Kind::Directory, "url": self.url, "issuer": self.realm.issuer,
+            "kind": RealmKindTag::Directory, "url": self.url, "issuer": self.realm.issuer,
             "resource": self.realm.resource, "key": self.key,
         });
         if !self.org_domains.is_empty() {
@@ -108,7 +108,7 @@ impl Pins {
     /// Returns the first member that makes `other` a different realm, or the same realm at another
     /// address. Org domains are ignored, because an operator may change them.
     #[must_use]
-    pub fn difference<'a>(&'a self, other: &'a Self) -> Option<Difference<'a>> {
+    pub fn difference<'a>(&'a self, other: &'a Self) -> Option<PinMismatch<'a>> {
         let pairs = [
             ("url", self.url.as_str(), other.url.as_str()),
             ("issuer", &*self.realm.issuer, &*other.realm.issuer),
@@ -116,7 +116,7 @@ impl Pins {
             ("key", self.key.as_str(), other.key.as_str()),
         ];
         let (member, here, there) = pairs.into_iter().find(|(_, here, there)| here != there)?;
-        Some(Difference { member, here, there })
+        Some(PinMismatch { member, here, there })
     }
 }
 
@@ -148,14 +148,14 @@ mod tests {
 
     #[test]
     fn a_realm_reads_back_as_it_was_written_and_its_id_is_computed() {
-        let pins = Pins::read(&written()).unwrap();
+        let pins = DirectoryPins::read(&written()).unwrap();
         assert_eq!(pins.realm.realm.as_str(), "msOlRpxUxmLXqdiwyKS9eTdFq9c2FMLk_0uT8An4fYo");
         assert_eq!(pins.to_value(), written());
         let mut alone = written();
         alone.as_object_mut().unwrap().remove("orgDomains");
-        let alone = Pins::read(&alone).unwrap();
+        let alone = DirectoryPins::read(&alone).unwrap();
         assert!(alone.org_domains.is_empty() && alone.to_value().get("orgDomains").is_none());
-        assert_eq!(Pins::read(&with("later", json!(1))), Ok(pins));
+        assert_eq!(DirectoryPins::read(&with("later", json!(1))), Ok(pins));
     }
 
     #[test]
@@ -176,19 +176,19 @@ mod tests {
             ("orgDomains", json!(["example.org", 1])),
         ] {
             let bad = with(member, value);
-            assert_eq!(Pins::read(&bad), Err(Failure::invalid(member)), "{bad}");
+            assert_eq!(DirectoryPins::read(&bad), Err(Failure::invalid(member)), "{bad}");
         }
         for member in ["kind", "url", "issuer", "resource", "key"] {
             let mut bad = written();
             bad.as_object_mut().unwrap().remove(member);
-            assert_eq!(Pins::read(&bad), Err(Failure::invalid(member)));
+            assert_eq!(DirectoryPins::read(&bad), Err(Failure::invalid(member)));
         }
-        assert_eq!(Pins::read(&json!([])), Err(Failure::invalid("not an object")));
+        assert_eq!(DirectoryPins::read(&json!([])), Err(Failure::invalid("not an object")));
     }
 
     #[test]
     fn two_pins_differ_in_what_fixes_the_realm_and_not_in_its_org_domains() {
-        let pins = Pins::read(&written()).unwrap();
+        let pins = DirectoryPins::read(&written()).unwrap();
         let other_key = json!(SigningKey::from_seed(&[4; 32]).machine());
         for (member, value) in [
             ("url", json!("wss://relay.example/v2/connect")),
@@ -197,12 +197,12 @@ mod tests {
             ("key", other_key),
         ] {
             let there = value.clone();
-            let other = Pins::read(&with(member, value)).unwrap();
+            let other = DirectoryPins::read(&with(member, value)).unwrap();
             let difference = pins.difference(&other).unwrap();
             assert_eq!((difference.member, json!(difference.there)), (member, there));
             assert_eq!(json!(difference.here), written()[member]);
         }
-        let renamed = Pins::read(&with("orgDomains", json!([]))).unwrap();
+        let renamed = DirectoryPins::read(&with("orgDomains", json!([]))).unwrap();
         assert_eq!(pins.difference(&renamed), None);
     }
 }

@@ -23,17 +23,17 @@ use messaging_core::relay_auth::DirReadProof;
 use messaging_core::time::{Mono, Now};
 use messaging_wire::directory::{Asked, DirAsk, HeadsAsk, Lookup, SthAsk};
 
-use crate::line::About;
-use crate::persons::Freshness;
-use crate::{DirectoryClient, Effect, Event, Step};
+use crate::line::DirectoryRequestPurpose;
+use crate::persons::RequiredFreshness;
+use crate::{ClientStepContext, DirectoryClient, DirectoryClientEffect, DirectoryClientEvent};
 
 /// The persons to read, and the read in progress.
 #[derive(Debug, Default)]
-pub(crate) struct Reads {
-    wants: BTreeMap<HostedPerson, Want>,
+pub(crate) struct PersonReadQueue {
+    wants: BTreeMap<HostedPerson, PendingPersonRead>,
     /// If set, a tree head must be fetched at or after this time.
     head_since: Option<Mono>,
-    round: Option<Round>,
+    round: Option<PersonReadBatch>,
     /// No read is sent before this time, because the directory failed or asked for a delay.
     rest_until: Mono,
     /// The directory had no consistency proof from the adopted head, so request only its latest
@@ -43,22 +43,22 @@ pub(crate) struct Reads {
     is_head_stale: bool,
     /// The read has already been retried once at the latest head.
     again: bool,
-    person_head: Option<HeadFound>,
+    person_head: Option<PersonHeadResult>,
 }
 
 /// A pending read of one person.
 #[derive(Clone, Copy, Debug)]
-struct Want {
+struct PendingPersonRead {
     /// The tree head must have been the latest at this time.
     since: Mono,
     /// The freshness that a waiting caller requested, and the caller's deadline.
-    asked: Option<(Freshness, Mono)>,
+    asked: Option<(RequiredFreshness, Mono)>,
     not_before: Mono,
 }
 
 /// A batch of persons requested at the adopted tree head.
 #[derive(Debug)]
-struct Round {
+struct PersonReadBatch {
     persons: Vec<HostedPerson>,
     /// The served views. They may be waiting for an account service key.
     served: Option<Vec<PersonView>>,
@@ -69,7 +69,7 @@ struct Round {
 
 /// The value that the directory's Merkle map committed to for a person.
 #[derive(Clone, Debug)]
-pub(crate) struct HeadFound {
+pub(crate) struct PersonHeadResult {
     pub(crate) person: HostedPerson,
     pub(crate) asked: Mono,
     pub(crate) committed: CommittedPerson,
@@ -83,23 +83,26 @@ const HEAD_GOOD_MS: u64 = 60_000;
 
 impl DirectoryClient {
     /// Reads persons, unless their cached state is fresh enough. Each read ends with an
-    /// [`Event::Read`], at most 30 seconds after the person was last requested.
+    /// [`DirectoryClientEvent::Read`], at most 30 seconds after the person was last requested.
     ///
-    /// [`Freshness::Latest`] always queries the directory. Until this device's connection is
+    /// [`RequiredFreshness::Latest`] always queries the directory. Until this device's connection is
     /// authenticated, reads of other persons wait.
     pub fn read(
         &mut self,
-        step: &mut Step<'_>,
+        step: &mut ClientStepContext<'_>,
         persons: impl IntoIterator<Item = HostedPerson>,
-        fresh: Freshness,
+        fresh: RequiredFreshness,
     ) {
         let now = step.now.mono;
         for person in persons {
-            if fresh != Freshness::Latest && self.is_fresh(&person, fresh, step.now) {
-                step.out.push(Effect::Told(Event::Read { person, outcome: Ok(()) }));
+            if fresh != RequiredFreshness::Latest && self.is_fresh(&person, fresh, step.now) {
+                step.out.push(DirectoryClientEffect::Told(DirectoryClientEvent::Read {
+                    person,
+                    outcome: Ok(()),
+                }));
                 continue;
             }
-            let is_latest = fresh == Freshness::Latest;
+            let is_latest = fresh == RequiredFreshness::Latest;
             let is_good = self.heads.is_signed_within(fresh.within(), step.now.wall);
             let since = if is_latest || !is_good { now } else { Mono(0) };
             let want = self.reads.want(person, since);
@@ -115,9 +118,10 @@ impl DirectoryClient {
     /// `bound` and after the last change notification, at a tree head signed within `bound` plus
     /// one heartbeat.
     #[must_use]
-    pub fn is_fresh(&self, person: &HostedPerson, bound: Freshness, now: Now) -> bool {
+    pub fn is_fresh(&self, person: &HostedPerson, bound: RequiredFreshness, now: Now) -> bool {
         // Absent persons are not watched, so there is no notification when they appear.
-        let bound = if self.is_absent(person) { bound.max(Freshness::First) } else { bound };
+        let bound =
+            if self.is_absent(person) { bound.max(RequiredFreshness::First) } else { bound };
         let within = bound.within();
         self.persons.get(person).is_some_and(|known| {
             known.at.age(now).is_some_and(|age| age <= within)
@@ -139,7 +143,7 @@ impl DirectoryClient {
     /// tree head, if it was requested at or after `since`. Otherwise requests it.
     pub(crate) fn person_head(
         &mut self,
-        step: &mut Step<'_>,
+        step: &mut ClientStepContext<'_>,
         person: &HostedPerson,
         since: Mono,
     ) -> Option<CommittedPerson> {
@@ -147,13 +151,18 @@ impl DirectoryClient {
         if let Some(found) = found.filter(|found| found.person == *person && found.asked >= since) {
             return Some(found.committed.clone());
         }
-        let is_asked = self.line.waits_for(|about| matches!(about, About::PersonHead { .. }));
+        let is_asked = self
+            .line
+            .waits_for(|about| matches!(about, DirectoryRequestPurpose::PersonHead { .. }));
         let rests = self.reads.rest_until > step.now.mono;
         if rests {
             self.wake_at(self.reads.rest_until);
         }
         if let (false, false, Ok(persons)) = (is_asked, rests, List::new(vec![person.clone()])) {
-            let about = About::PersonHead { person: person.clone(), asked: step.now.mono };
+            let about = DirectoryRequestPurpose::PersonHead {
+                person: person.clone(),
+                asked: step.now.mono,
+            };
             let size = Some(self.heads.size());
             self.line.ask(step, about, DirAsk::Heads(HeadsAsk { persons, size }));
         }
@@ -177,9 +186,9 @@ impl DirectoryClient {
     }
 
     /// Fails the reads that have timed out.
-    pub(crate) fn expire_reads(&mut self, step: &mut Step<'_>) {
+    pub(crate) fn expire_reads(&mut self, step: &mut ClientStepContext<'_>) {
         let now = step.now.mono;
-        let late = |want: &Want| want.asked.is_some_and(|(_, by)| by <= now);
+        let late = |want: &PendingPersonRead| want.asked.is_some_and(|(_, by)| by <= now);
         let persons: Vec<HostedPerson> = self
             .reads
             .wants
@@ -198,7 +207,7 @@ impl DirectoryClient {
     }
 
     /// Sends the next needed request.
-    pub(crate) fn tend_reads(&mut self, step: &mut Step<'_>) {
+    pub(crate) fn tend_reads(&mut self, step: &mut ClientStepContext<'_>) {
         if self.is_frozen() {
             // Nothing is adopted after a contradiction.
             let failure = Failure::new(Code::DirectoryInconsistent, "alarm");
@@ -208,7 +217,9 @@ impl DirectoryClient {
             self.reads.wants.clear();
             return;
         }
-        let is_asked = self.line.waits_for(|about| matches!(about, About::Head(_) | About::Views));
+        let is_asked = self.line.waits_for(|about| {
+            matches!(about, DirectoryRequestPurpose::Head(_) | DirectoryRequestPurpose::Views)
+        });
         if is_asked || self.reads.waits_for_keys() || !self.line.is_up() {
             return;
         }
@@ -237,7 +248,7 @@ impl DirectoryClient {
         }
     }
 
-    fn ask_head(&mut self, step: &mut Step<'_>) {
+    fn ask_head(&mut self, step: &mut ClientStepContext<'_>) {
         let held = if self.reads.bare { None } else { self.heads.held() };
         let ask = SthAsk {
             size: None,
@@ -245,10 +256,10 @@ impl DirectoryClient {
             // If the two heads belong to different logs, this proof shows it to anyone.
             epoch: held.map(|held| held.sth.last_epoch()),
         };
-        self.line.ask(step, About::Head(step.now), DirAsk::Sth(ask));
+        self.line.ask(step, DirectoryRequestPurpose::Head(step.now), DirAsk::Sth(ask));
     }
 
-    fn ask_views(&mut self, step: &mut Step<'_>, persons: Vec<HostedPerson>) {
+    fn ask_views(&mut self, step: &mut ClientStepContext<'_>, persons: Vec<HostedPerson>) {
         let proof = match (self.line.challenge(), step.keys) {
             (Some(challenge), Some(keys)) => {
                 DirReadProof::sign(challenge, &self.pins.realm.realm, &keys.signing).ok()
@@ -265,8 +276,8 @@ impl DirectoryClient {
         });
         let Ok(asked) = List::new(asked.collect()) else { return };
         let ask = Lookup { persons: asked, size: Some(self.heads.size()), proof };
-        if self.line.ask(step, About::Views, DirAsk::Lookup(ask)) {
-            self.reads.round = Some(Round { persons, served: None, is_old: false });
+        if self.line.ask(step, DirectoryRequestPurpose::Views, DirAsk::Lookup(ask)) {
+            self.reads.round = Some(PersonReadBatch { persons, served: None, is_old: false });
         }
     }
 
@@ -301,19 +312,27 @@ impl DirectoryClient {
     }
 
     /// Reports a failed read to the caller waiting for this person.
-    fn fail_read(&mut self, step: &mut Step<'_>, person: &HostedPerson, failure: Failure) {
+    fn fail_read(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        person: &HostedPerson,
+        failure: Failure,
+    ) {
         let Some(want) = self.reads.wants.get_mut(person) else { return };
         if want.asked.take().is_some() {
-            let told = Event::Read { person: person.clone(), outcome: Err(failure) };
-            step.out.push(Effect::Told(told));
+            let told = DirectoryClientEvent::Read { person: person.clone(), outcome: Err(failure) };
+            step.out.push(DirectoryClientEffect::Told(told));
         }
     }
 }
 
-impl Reads {
-    fn want(&mut self, person: HostedPerson, since: Mono) -> &mut Want {
-        let want =
-            self.wants.entry(person).or_insert(Want { since, asked: None, not_before: Mono(0) });
+impl PersonReadQueue {
+    fn want(&mut self, person: HostedPerson, since: Mono) -> &mut PendingPersonRead {
+        let want = self.wants.entry(person).or_insert(PendingPersonRead {
+            since,
+            asked: None,
+            not_before: Mono(0),
+        });
         want.since = want.since.max(since);
         want
     }

@@ -23,12 +23,12 @@ use messaging_core::json;
 use messaging_core::time::{Mono, Ms, Now};
 use serde_json::json;
 
-use crate::{WebAnswer, WebAsk};
-use answers::{Offer, Poll, Routes};
+use crate::{IssuerHttpRequest, IssuerHttpResponse};
+use answers::{DeviceAuthorization, SignInEndpoints, TokenPollOutcome};
 
 /// One sign-in. It lives in memory only.
 ///
-/// Pass the answer to each [`WebAsk`] to [`answered`](Self::answered), or `None` if no answer
+/// Pass the answer to each [`IssuerHttpRequest`] to [`answered`](Self::answered), or `None` if no answer
 /// arrived.
 #[derive(Debug)]
 pub(crate) struct SignIn {
@@ -37,13 +37,13 @@ pub(crate) struct SignIn {
     device: MachineId,
     label: Label,
     kind: DeviceKind,
-    stage: Stage,
+    stage: SignInStage,
 }
 
 /// The details that a person needs to approve a sign-in. The URL never contains the code: the
 /// person types it.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Shown {
+pub struct SignInPrompt {
     /// The account service's page, on its own origin: printable ASCII.
     pub verification_uri: String,
     /// The code to type on that page: printable ASCII, 1 to 32 characters. It must not appear in
@@ -57,9 +57,9 @@ pub struct Shown {
 
 /// The next step after an answer.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) enum Next {
+pub(crate) enum SignInStep {
     /// Send this request.
-    Ask(WebAsk),
+    Ask(IssuerHttpRequest),
     /// The code is available from [`SignIn::shown`].
     Shown,
     /// Wait until [`SignIn::deadline`].
@@ -73,21 +73,21 @@ pub(crate) enum Next {
 }
 
 #[derive(Debug)]
-enum Stage {
+enum SignInStage {
     /// Waiting for the metadata.
     Metadata,
     /// Waiting for a code.
-    Code(Routes),
+    Code(SignInEndpoints),
     /// Waiting for the person to enter the code.
-    Shown(Pending),
+    Shown(SignInPollState),
     Over,
 }
 
 #[derive(Debug)]
-struct Pending {
-    shown: Shown,
+struct SignInPollState {
+    shown: SignInPrompt,
     /// The request that polls for the token. It contains the device code.
-    poll: WebAsk,
+    poll: IssuerHttpRequest,
     interval_ms: u64,
     ends: Mono,
     /// When to poll next; none while an answer is awaited.
@@ -102,7 +102,7 @@ impl SignIn {
         device: &MachineId,
         label: Label,
         kind: DeviceKind,
-    ) -> (Self, WebAsk) {
+    ) -> (Self, IssuerHttpRequest) {
         let base = realm.issuer.strip_suffix('/').unwrap_or(&realm.issuer);
         let url = format!("{base}/.well-known/oauth-authorization-server");
         let sign_in = Self {
@@ -111,32 +111,32 @@ impl SignIn {
             device: *device,
             label,
             kind,
-            stage: Stage::Metadata,
+            stage: SignInStage::Metadata,
         };
-        (sign_in, WebAsk { url, form: None })
+        (sign_in, IssuerHttpRequest { url, form: None })
     }
 
-    /// Handles the answer to the last [`WebAsk`], or `None` if none arrived. An unexpected answer
+    /// Handles the answer to the last [`IssuerHttpRequest`], or `None` if none arrived. An unexpected answer
     /// is ignored.
-    pub(crate) fn answered(&mut self, answer: Option<WebAnswer>, now: Now) -> Next {
-        let moved = match std::mem::replace(&mut self.stage, Stage::Over) {
-            Stage::Metadata => self.offered(answer.as_ref()),
-            Stage::Code(routes) => self.begun(routes, answer.as_ref(), now),
-            Stage::Shown(pending) => pending.polled(answer.as_ref(), now),
-            Stage::Over => Ok((Stage::Over, Next::Wait)),
+    pub(crate) fn answered(&mut self, answer: Option<IssuerHttpResponse>, now: Now) -> SignInStep {
+        let moved = match std::mem::replace(&mut self.stage, SignInStage::Over) {
+            SignInStage::Metadata => self.offered(answer.as_ref()),
+            SignInStage::Code(routes) => self.begun(routes, answer.as_ref(), now),
+            SignInStage::Shown(pending) => pending.polled(answer.as_ref(), now),
+            SignInStage::Over => Ok((SignInStage::Over, SignInStep::Wait)),
         };
         match moved {
             Ok((stage, next)) => {
                 self.stage = stage;
                 next
             }
-            Err(failure) => Next::Failed(failure),
+            Err(failure) => SignInStep::Failed(failure),
         }
     }
 
     /// Polls when it is time to. The last poll is due when the code expires, and its answer ends the sign-in.
-    pub(crate) fn tick(&mut self, now: Now) -> Option<WebAsk> {
-        let Stage::Shown(pending) = &mut self.stage else { return None };
+    pub(crate) fn tick(&mut self, now: Now) -> Option<IssuerHttpRequest> {
+        let SignInStage::Shown(pending) = &mut self.stage else { return None };
         pending.next.take_if(|at| *at <= now.mono).map(|_| pending.poll.clone())
     }
 
@@ -148,18 +148,21 @@ impl SignIn {
 
     /// Returns the details to show the person while the code is pending.
     #[must_use]
-    pub(crate) fn shown(&self) -> Option<&Shown> {
+    pub(crate) fn shown(&self) -> Option<&SignInPrompt> {
         self.pending().map(|pending| &pending.shown)
     }
 
-    fn pending(&self) -> Option<&Pending> {
+    fn pending(&self) -> Option<&SignInPollState> {
         match &self.stage {
-            Stage::Shown(pending) => Some(pending),
-            Stage::Metadata | Stage::Code(_) | Stage::Over => None,
+            SignInStage::Shown(pending) => Some(pending),
+            SignInStage::Metadata | SignInStage::Code(_) | SignInStage::Over => None,
         }
     }
 
-    fn offered(&self, answer: Option<&WebAnswer>) -> Result<(Stage, Next), Failure> {
+    fn offered(
+        &self,
+        answer: Option<&IssuerHttpResponse>,
+    ) -> Result<(SignInStage, SignInStep), Failure> {
         let routes = answers::routes(answer, &self.issuer, &self.resource)?;
         let key = json!({"crv": "Ed25519", "kty": "OKP", "x": self.device});
         // A kind always serializes as a string.
@@ -170,17 +173,17 @@ impl SignIn {
             ("device_label", self.label.as_str().to_owned()),
             ("device_kind", kind),
         ];
-        let ask = WebAsk { url: routes.authorize.clone(), form: Some(form) };
-        Ok((Stage::Code(routes), Next::Ask(ask)))
+        let ask = IssuerHttpRequest { url: routes.authorize.clone(), form: Some(form) };
+        Ok((SignInStage::Code(routes), SignInStep::Ask(ask)))
     }
 
     fn begun(
         &self,
-        routes: Routes,
-        answer: Option<&WebAnswer>,
+        routes: SignInEndpoints,
+        answer: Option<&IssuerHttpResponse>,
         now: Now,
-    ) -> Result<(Stage, Next), Failure> {
-        let Offer { device_code, user_code, verification_uri, life_s, interval_s } =
+    ) -> Result<(SignInStage, SignInStep), Failure> {
+        let DeviceAuthorization { device_code, user_code, verification_uri, life_s, interval_s } =
             answers::offer(answer, &self.issuer)?;
         let life_ms = life_s.saturating_mul(1_000);
         let interval_ms = interval_s.saturating_mul(1_000);
@@ -190,36 +193,44 @@ impl SignIn {
             ("client_id", routes.client),
         ];
         let expires = now.wall.plus(life_ms);
-        let mut pending = Pending {
-            shown: Shown { verification_uri, user_code, expires, interval_s },
-            poll: WebAsk { url: routes.token, form: Some(form) },
+        let mut pending = SignInPollState {
+            shown: SignInPrompt { verification_uri, user_code, expires, interval_s },
+            poll: IssuerHttpRequest { url: routes.token, form: Some(form) },
             interval_ms,
             ends: now.mono.plus(life_ms),
             next: None,
         };
         pending.poll_after(interval_ms, now);
-        Ok((Stage::Shown(pending), Next::Shown))
+        Ok((SignInStage::Shown(pending), SignInStep::Shown))
     }
 }
 
-impl Pending {
-    fn polled(mut self, answer: Option<&WebAnswer>, now: Now) -> Result<(Stage, Next), Failure> {
+impl SignInPollState {
+    fn polled(
+        mut self,
+        answer: Option<&IssuerHttpResponse>,
+        now: Now,
+    ) -> Result<(SignInStage, SignInStep), Failure> {
         if self.next.is_some() {
-            return Ok((Stage::Shown(self), Next::Wait));
+            return Ok((SignInStage::Shown(self), SignInStep::Wait));
         }
         let mut wait_ms = 0;
         match answers::poll(answer) {
-            Poll::Token(token) => return Ok((Stage::Over, Next::Token(token))),
-            Poll::Denied => return Err(Failure::new(Code::LoginDenied, DENIED)),
-            Poll::Expired => return Err(Failure::new(Code::Expired, EXPIRED)),
-            Poll::SlowDown => self.interval_ms = self.interval_ms.saturating_add(SLOWER_MS),
-            Poll::Later { after_ms } => wait_ms = after_ms,
+            TokenPollOutcome::Token(token) => {
+                return Ok((SignInStage::Over, SignInStep::Token(token)));
+            }
+            TokenPollOutcome::Denied => return Err(Failure::new(Code::LoginDenied, DENIED)),
+            TokenPollOutcome::Expired => return Err(Failure::new(Code::Expired, EXPIRED)),
+            TokenPollOutcome::SlowDown => {
+                self.interval_ms = self.interval_ms.saturating_add(SLOWER_MS)
+            }
+            TokenPollOutcome::Later { after_ms } => wait_ms = after_ms,
         }
         if now.mono >= self.ends {
             return Err(Failure::new(Code::Expired, EXPIRED));
         }
         self.poll_after(self.interval_ms.max(wait_ms), now);
-        Ok((Stage::Shown(self), Next::Wait))
+        Ok((SignInStage::Shown(self), SignInStep::Wait))
     }
 
     /// Schedules the next poll. The wait starts at the last answer, so that polls never arrive
@@ -229,13 +240,13 @@ impl Pending {
     }
 }
 
-impl fmt::Debug for Shown {
+impl fmt::Debug for SignInPrompt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Shown").field("expires", &self.expires).finish_non_exhaustive()
     }
 }
 
-impl fmt::Debug for Next {
+impl fmt::Debug for SignInStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Ask(ask) => f.debug_tuple("Ask").field(ask).finish(),

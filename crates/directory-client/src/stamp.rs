@@ -6,13 +6,13 @@ use messaging_core::time::{Mono, Ms, Now};
 /// A point in time. Only the wall time is stored, because monotonic time is meaningless after a
 /// restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Stamp {
+pub(crate) struct DualClockTime {
     pub(crate) wall: Ms,
     /// `None` for a stamp loaded from storage.
     pub(crate) mono: Option<Mono>,
 }
 
-impl Stamp {
+impl DualClockTime {
     pub(crate) fn stored(wall: Ms) -> Self {
         Self { wall, mono: None }
     }
@@ -33,7 +33,7 @@ impl Stamp {
     }
 }
 
-impl Stamp {
+impl DualClockTime {
     /// Moves the stamp to before `now`, even if the clock has not advanced.
     pub(crate) fn precede(&mut self, now: Mono) {
         if self.is_since(now) {
@@ -42,7 +42,7 @@ impl Stamp {
     }
 }
 
-impl From<Now> for Stamp {
+impl From<Now> for DualClockTime {
     fn from(now: Now) -> Self {
         Self { wall: now.wall, mono: Some(now.mono) }
     }
@@ -55,19 +55,19 @@ mod tests {
     #[test]
     fn a_clock_that_is_set_back_makes_nothing_younger() {
         let at = |wall, mono| Now { wall: Ms(wall), mono: Mono(mono) };
-        let stamp = Stamp::from(at(1_000_000, 0));
+        let stamp = DualClockTime::from(at(1_000_000, 0));
         assert_eq!(stamp.age(at(1_000_500, 500)), Some(500));
         assert_eq!(stamp.age(at(999_000, 700)), Some(700));
         assert_eq!(stamp.age(at(1_009_000, 700)), Some(9_000), "it slept");
         assert_eq!(stamp.age(at(1_000_000 - CLOCK_SKEW_MS - 1, 700)), None);
-        assert_eq!(Stamp::stored(Ms(5)).age(at(10, 1_000)), Some(5), "another run");
-        assert!(!Stamp::stored(Ms(5)).is_since(Mono(0)));
+        assert_eq!(DualClockTime::stored(Ms(5)).age(at(10, 1_000)), Some(5), "another run");
+        assert!(!DualClockTime::stored(Ms(5)).is_since(Mono(0)));
     }
 
     #[test]
     fn what_happens_next_is_later_though_the_clock_says_the_same() {
         for mono in [0, 1, 700] {
-            let mut stamp = Stamp::from(Now { wall: Ms(1_000_000), mono: Mono(mono) });
+            let mut stamp = DualClockTime::from(Now { wall: Ms(1_000_000), mono: Mono(mono) });
             assert!(stamp.is_since(Mono(mono)));
             stamp.precede(Mono(mono));
             assert!(!stamp.is_since(Mono(mono)));

@@ -8,15 +8,15 @@ use messaging_core::time::Mono;
 use messaging_wire::directory::DirAsk;
 
 use crate::binding::BindingPhase;
-use crate::line::About;
-use crate::{DirectoryClient, Done, Refused, Step};
+use crate::line::DirectoryRequestPurpose;
+use crate::{ClientStepContext, DirectoryClient, DirectoryOpError, DirectoryOpOutput};
 
 /// The last keys statement sent.
 #[derive(Debug, Default)]
-pub(crate) struct Statement {
+pub(crate) struct KeysStatementState {
     sent: Option<(EncKey, KeysSeq)>,
     /// Its result, or `None` until the answer arrives.
-    end: Option<Result<(), Refused>>,
+    end: Option<Result<(), DirectoryOpError>>,
     /// The next statement is sent only after the person was read at a tree head from this time or
     /// later.
     after: Mono,
@@ -30,7 +30,7 @@ const REFUSED_MS: u64 = 60_000;
 impl DirectoryClient {
     /// Publishes this device's key unless the directory already has one. A device is unusable
     /// without a statement.
-    pub(crate) fn tend_statement(&mut self, step: &mut Step<'_>) {
+    pub(crate) fn tend_statement(&mut self, step: &mut ClientStepContext<'_>) {
         let (Some(keys), Some(_)) = (step.keys, self.line.linked()) else { return };
         if self.place() != BindingPhase::Current || self.restored.is_some() || self.is_frozen() {
             return;
@@ -44,21 +44,21 @@ impl DirectoryClient {
     /// Publishes a key on the caller's request. Returns `None` while that is in progress.
     pub(crate) fn publish(
         &mut self,
-        step: &mut Step<'_>,
+        step: &mut ClientStepContext<'_>,
         enc: &EncKey,
-    ) -> Option<Result<Done, Refused>> {
+    ) -> Option<Result<DirectoryOpOutput, DirectoryOpError>> {
         if let Some((held, seq)) = self.published()
             && held == *enc
         {
-            return Some(Ok(Done::Published { seq }));
+            return Some(Ok(DirectoryOpOutput::Published { seq }));
         }
         let rest = self.statement.after.since(step.now.mono);
         match (self.statement.sent, self.statement.end) {
             (Some((sent, seq)), Some(Ok(()))) if sent == *enc => {
-                return Some(Ok(Done::Published { seq }));
+                return Some(Ok(DirectoryOpOutput::Published { seq }));
             }
             (_, Some(Err(refused))) if rest > 0 => {
-                return Some(Err(Refused { retry_after_ms: Some(rest), ..refused }));
+                return Some(Err(DirectoryOpError { retry_after_ms: Some(rest), ..refused }));
             }
             _ => {}
         }
@@ -75,12 +75,14 @@ impl DirectoryClient {
     }
 
     /// Whether the directory's current state is known. If not, schedules a read.
-    fn may_publish(&mut self, step: &Step<'_>) -> bool {
+    fn may_publish(&mut self, step: &ClientStepContext<'_>) -> bool {
         let now = step.now.mono;
         let (Some(linked), Some(person)) = (self.line.linked(), self.own.person.clone()) else {
             return false;
         };
-        if self.line.waits_for(|about| *about == About::Statement) || self.bound().is_none() {
+        if self.line.waits_for(|about| *about == DirectoryRequestPurpose::Statement)
+            || self.bound().is_none()
+        {
             return false;
         }
         if self.statement.after > now {
@@ -95,7 +97,7 @@ impl DirectoryClient {
         is_known
     }
 
-    fn say_key(&mut self, step: &mut Step<'_>, enc: &EncKey) {
+    fn say_key(&mut self, step: &mut ClientStepContext<'_>, enc: &EncKey) {
         let (Some(keys), Some(person)) = (step.keys, self.own.person.clone()) else { return };
         let held = self.published().map_or(0, |(_, KeysSeq(seq))| seq);
         let seq = self.own.keys_seq.max(held).saturating_add(1);
@@ -112,7 +114,7 @@ impl DirectoryClient {
         // this home.
         self.own.says_key(&signed);
         self.keep_own(step);
-        if self.line.ask(step, About::Statement, DirAsk::Keys(statement)) {
+        if self.line.ask(step, DirectoryRequestPurpose::Statement, DirAsk::Keys(statement)) {
             self.statement.sent = Some((*enc, KeysSeq(seq)));
             self.statement.end = None;
             self.statement.after = step.now.mono.plus(COMMITTED_MS);
@@ -120,13 +122,17 @@ impl DirectoryClient {
     }
 
     /// Records that the directory accepted the statement. The next epoch commits it.
-    pub(crate) fn statement_taken(&mut self, step: &Step<'_>) {
+    pub(crate) fn statement_taken(&mut self, step: &ClientStepContext<'_>) {
         self.statement.end = Some(Ok(()));
         self.statement.after = step.now.mono.plus(COMMITTED_MS);
     }
 
     /// Records that the directory refused the statement.
-    pub(crate) fn statement_refused(&mut self, step: &Step<'_>, refused: Refused) {
+    pub(crate) fn statement_refused(
+        &mut self,
+        step: &ClientStepContext<'_>,
+        refused: DirectoryOpError,
+    ) {
         let wait = refused.retry_after_ms.unwrap_or(REFUSED_MS);
         self.statement.end = Some(Err(refused));
         self.statement.after = step.now.mono.plus(wait);

@@ -10,24 +10,24 @@ use messaging_core::relay_auth::HostedHello;
 use messaging_core::time::{Ms, Now};
 use messaging_wire::directory::DirRequest;
 
-use crate::{Event, WebAsk, WebId};
+use crate::{DirectoryClientEvent, IssuerHttpRequest, WebRequestId};
 
 /// The context passed to each step.
-pub struct Step<'a> {
+pub struct ClientStepContext<'a> {
     /// The clocks, read once.
     pub now: Now,
     /// Randomness.
     pub rng: &'a mut dyn Random,
     /// This device's keys, or `None` if they do not exist yet or are missing.
     pub keys: Option<&'a Identity>,
-    /// The step's effects, in order. None may be performed until every [`Effect::Keep`] of the step
+    /// The step's effects, in order. None may be performed until every [`DirectoryClientEffect::Keep`] of the step
     /// is on disk.
-    pub out: &'a mut Vec<Effect>,
+    pub out: &'a mut Vec<DirectoryClientEffect>,
 }
 
 /// An action that the client asks its owner to perform.
 #[derive(Clone, PartialEq)]
-pub enum Effect {
+pub enum DirectoryClientEffect {
     /// Send this request on the current connection.
     Ask(DirRequest),
     /// Send `hello` on the current connection: the device is bound.
@@ -39,17 +39,17 @@ pub enum Effect {
     /// [`answered`](crate::DirectoryClient::answered).
     Web {
         /// The request's ID.
-        id: WebId,
+        id: WebRequestId,
         /// The request.
-        ask: WebAsk,
+        ask: IssuerHttpRequest,
     },
     /// Store this in the same transaction as whatever else the step leads to.
-    Keep(Record),
+    Keep(DirectoryStoreRecord),
     /// An event for the client's owner.
-    Told(Event),
+    Told(DirectoryClientEvent),
 }
 
-impl fmt::Debug for Effect {
+impl fmt::Debug for DirectoryClientEffect {
     // A request may hold a token or a wake ticket.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -65,7 +65,7 @@ impl fmt::Debug for Effect {
 
 /// A record to store. Strings are JSON.
 #[derive(Clone, PartialEq, Eq)]
-pub enum Record {
+pub enum DirectoryStoreRecord {
     /// The row `dir.head`: the adopted tree head, and the keys that are trusted.
     Head(String),
     /// The row `dir.archive`: the account service's keys.
@@ -90,7 +90,7 @@ pub enum Record {
     Forget(HostedPerson),
 }
 
-impl fmt::Debug for Record {
+impl fmt::Debug for DirectoryStoreRecord {
     // Entries contain tokens, which contain names and addresses.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -128,9 +128,9 @@ impl fmt::Debug for PersonRow {
     }
 }
 
-/// The stored state: each row of [`Record`] as it was last written.
+/// The stored state: each row of [`DirectoryStoreRecord`] as it was last written.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct Kept {
+pub struct StoredDirectoryState {
     /// `dir.head`.
     pub head: Option<String>,
     /// `dir.archive`.
@@ -143,7 +143,7 @@ pub struct Kept {
     pub persons: Vec<PersonRow>,
 }
 
-impl fmt::Debug for Kept {
+impl fmt::Debug for StoredDirectoryState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Kept({} persons)", self.persons.len())
     }

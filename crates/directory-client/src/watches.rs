@@ -8,12 +8,12 @@ use messaging_core::limits::WATCH_PERSONS;
 use messaging_core::time::{Mono, Ms};
 use messaging_wire::directory::DirAsk;
 
-use crate::line::About;
-use crate::{DirectoryClient, Refused, Step};
+use crate::line::DirectoryRequestPurpose;
+use crate::{ClientStepContext, DirectoryClient, DirectoryOpError};
 
 /// The watch list of the present connection.
 #[derive(Debug, Default)]
-pub(crate) struct Watches {
+pub(crate) struct PersonWatchList {
     /// The list that the directory accepted.
     list: BTreeSet<HostedPerson>,
     /// The list that was sent and is still unanswered.
@@ -33,7 +33,7 @@ impl DirectoryClient {
     /// Newly watched persons are read after the list is sent, because earlier changes trigger no
     /// notification. The relay handles frames in order, so a tree head requested after the list is
     /// new enough.
-    pub(crate) fn tend_watches(&mut self, step: &mut Step<'_>) {
+    pub(crate) fn tend_watches(&mut self, step: &mut ClientStepContext<'_>) {
         let now = step.now.mono;
         if self.line.linked().is_none() || self.watches.asked.is_some() {
             return;
@@ -46,8 +46,12 @@ impl DirectoryClient {
             return self.wake_at(self.watches.rest_until);
         }
         self.watches.rest_until = now.plus(BETWEEN_MS);
-        self.line.ask(step, About::Watch, DirAsk::Watch(persons.clone()));
-        self.line.ask(step, About::WatchPresence, DirAsk::WatchPresence(persons.clone()));
+        self.line.ask(step, DirectoryRequestPurpose::Watch, DirAsk::Watch(persons.clone()));
+        self.line.ask(
+            step,
+            DirectoryRequestPurpose::WatchPresence,
+            DirAsk::WatchPresence(persons.clone()),
+        );
         self.precede(now);
         let new: Vec<HostedPerson> = persons.difference(&self.watches.list).cloned().collect();
         new.iter().for_each(|person| self.want(person, now));
@@ -80,7 +84,7 @@ impl DirectoryClient {
     }
 }
 
-impl Watches {
+impl PersonWatchList {
     /// Resets the list, which applies to one connection only.
     pub(crate) fn unlinked(&mut self) {
         *self = Self::default();
@@ -94,7 +98,7 @@ impl Watches {
     }
 
     /// Records that the directory refused a list. The previous list stays in effect.
-    pub(crate) fn refused(&mut self, now: Mono, refused: Refused) {
+    pub(crate) fn refused(&mut self, now: Mono, refused: DirectoryOpError) {
         self.asked = None;
         self.rest_until = now.plus(refused.retry_after_ms.unwrap_or(REFUSED_MS));
     }

@@ -3,30 +3,30 @@
 
 use std::fmt;
 
-/// Identifies one [`WebAsk`] until it is answered.
+/// Identifies one [`IssuerHttpRequest`] until it is answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct WebId(pub u64);
+pub struct WebRequestId(pub u64);
 
 /// A request to the account service: a `GET`, or a `POST` of a form. It times out after ten
 /// seconds, follows no redirects, and reads at most 262,144 bytes.
 #[derive(Clone, PartialEq, Eq)]
-pub struct WebAsk {
+pub struct IssuerHttpRequest {
     /// The URL, which must satisfy [`is_issuer_url`](messaging_core::url::is_issuer_url).
     pub url: String,
     /// The form's fields; none for a `GET`.
     pub form: Option<Vec<(&'static str, String)>>,
 }
 
-impl fmt::Debug for WebAsk {
+impl fmt::Debug for IssuerHttpRequest {
     // A form may contain a code that can be exchanged for a token.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("WebAsk").field("url", &self.url).finish_non_exhaustive()
     }
 }
 
-/// An HTTP response. A request that got no response has no `WebAnswer`.
+/// An HTTP response. A request that got no response has no `IssuerHttpResponse`.
 #[derive(Clone, PartialEq, Eq)]
-pub struct WebAnswer {
+pub struct IssuerHttpResponse {
     /// The HTTP status.
     pub status: u16,
     /// `Retry-After`, ms.
@@ -35,7 +35,7 @@ pub struct WebAnswer {
     pub body: Vec<u8>,
 }
 
-impl fmt::Debug for WebAnswer {
+impl fmt::Debug for IssuerHttpResponse {
     // A body may be a token.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("WebAnswer").field("status", &self.status).finish_non_exhaustive()

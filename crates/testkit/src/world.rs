@@ -22,7 +22,7 @@ use crate::dice::Dice;
 use crate::network::{Carried, Network};
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::Ms;
-use messaging_directory_client::{WebAnswer, WebId};
+use messaging_directory_client::{IssuerHttpResponse, WebRequestId};
 use messaging_relay_engine::Errand;
 use messaging_store::FaultPlan;
 use std::sync::Arc;
@@ -93,7 +93,7 @@ enum Event {
     /// An external job (errand) of the directory completes.
     Errand(u32, Box<Errand>),
     /// The account service's response to a daemon, or `None` on failure.
-    Web(usize, u32, WebId, Option<WebAnswer>),
+    Web(usize, u32, WebRequestId, Option<IssuerHttpResponse>),
 }
 
 impl From<Carried> for Event {

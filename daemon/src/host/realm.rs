@@ -6,7 +6,9 @@
 use messaging_core::code::{Code, Failure};
 use messaging_daemon_engine::config::DaemonConfig;
 use messaging_daemon_engine::events::ConfigKey;
-use messaging_directory_client::{Difference, Pins, WebAnswer, WebAsk};
+use messaging_directory_client::{
+    DirectoryPins, IssuerHttpRequest, IssuerHttpResponse, PinMismatch,
+};
 
 use super::{HostFault, Supervision};
 use crate::config;
@@ -26,7 +28,7 @@ use crate::home::Home;
 pub(crate) async fn settle(
     home: &Home,
     host: Option<&Supervision>,
-    ask: impl AsyncFnOnce(WebAsk) -> Option<WebAnswer>,
+    ask: impl AsyncFnOnce(IssuerHttpRequest) -> Option<IssuerHttpResponse>,
 ) -> Result<(DaemonConfig, Vec<ConfigKey>), StartError> {
     let wrong = |words| Err(StartError::Config(Failure::invalid(words)));
     let (config, unknown_keys) = config::load(home)?;
@@ -42,7 +44,7 @@ pub(crate) async fn settle(
     }
     let first = match (&config.realm, &host.realm) {
         (Some(held), Some(named)) => {
-            if let Some(Difference { member, here, there }) = held.difference(named) {
+            if let Some(PinMismatch { member, here, there }) = held.difference(named) {
                 let home = here.to_owned();
                 let host = there.to_owned();
                 return Err(HostFault::OtherRealm { member, home, host }.into());
@@ -64,11 +66,11 @@ pub(crate) async fn settle(
 
 /// Fetches the directory's realm, and checks that it is the one that the host specifies.
 async fn served(
-    named: &Pins,
-    ask: impl AsyncFnOnce(WebAsk) -> Option<WebAnswer>,
-) -> Result<Pins, Failure> {
-    let answer = ask(Pins::ask(&named.url)).await;
-    let served = Pins::served(&named.url, answer.as_ref())?;
+    named: &DirectoryPins,
+    ask: impl AsyncFnOnce(IssuerHttpRequest) -> Option<IssuerHttpResponse>,
+) -> Result<DirectoryPins, Failure> {
+    let answer = ask(DirectoryPins::ask(&named.url)).await;
+    let served = DirectoryPins::served(&named.url, answer.as_ref())?;
     match named.difference(&served) {
         None => Ok(served),
         Some(difference) => Err(Failure::new(Code::InvalidState, another(difference.member))),
@@ -96,8 +98,8 @@ mod tests {
 
     use super::*;
 
-    fn pins(issuer: &str, org_domains: &[&str]) -> Pins {
-        Pins::new(
+    fn pins(issuer: &str, org_domains: &[&str]) -> DirectoryPins {
+        DirectoryPins::new(
             RelayUrl::parse("wss://relay.example/v1/connect").unwrap(),
             issuer.to_owned(),
             "https://messaging.example".to_owned(),
@@ -107,7 +109,7 @@ mod tests {
         .unwrap()
     }
 
-    fn host(realm: Option<Pins>) -> Supervision {
+    fn host(realm: Option<DirectoryPins>) -> Supervision {
         Supervision {
             action_key: PathBuf::from("/act.jwk"),
             label: Label::parse("desk").unwrap(),
@@ -119,10 +121,10 @@ mod tests {
     }
 
     /// Returns the response of a directory that serves `pins`.
-    fn document(pins: &Pins) -> WebAnswer {
+    fn document(pins: &DirectoryPins) -> IssuerHttpResponse {
         let mut document = pins.to_value();
         document["realm"] = json!(pins.realm.realm);
-        WebAnswer { status: 200, retry_after_ms: None, body: document.to_string().into() }
+        IssuerHttpResponse { status: 200, retry_after_ms: None, body: document.to_string().into() }
     }
 
     fn home(config: Option<&Value>) -> (tempfile::TempDir, Home) {
@@ -137,9 +139,9 @@ mod tests {
     fn start(
         home: &Home,
         host: &Supervision,
-        answer: Option<WebAnswer>,
+        answer: Option<IssuerHttpResponse>,
     ) -> Result<(DaemonConfig, Vec<ConfigKey>), StartError> {
-        settle(home, Some(host), async |ask: WebAsk| {
+        settle(home, Some(host), async |ask: IssuerHttpRequest| {
             assert_eq!(ask.url, "https://relay.example/.well-known/messaging.json");
             answer
         })
@@ -153,7 +155,7 @@ mod tests {
         host: impl Into<Option<&'a Supervision>>,
     ) -> Result<DaemonConfig, StartError> {
         let host = host.into();
-        let asked = async |_: WebAsk| panic!("the directory was asked");
+        let asked = async |_: IssuerHttpRequest| panic!("the directory was asked");
         settle(home, host, asked).now_or_never().unwrap().map(|(config, _)| config)
     }
 
@@ -180,7 +182,7 @@ mod tests {
     #[test]
     fn a_first_start_that_does_not_find_its_realm_writes_nothing_and_is_tried_again() {
         let named = host(Some(pins("https://id.example", &[])));
-        let missing = WebAnswer { status: 404, retry_after_ms: None, body: Vec::new() };
+        let missing = IssuerHttpResponse { status: 404, retry_after_ms: None, body: Vec::new() };
         let other = document(&pins("https://other.example", &[]));
         for answer in [None, Some(missing), Some(other)] {
             let (_base, home) = home(None);

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use messaging_core::ids::{Label, MachineId, RelayUrl};
 use messaging_core::url::{dialled, origin};
 use messaging_core::{input, json};
-use messaging_directory_client::Pins;
+use messaging_directory_client::DirectoryPins;
 use serde_json::Value;
 
 use super::{HostFault, Supervision};
@@ -64,7 +64,7 @@ pub(crate) fn read(
     let issuer = text(ISSUER).ok_or(wrong(ISSUER, ISSUER_URL))?;
     let key = text(ANCHOR).and_then(|text| MachineId::parse(&text).ok());
     let key = key.ok_or(wrong(ANCHOR, ED25519))?;
-    let realm = Pins::new(url, issuer, resource, key, Vec::new());
+    let realm = DirectoryPins::new(url, issuer, resource, key, Vec::new());
     let realm = realm.map_err(|failure| match failure.at {
         "issuer" => wrong(ISSUER, ISSUER_URL),
         "key" => wrong(ANCHOR, ED25519),

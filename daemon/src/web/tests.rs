@@ -64,16 +64,18 @@ fn is_whole(request: &str) -> bool {
     body.len() == length.map_or(0, |length| length.parse().unwrap())
 }
 
-fn get(url: String) -> WebAsk {
-    WebAsk { url, form: None }
+fn get(url: String) -> IssuerHttpRequest {
+    IssuerHttpRequest { url, form: None }
 }
 
 /// Sends one request as the owner does.
-async fn carried_out(ask: WebAsk, ways: Connector) -> Option<WebAnswer> {
+async fn carried_out(ask: IssuerHttpRequest, ways: Connector) -> Option<IssuerHttpResponse> {
     let (inbox, mut arrivals) = Inbox::new();
-    Web::new(Handle::current(), inbox, ways).begin(WebId(7), ask);
+    Web::new(Handle::current(), inbox, ways).begin(WebRequestId(7), ask);
     match arrivals.recv().await.unwrap() {
-        Arrival::Input { input: DaemonInput::Answered { id: WebId(7), answer }, .. } => answer,
+        Arrival::Input { input: DaemonInput::Answered { id: WebRequestId(7), answer }, .. } => {
+            answer
+        }
         _ => panic!("something else arrived"),
     }
 }
@@ -85,8 +87,11 @@ async fn a_form_goes_to_the_account_service_and_its_answer_to_the_engine() {
     let service = Service::new(says, Some(authority.acceptor(&["localhost"], |_| {}))).await;
     let url = format!("https://localhost:{}/device/token", service.port);
     let form = vec![("device_code", "a+b&c".to_owned()), ("client_id", "m".to_owned())];
-    let answer = carried_out(WebAsk { url, form: Some(form) }, ways(None, &authority.file())).await;
-    let expected = WebAnswer { status: 429, retry_after_ms: Some(7_000), body: b"{}".to_vec() };
+    let answer =
+        carried_out(IssuerHttpRequest { url, form: Some(form) }, ways(None, &authority.file()))
+            .await;
+    let expected =
+        IssuerHttpResponse { status: 429, retry_after_ms: Some(7_000), body: b"{}".to_vec() };
     assert_eq!(answer, Some(expected));
     let asked = service.asked();
     assert!(asked[0].starts_with("POST /device/token HTTP/1.1\r\n"), "{asked:?}");

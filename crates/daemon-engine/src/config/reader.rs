@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use messaging_core::code::Failure;
 use messaging_core::{file, json};
-use messaging_directory_client::Pins;
+use messaging_directory_client::DirectoryPins;
 use messaging_ipc::hello::Deployment;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -131,14 +131,14 @@ impl<'a> ConfigReader<'a> {
         }
     }
 
-    fn realm(&self) -> Option<Pins> {
+    fn realm(&self) -> Option<DirectoryPins> {
         let realm = self.find("realm")?;
         if !realm.is_object() {
             return self.refuse(keys::of("realm"));
         }
         let key_of =
             |failure: Failure| Failure::invalid(keys::of(&format!("realm.{}", failure.at)));
-        self.record(Pins::read(realm).map_err(key_of))
+        self.record(DirectoryPins::read(realm).map_err(key_of))
     }
 
     fn share(&self) -> PresenceSharing {

@@ -235,7 +235,7 @@ fn writing_the_membership_keeps_everything_else() {
 #[test]
 fn writing_the_realm_and_its_host_keeps_everything_else() {
     let file = json!({"later": {"x": 1}, "wake": {"bridge": false}});
-    let pins = Pins::read(&realm()).unwrap();
+    let pins = DirectoryPins::read(&realm()).unwrap();
     let pinned = DaemonConfig::with_realm(file.as_object().unwrap(), &pins);
     let hosted = DaemonConfig::with_deployment(&pinned, Deployment::Jelly);
     let expected = json!({

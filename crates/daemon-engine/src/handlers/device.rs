@@ -14,7 +14,7 @@ use messaging_ipc::shapes::{DeviceKind, DeviceStatus, DeviceView};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;
-use crate::membership::key_directory::{self, Act, DirectoryJobPurpose};
+use crate::membership::key_directory::{self, DirectoryJobPurpose, DirectoryOp};
 use crate::process::status;
 use crate::realm::{DeviceMembershipSpan, ONLINE_MS};
 use crate::store::presence;
@@ -45,7 +45,7 @@ pub(super) fn bind(
     key_directory::keys::check(engine)?;
     let token = params.token.expose().to_owned();
     let (label, kind) = engine.named(params.label, params.kind);
-    let act = Act::Bind { token, label, kind };
+    let act = DirectoryOp::Bind { token, label, kind };
     key_directory::begin(engine, cx, act, DirectoryJobPurpose::Bind(call.reply.clone()))??;
     Ok(HandlerResponse::Later)
 }

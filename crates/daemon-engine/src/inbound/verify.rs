@@ -21,7 +21,7 @@ use super::{RequiredLookup, deliver, needs, type_word, word_of};
 use crate::agents::presence;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::membership::key_directory::{self, Freshness};
+use crate::membership::key_directory::{self, RequiredFreshness};
 use crate::people::notices;
 use crate::realm;
 use crate::store::{seen, sent};
@@ -260,7 +260,7 @@ fn no_counterpart(
         && let Ok(person) = HostedPerson::parse(person.as_str())
     {
         // The record is fresh unless a change was announced after the last lookup.
-        let is_fresh = directory.client.is_fresh(&person, Freshness::Usual, cx.now);
+        let is_fresh = directory.client.is_fresh(&person, RequiredFreshness::Usual, cx.now);
         let need = RequiredLookup::Person(person);
         match engine.inbound.needs.outcome(&need, cx.mono()) {
             Some(Ok(())) if is_fresh => {}

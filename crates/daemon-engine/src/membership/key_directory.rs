@@ -21,10 +21,11 @@ use messaging_core::code::{Code, Failure};
 use messaging_core::directory::LinkRequest;
 use messaging_core::ids::{Hash, HostedPerson};
 use messaging_core::time::{Mono, Ms};
-pub(crate) use messaging_directory_client::{Act, Freshness, LoginFor};
 use messaging_directory_client::{
-    BindingState, DirectoryClient, Effect, Event, Newcomer, Step as ClientStep, WebAnswer, WebId,
+    BindingState, ClientStepContext as ClientStep, DeviceToApprove, DirectoryClient,
+    DirectoryClientEffect, DirectoryClientEvent, IssuerHttpResponse, WebRequestId,
 };
+pub(crate) use messaging_directory_client::{DirectoryOp, PostLoginAction, RequiredFreshness};
 use messaging_ipc::error::Refusal;
 use messaging_store::StoreError;
 use messaging_wire::directory::DirReply;
@@ -66,7 +67,7 @@ pub(crate) struct DirectoryFlows {
     unlinked: bool,
     /// The client's pending effects, in order. An effect that causes another step queues that
     /// step's effects last.
-    wishes: VecDeque<Effect>,
+    wishes: VecDeque<DirectoryClientEffect>,
     /// Whether the effects are currently being carried out.
     acting: bool,
 }
@@ -132,7 +133,7 @@ fn introduce(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<
 fn step<R>(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    out: &mut Vec<Effect>,
+    out: &mut Vec<DirectoryClientEffect>,
     act: impl FnOnce(&mut DirectoryClient, &mut ClientStep<'_>) -> R,
 ) -> Option<R> {
     let directory = engine.realm.directory_mut()?;
@@ -147,7 +148,7 @@ fn step<R>(
 fn carry_out(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    effects: Vec<Effect>,
+    effects: Vec<DirectoryClientEffect>,
 ) -> Result<(), StoreError> {
     engine.key_directory.wishes.extend(effects);
     if std::mem::replace(&mut engine.key_directory.acting, true) {
@@ -167,23 +168,23 @@ fn carry_out(
 fn carry_out_one(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    effect: Effect,
+    effect: DirectoryClientEffect,
 ) -> Result<(), StoreError> {
     match effect {
-        Effect::Ask(request) => {
+        DirectoryClientEffect::Ask(request) => {
             let text = ClientFrame::Directory(Box::new(request)).print();
             engine.link.send(cx, text);
         }
-        Effect::Hello(hello) => link::greet(&mut engine.link, cx, hello),
-        Effect::Redial => link::dial_anew(engine, cx),
-        Effect::Web { id, ask } => cx.emit(DaemonEffect::Web { id, ask }),
-        Effect::Keep(record) => {
+        DirectoryClientEffect::Hello(hello) => link::greet(&mut engine.link, cx, hello),
+        DirectoryClientEffect::Redial => link::dial_anew(engine, cx),
+        DirectoryClientEffect::Web { id, ask } => cx.emit(DaemonEffect::Web { id, ask }),
+        DirectoryClientEffect::Keep(record) => {
             if let Some(directory) = engine.realm.directory_mut() {
                 directory.unsaved = true;
             }
             stored::keep(cx.tx, &record)?;
         }
-        Effect::Told(event) => told(engine, cx, event)?,
+        DirectoryClientEffect::Told(event) => told(engine, cx, event)?,
     }
     Ok(())
 }
@@ -192,35 +193,35 @@ fn carry_out_one(
 fn told(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    event: Event,
+    event: DirectoryClientEvent,
 ) -> Result<(), StoreError> {
     match event {
-        Event::Ready => {
+        DirectoryClientEvent::Ready => {
             finding::look_up_members(engine, cx)?;
             link::ready(engine, cx)?;
             waking::linked(engine, cx)
         }
-        Event::Adopted { size } => {
+        DirectoryClientEvent::Adopted { size } => {
             cx.log(LogEvent::DirAdopted { size });
             inbound::resume(engine, cx)
         }
-        Event::Person(person) => changed(engine, cx, &person),
-        Event::Read { person, outcome } => read(engine, cx, &person, outcome),
-        Event::Ended { job, outcome } => acts::ended(engine, cx, job, outcome),
-        Event::Bound(_) => bound(engine, cx),
-        Event::Login(state) => {
+        DirectoryClientEvent::Person(person) => changed(engine, cx, &person),
+        DirectoryClientEvent::Read { person, outcome } => read(engine, cx, &person, outcome),
+        DirectoryClientEvent::Ended { job, outcome } => acts::ended(engine, cx, job, outcome),
+        DirectoryClientEvent::Bound(_) => bound(engine, cx),
+        DirectoryClientEvent::Login(state) => {
             login::told(engine, cx, &state);
             Ok(())
         }
-        Event::Settled { size, root, outcome } => {
+        DirectoryClientEvent::Settled { size, root, outcome } => {
             let outcome = outcome.map(drop).map_err(|failure| failure.code);
             inbound::learned(engine, cx, RequiredLookup::Anchor(size, root), outcome)
         }
-        Event::Removed => {
+        DirectoryClientEvent::Removed => {
             cx.log(LogEvent::DirUnbound {});
             removed(engine, cx)
         }
-        Event::Alarm(kind) => {
+        DirectoryClientEvent::Alarm(kind) => {
             cx.log(LogEvent::DirAlarm { kind: acts::alarm_word(kind) });
             notices::watch(engine, cx)
         }
@@ -291,7 +292,11 @@ fn read(
 ///
 /// Errors: the same as for approving the device, except that the verification digits are not
 /// checked.
-pub(crate) fn newcomer(realm: &RealmState, link: &LinkRequest, now: Ms) -> CallResult<Newcomer> {
+pub(crate) fn newcomer(
+    realm: &RealmState,
+    link: &LinkRequest,
+    now: Ms,
+) -> CallResult<DeviceToApprove> {
     let client = realm.directory().map(|directory| &directory.client);
     let client = client.ok_or(Refusal::code(Code::InvalidState))?;
     Ok(client.preview(link, now).map_err(words::refusal)?)
@@ -304,7 +309,7 @@ pub(crate) fn learn(
     need: RequiredLookup,
 ) -> Result<(), StoreError> {
     drive(engine, cx, |client, step| match need {
-        RequiredLookup::Person(person) => client.read(step, [person], Freshness::Latest),
+        RequiredLookup::Person(person) => client.read(step, [person], RequiredFreshness::Latest),
         RequiredLookup::Anchor(size, root) => client.settle(step, size, root),
     })
     .map(drop)
@@ -370,8 +375,8 @@ pub(crate) fn on_hello_refused(
 pub(crate) fn answered(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    id: WebId,
-    answer: Option<WebAnswer>,
+    id: WebRequestId,
+    answer: Option<IssuerHttpResponse>,
 ) -> Result<(), StoreError> {
     if joining::answered(engine, cx, id, answer.as_ref()) {
         return Ok(());

@@ -225,7 +225,7 @@ fn publish(
     enc: EncKey,
 ) -> Result<(), StoreError> {
     if engine.realm.directory().is_some() {
-        let act = key_directory::Act::Publish { enc };
+        let act = key_directory::DirectoryOp::Publish { enc };
         if let Err(refusal) =
             key_directory::begin(engine, cx, act, key_directory::DirectoryJobPurpose::Rotate)?
         {

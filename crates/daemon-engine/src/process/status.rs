@@ -7,7 +7,7 @@ use messaging_core::keys::fingerprint;
 use messaging_core::realm::RealmKind as Kind;
 use messaging_core::roster::{Role, Roster};
 use messaging_core::time::Ms;
-use messaging_directory_client::{self as directory, Visit};
+use messaging_directory_client::{self as directory, ConnectionNeed};
 use messaging_ipc::hello::{self, Deployment};
 use messaging_ipc::scalars::{OrNull, True};
 use messaging_ipc::shapes::{
@@ -123,7 +123,7 @@ pub(crate) fn health(engine: &DaemonEngine) -> DaemonHealth {
 /// checked there for two hours.
 fn directory_health(engine: &DaemonEngine, connected: bool) -> DirectoryHealth {
     let Some(directory) = engine.realm.directory() else { return DirectoryHealth::Ok };
-    let wants = directory.client.wants() != Visit::Nothing;
+    let wants = directory.client.wants() != ConnectionNeed::Nothing;
     if directory.has_contradicted_itself() {
         DirectoryHealth::Alarm
     } else if (wants && !connected) || engine.health_cache.unchecked {
@@ -224,9 +224,9 @@ fn hosted(engine: &DaemonEngine, realm: &DirectoryRealmState, now: Ms) -> Device
                 messaging_core::directory::Vouch::Device => Vouch::Device,
             });
             status.via = seat.via.map(|via| match via {
-                directory::Via::Host => Via::Host,
-                directory::Via::Browser => Via::Browser,
-                directory::Via::Link => Via::Link,
+                directory::DeviceBindMethod::Host => Via::Host,
+                directory::DeviceBindMethod::Browser => Via::Browser,
+                directory::DeviceBindMethod::Link => Via::Link,
             });
         }
     }

@@ -13,7 +13,7 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::realm::RealmView as _;
 use messaging_core::roster::Role;
 use messaging_core::time::{Mono, Ms};
-use messaging_directory_client::{AlarmKind, BindingState, DirectoryClient, Pins};
+use messaging_directory_client::{AlarmKind, BindingState, DirectoryClient, DirectoryPins};
 use messaging_store::{StoreError, View};
 
 use super::{RealmAuthority, RealmDevice, RealmState, VerifiedProfile};
@@ -36,7 +36,11 @@ pub(crate) struct DirectoryRealmState {
 /// Operations of a directory realm. They do nothing in other realms.
 impl RealmState {
     /// Loads a directory realm from the database.
-    pub(crate) fn of_directory(view: &View<'_>, pins: Pins, now: Ms) -> Result<Self, StoreError> {
+    pub(crate) fn of_directory(
+        view: &View<'_>,
+        pins: DirectoryPins,
+        now: Ms,
+    ) -> Result<Self, StoreError> {
         let client = DirectoryClient::open(pins, stored::kept(view)?, now)
             .map_err(|_| StoreError::Corrupt)?;
         let directory =

@@ -2,7 +2,7 @@
 //! directory.
 //! Spec: §15.9
 
-use messaging_directory_client::{Kept, PersonRow, Record};
+use messaging_directory_client::{DirectoryStoreRecord, PersonRow, StoredDirectoryState};
 use messaging_store::{StoreError, Tx, View, params};
 
 use super::columns::{ColumnReader, stored};
@@ -18,7 +18,7 @@ const OWN: &str = "dir.own";
 const ALARM: &str = "dir.alarm";
 
 /// Loads all stored directory state.
-pub(crate) fn kept(view: &View<'_>) -> Result<Kept, StoreError> {
+pub(crate) fn kept(view: &View<'_>) -> Result<StoredDirectoryState, StoreError> {
     let columns = "person, log, keys, size, verified_at, tombstone";
     let persons =
         view.rows(&format!("SELECT {columns} FROM dir_persons ORDER BY person"), (), |row| {
@@ -32,7 +32,7 @@ pub(crate) fn kept(view: &View<'_>) -> Result<Kept, StoreError> {
                 tombstone: c.flag()?,
             })
         })?;
-    Ok(Kept {
+    Ok(StoredDirectoryState {
         head: kv::get(view, HEAD)?,
         archive: kv::get(view, ARCHIVE)?,
         own: kv::get(view, OWN)?,
@@ -42,13 +42,13 @@ pub(crate) fn kept(view: &View<'_>) -> Result<Kept, StoreError> {
 }
 
 /// Stores a record, replacing the previous one.
-pub(crate) fn keep(tx: &mut Tx<'_>, record: &Record) -> Result<(), StoreError> {
+pub(crate) fn keep(tx: &mut Tx<'_>, record: &DirectoryStoreRecord) -> Result<(), StoreError> {
     match record {
-        Record::Head(text) => kv::set(tx, HEAD, text),
-        Record::Archive(text) => kv::set(tx, ARCHIVE, text),
-        Record::Own(text) => kv::set(tx, OWN, text),
-        Record::Alarm(text) => kv::set(tx, ALARM, text),
-        Record::Person(row) => {
+        DirectoryStoreRecord::Head(text) => kv::set(tx, HEAD, text),
+        DirectoryStoreRecord::Archive(text) => kv::set(tx, ARCHIVE, text),
+        DirectoryStoreRecord::Own(text) => kv::set(tx, OWN, text),
+        DirectoryStoreRecord::Alarm(text) => kv::set(tx, ALARM, text),
+        DirectoryStoreRecord::Person(row) => {
             tx.execute(
                 "INSERT INTO dir_persons (person, log, keys, size, verified_at, tombstone)
                  VALUES (?1, ?2, ?3, ?4, ?5, ?6)
@@ -65,14 +65,14 @@ pub(crate) fn keep(tx: &mut Tx<'_>, record: &Record) -> Result<(), StoreError> {
             )?;
             Ok(())
         }
-        Record::Verified { person, size, verified_at } => {
+        DirectoryStoreRecord::Verified { person, size, verified_at } => {
             tx.execute(
                 "UPDATE dir_persons SET size = ?2, verified_at = ?3 WHERE person = ?1",
                 params![person.as_str(), stored(*size), verified_at.as_i64()],
             )?;
             Ok(())
         }
-        Record::Forget(person) => {
+        DirectoryStoreRecord::Forget(person) => {
             tx.execute("DELETE FROM dir_persons WHERE person = ?1", params![person.as_str()])?;
             Ok(())
         }

@@ -13,7 +13,7 @@ use messaging_core::random;
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_core::url::origin;
-use messaging_directory_client::{Pins, WebAnswer};
+use messaging_directory_client::{DirectoryPins, IssuerHttpResponse};
 use messaging_relay_engine::{
     Answer, Config, ConnId, DIRECTORY_RELAY, DirectoryConfig, Errand, FeedAnswer, In, Out,
     Preparer, RelayEngine, ServiceKey, WakeAnswer, directory_records,
@@ -91,12 +91,12 @@ impl InMemoryDirectory {
     }
 
     /// Returns the pins that a home stores for this directory.
-    pub(crate) fn pins() -> Pins {
+    pub(crate) fn pins() -> DirectoryPins {
         let url = RelayUrl::parse(URL).unwrap();
         let key = *SigningKey::from_seed(&[6; 32]).machine();
         let issuer = ISSUER.to_owned();
         let resource = RESOURCE.to_owned();
-        Pins::new(url, issuer, resource, key, vec![ORG.to_owned()]).unwrap()
+        DirectoryPins::new(url, issuer, resource, key, vec![ORG.to_owned()]).unwrap()
     }
 
     /// Returns the person for an email address. Each address has one account.
@@ -121,8 +121,8 @@ impl InMemoryDirectory {
     }
 
     /// Returns the account service's response, which is its keys for any request.
-    pub(crate) fn web(&self) -> WebAnswer {
-        WebAnswer { status: 200, retry_after_ms: None, body: self.keys() }
+    pub(crate) fn web(&self) -> IssuerHttpResponse {
+        IssuerHttpResponse { status: 200, retry_after_ms: None, body: self.keys() }
     }
 
     fn keys(&self) -> Vec<u8> {

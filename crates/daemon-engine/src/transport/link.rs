@@ -18,7 +18,7 @@ use messaging_core::limits::{BACKOFF_MAX_MS, BACKOFF_MIN_MS, CLOCK_SKEW_MS, ROST
 use messaging_core::random;
 use messaging_core::relay_auth::HostedHello;
 use messaging_core::time::{Mono, Ms, Now};
-use messaging_directory_client::Visit;
+use messaging_directory_client::ConnectionNeed;
 use messaging_ipc::error::REMOVED;
 use messaging_ipc::latest::Delay;
 use messaging_store::StoreError;
@@ -329,7 +329,7 @@ impl RelayLink {
 /// Returns the relay to connect to; `None` while no connection is needed.
 fn place(engine: &DaemonEngine) -> Option<RelayUrl> {
     let has_business = match engine.realm.directory() {
-        Some(directory) => directory.client.wants() != Visit::Nothing,
+        Some(directory) => directory.client.wants() != ConnectionNeed::Nothing,
         None => engine.standing() == MemberStatus::Member,
     };
     if has_business { engine.relay().cloned() } else { None }

@@ -13,7 +13,7 @@ use messaging_core::random;
 use messaging_core::seal::{SealRequest, SealedEnvelope, seal, seal_padded, seal_xwing};
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
-use messaging_directory_client::Freshness;
+use messaging_directory_client::RequiredFreshness;
 use messaging_ipc::error::{KEY_REVOKED, Refusal};
 use messaging_store::StoreError;
 use serde_json::Value;
@@ -352,7 +352,7 @@ pub(crate) fn queue(
             exp: sealed.exp,
             envelope: sealed.envelope.text.as_str(),
             fresh_needed: key_directory::is_late(&engine.key_directory, person)
-                == Some(Freshness::First),
+                == Some(RequiredFreshness::First),
             misdated: engine.clock.is_suspect(),
             keys: &sealed.keys,
         },

@@ -14,7 +14,7 @@ use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::stage::Stage;
 use messaging_core::time::Mono;
-use messaging_directory_client::Freshness;
+use messaging_directory_client::RequiredFreshness;
 use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::latest::Delay;
 use messaging_ipc::shapes::Waiting;
@@ -178,7 +178,8 @@ pub(crate) fn flush(
             engine.outbox.wake = Some(now.plus(wait));
             return Ok(());
         }
-        let bound = if row.fresh_needed { Freshness::First } else { Freshness::Usual };
+        let bound =
+            if row.fresh_needed { RequiredFreshness::First } else { RequiredFreshness::Usual };
         if !key_directory::may_go_out(engine, cx, &row.to_person, bound)? {
             // The recipient is looked up first; then the mail is sent or fails.
             outbox::put_off(cx.tx, row.seq, Code::DirectoryUnavailable, cx.wall().plus(60_000))?;

@@ -4,7 +4,7 @@ use messaging_core::code::{Code, Failure};
 use messaging_core::ids::{Email, HostedPerson, Ulid};
 use messaging_core::random::{self, Random};
 use messaging_core::time::{Mono, Ms, Now};
-use messaging_directory_client::Freshness;
+use messaging_directory_client::RequiredFreshness;
 use messaging_ipc::error::Reason;
 use messaging_ipc::error::Refusal;
 use messaging_ipc::scalars::Str;
@@ -97,7 +97,7 @@ pub(crate) enum CallError {
     /// Nothing was done; the caller gets the refusal.
     Refused(Refusal),
     /// Nothing was done. The call is retried after these persons are looked up.
-    NeedsLookup(Vec<HostedPerson>, Freshness),
+    NeedsLookup(Vec<HostedPerson>, RequiredFreshness),
     /// Nothing was done. The call is retried after a directory search.
     NeedsSearch(DirectorySearchQuery),
     /// Nothing was done. The call is retried once this home's first keys are written.

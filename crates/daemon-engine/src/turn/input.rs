@@ -4,7 +4,9 @@
 use messaging_core::ids::{Hash, Label, PersonId, RelayUrl, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
-use messaging_directory_client::{Pins, WebAnswer, WebAsk, WebId};
+use messaging_directory_client::{
+    DirectoryPins, IssuerHttpRequest, IssuerHttpResponse, WebRequestId,
+};
 use messaging_ipc::request::Request;
 use messaging_ipc::results::daemon::SnapshotFile;
 
@@ -260,9 +262,9 @@ pub enum DaemonInput {
     /// A request to the account service has ended.
     Answered {
         /// The request's id.
-        id: WebId,
+        id: WebRequestId,
         /// The response, if any.
-        answer: Option<WebAnswer>,
+        answer: Option<IssuerHttpResponse>,
     },
     /// The device resumed from sleep, or its clock was set.
     Woke,
@@ -375,7 +377,7 @@ pub enum DaemonEffect {
         /// Identifies the write.
         token: SaveToken,
         /// The realm.
-        realm: Box<Pins>,
+        realm: Box<DirectoryPins>,
     },
     /// Asks a host to reload a client, with a 10 s timeout, and answers with [`DaemonInput::Woken`].
     Wake {
@@ -419,9 +421,9 @@ pub enum DaemonEffect {
     /// [`DaemonInput::Answered`].
     Web {
         /// Identifies the request.
-        id: WebId,
+        id: WebRequestId,
         /// The request.
-        ask: WebAsk,
+        ask: IssuerHttpRequest,
     },
     /// Copies the database and the configuration into `run/snapshot` in the background, and answers
     /// with [`DaemonInput::Snapshotted`].

@@ -5,11 +5,15 @@ use messaging_core::directory::{EpochProof, KeyRotation};
 use messaging_wire::directory::SthIs;
 use serde_json::{Value, json};
 
-use super::{Heads, Held};
-use crate::Pins;
+use super::{AdoptedTreeHead, TrustedTreeHeads};
+use crate::DirectoryPins;
 
 /// Classifies a rejected head. Returns the kind of misbehaviour and the parts of the evidence.
-pub(super) fn shown(heads: &Heads, pins: &Pins, is: &SthIs) -> (&'static str, Value) {
+pub(super) fn shown(
+    heads: &TrustedTreeHeads,
+    pins: &DirectoryPins,
+    is: &SthIs,
+) -> (&'static str, Value) {
     let SthIs { sth, head, consistency, epoch, .. } = is;
     if let Some((one, other)) = conflicting_rotations(heads, is.all_rotations()) {
         return ("rotation", json!({"one": one, "other": other}));
@@ -28,7 +32,7 @@ pub(super) fn shown(heads: &Heads, pins: &Pins, is: &SthIs) -> (&'static str, Va
         };
     }
 
-    let Some(Held { sth: held, head: last, .. }) = &heads.held else {
+    let Some(AdoptedTreeHead { sth: held, head: last, .. }) = &heads.held else {
         return ("unsigned", json!({"sth": sth}));
     };
     if sth.size < held.size {
@@ -56,7 +60,7 @@ pub(super) fn shown(heads: &Heads, pins: &Pins, is: &SthIs) -> (&'static str, Va
 
 /// Finds two conflicting rotations of the same key.
 fn conflicting_rotations<'a>(
-    heads: &'a Heads,
+    heads: &'a TrustedTreeHeads,
     served: &'a [KeyRotation],
 ) -> Option<(&'a KeyRotation, &'a KeyRotation)> {
     served.iter().find_map(|other| {

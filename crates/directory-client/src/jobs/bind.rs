@@ -12,46 +12,53 @@ use messaging_core::directory::{
 use messaging_core::ids::{HostedPerson, Label};
 use messaging_wire::directory::DirAsk;
 
-use super::{Doing, Entry, Newer, Next, Token};
+use super::{AccountToken, DirectoryJobState, DirectoryJobStep, LogEntryJob, NewerTreeHeadWait};
 use crate::acts::refused;
 use crate::binding::BindingPhase;
-use crate::line::About;
+use crate::line::DirectoryRequestPurpose;
 use crate::own::place_of;
-use crate::{DirectoryClient, Done, JobId, Refused, Step};
+use crate::{ClientStepContext, DirectoryClient, DirectoryOpError, DirectoryOpOutput, JobId};
 
 /// A binding in progress.
 #[derive(Debug)]
-pub(super) struct Bind {
-    token: Token,
+pub(super) struct DeviceBindJob {
+    token: AccountToken,
     label: Option<Label>,
     kind: Option<DeviceKind>,
-    pub(super) newer: Newer,
+    pub(super) newer: NewerTreeHeadWait,
     /// The log head of the entry sent last.
     sent: Option<LogHead>,
     /// The directory's last refusal. It also refuses a device that is already bound, so the log
     /// decides which case applies.
-    pub(super) refused: Option<Refused>,
+    pub(super) refused: Option<DirectoryOpError>,
 }
 
 impl DirectoryClient {
     pub(super) fn begin_bind(
         &self,
-        step: &Step<'_>,
+        step: &ClientStepContext<'_>,
         token: String,
         label: Option<Label>,
         kind: Option<DeviceKind>,
-    ) -> Result<Doing, Refused> {
+    ) -> Result<DirectoryJobState, DirectoryOpError> {
         self.may_be_bound()?;
-        let token = Token::look(self, token)?;
-        let newer = Newer::than(step.now.mono);
-        Ok(Doing::Bind(Bind { token, label, kind, newer, sent: None, refused: None }))
+        let token = AccountToken::look(self, token)?;
+        let newer = NewerTreeHeadWait::than(step.now.mono);
+        Ok(DirectoryJobState::Bind(DeviceBindJob {
+            token,
+            label,
+            kind,
+            newer,
+            sent: None,
+            refused: None,
+        }))
     }
 
     /// Checks that this device may be bound, or vouched for again.
     ///
     /// Errors: `no_identity` without keys; `invalid_state` for a removed device, and for one
     /// restored from a backup, which must be replaced first.
-    pub(super) fn may_be_bound(&self) -> Result<(), Refused> {
+    pub(super) fn may_be_bound(&self) -> Result<(), DirectoryOpError> {
         self.unfrozen()?;
         if self.place() == BindingPhase::Removed {
             return Err(refused(Code::InvalidState, "removed"));
@@ -64,19 +71,19 @@ impl DirectoryClient {
 
     pub(super) fn go_on_with_bind(
         &mut self,
-        step: &mut Step<'_>,
+        step: &mut ClientStepContext<'_>,
         id: JobId,
-        bind: &mut Bind,
-    ) -> Next {
+        bind: &mut DeviceBindJob,
+    ) -> DirectoryJobStep {
         match (self.place(), bind.sent) {
             (BindingPhase::Removed, _) => {
-                return Next::End(Err(refused(Code::InvalidState, "removed")));
+                return DirectoryJobStep::End(Err(refused(Code::InvalidState, "removed")));
             }
             // The directory confirmed the binding, or its answer was lost but it has this device
             // anyway.
             (BindingPhase::Admitted, Some(sent)) => return self.was_bound(step, bind, sent.seq),
             (BindingPhase::Current, _) if self.restored.is_some() => {
-                return Next::End(Err(refused(Code::InvalidState, "restored")));
+                return DirectoryJobStep::End(Err(refused(Code::InvalidState, "restored")));
             }
             (BindingPhase::Current, sent) => {
                 let log = self.bound().map(|(state, _)| &state.log);
@@ -84,35 +91,37 @@ impl DirectoryClient {
                 if let Some(seq) = log.and_then(|log| place_of(log, &hashes)) {
                     return self.was_bound(step, bind, seq);
                 }
-                let Bind { token, label, kind, .. } = bind;
-                let entry = Entry::attest(token.clone(), label.take(), *kind, step.now.mono);
-                return Next::Become(Doing::Entry(entry));
+                let DeviceBindJob { token, label, kind, .. } = bind;
+                let entry = LogEntryJob::attest(token.clone(), label.take(), *kind, step.now.mono);
+                return DirectoryJobStep::Become(DirectoryJobState::Entry(entry));
             }
-            (BindingPhase::Admitted | BindingPhase::Unknown, _) => return Next::Wait,
+            (BindingPhase::Admitted | BindingPhase::Unknown, _) => return DirectoryJobStep::Wait,
             (BindingPhase::Unbound, _) => {}
         }
         if let Some(refused) = bind.refused {
-            return Next::End(Err(refused));
+            return DirectoryJobStep::End(Err(refused));
         }
-        if self.line.waits_for(|about| *about == About::Job(id)) {
-            return Next::Wait;
+        if self.line.waits_for(|about| *about == DirectoryRequestPurpose::Job(id)) {
+            return DirectoryJobStep::Wait;
         }
 
         let judged = self.judge_token(step, &bind.token);
         let (claims, person) =
             match judged.map(|judged| judged.and_then(|claims| Ok((claims.person()?, claims)))) {
-                None => return Next::Wait,
-                Some(Err(failure)) => return Next::End(Err(Refused::from(failure))),
+                None => return DirectoryJobStep::Wait,
+                Some(Err(failure)) => {
+                    return DirectoryJobStep::End(Err(DirectoryOpError::from(failure)));
+                }
                 Some(Ok((person, claims))) => (claims, person),
             };
 
         if self.line.challenge().is_none() || !self.has_newer_head(step.now.mono, &mut bind.newer) {
-            return Next::Wait;
+            return DirectoryJobStep::Wait;
         }
         let head = match self.person_head(step, &person, bind.newer.since) {
-            None => return Next::Wait,
+            None => return DirectoryJobStep::Wait,
             Some(CommittedPerson::Erased { .. }) => {
-                return Next::End(Err(refused(Code::BindingInvalid, "person")));
+                return DirectoryJobStep::End(Err(refused(Code::BindingInvalid, "person")));
             }
             Some(CommittedPerson::Live { value }) => Some(value.log),
             Some(CommittedPerson::Absent {}) => None,
@@ -120,19 +129,19 @@ impl DirectoryClient {
 
         self.own.account = Some(claims.sub);
         match self.send_bind(step, id, bind, &person, head.as_ref()) {
-            Ok(()) => Next::Wait,
-            Err(refused) => Next::End(Err(refused)),
+            Ok(()) => DirectoryJobStep::Wait,
+            Err(refused) => DirectoryJobStep::End(Err(refused)),
         }
     }
 
     fn send_bind(
         &mut self,
-        step: &mut Step<'_>,
+        step: &mut ClientStepContext<'_>,
         id: JobId,
-        bind: &mut Bind,
+        bind: &mut DeviceBindJob,
         person: &HostedPerson,
         head: Option<&LogHead>,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), DirectoryOpError> {
         let Some(keys) = step.keys else { return Ok(()) };
         let (label, kind) = self.called(bind.label.take(), bind.kind);
         let op = LogOp::Bind { label: label.clone(), kind };
@@ -149,7 +158,7 @@ impl DirectoryClient {
         self.own.label = Some(label);
         self.own.kind = Some(kind);
         self.keep_own(step);
-        if self.line.ask(step, About::Job(id), ask) {
+        if self.line.ask(step, DirectoryRequestPurpose::Job(id), ask) {
             bind.sent = Some(entry.head());
         } else {
             self.not_bound(step);
@@ -170,20 +179,25 @@ impl DirectoryClient {
     }
 
     /// Records that this device is now bound to its person.
-    fn was_bound(&mut self, step: &mut Step<'_>, bind: &Bind, seq: LogSeq) -> Next {
+    fn was_bound(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        bind: &DeviceBindJob,
+        seq: LogSeq,
+    ) -> DirectoryJobStep {
         let (Some(person), Some(device)) = (self.own.subject().cloned(), self.own.device) else {
-            return Next::Wait;
+            return DirectoryJobStep::Wait;
         };
         self.own.person = Some(person.clone());
         self.keep_own(step);
         match self.replaces_next(step, &bind.token) {
             Some(next) => next,
-            None => Next::End(Ok(Done::Entry { person, device, seq })),
+            None => DirectoryJobStep::End(Ok(DirectoryOpOutput::Entry { person, device, seq })),
         }
     }
 
     /// Clears the record of a binding that did not arrive.
-    pub(super) fn not_bound(&mut self, step: &mut Step<'_>) {
+    pub(super) fn not_bound(&mut self, step: &mut ClientStepContext<'_>) {
         if self.own.trying.take().is_some() {
             self.keep_own(step);
         }

@@ -12,19 +12,19 @@ use messaging_core::keys::Identity;
 use messaging_core::time::{Mono, Ms};
 use messaging_wire::directory::DirAsk;
 
-use super::{Doing, LOOK_MS, Newer, Next, Token};
+use super::{AccountToken, DirectoryJobState, DirectoryJobStep, LOOK_MS, NewerTreeHeadWait};
 use crate::acts::refused;
 use crate::binding::BindingPhase;
-use crate::line::About;
+use crate::line::DirectoryRequestPurpose;
 use crate::own::place_of;
-use crate::{DirectoryClient, Done, JobId, Refused, Step};
+use crate::{ClientStepContext, DirectoryClient, DirectoryOpError, DirectoryOpOutput, JobId};
 
 /// A pending log entry. An erasure sends several.
 #[derive(Debug)]
-pub(super) struct Entry {
-    pub(super) what: What,
-    pub(super) token: Option<Token>,
-    pub(super) newer: Newer,
+pub(super) struct LogEntryJob {
+    pub(super) what: LogEntryJobKind,
+    pub(super) token: Option<AccountToken>,
+    pub(super) newer: NewerTreeHeadWait,
     /// The hashes of all entries sent for this job, and the sequence number of the last one.
     sent: Vec<Hash>,
     last: Option<LogSeq>,
@@ -34,7 +34,7 @@ pub(super) struct Entry {
 
 /// The operation that the entries perform.
 #[derive(Debug)]
-pub(super) enum What {
+pub(super) enum LogEntryJobKind {
     /// The account service vouches for this device again.
     Attest { label: Option<Label>, kind: Option<DeviceKind> },
     /// Approves another device.
@@ -45,12 +45,12 @@ pub(super) enum What {
     Erase,
 }
 
-impl Entry {
-    pub(super) fn new(what: What, token: Option<Token>, now: Mono) -> Self {
+impl LogEntryJob {
+    pub(super) fn new(what: LogEntryJobKind, token: Option<AccountToken>, now: Mono) -> Self {
         Self {
             what,
             token,
-            newer: Newer::than(now),
+            newer: NewerTreeHeadWait::than(now),
             sent: Default::default(),
             last: Default::default(),
             is_taken: false,
@@ -58,33 +58,34 @@ impl Entry {
     }
 
     pub(super) fn attest(
-        token: Token,
+        token: AccountToken,
         label: Option<Label>,
         kind: Option<DeviceKind>,
         now: Mono,
     ) -> Self {
-        Self::new(What::Attest { label, kind }, Some(token), now)
+        Self::new(LogEntryJobKind::Attest { label, kind }, Some(token), now)
     }
 }
 
 impl DirectoryClient {
     pub(super) fn begin_remove(
         &self,
-        step: &Step<'_>,
+        step: &ClientStepContext<'_>,
         device: MachineId,
         reason: UnbindReason,
         token: Option<String>,
-    ) -> Result<Doing, Refused> {
+    ) -> Result<DirectoryJobState, DirectoryOpError> {
         self.may_remove(&device, reason)?;
         let token = match (reason, token) {
             (UnbindReason::Itself, None) => None,
             (UnbindReason::Itself, Some(_)) | (_, None) => {
                 return Err(refused(Code::InvalidRequest, "token"));
             }
-            (_, Some(token)) => Some(Token::look(self, token)?),
+            (_, Some(token)) => Some(AccountToken::look(self, token)?),
         };
-        let entry = Entry::new(What::Unbind { device, reason }, token, step.now.mono);
-        Ok(Doing::Entry(entry))
+        let entry =
+            LogEntryJob::new(LogEntryJobKind::Unbind { device, reason }, token, step.now.mono);
+        Ok(DirectoryJobState::Entry(entry))
     }
 
     /// Checks that this device may remove `device`.
@@ -95,7 +96,7 @@ impl DirectoryClient {
         &self,
         device: &MachineId,
         reason: UnbindReason,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), DirectoryOpError> {
         self.seated()?;
         let is_own = self.own.device.as_ref() == Some(device);
         let fits = match reason {
@@ -119,12 +120,12 @@ impl DirectoryClient {
 
     pub(super) fn go_on_with_entry(
         &mut self,
-        step: &mut Step<'_>,
+        step: &mut ClientStepContext<'_>,
         id: JobId,
-        entry: &mut Entry,
-    ) -> Next {
-        if self.line.waits_for(|about| *about == About::Job(id)) {
-            return Next::Wait;
+        entry: &mut LogEntryJob,
+    ) -> DirectoryJobStep {
+        if self.line.waits_for(|about| *about == DirectoryRequestPurpose::Job(id)) {
+            return DirectoryJobStep::Wait;
         }
         // The directory confirmed the entry, or its answer was lost but the log contains the entry.
         let said = if entry.is_taken { entry.last } else { None };
@@ -132,39 +133,47 @@ impl DirectoryClient {
             return self.done(step, entry, seq);
         }
         if self.place() == BindingPhase::Removed {
-            return Next::End(Err(refused(Code::UnknownDevice, "device")));
+            return DirectoryJobStep::End(Err(refused(Code::UnknownDevice, "device")));
         }
-        if self.restored.is_some() && matches!(entry.what, What::Attest { .. } | What::Approve(_)) {
+        if self.restored.is_some()
+            && matches!(entry.what, LogEntryJobKind::Attest { .. } | LogEntryJobKind::Approve(_))
+        {
             // This home was found to be restored from a backup after the job began.
-            return Next::End(Err(refused(Code::InvalidState, "restored")));
+            return DirectoryJobStep::End(Err(refused(Code::InvalidState, "restored")));
         }
         if !self.has_newer_log(step.now.mono, &mut entry.newer) {
-            return Next::Wait;
+            return DirectoryJobStep::Wait;
         }
         if let Some(next) = self.is_replaced_already(step, entry) {
             return next;
         }
         if let Some(token) = &entry.token {
             match self.judge_token(step, token) {
-                None => return Next::Wait,
-                Some(Err(failure)) => return Next::End(Err(Refused::from(failure))),
+                None => return DirectoryJobStep::Wait,
+                Some(Err(failure)) => {
+                    return DirectoryJobStep::End(Err(DirectoryOpError::from(failure)));
+                }
                 Some(Ok(_)) => {}
             }
         }
         match self.send_entry(step, id, entry) {
-            Ok(()) => Next::Wait,
-            Err(refused) => Next::End(Err(refused)),
+            Ok(()) => DirectoryJobStep::Wait,
+            Err(refused) => DirectoryJobStep::End(Err(refused)),
         }
     }
 
     /// Skips removing a replaced device if another device has removed it meanwhile, or if it was
     /// never bound.
-    fn is_replaced_already(&mut self, step: &mut Step<'_>, entry: &Entry) -> Option<Next> {
-        let What::Unbind { device, reason: UnbindReason::Replaced } = &entry.what else {
+    fn is_replaced_already(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        entry: &LogEntryJob,
+    ) -> Option<DirectoryJobStep> {
+        let LogEntryJobKind::Unbind { device, reason: UnbindReason::Replaced } = &entry.what else {
             return None;
         };
         if let Some(done) = self.pass_removed(step) {
-            return Some(Next::End(Ok(done)));
+            return Some(DirectoryJobStep::End(Ok(done)));
         }
         let next = self.own.replace.as_ref()?.next();
         if next == *device {
@@ -172,12 +181,12 @@ impl DirectoryClient {
         }
         // The token has not been used yet.
         let token = entry.token.clone()?;
-        Some(Next::Become(Self::unbind_replaced(step, next, token)))
+        Some(DirectoryJobStep::Become(Self::unbind_replaced(step, next, token)))
     }
 
     /// Returns the sent entry's sequence number if the most recently read log contains it. An
     /// erased person has no log.
-    fn is_logged(&self, entry: &Entry) -> Option<LogSeq> {
+    fn is_logged(&self, entry: &LogEntryJob) -> Option<LogSeq> {
         let person = self.own.person.as_ref()?;
         if self.is_erased(person) {
             return entry.last;
@@ -187,7 +196,7 @@ impl DirectoryClient {
 
     /// Whether this person's log was read on the current connection and satisfies `newer`. If not,
     /// schedules a read.
-    fn has_newer_log(&mut self, now: Mono, newer: &mut Newer) -> bool {
+    fn has_newer_log(&mut self, now: Mono, newer: &mut NewerTreeHeadWait) -> bool {
         let (Some(linked), Some((state, _))) = (self.line.linked(), self.bound()) else {
             return false;
         };
@@ -210,17 +219,17 @@ impl DirectoryClient {
 
     fn send_entry(
         &mut self,
-        step: &mut Step<'_>,
+        step: &mut ClientStepContext<'_>,
         id: JobId,
-        entry: &mut Entry,
-    ) -> Result<(), Refused> {
+        entry: &mut LogEntryJob,
+    ) -> Result<(), DirectoryOpError> {
         let (Some(keys), Some((state, _))) = (step.keys, self.bound()) else { return Ok(()) };
         let acts = entry.acts(&state.log, keys.machine())?;
         let signed = self.sign(&state.log, acts, step.now.wall, keys)?;
         let values: Result<Vec<_>, _> = signed.iter().map(LogEntry::to_value).collect();
         let mut values = values?;
         let ask = match (&entry.what, &entry.token) {
-            (What::Erase, Some(Token(token))) => {
+            (LogEntryJobKind::Erase, Some(AccountToken(token))) => {
                 DirAsk::Erase { entries: values, token: token.clone() }
             }
             _ => DirAsk::Append(values.pop().ok_or(refused(Code::Internal, "entry"))?),
@@ -229,7 +238,7 @@ impl DirectoryClient {
         // this home.
         self.signs(signed.iter().map(|entry| *entry.hash()));
         self.keep_own(step);
-        if self.line.ask(step, About::Job(id), ask) {
+        if self.line.ask(step, DirectoryRequestPurpose::Job(id), ask) {
             entry.sent.extend(signed.iter().map(LogEntry::hash));
             entry.last = signed.last().map(LogEntry::seq);
         }
@@ -244,7 +253,7 @@ impl DirectoryClient {
         acts: Vec<(LogOp, MachineId, Authority)>,
         now: Ms,
         keys: &Identity,
-    ) -> Result<Vec<LogEntry>, Refused> {
+    ) -> Result<Vec<LogEntry>, DirectoryOpError> {
         let rules = LogRules {
             realm: &self.pins.realm,
             keys: &self.issuer.keys,
@@ -264,16 +273,21 @@ impl DirectoryClient {
         Ok(signed)
     }
 
-    fn done(&mut self, step: &mut Step<'_>, entry: &Entry, seq: LogSeq) -> Next {
+    fn done(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        entry: &LogEntryJob,
+        seq: LogSeq,
+    ) -> DirectoryJobStep {
         let (Some(person), Some(own)) = (self.own.person.clone(), self.own.device) else {
-            return Next::Wait;
+            return DirectoryJobStep::Wait;
         };
         let device = match &entry.what {
-            What::Attest { .. } => own,
-            What::Approve(link) => link.device,
-            What::Unbind { device, reason: UnbindReason::Replaced } => {
+            LogEntryJobKind::Attest { .. } => own,
+            LogEntryJobKind::Approve(link) => link.device,
+            LogEntryJobKind::Unbind { device, reason: UnbindReason::Replaced } => {
                 if let Some(done) = self.replaced(step, *device, seq) {
-                    return Next::End(Ok(done));
+                    return DirectoryJobStep::End(Ok(done));
                 }
                 // Another replaced device remains to be removed.
                 let next = entry.token.as_ref().and_then(|token| self.replaces_next(step, token));
@@ -282,43 +296,47 @@ impl DirectoryClient {
                 }
                 *device
             }
-            What::Unbind { device, .. } => *device,
-            What::Erase => {
+            LogEntryJobKind::Unbind { device, .. } => *device,
+            LogEntryJobKind::Erase => {
                 let devices = entry.sent.len();
-                return Next::End(Ok(Done::Erased { person, devices, seq }));
+                return DirectoryJobStep::End(Ok(DirectoryOpOutput::Erased {
+                    person,
+                    devices,
+                    seq,
+                }));
             }
         };
-        Next::End(Ok(Done::Entry { person, device, seq }))
+        DirectoryJobStep::End(Ok(DirectoryOpOutput::Entry { person, device, seq }))
     }
 }
 
-impl Entry {
+impl LogEntryJob {
     /// Returns the operations to sign, given this log.
     fn acts(
         &self,
         log: &DeviceLog,
         own: &MachineId,
-    ) -> Result<Vec<(LogOp, MachineId, Authority)>, Refused> {
+    ) -> Result<Vec<(LogOp, MachineId, Authority)>, DirectoryOpError> {
         let jelly = || match &self.token {
-            Some(Token(token)) => Authority::Jelly { token: token.clone() },
+            Some(AccountToken(token)) => Authority::Jelly { token: token.clone() },
             None => Authority::Itself,
         };
         Ok(match &self.what {
-            What::Attest { label, kind } => {
+            LogEntryJobKind::Attest { label, kind } => {
                 vec![(LogOp::Attest { label: label.clone(), kind: *kind }, *own, jelly())]
             }
-            What::Approve(link) => {
+            LogEntryJobKind::Approve(link) => {
                 let op = LogOp::Bind { label: link.label.clone(), kind: link.kind };
                 let authority = Authority::Device { approver: *own, link: link.clone() };
                 vec![(op, link.device, authority)]
             }
-            What::Unbind { device, reason } => {
+            LogEntryJobKind::Unbind { device, reason } => {
                 if log.current(device).is_none() {
                     return Err(refused(Code::NotFound, "device"));
                 }
                 vec![(LogOp::Unbind { reason: *reason }, *device, jelly())]
             }
-            What::Erase => {
+            LogEntryJobKind::Erase => {
                 let others = log.current_devices().into_iter().filter(|other| other.device != *own);
                 let removed = || LogOp::Unbind { reason: UnbindReason::Removed };
                 let itself = LogOp::Unbind { reason: UnbindReason::Itself };

@@ -4,23 +4,31 @@
 use messaging_core::code::Code;
 use messaging_core::directory::Vouch;
 
-use super::entry::{Entry, What};
-use super::{Doing, Token};
+use super::entry::{LogEntryJob, LogEntryJobKind};
+use super::{AccountToken, DirectoryJobState};
 use crate::acts::refused;
-use crate::{DirectoryClient, Refused, Step};
+use crate::{ClientStepContext, DirectoryClient, DirectoryOpError};
 
 impl DirectoryClient {
-    pub(super) fn begin_erase(&self, step: &Step<'_>, token: String) -> Result<Doing, Refused> {
+    pub(super) fn begin_erase(
+        &self,
+        step: &ClientStepContext<'_>,
+        token: String,
+    ) -> Result<DirectoryJobState, DirectoryOpError> {
         self.may_erase()?;
-        let token = Token::look(self, token)?;
-        Ok(Doing::Entry(Entry::new(What::Erase, Some(token), step.now.mono)))
+        let token = AccountToken::look(self, token)?;
+        Ok(DirectoryJobState::Entry(LogEntryJob::new(
+            LogEntryJobKind::Erase,
+            Some(token),
+            step.now.mono,
+        )))
     }
 
     /// Checks that this device may erase its person.
     ///
     /// Errors: as [`seated`](Self::seated); `forbidden` if this device was approved by another
     /// device.
-    pub(super) fn may_erase(&self) -> Result<(), Refused> {
+    pub(super) fn may_erase(&self) -> Result<(), DirectoryOpError> {
         self.seated()?;
         match self.bound() {
             Some((_, own)) if own.vouch != Vouch::Jelly => Err(refused(Code::Forbidden, "vouch")),

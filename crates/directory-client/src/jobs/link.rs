@@ -17,16 +17,16 @@ use messaging_core::time::{Mono, Ms};
 use messaging_wire::directory::{DirAsk, PersonsAt};
 use serde_json::Value;
 
-use super::entry::{Entry, What};
-use super::{Doing, Next};
+use super::entry::{LogEntryJob, LogEntryJobKind};
+use super::{DirectoryJobState, DirectoryJobStep};
 use crate::acts::refused;
 use crate::binding::BindingPhase;
-use crate::line::About;
-use crate::{DirectoryClient, Done, Refused, Step};
+use crate::line::DirectoryRequestPurpose;
+use crate::{ClientStepContext, DirectoryClient, DirectoryOpError, DirectoryOpOutput};
 
 /// A link request to show to another of the person's devices. It is valid for ten minutes.
 #[derive(Clone, PartialEq, Eq)]
-pub struct ShownLink {
+pub struct DeviceLinkOffer {
     /// The encoded request, to show as text or as an image.
     pub text: String,
     /// Six digits, which a person compares on both screens.
@@ -37,7 +37,7 @@ pub struct ShownLink {
     pub expires: Ms,
 }
 
-impl fmt::Debug for ShownLink {
+impl fmt::Debug for DeviceLinkOffer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "ShownLink(until {})", self.expires)
     }
@@ -45,7 +45,7 @@ impl fmt::Debug for ShownLink {
 
 /// A device that asks for approval.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Newcomer {
+pub struct DeviceToApprove {
     /// The device.
     pub device: MachineId,
     /// Its requested name.
@@ -60,7 +60,7 @@ pub struct Newcomer {
 
 /// A link request that is waiting for approval. It is kept in memory only.
 #[derive(Debug)]
-pub(super) struct Linking {
+pub(super) struct DeviceLinkJob {
     request: LinkRequest,
     until: Mono,
     poll_at: Mono,
@@ -76,10 +76,10 @@ const WRONG_CODES: u8 = 3;
 impl DirectoryClient {
     pub(super) fn begin_link(
         &mut self,
-        step: &mut Step<'_>,
+        step: &mut ClientStepContext<'_>,
         label: Option<Label>,
         kind: Option<DeviceKind>,
-    ) -> Result<Doing, Refused> {
+    ) -> Result<DirectoryJobState, DirectoryOpError> {
         self.unfrozen()?;
         if self.place() != BindingPhase::Unbound || self.own.replace.is_some() || self.is_restored()
         {
@@ -106,20 +106,25 @@ impl DirectoryClient {
         // End the previous link job: an approval of its request would no longer be accepted.
         let now = step.now.mono;
         for job in &mut self.jobs.all {
-            if matches!(job.doing, Doing::Link(_)) {
+            if matches!(job.doing, DirectoryJobState::Link(_)) {
                 job.end =
                     Some(Err(refused(Code::InvalidState, "the link was replaced by a newer one")));
             }
         }
         let until = now.plus(LINK_TTL_MS);
-        Ok(Doing::Link(Box::new(Linking { request, until, poll_at: now, found: None })))
+        Ok(DirectoryJobState::Link(Box::new(DeviceLinkJob {
+            request,
+            until,
+            poll_at: now,
+            found: None,
+        })))
     }
 
     /// Returns the request to display while this device waits for approval.
     #[must_use]
-    pub fn link(&self) -> Option<ShownLink> {
+    pub fn link(&self) -> Option<DeviceLinkOffer> {
         let request = &self.linking()?.request;
-        Some(ShownLink {
+        Some(DeviceLinkOffer {
             text: request.encode().ok()?,
             sas: request.sas().ok()?,
             fingerprint: fingerprint(&request.device),
@@ -127,9 +132,9 @@ impl DirectoryClient {
         })
     }
 
-    fn linking(&self) -> Option<&Linking> {
+    fn linking(&self) -> Option<&DeviceLinkJob> {
         self.jobs.all.iter().find_map(|job| match &job.doing {
-            Doing::Link(linking) if job.end.is_none() => Some(&**linking),
+            DirectoryJobState::Link(linking) if job.end.is_none() => Some(&**linking),
             _ => None,
         })
     }
@@ -140,36 +145,40 @@ impl DirectoryClient {
         self.linking()?.found.as_ref().map(|(person, _)| person)
     }
 
-    pub(super) fn go_on_with_link(&mut self, step: &mut Step<'_>, linking: &mut Linking) -> Next {
+    pub(super) fn go_on_with_link(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        linking: &mut DeviceLinkJob,
+    ) -> DirectoryJobStep {
         let now = step.now.mono;
         if linking.until <= now {
-            return Next::End(Err(refused(Code::Expired, "link")));
+            return DirectoryJobStep::End(Err(refused(Code::Expired, "link")));
         }
         self.wake_at(linking.until);
         if self.place() != BindingPhase::Unbound {
-            return Next::End(Err(refused(Code::InvalidState, "device")));
+            return DirectoryJobStep::End(Err(refused(Code::InvalidState, "device")));
         }
         let Some((person, since)) = &linking.found else {
-            let asks = self.line.waits_for(|about| *about == About::Owner);
+            let asks = self.line.waits_for(|about| *about == DirectoryRequestPurpose::Owner);
             if linking.poll_at > now {
                 self.wake_at(linking.poll_at);
             } else if self.line.challenge().is_some() && !asks {
                 let ask = DirAsk::Device(linking.request.device);
-                if self.line.ask(step, About::Owner, ask) {
+                if self.line.ask(step, DirectoryRequestPurpose::Owner, ask) {
                     linking.poll_at = now.plus(POLL_MS);
                 }
             }
-            return Next::Wait;
+            return DirectoryJobStep::Wait;
         };
         if !self.persons.get(person).is_some_and(|known| known.at.is_since(*since)) {
             self.want(person, *since);
-            return Next::Wait;
+            return DirectoryJobStep::Wait;
         }
         let person = person.clone();
         match self.approval(&person, &linking.request) {
             Some(entry) => self.let_in(step, person, &entry, &linking.request),
             // The log has no approval of this request, so some other request was approved.
-            None => Next::End(Err(refused(Code::BindingInvalid, "link"))),
+            None => DirectoryJobStep::End(Err(refused(Code::BindingInvalid, "link"))),
         }
     }
 
@@ -189,11 +198,11 @@ impl DirectoryClient {
     /// home.
     fn let_in(
         &mut self,
-        step: &mut Step<'_>,
+        step: &mut ClientStepContext<'_>,
         person: HostedPerson,
         entry: &LogEntry,
         request: &LinkRequest,
-    ) -> Next {
+    ) -> DirectoryJobStep {
         self.own.entries.insert(*entry.hash());
         self.own.person = Some(person.clone());
         self.own.label = Some(request.label.clone());
@@ -201,38 +210,46 @@ impl DirectoryClient {
         self.keep_own(step);
         let device = request.device;
         let seq = entry.seq();
-        Next::End(Ok(Done::Entry { person, device, seq }))
+        DirectoryJobStep::End(Ok(DirectoryOpOutput::Entry { person, device, seq }))
     }
 
     /// Handles the directory's answer about who owns this device. The answer is empty until the
     /// device is approved.
-    pub(crate) fn owner_came(&mut self, step: &Step<'_>, reply: &PersonsAt) {
+    pub(crate) fn owner_came(&mut self, step: &ClientStepContext<'_>, reply: &PersonsAt) {
         let named = reply.persons.first().and_then(|head| head.get("person"));
         let person = named.and_then(Value::as_str).and_then(|text| HostedPerson::parse(text).ok());
         for job in &mut self.jobs.all {
-            if let Doing::Link(linking) = &mut job.doing {
+            if let DirectoryJobState::Link(linking) = &mut job.doing {
                 linking.found = person.clone().map(|person| (person, step.now.mono));
             }
         }
     }
 
     /// Handles a refusal of the owner query.
-    pub(crate) fn owner_refused(&mut self, step: &Step<'_>, refused: Refused) {
+    pub(crate) fn owner_refused(
+        &mut self,
+        step: &ClientStepContext<'_>,
+        refused: DirectoryOpError,
+    ) {
         let at = step.now.mono.plus(refused.retry_after_ms.unwrap_or(POLL_MS));
         for job in &mut self.jobs.all {
-            if let Doing::Link(linking) = &mut job.doing {
+            if let DirectoryJobState::Link(linking) = &mut job.doing {
                 linking.poll_at = at;
             }
         }
     }
 
     /// Describes a link request without acting on it, so that a person can compare the digits and
-    /// key with the other screen before [`Act::Approve`](crate::Act::Approve).
+    /// key with the other screen before [`DirectoryOp::Approve`](crate::DirectoryOp::Approve).
     ///
     /// Errors: as [`begin`](Self::begin); `binding_invalid` for another realm's request or one that
     /// its device did not sign, `expired`, `forbidden` if this device was approved by another
     /// device.
-    pub fn preview(&self, link: &LinkRequest, now: Ms) -> Result<Newcomer, Refused> {
+    pub fn preview(
+        &self,
+        link: &LinkRequest,
+        now: Ms,
+    ) -> Result<DeviceToApprove, DirectoryOpError> {
         self.seated()?;
         if self.is_restored() {
             return Err(refused(Code::InvalidState, "restored"));
@@ -241,7 +258,7 @@ impl DirectoryClient {
         if self.bound().is_some_and(|(_, own)| own.vouch != Vouch::Jelly) {
             return Err(refused(Code::Forbidden, "vouch"));
         }
-        Ok(Newcomer {
+        Ok(DeviceToApprove {
             device: link.device,
             label: link.label.clone(),
             kind: link.kind,
@@ -252,10 +269,10 @@ impl DirectoryClient {
 
     pub(super) fn begin_approve(
         &mut self,
-        step: &Step<'_>,
+        step: &ClientStepContext<'_>,
         link: Box<LinkRequest>,
         sas: &str,
-    ) -> Result<Doing, Refused> {
+    ) -> Result<DirectoryJobState, DirectoryOpError> {
         let now = step.now.wall;
         let newcomer = self.preview(&link, now)?;
         self.jobs.wrong.retain(|_, (_, until)| *until > now);
@@ -271,7 +288,11 @@ impl DirectoryClient {
         if devices.is_some_and(|devices| devices >= DEVICES_PER_PERSON) {
             return Err(refused(Code::DeviceLimit, "device"));
         }
-        Ok(Doing::Entry(Entry::new(What::Approve(link), None, step.now.mono)))
+        Ok(DirectoryJobState::Entry(LogEntryJob::new(
+            LogEntryJobKind::Approve(link),
+            None,
+            step.now.mono,
+        )))
     }
 }
 

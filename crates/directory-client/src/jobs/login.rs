@@ -5,43 +5,44 @@ use messaging_core::code::{Code, Failure};
 use messaging_core::directory::DeviceKind;
 use messaging_core::ids::Label;
 
-use super::{Doing, Next, Token};
+use super::{AccountToken, DirectoryJobState, DirectoryJobStep};
 use crate::acts::refused;
 use crate::binding::BindingPhase;
 use crate::issuer::IssuerRequest;
-use crate::own::Replace;
+use crate::own::DeviceReplacement;
 use crate::sign_in::{self, SignIn};
 use crate::{
-    DirectoryClient, Done, Effect, Event, LoginFor, LoginPurpose, LoginState, Refused, Step,
-    WebAnswer, WebAsk, WebId,
+    ClientStepContext, DirectoryClient, DirectoryClientEffect, DirectoryClientEvent,
+    DirectoryOpError, DirectoryOpOutput, IssuerHttpRequest, IssuerHttpResponse, LoginPurpose,
+    LoginState, PostLoginAction, WebRequestId,
 };
 
 /// A sign-in in progress.
 #[derive(Debug)]
-pub(super) struct Login {
-    purpose: LoginFor,
+pub(super) struct BrowserLoginJob {
+    purpose: PostLoginAction,
     label: Option<Label>,
     kind: Option<DeviceKind>,
     sign_in: SignIn,
     /// The next request to send.
-    ask: Option<WebAsk>,
-    web: Option<WebId>,
+    ask: Option<IssuerHttpRequest>,
+    web: Option<WebRequestId>,
     /// How the sign-in itself ended.
-    end: Option<Result<Token, Failure>>,
+    end: Option<Result<AccountToken, Failure>>,
 }
 
 impl DirectoryClient {
     pub(super) fn begin_login(
         &mut self,
-        step: &mut Step<'_>,
-        purpose: LoginFor,
+        step: &mut ClientStepContext<'_>,
+        purpose: PostLoginAction,
         label: Option<Label>,
         kind: Option<DeviceKind>,
-    ) -> Result<Doing, Refused> {
+    ) -> Result<DirectoryJobState, DirectoryOpError> {
         let name = match &purpose {
             // Check first, so that the person does not sign in for an operation that would be
             // refused.
-            LoginFor::Bind => {
+            PostLoginAction::Bind => {
                 self.may_be_bound()?;
                 if self.place() == BindingPhase::Unbound {
                     LoginPurpose::Bind
@@ -49,16 +50,17 @@ impl DirectoryClient {
                     LoginPurpose::Attest
                 }
             }
-            LoginFor::Remove { device, reason } => {
+            PostLoginAction::Remove { device, reason } => {
                 self.may_remove(device, *reason)?;
                 LoginPurpose::Remove
             }
-            LoginFor::Erase => {
+            PostLoginAction::Erase => {
                 self.may_erase()?;
                 LoginPurpose::Erase
             }
-            LoginFor::Replace => {
-                let has_new = |replace: &Replace| replace.device.is_some() && self.has_keys();
+            PostLoginAction::Replace => {
+                let has_new =
+                    |replace: &DeviceReplacement| replace.device.is_some() && self.has_keys();
                 if !self.own.replace.as_ref().is_some_and(has_new) {
                     // There are no new keys yet for a token to name.
                     return self.begin_replace(step, None, label, kind);
@@ -80,7 +82,15 @@ impl DirectoryClient {
         let ask = Some(ask);
         let web = None;
         let end = None;
-        Ok(Doing::Login(Box::new(Login { purpose, label, kind, sign_in, ask, web, end })))
+        Ok(DirectoryJobState::Login(Box::new(BrowserLoginJob {
+            purpose,
+            label,
+            kind,
+            sign_in,
+            ask,
+            web,
+            end,
+        })))
     }
 
     /// Returns the state of the last sign-in.
@@ -90,8 +100,8 @@ impl DirectoryClient {
     }
 
     /// Cancels the pending sign-in, if there is one.
-    pub(super) fn cancel_login(&mut self, step: &mut Step<'_>) {
-        let is_login = |job: &super::Job| matches!(job.doing, Doing::Login(_));
+    pub(super) fn cancel_login(&mut self, step: &mut ClientStepContext<'_>) {
+        let is_login = |job: &super::DirectoryJob| matches!(job.doing, DirectoryJobState::Login(_));
         let Some(at) = self.jobs.all.iter().position(is_login) else { return };
         let job = self.jobs.all.remove(at).id;
         self.jobs.signed_in = None;
@@ -99,24 +109,33 @@ impl DirectoryClient {
             self.login_is(step, LoginState::Cancelled { purpose });
         }
         let outcome = Err(refused(Code::InvalidState, "the sign-in was cancelled"));
-        step.out.push(Effect::Told(Event::Ended { job, outcome }));
+        step.out.push(DirectoryClientEffect::Told(DirectoryClientEvent::Ended { job, outcome }));
     }
 
-    pub(super) fn go_on_with_login(&mut self, step: &mut Step<'_>, login: &mut Login) -> Next {
+    pub(super) fn go_on_with_login(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        login: &mut BrowserLoginJob,
+    ) -> DirectoryJobStep {
         match login.end.take() {
-            Some(Err(failure)) => return Next::End(Err(Refused::from(failure))),
-            Some(Ok(Token(token))) => {
+            Some(Err(failure)) => {
+                return DirectoryJobStep::End(Err(DirectoryOpError::from(failure)));
+            }
+            Some(Ok(AccountToken(token))) => {
                 let label = login.label.take();
                 let kind = login.kind;
                 let doing = match login.purpose.clone() {
-                    LoginFor::Bind => self.begin_bind(step, token, label, kind),
-                    LoginFor::Remove { device, reason } => {
+                    PostLoginAction::Bind => self.begin_bind(step, token, label, kind),
+                    PostLoginAction::Remove { device, reason } => {
                         self.begin_remove(step, device, reason, Some(token))
                     }
-                    LoginFor::Replace => self.begin_replace(step, Some(token), label, kind),
-                    LoginFor::Erase => self.begin_erase(step, token),
+                    PostLoginAction::Replace => self.begin_replace(step, Some(token), label, kind),
+                    PostLoginAction::Erase => self.begin_erase(step, token),
                 };
-                return doing.map_or_else(|refused| Next::End(Err(refused)), Next::Become);
+                return doing.map_or_else(
+                    |refused| DirectoryJobStep::End(Err(refused)),
+                    DirectoryJobStep::Become,
+                );
             }
             None => {}
         }
@@ -126,29 +145,29 @@ impl DirectoryClient {
             login.web = Some(self.issuer.ask(step, IssuerRequest::SignIn, ask));
         }
         self.wake_at_some(login.sign_in.deadline());
-        Next::Wait
+        DirectoryJobStep::Wait
     }
 
     /// Handles the account service's answer to a sign-in request, or the lack of one.
     pub(crate) fn login_answered(
         &mut self,
-        step: &mut Step<'_>,
-        id: WebId,
-        answer: Option<WebAnswer>,
+        step: &mut ClientStepContext<'_>,
+        id: WebRequestId,
+        answer: Option<IssuerHttpResponse>,
     ) {
         let mut shown = None;
         for job in &mut self.jobs.all {
-            let Doing::Login(login) = &mut job.doing else { continue };
+            let DirectoryJobState::Login(login) = &mut job.doing else { continue };
             if login.web != Some(id) {
                 continue;
             }
             login.web = None;
             match login.sign_in.answered(answer, step.now) {
-                sign_in::Next::Ask(ask) => login.ask = Some(ask),
-                sign_in::Next::Shown => shown = login.sign_in.shown().cloned(),
-                sign_in::Next::Wait => {}
-                sign_in::Next::Token(token) => login.end = Some(Ok(Token(token))),
-                sign_in::Next::Failed(failure) => login.end = Some(Err(failure)),
+                sign_in::SignInStep::Ask(ask) => login.ask = Some(ask),
+                sign_in::SignInStep::Shown => shown = login.sign_in.shown().cloned(),
+                sign_in::SignInStep::Wait => {}
+                sign_in::SignInStep::Token(token) => login.end = Some(Ok(AccountToken(token))),
+                sign_in::SignInStep::Failed(failure) => login.end = Some(Err(failure)),
             }
             break;
         }
@@ -158,7 +177,11 @@ impl DirectoryClient {
     }
 
     /// Records the result of the operation that a sign-in was for.
-    pub(super) fn login_ended(&mut self, step: &mut Step<'_>, outcome: &Result<Done, Refused>) {
+    pub(super) fn login_ended(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        outcome: &Result<DirectoryOpOutput, DirectoryOpError>,
+    ) {
         let Some(purpose) = self.jobs.login.purpose() else { return };
         self.login_is(
             step,
@@ -169,9 +192,9 @@ impl DirectoryClient {
         );
     }
 
-    fn login_is(&mut self, step: &mut Step<'_>, state: LoginState) {
+    fn login_is(&mut self, step: &mut ClientStepContext<'_>, state: LoginState) {
         self.jobs.login = state.clone();
-        step.out.push(Effect::Told(Event::Login(state)));
+        step.out.push(DirectoryClientEffect::Told(DirectoryClientEvent::Login(state)));
     }
 }
 
@@ -187,14 +210,14 @@ mod tests {
         let label = Label::parse("desk").unwrap();
         let (sign_in, ask) =
             SignIn::begin(realm.rules().realm, &device(1), label, DeviceKind::Laptop);
-        let login = Login {
-            purpose: LoginFor::Bind,
+        let login = BrowserLoginJob {
+            purpose: PostLoginAction::Bind,
             label: None,
             kind: None,
             sign_in,
             ask: Some(ask),
             web: None,
-            end: Some(Ok(Token("a.secret.b".to_owned()))),
+            end: Some(Ok(AccountToken("a.secret.b".to_owned()))),
         };
         assert!(!format!("{login:?}").contains("secret"));
     }

@@ -16,25 +16,27 @@ use messaging_core::directory::{
 use messaging_core::ids::{Label, MachineId};
 use messaging_core::limits::DEVICES_PER_PERSON;
 
-use super::entry::{Entry, What};
-use super::{Doing, Next, Token};
+use super::entry::{LogEntryJob, LogEntryJobKind};
+use super::{AccountToken, DirectoryJobState, DirectoryJobStep};
 use crate::acts::refused;
 use crate::binding::BindingPhase;
-use crate::own::Replace;
-use crate::{DirectoryClient, Done, Refused, Replacing, Step};
+use crate::own::DeviceReplacement;
+use crate::{
+    ClientStepContext, DirectoryClient, DirectoryOpError, DirectoryOpOutput, ReplacementProgress,
+};
 
 impl DirectoryClient {
     pub(super) fn begin_replace(
         &mut self,
-        step: &mut Step<'_>,
+        step: &mut ClientStepContext<'_>,
         token: Option<String>,
         label: Option<Label>,
         kind: Option<DeviceKind>,
-    ) -> Result<Doing, Refused> {
+    ) -> Result<DirectoryJobState, DirectoryOpError> {
         self.unfrozen()?;
         // If the new keys were lost after being bound, start a new replacement for them. If they
         // were lost before, just generate them again.
-        let goes_on = |replace: &Replace| self.has_keys() || !replace.bound;
+        let goes_on = |replace: &DeviceReplacement| self.has_keys() || !replace.bound;
         let Some(replace) = self.own.replace.clone().filter(goes_on) else {
             let BoundDevice { device, label, kind, .. } = self.may_replace()?.clone();
             self.own.label = Some(label);
@@ -44,7 +46,7 @@ impl DirectoryClient {
             let before = self.own.replace.take();
             let earlier = before
                 .map(|before| before.earlier.into_iter().chain([before.predecessor]).collect());
-            self.own.replace = Some(Replace {
+            self.own.replace = Some(DeviceReplacement {
                 predecessor: device,
                 earlier: earlier.unwrap_or_default(),
                 device: None,
@@ -52,27 +54,31 @@ impl DirectoryClient {
                 unbound: false,
             });
             self.keep_own(step);
-            return Ok(Doing::Over(Done::Replacing(Replacing::MakeKeys)));
+            return Ok(DirectoryJobState::Over(DirectoryOpOutput::Replacing(
+                ReplacementProgress::MakeKeys,
+            )));
         };
 
         let device = if self.has_keys() { replace.device } else { None };
         let Some(device) = device else {
-            return Ok(Doing::Over(Done::Replacing(Replacing::MakeKeys)));
+            return Ok(DirectoryJobState::Over(DirectoryOpOutput::Replacing(
+                ReplacementProgress::MakeKeys,
+            )));
         };
         if replace.bound
             && let Some(done) = self.pass_removed(step)
         {
             // The directory accepted the removal but its answer was lost, or another device removed
             // the predecessor.
-            return Ok(Doing::Over(done));
+            return Ok(DirectoryJobState::Over(done));
         }
 
         let Some(token) = token else {
-            let wanted = Replacing::Token { device, bound: replace.bound };
-            return Ok(Doing::Over(Done::Replacing(wanted)));
+            let wanted = ReplacementProgress::Token { device, bound: replace.bound };
+            return Ok(DirectoryJobState::Over(DirectoryOpOutput::Replacing(wanted)));
         };
         if replace.bound {
-            let token = Token::look(self, token)?;
+            let token = AccountToken::look(self, token)?;
             // `pass_removed` may just have skipped some devices.
             let next = self.own.replace.as_ref().unwrap_or(&replace).next();
             return Ok(Self::unbind_replaced(step, next, token));
@@ -84,7 +90,7 @@ impl DirectoryClient {
     ///
     /// Errors: `invalid_state` for a removed device, `no_identity` for one that was never bound, `not_found` when its person's log
     /// does not name it, `device_limit` for ten devices: once the old keys are gone it is too late to make room.
-    pub(super) fn may_replace(&self) -> Result<&BoundDevice, Refused> {
+    pub(super) fn may_replace(&self) -> Result<&BoundDevice, DirectoryOpError> {
         let (Some(device), Some(person)) = (self.own.device, self.own.person.as_ref()) else {
             return Err(refused(Code::NoIdentity, "device"));
         };
@@ -102,7 +108,7 @@ impl DirectoryClient {
     }
 
     /// Updates a replacement's progress from the provided keys and the directory's state.
-    pub(crate) fn see_replacement(&mut self, step: &mut Step<'_>) {
+    pub(crate) fn see_replacement(&mut self, step: &mut ClientStepContext<'_>) {
         let Some(machine) = self.machine else { return };
         let place = self.place();
         let Some(replace) = &mut self.own.replace else { return };
@@ -135,22 +141,38 @@ impl DirectoryClient {
     /// Returns the step that directly follows binding the new keys. A token from the host
     /// application also authorizes removing the old device. A browser sign-in token authorizes only
     /// one operation, which was the binding.
-    pub(super) fn replaces_next(&self, step: &Step<'_>, token: &Token) -> Option<Next> {
+    pub(super) fn replaces_next(
+        &self,
+        step: &ClientStepContext<'_>,
+        token: &AccountToken,
+    ) -> Option<DirectoryJobStep> {
         let replace = self.own.replace.as_ref()?;
         let read = JellyToken::decode(&token.0).ok()?;
-        matches!(read.claims().minted_by(), Some(MintedBy::Host(_)))
-            .then(|| Next::Become(Self::unbind_replaced(step, replace.next(), token.clone())))
+        matches!(read.claims().minted_by(), Some(MintedBy::Host(_))).then(|| {
+            DirectoryJobStep::Become(Self::unbind_replaced(step, replace.next(), token.clone()))
+        })
     }
 
-    pub(super) fn unbind_replaced(step: &Step<'_>, device: MachineId, token: Token) -> Doing {
+    pub(super) fn unbind_replaced(
+        step: &ClientStepContext<'_>,
+        device: MachineId,
+        token: AccountToken,
+    ) -> DirectoryJobState {
         let reason = UnbindReason::Replaced;
-        Doing::Entry(Entry::new(What::Unbind { device, reason }, Some(token), step.now.mono))
+        DirectoryJobState::Entry(LogEntryJob::new(
+            LogEntryJobKind::Unbind { device, reason },
+            Some(token),
+            step.now.mono,
+        ))
     }
 
     /// Skips devices that were never in the log, or that it shows as removed (the directory's
     /// answer was lost, or another device removed them). Returns the result if no device is left to
     /// remove.
-    pub(super) fn pass_removed(&mut self, step: &mut Step<'_>) -> Option<Done> {
+    pub(super) fn pass_removed(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+    ) -> Option<DirectoryOpOutput> {
         loop {
             let replace = self.own.replace.as_ref()?;
             let next = replace.next();
@@ -172,10 +194,10 @@ impl DirectoryClient {
     /// it was the last one.
     pub(super) fn replaced(
         &mut self,
-        step: &mut Step<'_>,
+        step: &mut ClientStepContext<'_>,
         predecessor: MachineId,
         seq: LogSeq,
-    ) -> Option<Done> {
+    ) -> Option<DirectoryOpOutput> {
         let replace = self.own.replace.as_mut()?;
         if !replace.earlier.is_empty() {
             replace.earlier.retain(|earlier| *earlier != predecessor);
@@ -186,6 +208,11 @@ impl DirectoryClient {
         let device = self.own.device?;
         self.own.replace = None;
         self.keep_own(step);
-        Some(Done::Replacing(Replacing::Done { person, device, predecessor, seq }))
+        Some(DirectoryOpOutput::Replacing(ReplacementProgress::Done {
+            person,
+            device,
+            predecessor,
+            seq,
+        }))
     }
 }

@@ -7,19 +7,19 @@ use messaging_core::code::{Code, Failure};
 use messaging_core::directory::{Claims, JellyToken};
 use messaging_core::limits::CLOCK_SKEW_MS;
 
-use crate::{DirectoryClient, Step};
+use crate::{ClientStepContext, DirectoryClient};
 
 /// A token. Anyone who has an unexpired one can bind a device with it.
 #[derive(Clone, PartialEq, Eq)]
-pub(super) struct Token(pub(super) String);
+pub(super) struct AccountToken(pub(super) String);
 
-impl fmt::Debug for Token {
+impl fmt::Debug for AccountToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Token")
     }
 }
 
-impl Token {
+impl AccountToken {
     /// Runs the checks that need no account service keys: the token must name this device and this
     /// home's account.
     ///
@@ -37,8 +37,8 @@ impl DirectoryClient {
     /// Errors: `binding_invalid`, `jelly_unavailable`.
     pub(super) fn judge_token(
         &mut self,
-        step: &mut Step<'_>,
-        token: &Token,
+        step: &mut ClientStepContext<'_>,
+        token: &AccountToken,
     ) -> Option<Result<Claims, Failure>> {
         let token = match JellyToken::decode(&token.0) {
             Ok(token) => token,

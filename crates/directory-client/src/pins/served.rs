@@ -7,27 +7,27 @@ use messaging_core::json;
 use messaging_core::url::{is_same_relay, origin};
 use serde::Deserialize;
 
-use super::Pins;
-use crate::web::{WebAnswer, WebAsk};
+use super::DirectoryPins;
+use crate::web::{IssuerHttpRequest, IssuerHttpResponse};
 
 /// Maximum document size, in bytes.
 const BYTES: usize = 262_144;
 
 /// The document's members other than the pins.
 #[derive(Deserialize)]
-struct Named {
+struct ServedRealmId {
     realm: Hash,
 }
 
-impl Pins {
+impl DirectoryPins {
     /// Builds the request that asks the directory at `url` which realm it serves. Pass the answer
     /// to [`served`](Self::served).
     #[must_use]
-    pub fn ask(url: &RelayUrl) -> WebAsk {
+    pub fn ask(url: &RelayUrl) -> IssuerHttpRequest {
         // A relay at `wss://host` serves the document at `https://host`, and `ws://` likewise maps
         // to `http://`.
         let origin = origin(url.as_str()).unwrap_or_default().replacen("ws", "http", 1);
-        WebAsk { url: format!("{origin}/.well-known/messaging.json"), form: None }
+        IssuerHttpRequest { url: format!("{origin}/.well-known/messaging.json"), form: None }
     }
 
     /// Parses the realm that the directory at `url` claims to serve. Checks that it is this relay's
@@ -38,7 +38,7 @@ impl Pins {
     ///
     /// Errors: `directory_unavailable` without a complete answer; `invalid_request`, naming the
     /// member, for an answer that is not a valid realm.
-    pub fn served(url: &RelayUrl, answer: Option<&WebAnswer>) -> Result<Self, Failure> {
+    pub fn served(url: &RelayUrl, answer: Option<&IssuerHttpResponse>) -> Result<Self, Failure> {
         let unavailable = |at| Failure::new(Code::DirectoryUnavailable, at);
         let answer = answer.ok_or(unavailable("no answer"))?;
         if answer.status != 200 {
@@ -49,7 +49,8 @@ impl Pins {
         if !origin(pins.url.as_str()).is_some_and(|id| is_same_relay(url.as_str(), &id)) {
             return Err(Failure::invalid("url"));
         }
-        let named: Named = json::decode(&document).map_err(|_| Failure::invalid("realm"))?;
+        let named: ServedRealmId =
+            json::decode(&document).map_err(|_| Failure::invalid("realm"))?;
         if named.realm != pins.realm.realm {
             return Err(Failure::invalid("realm"));
         }
@@ -76,13 +77,13 @@ mod tests {
         })
     }
 
-    fn answer(status: u16, body: impl Into<Vec<u8>>) -> WebAnswer {
-        WebAnswer { status, retry_after_ms: None, body: body.into() }
+    fn answer(status: u16, body: impl Into<Vec<u8>>) -> IssuerHttpResponse {
+        IssuerHttpResponse { status, retry_after_ms: None, body: body.into() }
     }
 
-    fn served(document: &Value) -> Result<Pins, Failure> {
+    fn served(document: &Value) -> Result<DirectoryPins, Failure> {
         let answer = answer(200, document.to_string());
-        Pins::served(&url("wss://relay.example/v1/connect"), Some(&answer))
+        DirectoryPins::served(&url("wss://relay.example/v1/connect"), Some(&answer))
     }
 
     #[test]
@@ -92,7 +93,10 @@ mod tests {
             ("wss://ws.example:8443/a/b", "https://ws.example:8443/.well-known/messaging.json"),
             ("ws://127.0.0.1:9/v1/connect", "http://127.0.0.1:9/.well-known/messaging.json"),
         ] {
-            assert_eq!(Pins::ask(&url(relay)), WebAsk { url: asked.into(), form: None });
+            assert_eq!(
+                DirectoryPins::ask(&url(relay)),
+                IssuerHttpRequest { url: asked.into(), form: None }
+            );
         }
     }
 
@@ -127,7 +131,9 @@ mod tests {
     fn an_answer_that_is_not_the_whole_document_is_no_realm() {
         let at = url("wss://relay.example/v1/connect");
         let text = document().to_string();
-        let code = |answer: Option<&WebAnswer>| Pins::served(&at, answer).unwrap_err().code;
+        let code = |answer: Option<&IssuerHttpResponse>| {
+            DirectoryPins::served(&at, answer).unwrap_err().code
+        };
         assert_eq!(code(None), Code::DirectoryUnavailable);
         for status in [204, 301, 404, 500] {
             assert_eq!(code(Some(&answer(status, &*text))), Code::DirectoryUnavailable);
@@ -136,7 +142,7 @@ mod tests {
             assert_eq!(code(Some(&answer(200, body))), Code::InvalidRequest, "{body}");
         }
         let padded = |bytes: usize| format!("{text}{}", " ".repeat(bytes - text.len()));
-        assert!(Pins::served(&at, Some(&answer(200, padded(262_144)))).is_ok());
-        assert!(Pins::served(&at, Some(&answer(200, padded(262_145)))).is_err());
+        assert!(DirectoryPins::served(&at, Some(&answer(200, padded(262_144)))).is_ok());
+        assert!(DirectoryPins::served(&at, Some(&answer(200, padded(262_145)))).is_err());
     }
 }

@@ -8,10 +8,13 @@ use messaging_core::ids::HostedPerson;
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::Round;
+use super::PersonReadBatch;
 use crate::issuer::kid_of;
-use crate::persons::{self, Freshness, Known};
-use crate::{DirectoryClient, Effect, Event, Record, Step};
+use crate::persons::{self, CachedPersonInfo, RequiredFreshness};
+use crate::{
+    ClientStepContext, DirectoryClient, DirectoryClientEffect, DirectoryClientEvent,
+    DirectoryStoreRecord,
+};
 
 /// Maximum number of cached persons. Beyond it, persons who were only looked up are evicted.
 /// Senders and recipients never are: without their cached state, the directory could undo a
@@ -20,15 +23,16 @@ const PERSONS: usize = 8_192;
 
 impl DirectoryClient {
     /// Verifies the received views, once every key that they need has been looked up.
-    pub(crate) fn judge(&mut self, step: &mut Step<'_>) {
-        let Some(Round { served: Some(served), .. }) = &self.reads.round else { return };
+    pub(crate) fn judge(&mut self, step: &mut ClientStepContext<'_>) {
+        let Some(PersonReadBatch { served: Some(served), .. }) = &self.reads.round else { return };
         let entries = served.iter().flat_map(|view| &view.log);
         let kids: BTreeSet<String> = entries.filter_map(kid_of).collect();
         let kids = kids.iter().map(String::as_str);
         if !self.issuer.is_ready(step, &self.pins.realm.issuer, kids) {
             return;
         }
-        let Some(Round { persons, served: Some(served), .. }) = self.reads.round.take() else {
+        let Some(PersonReadBatch { persons, served: Some(served), .. }) = self.reads.round.take()
+        else {
             return;
         };
         for view in served {
@@ -38,10 +42,12 @@ impl DirectoryClient {
         }
         // Report finished reads last, once all persons are known: work that waits for one person
         // may depend on another.
-        step.out.sort_by_key(|effect| matches!(effect, Effect::Told(Event::Read { .. })));
+        step.out.sort_by_key(|effect| {
+            matches!(effect, DirectoryClientEffect::Told(DirectoryClientEvent::Read { .. }))
+        });
     }
 
-    fn judge_view(&mut self, step: &mut Step<'_>, view: &PersonView) {
+    fn judge_view(&mut self, step: &mut ClientStepContext<'_>, view: &PersonView) {
         let person = &view.person;
         let held = self.state_of(person);
         let Some(at) = self.heads.at() else { return };
@@ -83,7 +89,7 @@ impl DirectoryClient {
     /// Caches a person's state that was verified at the adopted head.
     pub(crate) fn hold(
         &mut self,
-        step: &mut Step<'_>,
+        step: &mut ClientStepContext<'_>,
         person: &HostedPerson,
         before: Option<&PersonState>,
         state: PersonState,
@@ -95,26 +101,27 @@ impl DirectoryClient {
         let dealt = known.map_or(Ms(0), |known| known.dealt);
         // A change notification newer than this tree head stays pending.
         let changed = known.and_then(|known| known.changed).filter(|since| !at.is_since(*since));
-        let known = Known { size, at, erased, changed, dealt };
+        let known = CachedPersonInfo { size, at, erased, changed, dealt };
         let is_news = before != Some(&state);
-        step.out.push(Effect::Keep(if is_news {
-            Record::Person(persons::row(person, &state, &known))
+        step.out.push(DirectoryClientEffect::Keep(if is_news {
+            DirectoryStoreRecord::Person(persons::row(person, &state, &known))
         } else {
-            Record::Verified { person: person.clone(), size, verified_at: at.wall }
+            DirectoryStoreRecord::Verified { person: person.clone(), size, verified_at: at.wall }
         }));
         self.persons.insert(person.clone(), known);
         if is_news {
             if let Some(view) = &mut self.view {
                 view.hold(person, state);
             }
-            step.out.push(Effect::Told(Event::Person(person.clone())));
+            step.out
+                .push(DirectoryClientEffect::Told(DirectoryClientEvent::Person(person.clone())));
             self.evict_persons(step);
         }
         self.answer_read(step, person);
     }
 
     /// Completes a caller's read of a person, if the head is as new as requested.
-    fn answer_read(&mut self, step: &mut Step<'_>, person: &HostedPerson) {
+    fn answer_read(&mut self, step: &mut ClientStepContext<'_>, person: &HostedPerson) {
         let Some(want) = self.reads.wants.get(person).copied() else { return };
         let held = self.heads.held().map(|held| held.fetched);
         if !held.is_some_and(|at| at.is_since(want.since)) {
@@ -123,18 +130,21 @@ impl DirectoryClient {
         self.reads.wants.remove(person);
         let Some((fresh, _)) = want.asked else { return };
         // If the directory serves no newer head, it may be hiding changes.
-        let bound = fresh.min(Freshness::First).within();
+        let bound = fresh.min(RequiredFreshness::First).within();
         let outcome = if self.heads.is_signed_within(bound, step.now.wall) {
             Ok(())
         } else {
             Err(super::unavailable("the tree head is too old"))
         };
-        step.out.push(Effect::Told(Event::Read { person: person.clone(), outcome }));
+        step.out.push(DirectoryClientEffect::Told(DirectoryClientEvent::Read {
+            person: person.clone(),
+            outcome,
+        }));
     }
 
     /// Evicts persons who were only looked up once the cache is over its limit, starting with those
     /// absent from the directory.
-    fn evict_persons(&mut self, step: &mut Step<'_>) {
+    fn evict_persons(&mut self, step: &mut ClientStepContext<'_>) {
         while self.persons.len() > PERSONS {
             let others = self.persons.iter();
             let others =
@@ -146,7 +156,7 @@ impl DirectoryClient {
             if let Some(view) = &mut self.view {
                 view.hold(&oldest, PersonState::Erased);
             }
-            step.out.push(Effect::Keep(Record::Forget(oldest)));
+            step.out.push(DirectoryClientEffect::Keep(DirectoryStoreRecord::Forget(oldest)));
         }
     }
 }
@@ -170,8 +180,8 @@ mod tests {
     use messaging_core::time::{Mono, Now};
 
     use super::*;
-    use crate::stamp::Stamp;
-    use crate::{Kept, Pins};
+    use crate::stamp::DualClockTime;
+    use crate::{DirectoryPins, StoredDirectoryState};
 
     #[test]
     fn whoever_was_dealt_with_is_not_forgotten_for_those_who_were_looked_up() {
@@ -179,11 +189,18 @@ mod tests {
         let url = RelayUrl::parse("wss://relay.example/v1/connect").unwrap();
         let issuer = ISSUER.to_owned();
         let resource = RESOURCE.to_owned();
-        let pins = Pins::new(url, issuer, resource, realm.epoch_key(), Vec::new()).unwrap();
-        let mut client = DirectoryClient::open(pins, Kept::default(), Ms(0)).unwrap();
+        let pins =
+            DirectoryPins::new(url, issuer, resource, realm.epoch_key(), Vec::new()).unwrap();
+        let mut client =
+            DirectoryClient::open(pins, StoredDirectoryState::default(), Ms(0)).unwrap();
         let now = Now { wall: Ms(9), mono: Mono(9) };
-        let known =
-            |dealt| Known { size: 1, at: Stamp::from(now), erased: false, changed: None, dealt };
+        let known = |dealt| CachedPersonInfo {
+            size: 1,
+            at: DualClockTime::from(now),
+            erased: false,
+            changed: None,
+            dealt,
+        };
         let friend = realm.person("bob");
         client.persons.insert(friend.clone(), known(Ms(1)));
         for number in 0..PERSONS + 10 {
@@ -191,13 +208,23 @@ mod tests {
         }
         let mut rng = SeededRandom::new(1);
         let mut out = Vec::new();
-        client.evict_persons(&mut Step { now, rng: &mut rng, keys: None, out: &mut out });
+        client.evict_persons(&mut ClientStepContext {
+            now,
+            rng: &mut rng,
+            keys: None,
+            out: &mut out,
+        });
         assert_eq!((client.persons.len(), out.len()), (PERSONS, 11));
         assert!(client.persons.contains_key(&friend));
         // Senders and recipients are never evicted, not even to make room for each other.
         client.persons.values_mut().for_each(|known| known.dealt = Ms(5));
         client.persons.insert(realm.person("carol"), known(Ms(6)));
-        client.evict_persons(&mut Step { now, rng: &mut rng, keys: None, out: &mut out });
+        client.evict_persons(&mut ClientStepContext {
+            now,
+            rng: &mut rng,
+            keys: None,
+            out: &mut out,
+        });
         assert_eq!(client.persons.len(), PERSONS + 1);
     }
 }

@@ -11,9 +11,12 @@ use messaging_core::time::{Mono, Now};
 use messaging_wire::directory::{PersonsAt, SthIs};
 use serde_json::{Value, json};
 
-use super::{HeadFound, Round};
-use crate::line::About;
-use crate::{DirectoryClient, Effect, Event, Record, Refused, Step};
+use super::{PersonHeadResult, PersonReadBatch};
+use crate::line::DirectoryRequestPurpose;
+use crate::{
+    ClientStepContext, DirectoryClient, DirectoryClientEffect, DirectoryClientEvent,
+    DirectoryOpError, DirectoryStoreRecord,
+};
 
 /// Retry delay after a directory failure, in ms.
 pub(super) const REST_MS: u64 = 5_000;
@@ -25,7 +28,7 @@ const LEFT_OUT_MS: u64 = EPOCH_MIN_MS + 1_000;
 
 impl DirectoryClient {
     /// Adopts a received tree head, or raises the alarm if the directory contradicted itself.
-    pub(crate) fn head_came(&mut self, step: &mut Step<'_>, asked: Now, is: &SthIs) {
+    pub(crate) fn head_came(&mut self, step: &mut ClientStepContext<'_>, asked: Now, is: &SthIs) {
         let held = self.heads.size();
         if self.reads.bare && is.sth.size.get() > held && held > 0 {
             // We asked without a consistency proof because the directory's log seemed shorter than
@@ -43,10 +46,12 @@ impl DirectoryClient {
                     None => self.view = Some(messaging_core::realm::DirectoryView::new(&is.sth)),
                 }
                 if let Some(row) = self.heads.row() {
-                    step.out.push(Effect::Keep(Record::Head(row)));
+                    step.out.push(DirectoryClientEffect::Keep(DirectoryStoreRecord::Head(row)));
                 }
                 if self.heads.size() > held {
-                    step.out.push(Effect::Told(Event::Adopted { size: self.heads.size() }));
+                    step.out.push(DirectoryClientEffect::Told(DirectoryClientEvent::Adopted {
+                        size: self.heads.size(),
+                    }));
                 }
             }
             Err(_) => {
@@ -57,7 +62,7 @@ impl DirectoryClient {
     }
 
     /// Handles received views. They are verified once the account service's keys are available.
-    pub(crate) fn views_came(&mut self, step: &mut Step<'_>, reply: PersonsAt) {
+    pub(crate) fn views_came(&mut self, step: &mut ClientStepContext<'_>, reply: PersonsAt) {
         let Some(round) = self.reads.round.take() else { return };
         if !self.is_adopted(&reply) {
             let failure = Failure::new(Code::DirectoryInconsistent, "view.sth");
@@ -102,7 +107,7 @@ impl DirectoryClient {
         }
 
         if !served.is_empty() {
-            self.reads.round = Some(Round { served: Some(served), ..round });
+            self.reads.round = Some(PersonReadBatch { served: Some(served), ..round });
         }
     }
 
@@ -110,7 +115,7 @@ impl DirectoryClient {
     /// person.
     pub(crate) fn person_head_came(
         &mut self,
-        step: &mut Step<'_>,
+        step: &mut ClientStepContext<'_>,
         person: HostedPerson,
         asked: Mono,
         reply: &PersonsAt,
@@ -130,13 +135,19 @@ impl DirectoryClient {
             let evidence = self.heads.evidence(&self.pins, "uncommitted", parts, step.now.wall);
             return self.raise(step, evidence);
         }
-        self.reads.person_head = Some(HeadFound { person, asked, committed: head.committed });
+        self.reads.person_head =
+            Some(PersonHeadResult { person, asked, committed: head.committed });
     }
 
     /// Handles a refused read.
-    pub(crate) fn read_refused(&mut self, step: &mut Step<'_>, about: &About, refused: Refused) {
+    pub(crate) fn read_refused(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        about: &DirectoryRequestPurpose,
+        refused: DirectoryOpError,
+    ) {
         let now = step.now.mono;
-        let Refused { failure, retry_after_ms } = refused;
+        let DirectoryOpError { failure, retry_after_ms } = refused;
         let round = self.reads.round.take();
         let is_old = round.as_ref().is_some_and(|round| round.is_old);
         let persons = round.map(|round| round.persons).unwrap_or_default();
@@ -144,32 +155,34 @@ impl DirectoryClient {
         match (failure.code, about) {
             // A directory answers this way if its log is shorter than the adopted head. Ask for its
             // latest head without a proof to find out.
-            (Code::InvalidRequest, About::Head(_)) if self.heads.size() > 0 && !self.reads.bare => {
+            (Code::InvalidRequest, DirectoryRequestPurpose::Head(_))
+                if self.heads.size() > 0 && !self.reads.bare =>
+            {
                 self.reads.bare = true;
             }
             // The size is no longer among the directory's recent epochs, so retry at the latest
             // one.
-            (Code::InvalidRequest, About::Views) if !self.reads.again => {
+            (Code::InvalidRequest, DirectoryRequestPurpose::Views) if !self.reads.again => {
                 self.reads.again = true;
                 self.reads.is_head_stale = true;
             }
-            (Code::InvalidRequest, About::PersonHead { .. }) => {
+            (Code::InvalidRequest, DirectoryRequestPurpose::PersonHead { .. }) => {
                 self.reads.is_head_stale = true;
                 self.reads.rest(now.plus(REST_MS));
             }
-            (Code::InvalidRequest, About::Views) => {
+            (Code::InvalidRequest, DirectoryRequestPurpose::Views) => {
                 self.reads.again = false;
                 let failure = Failure::new(Code::DirectoryUnavailable, "size");
                 self.fail_round(step, &persons, failure);
             }
-            (Code::Forbidden, About::Views) => {
+            (Code::Forbidden, DirectoryRequestPurpose::Views) => {
                 // This device was never in that log, or its person was erased.
                 if !is_old && !self.was_forbidden() {
                     self.reads.rest(now.plus(REST_MS));
                 }
                 self.reads.wants.retain(|person, _| !persons.contains(person));
             }
-            (Code::TooLarge, About::Views) => {
+            (Code::TooLarge, DirectoryRequestPurpose::Views) => {
                 if let Some(person) = persons.first() {
                     self.put_off(step, person, failure);
                 }
@@ -178,7 +191,12 @@ impl DirectoryClient {
         }
     }
 
-    fn fail_round(&mut self, step: &mut Step<'_>, persons: &[HostedPerson], failure: Failure) {
+    fn fail_round(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        persons: &[HostedPerson],
+        failure: Failure,
+    ) {
         for person in persons {
             self.put_off(step, person, failure);
         }
@@ -186,7 +204,12 @@ impl DirectoryClient {
 
     /// Handles a failed read of a person: reports it to the waiting caller, and retries later if
     /// the client itself needs the person.
-    pub(super) fn put_off(&mut self, step: &mut Step<'_>, person: &HostedPerson, failure: Failure) {
+    pub(super) fn put_off(
+        &mut self,
+        step: &mut ClientStepContext<'_>,
+        person: &HostedPerson,
+        failure: Failure,
+    ) {
         self.fail_read(step, person, failure);
         let is_known = self.persons.contains_key(person) || self.is_own(person);
         if is_known && let Some(want) = self.reads.wants.get_mut(person) {

@@ -8,18 +8,18 @@ use messaging_core::url;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::WebAnswer;
+use crate::IssuerHttpResponse;
 
 /// The client ID and endpoints for a sign-in.
 #[derive(Debug)]
-pub(super) struct Routes {
+pub(super) struct SignInEndpoints {
     pub(super) client: String,
     pub(super) authorize: String,
     pub(super) token: String,
 }
 
 /// A code for the person to enter.
-pub(super) struct Offer {
+pub(super) struct DeviceAuthorization {
     pub(super) device_code: String,
     pub(super) user_code: String,
     pub(super) verification_uri: String,
@@ -28,7 +28,7 @@ pub(super) struct Offer {
 }
 
 /// The result of a poll.
-pub(super) enum Poll {
+pub(super) enum TokenPollOutcome {
     Token(String),
     Denied,
     /// Expired, or not accepted any more.
@@ -45,10 +45,10 @@ pub(super) enum Poll {
 ///
 /// Errors: `jelly_unavailable`, `rate_limited`; `login_unsupported` when it offers this realm no device sign-in.
 pub(super) fn routes(
-    answer: Option<&WebAnswer>,
+    answer: Option<&IssuerHttpResponse>,
     issuer: &str,
     resource: &str,
-) -> Result<Routes, Failure> {
+) -> Result<SignInEndpoints, Failure> {
     let unread = unavailable("Jelly ID's metadata cannot be read");
     let metadata = document(require_success(answer, unread)?).ok_or(unread)?;
     // At Jelly ID (the account service), RFC 8628's `device_authorization_endpoint` is for
@@ -66,7 +66,7 @@ pub(super) fn routes(
         .flatten()
         .find(|one| one.get("resource").and_then(Value::as_str) == Some(resource))
         .and_then(|one| text(one, "name"));
-    Ok(Routes { client: client.ok_or(unsupported(NO_RESOURCE))?, authorize, token })
+    Ok(SignInEndpoints { client: client.ok_or(unsupported(NO_RESOURCE))?, authorize, token })
 }
 
 /// Parses the device authorization response. `verification_uri_complete` is ignored, because a link
@@ -74,9 +74,12 @@ pub(super) fn routes(
 ///
 /// Errors: `jelly_unavailable`, also for a URL that is unsafe to show; `rate_limited`;
 /// `login_unsupported`.
-pub(super) fn offer(answer: Option<&WebAnswer>, issuer: &str) -> Result<Offer, Failure> {
+pub(super) fn offer(
+    answer: Option<&IssuerHttpResponse>,
+    issuer: &str,
+) -> Result<DeviceAuthorization, Failure> {
     #[derive(Deserialize)]
-    struct Begun {
+    struct DeviceAuthorizationJson {
         device_code: Str<1, 512>,
         user_code: Str<1, 32>,
         verification_uri: String,
@@ -91,7 +94,7 @@ pub(super) fn offer(answer: Option<&WebAnswer>, issuer: &str) -> Result<Offer, F
         return Err(unsupported(NO_RESOURCE));
     }
     let answer = require_success(answer, unread)?;
-    let begun: Begun =
+    let begun: DeviceAuthorizationJson =
         document(answer).and_then(|value| json::decode(&value).ok()).ok_or(unread)?;
     // The code and the URL are shown in terminals, so allow only printable ASCII.
     let is_plain = |text: &str| text.bytes().all(|byte| matches!(byte, b' '..=b'~'));
@@ -102,7 +105,7 @@ pub(super) fn offer(answer: Option<&WebAnswer>, issuer: &str) -> Result<Offer, F
     if !is_of(issuer, &page) || !is_plain(&page) || page.contains(begun.user_code.as_str()) {
         return Err(unavailable("Jelly ID returned a sign-in URL that is not safe to show"));
     }
-    Ok(Offer {
+    Ok(DeviceAuthorization {
         device_code: begun.device_code.into_string(),
         user_code: begun.user_code.into_string(),
         verification_uri: page,
@@ -112,24 +115,27 @@ pub(super) fn offer(answer: Option<&WebAnswer>, issuer: &str) -> Result<Offer, F
 }
 
 /// Reads the answer to a poll.
-pub(super) fn poll(answer: Option<&WebAnswer>) -> Poll {
-    let Some(answer) = answer else { return Poll::Later { after_ms: 0 } };
+pub(super) fn poll(answer: Option<&IssuerHttpResponse>) -> TokenPollOutcome {
+    let Some(answer) = answer else { return TokenPollOutcome::Later { after_ms: 0 } };
     let token = |value: Value| text(&value, "access_token");
     match answer.status {
-        200 => document(answer).and_then(token).map(Poll::Token),
+        200 => document(answer).and_then(token).map(TokenPollOutcome::Token),
         400 => match refusal(answer).as_deref() {
-            Some("slow_down") => Some(Poll::SlowDown),
-            Some("access_denied") => Some(Poll::Denied),
-            Some("expired_token" | "invalid_grant") => Some(Poll::Expired),
+            Some("slow_down") => Some(TokenPollOutcome::SlowDown),
+            Some("access_denied") => Some(TokenPollOutcome::Denied),
+            Some("expired_token" | "invalid_grant") => Some(TokenPollOutcome::Expired),
             _ => None,
         },
         _ => None,
     }
-    .unwrap_or(Poll::Later { after_ms: answer.retry_after_ms.unwrap_or(0) })
+    .unwrap_or(TokenPollOutcome::Later { after_ms: answer.retry_after_ms.unwrap_or(0) })
 }
 
 /// The answer, if it is a success.
-fn require_success(answer: Option<&WebAnswer>, unread: Failure) -> Result<&WebAnswer, Failure> {
+fn require_success(
+    answer: Option<&IssuerHttpResponse>,
+    unread: Failure,
+) -> Result<&IssuerHttpResponse, Failure> {
     match answer {
         Some(answer) if answer.status == 200 => Ok(answer),
         Some(answer) if answer.status == 429 => {
@@ -139,12 +145,12 @@ fn require_success(answer: Option<&WebAnswer>, unread: Failure) -> Result<&WebAn
     }
 }
 
-fn document(answer: &WebAnswer) -> Option<Value> {
+fn document(answer: &IssuerHttpResponse) -> Option<Value> {
     json::parse(&answer.body, answer.body.len()).ok().filter(Value::is_object)
 }
 
 /// Returns the OAuth error code of a refusal.
-fn refusal(answer: &WebAnswer) -> Option<String> {
+fn refusal(answer: &IssuerHttpResponse) -> Option<String> {
     text(&document(answer)?, "error")
 }
 

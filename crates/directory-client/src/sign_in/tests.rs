@@ -27,11 +27,11 @@ fn device() -> MachineId {
     *SigningKey::from_seed(&[7; 32]).machine()
 }
 
-fn begin_as(kind: DeviceKind) -> (SignIn, WebAsk) {
+fn begin_as(kind: DeviceKind) -> (SignIn, IssuerHttpRequest) {
     SignIn::begin(&realm(ISSUER), &device(), Label::parse("desk").unwrap(), kind)
 }
 
-fn begin() -> (SignIn, WebAsk) {
+fn begin() -> (SignIn, IssuerHttpRequest) {
     begin_as(DeviceKind::Laptop)
 }
 
@@ -41,7 +41,7 @@ fn at(ms: u64) -> Now {
 }
 
 /// A sign-in and its account service.
-struct Desk {
+struct SignInFixture {
     service: AccountService,
     sign_in: SignIn,
     /// Ms since the beginning.
@@ -50,24 +50,24 @@ struct Desk {
     polls: Vec<u64>,
 }
 
-impl Desk {
+impl SignInFixture {
     /// Starts a sign-in and runs it until the code is available.
     fn new() -> Self {
         let (sign_in, ask) = begin();
         let service = AccountService::new(DevIssuerSettings::new(ISSUER, RESOURCE));
         let mut desk = Self { service, sign_in, ms: 0, polls: Vec::new() };
-        let Next::Ask(ask) = desk.ask(&ask) else { panic!("no question for a code") };
-        assert_eq!(desk.ask(&ask), Next::Shown);
+        let SignInStep::Ask(ask) = desk.ask(&ask) else { panic!("no question for a code") };
+        assert_eq!(desk.ask(&ask), SignInStep::Shown);
         desk
     }
 
-    fn ask(&mut self, ask: &WebAsk) -> Next {
+    fn ask(&mut self, ask: &IssuerHttpRequest) -> SignInStep {
         let answer = answer_of(&mut self.service, ask, at(self.ms).wall);
         self.sign_in.answered(answer, at(self.ms))
     }
 
     /// Lets time pass until the next poll is due, and polls.
-    fn poll(&mut self) -> Next {
+    fn poll(&mut self) -> SignInStep {
         let due = self.sign_in.deadline().expect("something is due").since(BEGIN.mono);
         assert!(due > self.ms, "time passes");
         assert_eq!(self.sign_in.tick(at(due - 1)), None, "nothing is asked too early");
@@ -79,10 +79,10 @@ impl Desk {
     }
 
     /// Polls until the result is something other than `Wait`.
-    fn end(&mut self) -> Next {
+    fn end(&mut self) -> SignInStep {
         loop {
             let next = self.poll();
-            if next != Next::Wait {
+            if next != SignInStep::Wait {
                 assert_eq!((self.sign_in.deadline(), self.sign_in.shown()), (None, None));
                 return next;
             }
@@ -95,31 +95,39 @@ impl Desk {
     }
 }
 
-fn answer_of(service: &mut AccountService, ask: &WebAsk, now: Ms) -> Option<WebAnswer> {
+fn answer_of(
+    service: &mut AccountService,
+    ask: &IssuerHttpRequest,
+    now: Ms,
+) -> Option<IssuerHttpResponse> {
     let form = ask.form.iter().flatten();
     let form = form.map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
     let path = ask.url.strip_prefix(ISSUER).expect("only the issuer is asked");
     let answer = service.answer(&Ask { post: ask.form.is_some(), path, form: &form }, now);
     let Body::Json(body) = answer.body else { panic!("a page") };
     let retry_after_ms = answer.retry_after_s.map(|seconds| seconds * 1_000);
-    Some(WebAnswer { status: answer.status, retry_after_ms, body: body.to_string().into_bytes() })
+    Some(IssuerHttpResponse {
+        status: answer.status,
+        retry_after_ms,
+        body: body.to_string().into_bytes(),
+    })
 }
 
 #[test]
 fn a_person_types_the_code_and_the_device_collects_a_token_for_its_key() {
-    let mut desk = Desk::new();
+    let mut desk = SignInFixture::new();
     let shown = desk.sign_in.shown().unwrap();
     assert_eq!(shown.verification_uri, "https://id.example/link");
     assert_eq!((shown.expires, shown.interval_s), (at(10 * MINUTE).wall, 5));
-    assert_eq!(desk.poll(), Next::Wait);
+    assert_eq!(desk.poll(), SignInStep::Wait);
     desk.decide(Some("alice"));
-    let Next::Token(token) = desk.end() else { panic!("no token") };
+    let SignInStep::Token(token) = desk.end() else { panic!("no token") };
     assert_eq!(desk.polls, [5_000, 10_000]);
 
     let token = JellyToken::decode(&token).unwrap();
     let mut keys = JellyKeyring::default();
     while let Prepared::Fetch(document) = keys.prepare(token.kid(), at(desk.ms)) {
-        let ask = WebAsk { url: document.url(ISSUER), form: None };
+        let ask = IssuerHttpRequest { url: document.url(ISSUER), form: None };
         let answer = answer_of(&mut desk.service, &ask, at(desk.ms).wall);
         keys.fetched(document, answer.map(|answer| answer.body).as_deref(), at(desk.ms));
     }
@@ -141,7 +149,7 @@ fn a_code_is_asked_for_this_devices_key_label_and_kind() {
         assert_eq!((ask.url.as_str(), &ask.form), (METADATA, &None));
         let mut service = AccountService::new(DevIssuerSettings::new(ISSUER, RESOURCE));
         let answer = answer_of(&mut service, &ask, BEGIN.wall);
-        let Next::Ask(ask) = sign_in.answered(answer, BEGIN) else { panic!("no question") };
+        let SignInStep::Ask(ask) = sign_in.answered(answer, BEGIN) else { panic!("no question") };
         let key = format!(r#"{{"crv":"Ed25519","kty":"OKP","x":"{}"}}"#, device());
         let expected = [
             ("client_id", "messaging".to_owned()),
@@ -151,62 +159,62 @@ fn a_code_is_asked_for_this_devices_key_label_and_kind() {
         ];
         assert_eq!(ask.form.as_deref(), Some(expected.as_slice()));
         let answer = answer_of(&mut service, &ask, BEGIN.wall);
-        assert_eq!(sign_in.answered(answer, BEGIN), Next::Shown);
+        assert_eq!(sign_in.answered(answer, BEGIN), SignInStep::Shown);
     }
 }
 
 #[test]
 fn a_denial_and_an_account_that_is_deleted_are_login_denied() {
-    let mut desk = Desk::new();
+    let mut desk = SignInFixture::new();
     desk.decide(None);
-    assert_eq!(desk.end(), Next::Failed(Failure::new(Code::LoginDenied, DENIED)));
+    assert_eq!(desk.end(), SignInStep::Failed(Failure::new(Code::LoginDenied, DENIED)));
 
-    let mut desk = Desk::new();
+    let mut desk = SignInFixture::new();
     desk.decide(Some("bob"));
     desk.service.delete_account("bob", BEGIN.wall).unwrap();
-    assert_eq!(desk.end(), Next::Failed(Failure::new(Code::LoginDenied, DENIED)));
+    assert_eq!(desk.end(), SignInStep::Failed(Failure::new(Code::LoginDenied, DENIED)));
 }
 
 #[test]
 fn a_code_that_nobody_types_is_polled_until_it_expires() {
-    let mut desk = Desk::new();
-    assert_eq!(desk.end(), Next::Failed(Failure::new(Code::Expired, EXPIRED)));
+    let mut desk = SignInFixture::new();
+    assert_eq!(desk.end(), SignInStep::Failed(Failure::new(Code::Expired, EXPIRED)));
     let expected: Vec<u64> = (1..=120).map(|poll| poll * 5_000).collect();
     assert_eq!(desk.polls, expected);
 }
 
 #[test]
 fn an_account_service_that_is_down_for_a_while_costs_nothing() {
-    let mut desk = Desk::new();
+    let mut desk = SignInFixture::new();
     desk.decide(Some("alice"));
     desk.service.faults.down = true;
     for _ in 0..20 {
-        assert_eq!(desk.poll(), Next::Wait);
+        assert_eq!(desk.poll(), SignInStep::Wait);
     }
     desk.service.faults.down = false;
-    assert!(matches!(desk.poll(), Next::Token(_)));
+    assert!(matches!(desk.poll(), SignInStep::Token(_)));
 
-    let mut desk = Desk::new();
+    let mut desk = SignInFixture::new();
     desk.decide(Some("alice"));
     desk.service.faults.down = true;
-    assert_eq!(desk.end(), Next::Failed(Failure::new(Code::Expired, EXPIRED)));
+    assert_eq!(desk.end(), SignInStep::Failed(Failure::new(Code::Expired, EXPIRED)));
     assert_eq!(desk.ms, 10 * MINUTE);
 }
 
 #[test]
 fn a_device_that_was_too_fast_for_the_account_service_is_slow_enough_afterwards() {
-    let mut desk = Desk::new();
+    let mut desk = SignInFixture::new();
     let twin = desk.sign_in.pending().unwrap().poll.clone();
     answer_of(&mut desk.service, &twin, at(4_999).wall);
-    assert_eq!(desk.poll(), Next::Wait);
+    assert_eq!(desk.poll(), SignInStep::Wait);
     desk.decide(Some("alice"));
-    assert!(matches!(desk.poll(), Next::Token(_)));
+    assert!(matches!(desk.poll(), SignInStep::Token(_)));
     assert_eq!(desk.polls, [5_000, 15_000]);
 }
 
 /// Builds an answer with a JSON body.
-fn says(status: u16, body: &Value) -> Option<WebAnswer> {
-    Some(WebAnswer { status, retry_after_ms: None, body: body.to_string().into_bytes() })
+fn says(status: u16, body: &Value) -> Option<IssuerHttpResponse> {
+    Some(IssuerHttpResponse { status, retry_after_ms: None, body: body.to_string().into_bytes() })
 }
 
 /// Applies `changes` to an object: null members are removed, and the others are set.
@@ -221,7 +229,7 @@ fn changed(mut object: Value, changes: &Value) -> Value {
     object
 }
 
-fn metadata(changes: &Value) -> Option<WebAnswer> {
+fn metadata(changes: &Value) -> Option<IssuerHttpResponse> {
     let whole = json!({
         "issuer": ISSUER,
         "device_authorization_endpoint": "https://id.example/hosts/enrol",
@@ -235,7 +243,7 @@ fn metadata(changes: &Value) -> Option<WebAnswer> {
     says(200, &changed(whole, changes))
 }
 
-fn code(changes: &Value) -> Option<WebAnswer> {
+fn code(changes: &Value) -> Option<IssuerHttpResponse> {
     let whole = json!({
         "device_code": "a-device-code", "user_code": "BCDF-GHJK",
         "verification_uri": "https://id.example/link", "expires_in": 600, "interval": 7,
@@ -244,43 +252,43 @@ fn code(changes: &Value) -> Option<WebAnswer> {
 }
 
 /// Returns the next step after this answer to the metadata request.
-fn offered(answer: Option<WebAnswer>) -> Next {
+fn offered(answer: Option<IssuerHttpResponse>) -> SignInStep {
     let (mut sign_in, _) = begin();
     let next = sign_in.answered(answer, BEGIN);
-    if let Next::Failed(_) = next {
-        assert_eq!(sign_in.answered(metadata(&json!({})), BEGIN), Next::Wait, "it is over");
+    if let SignInStep::Failed(_) = next {
+        assert_eq!(sign_in.answered(metadata(&json!({})), BEGIN), SignInStep::Wait, "it is over");
     }
     next
 }
 
 /// Returns a sign-in that got this answer to its code request, and its next step.
-fn begun(answer: Option<WebAnswer>) -> (SignIn, Next) {
+fn begun(answer: Option<IssuerHttpResponse>) -> (SignIn, SignInStep) {
     let (mut sign_in, _) = begin();
-    let Next::Ask(ask) = sign_in.answered(metadata(&json!({})), BEGIN) else { panic!() };
+    let SignInStep::Ask(ask) = sign_in.answered(metadata(&json!({})), BEGIN) else { panic!() };
     assert_eq!(ask.url, "https://id.example/device/authorize");
     let next = sign_in.answered(answer, BEGIN);
     (sign_in, next)
 }
 
 /// Returns a sign-in that has just sent its first poll.
-fn polling() -> (SignIn, WebAsk) {
+fn polling() -> (SignIn, IssuerHttpRequest) {
     let (mut sign_in, next) = begun(code(&json!({})));
-    assert_eq!(next, Next::Shown);
+    assert_eq!(next, SignInStep::Shown);
     let ask = sign_in.tick(at(7_000)).unwrap();
     (sign_in, ask)
 }
 
-fn code_of(next: &Next) -> Option<Code> {
+fn code_of(next: &SignInStep) -> Option<Code> {
     match next {
-        Next::Failed(failure) => Some(failure.code),
+        SignInStep::Failed(failure) => Some(failure.code),
         _ => None,
     }
 }
 
 /// Returns malformed answers that no account service would send.
-fn odd() -> [Option<WebAnswer>; 8] {
+fn odd() -> [Option<IssuerHttpResponse>; 8] {
     let text = |status, text: &str| {
-        Some(WebAnswer { status, retry_after_ms: None, body: text.as_bytes().to_vec() })
+        Some(IssuerHttpResponse { status, retry_after_ms: None, body: text.as_bytes().to_vec() })
     };
     [
         None,
@@ -305,7 +313,8 @@ fn an_account_service_that_cannot_be_read_is_jelly_unavailable() {
 
 #[test]
 fn an_account_service_that_asks_to_wait_is_rate_limited() {
-    let wait = Some(WebAnswer { status: 429, retry_after_ms: Some(9_000), body: Vec::new() });
+    let wait =
+        Some(IssuerHttpResponse { status: 429, retry_after_ms: Some(9_000), body: Vec::new() });
     assert_eq!(code_of(&offered(wait.clone())), Some(Code::RateLimited));
     assert_eq!(code_of(&begun(wait).1), Some(Code::RateLimited));
 }
@@ -339,7 +348,7 @@ fn metadata_without_a_device_sign_in_for_the_resource_is_login_unsupported() {
         ),
         (json!({"jelly_resources": [{"resource": RESOURCE}]}), not_here),
     ] {
-        let expected = Next::Failed(Failure::new(Code::LoginUnsupported, words));
+        let expected = SignInStep::Failed(Failure::new(Code::LoginUnsupported, words));
         assert_eq!(offered(metadata(&changes)), expected, "{changes}");
     }
 }
@@ -399,7 +408,7 @@ fn the_page_is_on_the_issuers_origin_and_its_address_holds_no_code() {
 fn a_link_with_the_code_in_it_is_ignored() {
     let link = "https://id.example/link?user_code=BCDF-GHJK";
     let (sign_in, next) = begun(code(&json!({"verification_uri_complete": link})));
-    assert_eq!(next, Next::Shown);
+    assert_eq!(next, SignInStep::Shown);
     assert_eq!(sign_in.shown(), begun(code(&json!({}))).0.shown());
     assert_eq!(sign_in.shown().unwrap().verification_uri, "https://id.example/link");
 }
@@ -408,7 +417,7 @@ fn a_link_with_the_code_in_it_is_ignored() {
 fn the_interval_is_the_account_services_or_five_seconds_and_never_none() {
     for (interval, seconds) in [(json!(7), 7), (json!(null), 5), (json!(0), 1)] {
         let (sign_in, next) = begun(code(&json!({"interval": interval})));
-        assert_eq!(next, Next::Shown);
+        assert_eq!(next, SignInStep::Shown);
         assert_eq!(sign_in.shown().unwrap().interval_s, seconds);
         assert_eq!(sign_in.deadline(), Some(at(seconds * 1_000).mono));
     }
@@ -462,11 +471,11 @@ fn only_a_clear_word_ends_a_sign_in_that_a_person_sees() {
     for answer in undefined.into_iter().chain(odd()) {
         let told = format!("{answer:?}");
         let (mut sign_in, _) = polling();
-        assert_eq!(sign_in.answered(answer, at(7_100)), Next::Wait, "{told}");
+        assert_eq!(sign_in.answered(answer, at(7_100)), SignInStep::Wait, "{told}");
         assert_eq!(sign_in.deadline(), Some(at(14_100).mono), "{told}");
         assert!(sign_in.tick(at(14_100)).is_some());
         let token = says(200, &json!({"access_token": "a.b.c"}));
-        assert_eq!(sign_in.answered(token, at(14_200)), Next::Token("a.b.c".to_owned()));
+        assert_eq!(sign_in.answered(token, at(14_200)), SignInStep::Token("a.b.c".to_owned()));
     }
 }
 
@@ -476,12 +485,12 @@ fn each_slow_down_adds_five_seconds_to_the_interval() {
     let mut ms = 7_000;
     for gap in [12_000, 17_000, 22_000] {
         let slower = says(400, &json!({"error": "slow_down"}));
-        assert_eq!(sign_in.answered(slower, at(ms)), Next::Wait);
+        assert_eq!(sign_in.answered(slower, at(ms)), SignInStep::Wait);
         ms += gap;
         assert_eq!((sign_in.tick(at(ms - 1)), sign_in.deadline()), (None, Some(at(ms).mono)));
         assert!(sign_in.tick(at(ms)).is_some());
     }
-    assert_eq!(sign_in.answered(None, at(ms)), Next::Wait);
+    assert_eq!(sign_in.answered(None, at(ms)), SignInStep::Wait);
     assert_eq!(sign_in.deadline(), Some(at(ms + 22_000).mono), "and stays there");
 }
 
@@ -489,8 +498,9 @@ fn each_slow_down_adds_five_seconds_to_the_interval() {
 fn a_wait_that_is_asked_for_while_polling_is_kept_until_the_code_expires() {
     for (wait_ms, due) in [(1_000, 14_000), (30_000, 37_000), (u64::MAX, 10 * MINUTE)] {
         let (mut sign_in, _) = polling();
-        let wait = WebAnswer { status: 429, retry_after_ms: Some(wait_ms), body: Vec::new() };
-        assert_eq!(sign_in.answered(Some(wait), at(7_000)), Next::Wait);
+        let wait =
+            IssuerHttpResponse { status: 429, retry_after_ms: Some(wait_ms), body: Vec::new() };
+        assert_eq!(sign_in.answered(Some(wait), at(7_000)), SignInStep::Wait);
         assert_eq!(sign_in.deadline(), Some(at(due).mono));
     }
 }
@@ -499,7 +509,7 @@ fn a_wait_that_is_asked_for_while_polling_is_kept_until_the_code_expires() {
 fn the_last_poll_is_when_the_code_expires_and_may_still_bring_a_token() {
     let last = || {
         let (mut sign_in, _) = polling();
-        assert_eq!(sign_in.answered(None, at(10 * MINUTE - 1)), Next::Wait);
+        assert_eq!(sign_in.answered(None, at(10 * MINUTE - 1)), SignInStep::Wait);
         assert_eq!(sign_in.deadline(), Some(at(10 * MINUTE).mono));
         assert!(sign_in.tick(at(10 * MINUTE)).is_some());
         sign_in
@@ -507,10 +517,10 @@ fn the_last_poll_is_when_the_code_expires_and_may_still_bring_a_token() {
     let pending = says(400, &json!({"error": "authorization_pending"}));
     for answer in [None, pending, says(400, &json!({"error": "slow_down"}))] {
         let next = last().answered(answer, at(10 * MINUTE + 50));
-        assert_eq!(next, Next::Failed(Failure::new(Code::Expired, EXPIRED)));
+        assert_eq!(next, SignInStep::Failed(Failure::new(Code::Expired, EXPIRED)));
     }
     let token = says(200, &json!({"access_token": "a.b.c"}));
-    assert_eq!(last().answered(token, at(10 * MINUTE + 50)), Next::Token("a.b.c".to_owned()));
+    assert_eq!(last().answered(token, at(10 * MINUTE + 50)), SignInStep::Token("a.b.c".to_owned()));
 }
 
 #[test]
@@ -527,7 +537,7 @@ fn answers_that_never_come_end_a_sign_in_too() {
         assert!(sign_in.tick(at(due)).is_some());
         polls += 1;
         let next = sign_in.answered(None, at(due + 10_000));
-        if next != Next::Wait {
+        if next != SignInStep::Wait {
             break (next, due + 10_000);
         }
     };
@@ -542,7 +552,7 @@ fn an_answer_that_nobody_waits_for_changes_nothing() {
     let due = sign_in.deadline();
     let shown = sign_in.shown().cloned();
     let token = says(200, &json!({"access_token": "a.b.c"}));
-    assert_eq!(sign_in.answered(token, at(1)), Next::Wait);
+    assert_eq!(sign_in.answered(token, at(1)), SignInStep::Wait);
     assert_eq!((sign_in.deadline(), sign_in.shown().cloned()), (due, shown));
 }
 
@@ -558,12 +568,12 @@ fn the_metadata_lives_below_the_issuer_however_it_ends() {
 #[test]
 fn neither_code_nor_token_is_ever_printed() {
     let (sign_in, ask) = polling();
-    let next = Next::Token("a.b.c".to_owned());
+    let next = SignInStep::Token("a.b.c".to_owned());
     let told = format!("{sign_in:?} {:?} {ask:?} {next:?}", sign_in.shown());
     assert!(told.contains("/device/token"), "{told}");
     for secret in ["a-device-code", "BCDF", "a.b.c"] {
         assert!(!told.contains(secret), "{secret} in {told}");
     }
-    let asks = format!("{:?}", Next::Ask(ask));
+    let asks = format!("{:?}", SignInStep::Ask(ask));
     assert!(asks.contains("url") && !asks.contains("a-device-code"), "{asks}");
 }

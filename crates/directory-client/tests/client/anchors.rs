@@ -4,20 +4,22 @@
 use messaging_core::code::Code;
 use messaging_core::ids::Hash;
 use messaging_core::realm::Relation;
-use messaging_directory_client::{AlarmKind, Event};
+use messaging_directory_client::{AlarmKind, DirectoryClientEvent};
 use serde_json::json;
 
-use crate::double::Double;
-use crate::world::World;
+use crate::double::ScriptedDirectory;
+use crate::world::DirectoryClientSim;
 
-type Settled = Result<Relation, Code>;
+type AnchorCheckResult = Result<Relation, Code>;
 
-fn settle(world: &mut World, home: usize, size: u64, root: Hash) -> Settled {
+fn settle(world: &mut DirectoryClientSim, home: usize, size: u64, root: Hash) -> AnchorCheckResult {
     world.homes[home].events.clear();
     world.step(home, |client, step| client.settle(step, size, root));
-    let ended = |world: &World| {
+    let ended = |world: &DirectoryClientSim| {
         world.homes[home].events.iter().find_map(|event| match event {
-            Event::Settled { outcome, .. } => Some(outcome.map_err(|failure| failure.code)),
+            DirectoryClientEvent::Settled { outcome, .. } => {
+                Some(outcome.map_err(|failure| failure.code))
+            }
             _ => None,
         })
     };
@@ -27,12 +29,12 @@ fn settle(world: &mut World, home: usize, size: u64, root: Hash) -> Settled {
 
 #[test]
 fn an_anchor_of_the_same_history_is_consistent_however_old_and_is_settled_once() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     let old = world.homes[home].client.head().unwrap().clone();
     world.settled("bob");
     let person = world.person("bob");
-    world.reads(home, &person, messaging_directory_client::Freshness::Latest).unwrap();
+    world.reads(home, &person, messaging_directory_client::RequiredFreshness::Latest).unwrap();
     assert!(world.homes[home].client.head().unwrap().size > old.size);
     let asked = world.homes[home].count("dir.sth");
     assert_eq!(settle(&mut world, home, old.size.get(), old.root), Ok(Relation::Consistent));
@@ -43,7 +45,7 @@ fn an_anchor_of_the_same_history_is_consistent_however_old_and_is_settled_once()
 
 #[test]
 fn an_anchor_above_is_adopted_first_and_one_that_nobody_reaches_is_ahead() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     let other = world.settled("bob");
     let theirs = world.homes[other].client.head().unwrap().clone();
@@ -55,12 +57,12 @@ fn an_anchor_above_is_adopted_first_and_one_that_nobody_reaches_is_ahead() {
 
 #[test]
 fn an_anchor_of_another_history_raises_the_alarm_with_the_envelope_as_evidence() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     let other = Hash::from_bytes(&[5; 32]);
     let size = world.homes[home].client.head().unwrap().size.get();
     for size in [size - 1, size] {
-        let mut world = World::new();
+        let mut world = DirectoryClientSim::new();
         let home = world.settled("alice");
         assert!(matches!(settle(&mut world, home, size, other), Ok(Relation::Diverged { .. })));
         let alarm = world.homes[home].client.alarm().unwrap().clone();
@@ -77,7 +79,7 @@ fn an_anchor_of_another_history_raises_the_alarm_with_the_envelope_as_evidence()
 
 #[test]
 fn when_nobody_answers_an_anchor_is_not_settled_and_nobody_is_suspected() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let old = double.realm.sth_at(1);
     for refuses in [Some(Code::RateLimited), Some(Code::Internal), None] {
         double.silent = refuses.is_none();
@@ -89,7 +91,9 @@ fn when_nobody_answers_an_anchor_is_not_settled_and_nobody_is_suspected() {
             double.step(|client, step| client.tick(step));
         }
         let settled = double.home.events.iter().find_map(|event| match event {
-            Event::Settled { outcome, .. } => Some(outcome.map_err(|failure| failure.code)),
+            DirectoryClientEvent::Settled { outcome, .. } => {
+                Some(outcome.map_err(|failure| failure.code))
+            }
             _ => None,
         });
         assert_eq!(settled, Some(Err(Code::DirectoryUnavailable)), "{refuses:?}");
@@ -99,12 +103,12 @@ fn when_nobody_answers_an_anchor_is_not_settled_and_nobody_is_suspected() {
 
 #[test]
 fn a_proof_that_proves_nothing_raises_the_alarm() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let old = double.realm.sth_at(1);
     double.head = |_, is| messaging_wire::directory::SthIs { consistency: None, epoch: None, ..is };
     double.step(|client, step| client.settle(step, 1, old.root));
     let settled = double.home.events.iter().any(|event| {
-        matches!(event, Event::Settled { outcome: Err(failure), .. }
+        matches!(event, DirectoryClientEvent::Settled { outcome: Err(failure), .. }
             if failure.code == Code::DirectoryInconsistent)
     });
     assert!(settled && double.home.client.alarm().is_some());

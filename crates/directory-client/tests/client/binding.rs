@@ -4,34 +4,36 @@
 use messaging_core::code::Code;
 use messaging_core::directory::{LogSeq, Vouch};
 use messaging_core::realm::RealmView as _;
-use messaging_directory_client::{Act, BindingState, Done, Event, Via};
+use messaging_directory_client::{
+    BindingState, DeviceBindMethod, DirectoryClientEvent, DirectoryOp, DirectoryOpOutput,
+};
 
-use crate::home::Home;
-use crate::world::{World, code};
+use crate::home::DirectoryTestDevice;
+use crate::world::{DirectoryClientSim, code};
 
 #[test]
 fn a_first_binding_starts_the_log_and_a_second_one_extends_the_head() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let first = world.home();
     let token = world.token("alice", first);
-    let done = world.does(first, Home::bind(token)).unwrap();
+    let done = world.does(first, DirectoryTestDevice::bind(token)).unwrap();
     let person = world.accounts.person("alice").unwrap();
     let device = world.homes[first].device();
-    assert_eq!(done, Done::Entry { person: person.clone(), device, seq: LogSeq(0) });
-    assert!(world.homes[first].was_told(&Event::Bound(person.clone())));
+    assert_eq!(done, DirectoryOpOutput::Entry { person: person.clone(), device, seq: LogSeq(0) });
+    assert!(world.homes[first].was_told(&DirectoryClientEvent::Bound(person.clone())));
     assert!(!world.homes[first].client.is_ready(), "no epoch commits it yet");
     world.until(|world| world.homes[first].client.is_ready());
-    assert!(world.homes[first].was_told(&Event::Ready));
+    assert!(world.homes[first].was_told(&DirectoryClientEvent::Ready));
 
     let second = world.home();
     let token = world.token("alice", second);
-    let done = world.does(second, Home::bind(token)).unwrap();
-    assert!(matches!(done, Done::Entry { seq: LogSeq(1), .. }));
+    let done = world.does(second, DirectoryTestDevice::bind(token)).unwrap();
+    assert!(matches!(done, DirectoryOpOutput::Entry { seq: LogSeq(1), .. }));
     world.until(|world| world.homes[second].client.is_ready());
     for home in [first, second] {
         let BindingState::Bound(seat) = world.homes[home].client.binding() else { panic!("bound") };
         assert_eq!((seat.person, seat.label.as_str()), (person.clone(), "device"));
-        assert_eq!((seat.vouch, seat.via), (Some(Vouch::Jelly), Some(Via::Host)));
+        assert_eq!((seat.vouch, seat.via), (Some(Vouch::Jelly), Some(DeviceBindMethod::Host)));
     }
     // Each of them sees both, with their keys.
     let devices = [first, second].map(|home| world.homes[home].device());
@@ -45,24 +47,24 @@ fn a_first_binding_starts_the_log_and_a_second_one_extends_the_head() {
 
 #[test]
 fn a_lost_answer_to_a_binding_leads_to_the_same_end() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.home();
     let token = world.token("alice", home);
     world.cuts = Some("dir.ok");
-    let done = world.does(home, Home::bind(token)).unwrap();
-    assert!(matches!(done, Done::Entry { seq: LogSeq(0), .. }));
+    let done = world.does(home, DirectoryTestDevice::bind(token)).unwrap();
+    assert!(matches!(done, DirectoryOpOutput::Entry { seq: LogSeq(0), .. }));
     world.until(|world| world.homes[home].client.is_ready());
     assert!(world.homes[home].client.alarm().is_none());
 }
 
 #[test]
 fn a_token_of_another_account_is_refused_before_anything_is_signed_or_sent() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     let token = world.token("bob", home);
     let said = world.homes[home].said.len();
     let own = world.homes[home].store.own.clone();
-    assert_eq!(code(world.does(home, Home::bind(token))), Code::BindingInvalid);
+    assert_eq!(code(world.does(home, DirectoryTestDevice::bind(token))), Code::BindingInvalid);
     assert_eq!(world.homes[home].said.len(), said);
     assert_eq!(world.homes[home].store.own, own);
 }
@@ -70,14 +72,14 @@ fn a_token_of_another_account_is_refused_before_anything_is_signed_or_sent() {
 #[test]
 fn a_clock_that_is_some_minutes_behind_keeps_no_token_from_the_directory() {
     for (behind_ms, sent) in [(299_000, 1), (301_000, 0)] {
-        let mut world = World::new();
+        let mut world = DirectoryClientSim::new();
         let home = world.home();
         let device = world.homes[home].device();
         let now = world.now.wall.plus(behind_ms);
         let token = world.accounts.host_token("alice", &device, now).unwrap();
         // Here the directory's clock is behind, too.
         let refused = if sent == 1 { Code::AdmissionInvalid } else { Code::BindingInvalid };
-        assert_eq!(code(world.does(home, Home::bind(token))), refused);
+        assert_eq!(code(world.does(home, DirectoryTestDevice::bind(token))), refused);
         assert_eq!(world.homes[home].count("dir.bind"), sent);
     }
 }
@@ -85,12 +87,12 @@ fn a_clock_that_is_some_minutes_behind_keeps_no_token_from_the_directory() {
 #[test]
 fn a_connection_that_breaks_at_any_frame_changes_nothing_of_the_end() {
     for cut in ["challenge", "dir.sthIs", "dir.headsAre", "dir.ok", "welcome", "dir.persons"] {
-        let mut world = World::new();
+        let mut world = DirectoryClientSim::new();
         let home = world.home();
         let token = world.token("alice", home);
         world.cuts = Some(cut);
-        let done = world.does(home, Home::bind(token)).unwrap();
-        assert!(matches!(done, Done::Entry { seq: LogSeq(0), .. }), "{cut}");
+        let done = world.does(home, DirectoryTestDevice::bind(token)).unwrap();
+        assert!(matches!(done, DirectoryOpOutput::Entry { seq: LogSeq(0), .. }), "{cut}");
         world.until(|world| world.homes[home].client.is_ready());
         assert!(world.cuts.is_none(), "{cut} came");
         assert!(world.homes[home].client.alarm().is_none(), "{cut}");
@@ -100,17 +102,19 @@ fn a_connection_that_breaks_at_any_frame_changes_nothing_of_the_end() {
 #[test]
 fn a_process_that_ends_at_any_moment_of_a_binding_is_bound_or_may_try_again() {
     for ms in (0..12_000).step_by(331) {
-        let mut world = World::new();
+        let mut world = DirectoryClientSim::new();
         let home = world.home();
         let token = world.token("alice", home);
-        world.step(home, |client, step| client.begin(step, Home::bind(token)).unwrap());
+        world.step(home, |client, step| {
+            client.begin(step, DirectoryTestDevice::bind(token)).unwrap()
+        });
         world.pass(ms);
         world.restart(home);
         world.pass(30_000);
         if !world.homes[home].client.is_ready() {
             assert_eq!(world.homes[home].client.binding(), BindingState::Unbound, "after {ms}");
             let token = world.token("alice", home);
-            world.does(home, Home::bind(token)).unwrap();
+            world.does(home, DirectoryTestDevice::bind(token)).unwrap();
             world.until(|world| world.homes[home].client.is_ready());
         }
         assert!(world.homes[home].client.alarm().is_none(), "after {ms}");
@@ -119,12 +123,14 @@ fn a_process_that_ends_at_any_moment_of_a_binding_is_bound_or_may_try_again() {
 
 #[test]
 fn two_devices_that_are_bound_within_one_epoch_are_both_bound() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let first = world.home();
     let second = world.home();
     for home in [first, second] {
         let token = world.token("alice", home);
-        world.step(home, |client, step| client.begin(step, Home::bind(token)).unwrap());
+        world.step(home, |client, step| {
+            client.begin(step, DirectoryTestDevice::bind(token)).unwrap()
+        });
     }
     world.until(|world| world.homes.iter().all(|home| home.client.is_ready()));
     let binds = world.homes.iter().map(|home| home.count("dir.bind")).sum::<usize>();
@@ -133,9 +139,9 @@ fn two_devices_that_are_bound_within_one_epoch_are_both_bound() {
 
 #[test]
 fn a_second_token_vouches_for_the_device_again_and_may_rename_it() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
-    let due = |world: &World| match world.homes[home].client.binding() {
+    let due = |world: &DirectoryClientSim| match world.homes[home].client.binding() {
         BindingState::Bound(seat) => seat.attest_due.unwrap(),
         other => panic!("{other:?}"),
     };
@@ -145,8 +151,8 @@ fn a_second_token_vouches_for_the_device_again_and_may_rename_it() {
     assert!(first < world.now.wall);
     let token = world.token("alice", home);
     let label = Some("desk".parse().unwrap());
-    let done = world.does(home, Act::Bind { token, label, kind: None }).unwrap();
-    assert!(matches!(done, Done::Entry { seq: LogSeq(1), .. }));
+    let done = world.does(home, DirectoryOp::Bind { token, label, kind: None }).unwrap();
+    assert!(matches!(done, DirectoryOpOutput::Entry { seq: LogSeq(1), .. }));
     world.pass(10_000);
     assert_eq!(due(&world).since(world.now.wall) / 86_400_000, 29);
     let BindingState::Bound(seat) = world.homes[home].client.binding() else { panic!("bound") };
@@ -156,42 +162,45 @@ fn a_second_token_vouches_for_the_device_again_and_may_rename_it() {
 
 #[test]
 fn nobody_is_bound_to_a_person_who_was_erased() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     let token = world.token("alice", home);
-    world.does(home, Act::Erase { token }).unwrap();
+    world.does(home, DirectoryOp::Erase { token }).unwrap();
     world.pass(10_000);
     let other = world.home();
     let token = world.token("alice", other);
-    assert_eq!(code(world.does(other, Home::bind(token))), Code::BindingInvalid);
+    assert_eq!(code(world.does(other, DirectoryTestDevice::bind(token))), Code::BindingInvalid);
     assert_eq!(world.homes[other].count("dir.bind"), 0);
     assert_eq!(world.homes[other].client.binding(), BindingState::Unbound);
 }
 
 #[test]
 fn an_account_service_that_is_away_is_unavailable_and_says_nothing_against_a_token() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.home();
     let token = world.token("alice", home);
     world.accounts.faults.down = true;
-    assert_eq!(code(world.does(home, Home::bind(token.clone()))), Code::JellyUnavailable);
+    assert_eq!(
+        code(world.does(home, DirectoryTestDevice::bind(token.clone()))),
+        Code::JellyUnavailable
+    );
     world.accounts.faults.down = false;
     world.pass(61_000);
-    world.does(home, Home::bind(token)).unwrap();
+    world.does(home, DirectoryTestDevice::bind(token)).unwrap();
 }
 
 #[test]
 fn a_home_that_is_older_than_its_own_binding_finds_out() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.home();
     let before = world.homes[home].store.clone();
     let token = world.token("alice", home);
-    world.does(home, Home::bind(token)).unwrap();
+    world.does(home, DirectoryTestDevice::bind(token)).unwrap();
     world.until(|world| world.homes[home].client.is_ready());
     world.homes[home].store = before;
     world.restart(home);
     assert_eq!(world.homes[home].client.binding(), BindingState::Unbound);
     let token = world.token("alice", home);
-    assert_eq!(code(world.does(home, Home::bind(token))), Code::InvalidState);
+    assert_eq!(code(world.does(home, DirectoryTestDevice::bind(token))), Code::InvalidState);
     assert!(world.homes[home].client.is_restored());
 }

@@ -10,21 +10,23 @@ use messaging_core::ids::{Hash, HostedPerson, Nonce32, RelayUrl};
 use messaging_core::keys::Identity;
 use messaging_core::relay_auth::Challenge;
 use messaging_core::time::{Mono, Ms, Now};
-use messaging_directory_client::{DirectoryClient, Effect, Pins, Step, WebAnswer};
+use messaging_directory_client::{
+    ClientStepContext, DirectoryClient, DirectoryClientEffect, DirectoryPins, IssuerHttpResponse,
+};
 use messaging_wire::Nack;
 use messaging_wire::directory::{DirAsk, DirReply, DirRequest, Done, PersonsAt, SthIs};
 use serde_json::json;
 
-use crate::home::Home;
+use crate::home::DirectoryTestDevice;
 use crate::relay::{ORIGIN, URL};
 
 /// The accounts used in every test.
 const ACCOUNTS: [&str; 3] = ["alice", "bob", "mallory"];
 
 /// A directory and one of alice's devices.
-pub(crate) struct Double {
+pub(crate) struct ScriptedDirectory {
     pub(crate) realm: Realm,
-    pub(crate) home: Home,
+    pub(crate) home: DirectoryTestDevice,
     pub(crate) now: Now,
     /// Transforms the heads that the directory serves.
     pub(crate) head: fn(&Realm, SthIs) -> SthIs,
@@ -38,7 +40,7 @@ pub(crate) struct Double {
     pub(crate) silent: bool,
 }
 
-impl Double {
+impl ScriptedDirectory {
     /// Creates a directory with some history: alice, whose device is under test, and bob.
     pub(crate) fn new() -> Self {
         let mut realm = Realm::at(URL);
@@ -56,10 +58,11 @@ impl Double {
         let url = RelayUrl::parse(URL).unwrap();
         let issuer = ISSUER.to_owned();
         let resource = RESOURCE.to_owned();
-        let pins = Pins::new(url, issuer, resource, realm.epoch_key(), Vec::new()).unwrap();
+        let pins =
+            DirectoryPins::new(url, issuer, resource, realm.epoch_key(), Vec::new()).unwrap();
         assert_eq!(pins.realm.realm, realm.id());
         let now = Now { wall: realm.clock, mono: Mono(5_000_000) };
-        let mut home = Home::new(&pins, 1, now);
+        let mut home = DirectoryTestDevice::new(&pins, 1, now);
         home.keys = Some(Identity::from_secrets(*key(1).seed(), [1; 32]));
         let log = realm.state_of("alice").log;
         let entries: Vec<Hash> = log.entries().iter().map(|logged| *logged.entry.hash()).collect();
@@ -109,17 +112,17 @@ impl Double {
         // Advance the clock by the time that the directory's changes took.
         let took = self.realm.clock.since(self.now.wall).max(1);
         self.now = Now { wall: self.now.wall.plus(took), mono: self.now.mono.plus(took) };
-        let fresh = messaging_directory_client::Freshness::Latest;
+        let fresh = messaging_directory_client::RequiredFreshness::Latest;
         self.step(|client, step| client.read(step, [person], fresh));
     }
 
     /// Takes a step, and answers everything that follows from it.
     pub(crate) fn step<T>(
         &mut self,
-        act: impl FnOnce(&mut DirectoryClient, &mut Step<'_>) -> T,
+        act: impl FnOnce(&mut DirectoryClient, &mut ClientStepContext<'_>) -> T,
     ) -> T {
         let (done, effects) = self.home.step(self.now, act);
-        let mut waiting: VecDeque<Effect> = effects.into();
+        let mut waiting: VecDeque<DirectoryClientEffect> = effects.into();
         let mut steps = 0;
         while let Some(effect) = waiting.pop_front() {
             steps += 1;
@@ -129,10 +132,10 @@ impl Double {
         done
     }
 
-    pub(crate) fn answer(&mut self, effect: Effect) -> Vec<Effect> {
+    pub(crate) fn answer(&mut self, effect: DirectoryClientEffect) -> Vec<DirectoryClientEffect> {
         let now = self.now;
         let ((), effects) = match effect {
-            Effect::Ask(request) => {
+            DirectoryClientEffect::Ask(request) => {
                 self.home.says(&request.ask);
                 if self.silent {
                     return Vec::new();
@@ -156,20 +159,22 @@ impl Double {
                     }
                 }
             }
-            Effect::Hello(_) => {
+            DirectoryClientEffect::Hello(_) => {
                 let welcome = DirReply::Welcome(self.realm.sth());
                 self.home.step(now, |client, step| client.heard(step, welcome))
             }
-            Effect::Web { id, ask } => {
+            DirectoryClientEffect::Web { id, ask } => {
                 self.home.asked.push(ask.url);
                 let issuer = &self.realm.issuer;
                 let key = json!({"kty": "OKP", "crv": "Ed25519", "x": issuer.public(), "kid": issuer.kid(),
                     "nbf": 0, "retired_at": null});
                 let body = json!({"keys": [key]}).to_string().into();
-                let answer = WebAnswer { status: 200, retry_after_ms: None, body };
+                let answer = IssuerHttpResponse { status: 200, retry_after_ms: None, body };
                 self.home.step(now, |client, step| client.answered(step, id, Some(answer)))
             }
-            Effect::Redial | Effect::Keep(_) | Effect::Told(_) => return Vec::new(),
+            DirectoryClientEffect::Redial
+            | DirectoryClientEffect::Keep(_)
+            | DirectoryClientEffect::Told(_) => return Vec::new(),
         };
         effects
     }

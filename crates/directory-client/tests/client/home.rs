@@ -9,17 +9,19 @@ use messaging_core::random::Random;
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::{Mono, Now};
 use messaging_directory_client::{
-    Act, DirectoryClient, Done, Effect, Event, JobId, Kept, PersonRow, Pins, Record, Refused, Step,
+    ClientStepContext, DirectoryClient, DirectoryClientEffect, DirectoryClientEvent, DirectoryOp,
+    DirectoryOpError, DirectoryOpOutput, DirectoryPins, DirectoryStoreRecord, JobId, PersonRow,
+    StoredDirectoryState,
 };
 use messaging_relay_engine::ConnId;
 use messaging_wire::directory::DirAsk;
 
 /// A device with everything that it has on disk.
-pub(crate) struct Home {
+pub(crate) struct DirectoryTestDevice {
     pub(crate) client: DirectoryClient,
     pub(crate) keys: Option<Identity>,
-    pub(crate) store: Rows,
-    pins: Pins,
+    pub(crate) store: StoredClientRows,
+    pins: DirectoryPins,
     rng: SeededRandom,
     /// Its connection, once established.
     pub(crate) conn: Option<ConnId>,
@@ -29,7 +31,7 @@ pub(crate) struct Home {
     /// When it took its last step.
     pub(crate) stepped: Mono,
     /// The events that it emitted, oldest first.
-    pub(crate) events: VecDeque<Event>,
+    pub(crate) events: VecDeque<DirectoryClientEvent>,
     /// The types of its requests, oldest first.
     pub(crate) said: Vec<&'static str>,
     /// The same requests in full.
@@ -40,7 +42,7 @@ pub(crate) struct Home {
 
 /// The rows that a client keeps.
 #[derive(Clone, Default)]
-pub(crate) struct Rows {
+pub(crate) struct StoredClientRows {
     pub(crate) head: Option<String>,
     pub(crate) archive: Option<String>,
     pub(crate) own: Option<String>,
@@ -48,32 +50,32 @@ pub(crate) struct Rows {
     pub(crate) persons: BTreeMap<HostedPerson, PersonRow>,
 }
 
-impl Rows {
-    fn keep(&mut self, record: Record) {
+impl StoredClientRows {
+    fn keep(&mut self, record: DirectoryStoreRecord) {
         match record {
-            Record::Head(text) => self.head = Some(text),
-            Record::Archive(text) => self.archive = Some(text),
-            Record::Own(text) => self.own = Some(text),
-            Record::Alarm(text) => {
+            DirectoryStoreRecord::Head(text) => self.head = Some(text),
+            DirectoryStoreRecord::Archive(text) => self.archive = Some(text),
+            DirectoryStoreRecord::Own(text) => self.own = Some(text),
+            DirectoryStoreRecord::Alarm(text) => {
                 assert!(self.alarm.is_none(), "the first alarm stands");
                 self.alarm = Some(text);
             }
-            Record::Person(row) => {
+            DirectoryStoreRecord::Person(row) => {
                 self.persons.insert(row.person.clone(), row);
             }
-            Record::Verified { person, size, verified_at } => {
+            DirectoryStoreRecord::Verified { person, size, verified_at } => {
                 let row = self.persons.get_mut(&person).unwrap();
                 row.size = size;
                 row.verified_at = verified_at;
             }
-            Record::Forget(person) => {
+            DirectoryStoreRecord::Forget(person) => {
                 self.persons.remove(&person);
             }
         }
     }
 
-    pub(crate) fn kept(&self) -> Kept {
-        Kept {
+    pub(crate) fn kept(&self) -> StoredDirectoryState {
+        StoredDirectoryState {
             head: self.head.clone(),
             archive: self.archive.clone(),
             own: self.own.clone(),
@@ -83,14 +85,15 @@ impl Rows {
     }
 }
 
-impl Home {
-    pub(crate) fn new(pins: &Pins, seed: u64, now: Now) -> Self {
+impl DirectoryTestDevice {
+    pub(crate) fn new(pins: &DirectoryPins, seed: u64, now: Now) -> Self {
         let mut rng = SeededRandom::new(seed);
         let keys = Identity::generate(&mut rng);
         Self {
-            client: DirectoryClient::open(pins.clone(), Kept::default(), now.wall).unwrap(),
+            client: DirectoryClient::open(pins.clone(), StoredDirectoryState::default(), now.wall)
+                .unwrap(),
             keys: Some(keys),
-            store: Rows::default(),
+            store: StoredClientRows::default(),
             pins: pins.clone(),
             rng,
             conn: None,
@@ -112,18 +115,18 @@ impl Home {
     pub(crate) fn step<T>(
         &mut self,
         now: Now,
-        act: impl FnOnce(&mut DirectoryClient, &mut Step<'_>) -> T,
-    ) -> (T, Vec<Effect>) {
+        act: impl FnOnce(&mut DirectoryClient, &mut ClientStepContext<'_>) -> T,
+    ) -> (T, Vec<DirectoryClientEffect>) {
         self.stepped = now.mono;
         let mut out = Vec::new();
         let rng: &mut dyn Random = &mut self.rng;
-        let mut step = Step { now, rng, keys: self.keys.as_ref(), out: &mut out };
+        let mut step = ClientStepContext { now, rng, keys: self.keys.as_ref(), out: &mut out };
         let done = act(&mut self.client, &mut step);
         let mut leaving = Vec::new();
         for effect in out {
             match effect {
-                Effect::Keep(record) => self.store.keep(record),
-                Effect::Told(event) => self.events.push_back(event),
+                DirectoryClientEffect::Keep(record) => self.store.keep(record),
+                DirectoryClientEffect::Told(event) => self.events.push_back(event),
                 effect => leaving.push(effect),
             }
         }
@@ -153,7 +156,7 @@ impl Home {
     /// Returns the result of the last read of this person.
     pub(crate) fn read_ended(&self, person: &HostedPerson) -> Option<Result<(), Code>> {
         self.events.iter().rev().find_map(|event| match event {
-            Event::Read { person: read, outcome } if read == person => {
+            DirectoryClientEvent::Read { person: read, outcome } if read == person => {
                 Some(outcome.map_err(|failure| failure.code))
             }
             _ => None,
@@ -161,19 +164,21 @@ impl Home {
     }
 
     /// How a job ended, if it did.
-    pub(crate) fn ended(&self, job: JobId) -> Option<Result<Done, Refused>> {
+    pub(crate) fn ended(&self, job: JobId) -> Option<Result<DirectoryOpOutput, DirectoryOpError>> {
         self.events.iter().find_map(|event| match event {
-            Event::Ended { job: ended, outcome } if *ended == job => Some(outcome.clone()),
+            DirectoryClientEvent::Ended { job: ended, outcome } if *ended == job => {
+                Some(outcome.clone())
+            }
             _ => None,
         })
     }
 
-    pub(crate) fn was_told(&self, event: &Event) -> bool {
+    pub(crate) fn was_told(&self, event: &DirectoryClientEvent) -> bool {
         self.events.contains(event)
     }
 
     /// Builds the act that binds with a host's token.
-    pub(crate) fn bind(token: String) -> Act {
-        Act::Bind { token, label: None, kind: None }
+    pub(crate) fn bind(token: String) -> DirectoryOp {
+        DirectoryOp::Bind { token, label: None, kind: None }
     }
 }

@@ -13,13 +13,14 @@ use messaging_core::relay_auth::Challenge;
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::{Ms, Now};
 use messaging_directory_client::{
-    Act, DirectoryClient, Effect, Event, Freshness, Kept, LoginFor, WebAnswer, WebId,
+    DirectoryClient, DirectoryClientEffect, DirectoryClientEvent, DirectoryOp, IssuerHttpResponse,
+    PostLoginAction, RequiredFreshness, StoredDirectoryState, WebRequestId,
 };
 use messaging_wire::Nack;
 use messaging_wire::directory::{ChangedPersons, DirReply, DirRequest, Done, SthIs};
 use serde_json::{Value, json};
 
-use crate::double::{Double, rotation};
+use crate::double::{ScriptedDirectory, rotation};
 use crate::relay::ORIGIN;
 
 /// Forks the directory into another history of the same size.
@@ -48,7 +49,7 @@ fn named(sth: &TreeHead, way: &str) -> DirReply {
 fn two_heads_of_one_size_are_kept_as_proof_wherever_they_are_named() {
     for way in ["welcome", "changed", "unbound", "ok"] {
         for is_first in [false, true] {
-            let mut double = Double::new();
+            let mut double = ScriptedDirectory::new();
             let other = other(&double.realm);
             double.realm.epoch();
             let lie = named(&other.sth(), way);
@@ -70,7 +71,7 @@ fn two_heads_of_one_size_are_kept_as_proof_wherever_they_are_named() {
 
 #[test]
 fn a_head_that_the_directory_did_not_sign_accuses_nobody() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let mut forged = other(&double.realm).sth();
     double.realm.epoch();
     double.read("bob");
@@ -86,9 +87,9 @@ fn a_head_that_the_directory_did_not_sign_accuses_nobody() {
 #[test]
 fn a_refusal_puts_off_for_a_second_at_least_and_not_for_ever() {
     for (said, least, most) in [(0, 1_000, 1_000), (u64::MAX, 1_000, 600_000)] {
-        let mut double = Double::new();
+        let mut double = ScriptedDirectory::new();
         double.silent = true;
-        let count = |double: &Double| double.home.count("dir.sth");
+        let count = |double: &ScriptedDirectory| double.home.count("dir.sth");
         let before = count(&double);
         double.read("bob");
         assert_eq!(count(&double), before + 1);
@@ -107,23 +108,24 @@ fn a_refusal_puts_off_for_a_second_at_least_and_not_for_ever() {
 
 #[test]
 fn a_directory_that_says_again_and_again_that_this_device_is_gone_costs_one_connection_a_minute() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let mut redials = 0;
     for _ in 0..60 {
         double.now = Now { wall: double.now.wall.plus(100), mono: double.now.mono.plus(100) };
         let gone = named(&double.realm.sth(), "unbound");
         let ((), effects) = double.home.step(double.now, |client, step| client.heard(step, gone));
-        redials += effects.iter().filter(|effect| matches!(effect, Effect::Redial)).count();
+        redials +=
+            effects.iter().filter(|effect| matches!(effect, DirectoryClientEffect::Redial)).count();
         double.link();
     }
     assert_eq!(redials, 1);
-    assert!(!double.home.was_told(&Event::Removed));
+    assert!(!double.home.was_told(&DirectoryClientEvent::Removed));
     assert_eq!(double.home.client.alarm(), None);
 }
 
 #[test]
 fn two_homes_that_use_one_number_for_their_keys_find_out() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     double.realm.publish("alice", 1);
     double.realm.epoch();
     // This copy also signed a second statement, but the directory accepted the other copy's.
@@ -141,28 +143,28 @@ fn two_homes_that_use_one_number_for_their_keys_find_out() {
 
 #[test]
 fn after_a_clock_is_set_right_whoever_is_read_is_fresh() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let bob = double.realm.person("bob");
     let right = double.now.wall;
     double.now.wall = right.plus(3_600_000);
     double.read("bob");
     double.now.wall = right.plus(10);
     double.now.mono = double.now.mono.plus(10);
-    assert!(!double.home.client.is_fresh(&bob, Freshness::Usual, double.now));
-    double.step(|client, step| client.read(step, [bob.clone()], Freshness::Usual));
+    assert!(!double.home.client.is_fresh(&bob, RequiredFreshness::Usual, double.now));
+    double.step(|client, step| client.read(step, [bob.clone()], RequiredFreshness::Usual));
     assert_eq!(double.home.read_ended(&bob), Some(Ok(())));
-    assert!(double.home.client.is_fresh(&bob, Freshness::Usual, double.now));
+    assert!(double.home.client.is_fresh(&bob, RequiredFreshness::Usual, double.now));
 }
 
 /// A relay, an account service and an owner that behave randomly.
-struct Anything {
-    double: Double,
+struct RandomPeerFixture {
+    double: ScriptedDirectory,
     dice: SeededRandom,
     asked: Vec<DirRequest>,
-    web: Vec<WebId>,
+    web: Vec<WebRequestId>,
 }
 
-impl Anything {
+impl RandomPeerFixture {
     fn below(&mut self, bound: usize) -> usize {
         usize::try_from(random::below(&mut self.dice, bound as u64)).unwrap()
     }
@@ -197,11 +199,11 @@ impl Anything {
         let person = self.double.realm.person(["alice", "bob", "mallory"][pick % 3]);
         let token = "e30.e30.e30".to_owned();
         let act = match pick % 5 {
-            0 => Act::Bind { token, label: None, kind: None },
-            1 => Act::Login { purpose: LoginFor::Bind, label: None, kind: None },
-            2 => Act::Link { label: None, kind: None },
-            3 => Act::Discoverable(pick.is_multiple_of(2)),
-            _ => Act::Erase { token },
+            0 => DirectoryOp::Bind { token, label: None, kind: None },
+            1 => DirectoryOp::Login { purpose: PostLoginAction::Bind, label: None, kind: None },
+            2 => DirectoryOp::Link { label: None, kind: None },
+            3 => DirectoryOp::Discoverable(pick.is_multiple_of(2)),
+            _ => DirectoryOp::Erase { token },
         };
         let now = self.double.now;
         let ((), effects) = self.double.home.step(now, |client, step| match (what, reply) {
@@ -218,7 +220,7 @@ impl Anything {
                     client.refused(step, &nack);
                 }
             }
-            (8, _) => client.read(step, [person], Freshness::Latest),
+            (8, _) => client.read(step, [person], RequiredFreshness::Latest),
             (9, _) => drop(client.begin(step, act)),
             (10, _) => {
                 let size = [1, 2, 1 << 53, u64::MAX][pick % 4];
@@ -226,10 +228,10 @@ impl Anything {
             }
             (11, _) => {
                 let body = b"{\"keys\":[]}".to_vec();
-                let answer = WebAnswer { status: 200, retry_after_ms: Some(wait), body };
+                let answer = IssuerHttpResponse { status: 200, retry_after_ms: Some(wait), body };
                 client.answered(
                     step,
-                    web.unwrap_or(WebId(9)),
+                    web.unwrap_or(WebRequestId(9)),
                     (pick.is_multiple_of(2)).then_some(answer),
                 );
             }
@@ -240,8 +242,8 @@ impl Anything {
         let ((), more) = self.double.home.step(now, |client, step| client.tick(step));
         for effect in effects.into_iter().chain(more) {
             match effect {
-                Effect::Ask(request) => self.asked.push(request),
-                Effect::Web { id, .. } => self.web.push(id),
+                DirectoryClientEffect::Ask(request) => self.asked.push(request),
+                DirectoryClientEffect::Web { id, .. } => self.web.push(id),
                 _ => {}
             }
         }
@@ -253,9 +255,9 @@ impl Anything {
 #[test]
 fn whatever_is_answered_in_whatever_order_nothing_panics_or_asks_without_pause() {
     for seed in 0..30 {
-        let double = Double::new();
+        let double = ScriptedDirectory::new();
         let dice = SeededRandom::new(seed);
-        let mut anything = Anything { double, dice, asked: Vec::new(), web: Vec::new() };
+        let mut anything = RandomPeerFixture { double, dice, asked: Vec::new(), web: Vec::new() };
         for _ in 0..400 {
             anything.happens();
             let ms = [0, 0, 1, 900, 30_000, 4_000_000][anything.below(6)];
@@ -280,7 +282,7 @@ fn with(is: SthIs, rotations: Vec<KeyRotation>) -> SthIs {
 
 #[test]
 fn statements_that_lead_nowhere_do_not_make_a_home_forget_what_it_adopted() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     double.read("bob");
     let other = other(&double.realm);
     double.realm.epoch();
@@ -304,7 +306,7 @@ fn statements_that_lead_nowhere_do_not_make_a_home_forget_what_it_adopted() {
 
 #[test]
 fn a_directory_hands_its_key_on_as_often_as_one_answer_can_tell() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     for round in 0..2 {
         for _ in 0..40 {
             double.realm.epoch();
@@ -331,12 +333,12 @@ fn a_directory_hands_its_key_on_as_often_as_one_answer_can_tell() {
 
 #[test]
 fn a_damaged_tree_head_is_not_taken_for_none() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     double.read("bob");
     let good = double.home.store.kept();
     let pins = double.home.client.pins().clone();
     let open = |head: String| {
-        let kept = Kept { head: Some(head), ..good.clone() };
+        let kept = StoredDirectoryState { head: Some(head), ..good.clone() };
         DirectoryClient::open(pins.clone(), kept, double.now.wall).map(drop)
     };
     let text = good.head.clone().unwrap();

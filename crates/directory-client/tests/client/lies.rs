@@ -5,19 +5,19 @@
 use messaging_audit::{EvidenceStrength, MisbehaviorEvidence};
 use messaging_core::directory::testing::{START, key};
 use messaging_core::directory::{PersonView, TreeHead};
-use messaging_directory_client::{AlarmKind, Event, Freshness};
+use messaging_directory_client::{AlarmKind, DirectoryClientEvent, RequiredFreshness};
 use messaging_wire::directory::SthIs;
 
-use crate::double::{Double, rotation};
+use crate::double::{ScriptedDirectory, rotation};
 
 /// Fetches the latest head, and returns the kind of the resulting evidence and how much it proves
 /// to an auditor.
-fn told(double: &mut Double) -> (String, Option<EvidenceStrength>) {
+fn told(double: &mut ScriptedDirectory) -> (String, Option<EvidenceStrength>) {
     let held = double.home.client.head().unwrap().clone();
     double.read("bob");
     let alarm = double.home.client.alarm().unwrap().clone();
     assert_eq!(alarm.kind, AlarmKind::Directory);
-    assert!(double.home.was_told(&Event::Alarm(AlarmKind::Directory)));
+    assert!(double.home.was_told(&DirectoryClientEvent::Alarm(AlarmKind::Directory)));
     let stored = double.home.store.alarm.clone().unwrap();
     assert!(stored.contains(r#""kind":"directory""#));
     let text = alarm.evidence.to_string();
@@ -36,17 +36,17 @@ fn told(double: &mut Double) -> (String, Option<EvidenceStrength>) {
     (alarm.evidence["kind"].as_str().unwrap().to_owned(), checked)
 }
 
-fn is_proven(double: &mut Double, kind: &str) {
+fn is_proven(double: &mut ScriptedDirectory, kind: &str) {
     assert_eq!(told(double), (kind.to_owned(), Some(EvidenceStrength::Proven)));
 }
 
-fn is_reported(double: &mut Double, kind: &str) {
+fn is_reported(double: &mut ScriptedDirectory, kind: &str) {
     assert_eq!(told(double), (kind.to_owned(), Some(EvidenceStrength::Reported)));
 }
 
 #[test]
 fn a_directory_that_goes_on_with_another_history_is_convicted_by_its_own_signatures() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let mut other = double.realm.clone();
     double.realm.epoch();
     double.read("bob");
@@ -59,7 +59,7 @@ fn a_directory_that_goes_on_with_another_history_is_convicted_by_its_own_signatu
 
 #[test]
 fn another_head_of_one_size_is_a_fork() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let mut other = double.realm.clone();
     double.realm.epoch();
     double.read("bob");
@@ -71,7 +71,7 @@ fn another_head_of_one_size_is_a_fork() {
 
 #[test]
 fn a_directory_that_was_restored_from_an_old_copy_is_noticed() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let old = double.realm.clone();
     double.realm.epoch();
     double.read("bob");
@@ -81,7 +81,7 @@ fn a_directory_that_was_restored_from_an_old_copy_is_noticed() {
 
 #[test]
 fn time_does_not_go_back_between_heads() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     double.realm.clock = START;
     double.realm.epoch();
     double.realm.clock = double.now.wall;
@@ -95,7 +95,7 @@ fn resigned(is: SthIs, ts: messaging_core::time::Ms, seed: u8) -> SthIs {
 
 #[test]
 fn a_head_is_of_the_time_of_its_last_epoch() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     double.realm.epoch();
     double.head = |_, is| {
         let later = is.sth.ts.plus(1);
@@ -106,7 +106,7 @@ fn a_head_is_of_the_time_of_its_last_epoch() {
 
 #[test]
 fn only_the_trusted_key_signs_heads() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     double.realm.epoch();
     double.head = |_, is| {
         let ts = is.sth.ts;
@@ -117,7 +117,7 @@ fn only_the_trusted_key_signs_heads() {
 
 #[test]
 fn a_head_without_the_proof_that_it_continues_is_not_adopted() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     double.realm.epoch();
     double.head = |_, is| SthIs { consistency: None, epoch: None, ..is };
     is_reported(&mut double, "unproven");
@@ -125,7 +125,7 @@ fn a_head_without_the_proof_that_it_continues_is_not_adopted() {
 
 #[test]
 fn the_signing_key_is_handed_on_once() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     double.realm.epoch();
     double.head = |realm, is| {
         let ts = is.sth.ts;
@@ -146,7 +146,7 @@ fn the_signing_key_is_handed_on_once() {
 
 #[test]
 fn a_view_holds_all_that_its_head_commits_to() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     double.read("bob");
     double.realm.link("bob", 3, 2);
     double.realm.epoch();
@@ -159,7 +159,7 @@ fn a_view_holds_all_that_its_head_commits_to() {
 
 #[test]
 fn one_persons_devices_are_not_anothers() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     double.view = |realm, view| {
         let bob = realm.person("bob");
         if view.person == bob {
@@ -173,7 +173,7 @@ fn one_persons_devices_are_not_anothers() {
 
 #[test]
 fn entries_that_were_committed_are_not_taken_back() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let before = double.realm.state_of("bob");
     double.realm.link("bob", 3, 2);
     double.realm.epoch();
@@ -185,7 +185,7 @@ fn entries_that_were_committed_are_not_taken_back() {
 
 #[test]
 fn a_person_does_not_get_another_past() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let before = double.realm.state_of("bob");
     double.realm.link("bob", 3, 2);
     double.realm.epoch();
@@ -204,7 +204,7 @@ fn a_person_does_not_get_another_past() {
 
 #[test]
 fn an_older_encryption_key_does_not_come_back() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let before = double.realm.state_of("bob");
     double.realm.publish("bob", 2);
     double.realm.epoch();
@@ -217,7 +217,7 @@ fn an_older_encryption_key_does_not_come_back() {
 
 #[test]
 fn over_an_alarm_nothing_new_is_read_and_what_is_held_goes_on() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let old = double.realm.clone();
     double.realm.epoch();
     double.read("bob");
@@ -226,16 +226,19 @@ fn over_an_alarm_nothing_new_is_read_and_what_is_held_goes_on() {
     assert!(double.home.client.alarm().is_some());
     let bob = double.realm.person("bob");
     let mallory = double.realm.person("mallory");
-    assert!(double.home.client.is_fresh(&bob, Freshness::Usual, double.now));
+    assert!(double.home.client.is_fresh(&bob, RequiredFreshness::Usual, double.now));
     double.home.events.clear();
-    double.step(|client, step| client.read(step, [mallory.clone()], Freshness::First));
+    double.step(|client, step| client.read(step, [mallory.clone()], RequiredFreshness::First));
     let refused = double.home.events.iter().any(|event| {
-        matches!(event, Event::Read { person, outcome: Err(failure) }
+        matches!(event, DirectoryClientEvent::Read { person, outcome: Err(failure) }
             if *person == mallory && failure.code.as_str() == "directory_inconsistent")
     });
     assert!(refused, "{:?}", double.home.events);
     double.home.events.clear();
     double.step(|client, step| client.closed(step));
     double.link();
-    assert!(double.home.was_told(&Event::Ready), "envelopes flow within what is held");
+    assert!(
+        double.home.was_told(&DirectoryClientEvent::Ready),
+        "envelopes flow within what is held"
+    );
 }

@@ -5,24 +5,26 @@ use messaging_core::code::Code;
 use messaging_core::directory::{LinkRequest, Vouch};
 use messaging_core::keys::fingerprint;
 use messaging_core::ticket::TextForm as _;
-use messaging_directory_client::{Act, BindingState, Done, JobId, ShownLink, Via};
+use messaging_directory_client::{
+    BindingState, DeviceBindMethod, DeviceLinkOffer, DirectoryOp, DirectoryOpOutput, JobId,
+};
 
-use crate::world::{World, code};
+use crate::world::{DirectoryClientSim, code};
 
-fn ask(world: &mut World, home: usize) -> (JobId, ShownLink) {
+fn ask(world: &mut DirectoryClientSim, home: usize) -> (JobId, DeviceLinkOffer) {
     let label = Some("desk".parse().unwrap());
-    let act = Act::Link { label, kind: None };
+    let act = DirectoryOp::Link { label, kind: None };
     let job = world.step(home, |client, step| client.begin(step, act).unwrap());
     (job, world.homes[home].client.link().unwrap())
 }
 
-fn read(shown: &ShownLink) -> Box<LinkRequest> {
+fn read(shown: &DeviceLinkOffer) -> Box<LinkRequest> {
     Box::new(LinkRequest::decode(&shown.text).unwrap())
 }
 
 #[test]
 fn a_device_is_let_in_once_a_person_compared_digits_and_key() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let old = world.settled("alice");
     let new = world.home();
     let (job, shown) = ask(&mut world, new);
@@ -32,13 +34,14 @@ fn a_device_is_let_in_once_a_person_compared_digits_and_key() {
     assert_eq!(newcomer.label.as_str(), "desk");
     world.pass(25_000);
     assert!(world.homes[new].ended(job).is_none());
-    let done = world.does(old, Act::Approve { link: read(&shown), sas: shown.sas }).unwrap();
-    assert!(matches!(done, Done::Entry { device, .. } if device == newcomer.device));
+    let done =
+        world.does(old, DirectoryOp::Approve { link: read(&shown), sas: shown.sas }).unwrap();
+    assert!(matches!(done, DirectoryOpOutput::Entry { device, .. } if device == newcomer.device));
     world.until(|world| world.homes[new].client.is_ready());
-    assert!(matches!(world.homes[new].ended(job), Some(Ok(Done::Entry { .. }))));
+    assert!(matches!(world.homes[new].ended(job), Some(Ok(DirectoryOpOutput::Entry { .. }))));
     assert!(world.homes[new].client.alarm().is_none(), "the entry counts as its own");
     let BindingState::Bound(seat) = world.homes[new].client.binding() else { panic!("bound") };
-    assert_eq!((seat.vouch, seat.via), (Some(Vouch::Device), Some(Via::Link)));
+    assert_eq!((seat.vouch, seat.via), (Some(Vouch::Device), Some(DeviceBindMethod::Link)));
     // A device that was approved by link cannot approve another.
     let third = world.home();
     let (_, shown) = ask(&mut world, third);
@@ -51,7 +54,7 @@ fn a_device_is_let_in_once_a_person_compared_digits_and_key() {
 
 #[test]
 fn three_wrong_codes_end_a_request_on_this_device() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let old = world.settled("alice");
     let new = world.home();
     let (_, shown) = ask(&mut world, new);
@@ -62,16 +65,16 @@ fn three_wrong_codes_end_a_request_on_this_device() {
         (wrong, Code::InvalidRequest),
         (shown.sas.as_str(), Code::Forbidden),
     ] {
-        let act = Act::Approve { link: read(&shown), sas: sas.to_owned() };
+        let act = DirectoryOp::Approve { link: read(&shown), sas: sas.to_owned() };
         assert_eq!(code(world.does(old, act)), expected);
     }
     let (_, another) = ask(&mut world, new);
-    world.does(old, Act::Approve { link: read(&another), sas: another.sas }).unwrap();
+    world.does(old, DirectoryOp::Approve { link: read(&another), sas: another.sas }).unwrap();
 }
 
 #[test]
 fn a_request_lives_for_ten_minutes_and_a_new_one_takes_its_place() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let old = world.settled("alice");
     let new = world.home();
     let (first, shown) = ask(&mut world, new);
@@ -80,18 +83,18 @@ fn a_request_lives_for_ten_minutes_and_a_new_one_takes_its_place() {
     world.pass(600_001);
     assert_eq!(code(world.homes[new].ended(second).unwrap()), Code::Expired);
     assert!(world.homes[new].client.link().is_none());
-    let act = Act::Approve { link: read(&shown), sas: shown.sas };
+    let act = DirectoryOp::Approve { link: read(&shown), sas: shown.sas };
     assert_eq!(code(world.does(old, act)), Code::Expired);
 }
 
 #[test]
 fn a_device_that_was_let_in_by_another_request_does_not_believe_it() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let old = world.settled("mallory");
     let new = world.home();
     let (_, shown) = ask(&mut world, new);
     let (job, _) = ask(&mut world, new);
-    world.does(old, Act::Approve { link: read(&shown), sas: shown.sas }).unwrap();
+    world.does(old, DirectoryOp::Approve { link: read(&shown), sas: shown.sas }).unwrap();
     world.until(|world| world.homes[new].ended(job).is_some());
     assert_eq!(code(world.homes[new].ended(job).unwrap()), Code::BindingInvalid);
     assert_eq!(world.homes[new].client.binding(), BindingState::Unbound);
@@ -100,11 +103,11 @@ fn a_device_that_was_let_in_by_another_request_does_not_believe_it() {
 #[test]
 fn whatever_became_of_its_request_a_device_that_was_let_in_suspects_no_other_copy() {
     for fate in ["another took its place", "the process ended", "it was given up", "it expired"] {
-        let mut world = World::new();
+        let mut world = DirectoryClientSim::new();
         let old = world.settled("alice");
         let new = world.home();
         let (job, shown) = ask(&mut world, new);
-        let act = Act::Approve { link: read(&shown), sas: shown.sas };
+        let act = DirectoryOp::Approve { link: read(&shown), sas: shown.sas };
         if fate == "it expired" {
             world.offline.insert(new);
             world.cut(new);
@@ -121,7 +124,7 @@ fn whatever_became_of_its_request_a_device_that_was_let_in_suspects_no_other_cop
         assert_eq!(world.homes[new].client.binding(), BindingState::Unbound, "{fate}");
         // The account service vouches for the device, which finds that it was already approved.
         let token = world.token("alice", new);
-        world.does(new, crate::home::Home::bind(token)).unwrap();
+        world.does(new, crate::home::DirectoryTestDevice::bind(token)).unwrap();
         world.until(|world| world.homes[new].client.is_ready());
         assert_eq!(world.homes[new].client.alarm(), None, "{fate}");
     }
@@ -129,31 +132,33 @@ fn whatever_became_of_its_request_a_device_that_was_let_in_suspects_no_other_cop
 
 #[test]
 fn a_device_that_another_copy_of_its_home_had_let_in_says_so() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let old = world.settled("alice");
     let new = world.home();
     let copied = world.homes[new].store.clone();
     let (_, shown) = ask(&mut world, new);
-    world.does(old, Act::Approve { link: read(&shown), sas: shown.sas }).unwrap();
+    world.does(old, DirectoryOp::Approve { link: read(&shown), sas: shown.sas }).unwrap();
     world.until(|world| world.homes[new].client.is_ready());
     world.homes[new].store = copied;
     world.restart(new);
     let token = world.token("alice", new);
-    let job = world.step(new, |client, step| client.begin(step, crate::home::Home::bind(token)));
+    let job = world.step(new, |client, step| {
+        client.begin(step, crate::home::DirectoryTestDevice::bind(token))
+    });
     world.until(|world| world.homes[new].ended(job.unwrap()).is_some());
     assert!(world.homes[new].client.is_restored());
 }
 
 #[test]
 fn an_approval_is_signed_again_when_the_log_moved_on() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let old = world.settled("alice");
     let other = world.home();
     let new = world.home();
     let (_, shown) = ask(&mut world, new);
     let token = world.token("alice", other);
-    world.does(other, crate::home::Home::bind(token)).unwrap();
-    world.does(old, Act::Approve { link: read(&shown), sas: shown.sas }).unwrap();
+    world.does(other, crate::home::DirectoryTestDevice::bind(token)).unwrap();
+    world.does(old, DirectoryOp::Approve { link: read(&shown), sas: shown.sas }).unwrap();
     assert_eq!(world.homes[old].count("dir.append"), 2);
     world.until(|world| world.homes.iter().all(|home| home.client.is_ready()));
 }
@@ -161,12 +166,12 @@ fn an_approval_is_signed_again_when_the_log_moved_on() {
 #[test]
 fn a_link_wait_survives_every_break_of_its_connection() {
     for cut in ["challenge", "dir.headsAre", "dir.sthIs", "dir.persons", "welcome"] {
-        let mut world = World::new();
+        let mut world = DirectoryClientSim::new();
         let old = world.settled("alice");
         let new = world.home();
         let (_, shown) = ask(&mut world, new);
         world.pass(3_000);
-        world.does(old, Act::Approve { link: read(&shown), sas: shown.sas }).unwrap();
+        world.does(old, DirectoryOp::Approve { link: read(&shown), sas: shown.sas }).unwrap();
         world.cuts = Some(cut);
         world.until(|world| world.homes[new].client.is_ready());
     }

@@ -4,14 +4,19 @@
 use messaging_core::code::Code;
 use messaging_core::directory::UnbindReason;
 use messaging_directory_client::{
-    Act, BindingState, Done, Event, JobId, LoginFor, LoginPurpose, LoginState, Via,
+    BindingState, DeviceBindMethod, DirectoryClientEvent, DirectoryOp, DirectoryOpOutput, JobId,
+    LoginPurpose, LoginState, PostLoginAction,
 };
 
-use crate::world::{World, code};
+use crate::world::{DirectoryClientSim, code};
 
 /// Begins a sign-in and returns its job, code and purpose.
-fn begin(world: &mut World, home: usize, purpose: LoginFor) -> (JobId, String, LoginPurpose) {
-    let act = Act::Login { purpose, label: None, kind: None };
+fn begin(
+    world: &mut DirectoryClientSim,
+    home: usize,
+    purpose: PostLoginAction,
+) -> (JobId, String, LoginPurpose) {
+    let act = DirectoryOp::Login { purpose, label: None, kind: None };
     let job = world.step(home, |client, step| client.begin(step, act).unwrap());
     world.until(|world| matches!(world.homes[home].client.login(), LoginState::Pending { .. }));
     let LoginState::Pending { purpose, shown } = world.homes[home].client.login() else {
@@ -21,26 +26,26 @@ fn begin(world: &mut World, home: usize, purpose: LoginFor) -> (JobId, String, L
     (job, shown.user_code.clone(), *purpose)
 }
 
-fn approve(world: &mut World, code: &str, account: Option<&str>) {
+fn approve(world: &mut DirectoryClientSim, code: &str, account: Option<&str>) {
     let now = world.now.wall;
     assert!(world.accounts.decide(code, account, now));
 }
 
 fn end(
-    world: &mut World,
+    world: &mut DirectoryClientSim,
     home: usize,
     job: JobId,
-) -> Result<Done, messaging_directory_client::Refused> {
+) -> Result<DirectoryOpOutput, messaging_directory_client::DirectoryOpError> {
     world.until(|world| world.homes[home].ended(job).is_some());
     world.homes[home].ended(job).unwrap()
 }
 
 #[test]
 fn a_device_that_signed_in_is_bound_and_later_vouched_for_again() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.home();
     for expected in [LoginPurpose::Bind, LoginPurpose::Attest] {
-        let (job, typed, purpose) = begin(&mut world, home, LoginFor::Bind);
+        let (job, typed, purpose) = begin(&mut world, home, PostLoginAction::Bind);
         assert_eq!(purpose, expected);
         world.pass(60_000);
         approve(&mut world, &typed, Some("alice"));
@@ -49,7 +54,7 @@ fn a_device_that_signed_in_is_bound_and_later_vouched_for_again() {
         world.until(|world| world.homes[home].client.is_ready());
         world.pass(10_000);
         let BindingState::Bound(seat) = world.homes[home].client.binding() else { panic!("bound") };
-        assert_eq!(seat.via, Some(Via::Browser));
+        assert_eq!(seat.via, Some(DeviceBindMethod::Browser));
     }
     let said = format!("{:?}", world.homes[home].events);
     assert!(said.contains("Pending") && !said.contains("eyJ"), "{said}");
@@ -57,21 +62,24 @@ fn a_device_that_signed_in_is_bound_and_later_vouched_for_again() {
 
 #[test]
 fn a_sign_in_removes_a_device_or_erases_the_person() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let keeper = world.settled("alice");
     let lost = world.settled("alice");
     world.pass(10_000);
     let device = world.homes[lost].device();
-    let purpose = LoginFor::Remove { device, reason: UnbindReason::Lost };
+    let purpose = PostLoginAction::Remove { device, reason: UnbindReason::Lost };
     let (job, typed, name) = begin(&mut world, keeper, purpose);
     assert_eq!(name, LoginPurpose::Remove);
     approve(&mut world, &typed, Some("alice"));
     assert!(
-        matches!(end(&mut world, keeper, job), Ok(Done::Entry { device: entered, .. }) if entered == device)
+        matches!(end(&mut world, keeper, job), Ok(DirectoryOpOutput::Entry { device: entered, .. }) if entered == device)
     );
-    let (job, typed, _) = begin(&mut world, keeper, LoginFor::Erase);
+    let (job, typed, _) = begin(&mut world, keeper, PostLoginAction::Erase);
     approve(&mut world, &typed, Some("alice"));
-    assert!(matches!(end(&mut world, keeper, job), Ok(Done::Erased { devices: 1, .. })));
+    assert!(matches!(
+        end(&mut world, keeper, job),
+        Ok(DirectoryOpOutput::Erased { devices: 1, .. })
+    ));
 }
 
 #[test]
@@ -81,9 +89,9 @@ fn another_account_a_denial_and_a_code_that_nobody_types_bind_nobody() {
         (Some(None), Code::LoginDenied),
         (None, Code::Expired),
     ] {
-        let mut world = World::new();
+        let mut world = DirectoryClientSim::new();
         let home = world.settled("alice");
-        let (job, typed, purpose) = begin(&mut world, home, LoginFor::Bind);
+        let (job, typed, purpose) = begin(&mut world, home, PostLoginAction::Bind);
         if let Some(account) = account {
             approve(&mut world, &typed, account);
         }
@@ -97,12 +105,13 @@ fn another_account_a_denial_and_a_code_that_nobody_types_bind_nobody() {
 
 #[test]
 fn a_newer_sign_in_a_cancel_and_a_restart_end_the_one_before() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.home();
-    let (first, _, _) = begin(&mut world, home, LoginFor::Bind);
-    let (second, typed, _) = begin(&mut world, home, LoginFor::Bind);
+    let (first, _, _) = begin(&mut world, home, PostLoginAction::Bind);
+    let (second, typed, _) = begin(&mut world, home, PostLoginAction::Bind);
     assert!(world.homes[home].ended(first).unwrap().is_err());
-    let cancelled = Event::Login(LoginState::Cancelled { purpose: LoginPurpose::Bind });
+    let cancelled =
+        DirectoryClientEvent::Login(LoginState::Cancelled { purpose: LoginPurpose::Bind });
     assert!(world.homes[home].was_told(&cancelled));
     world.homes[home].events.clear();
     world.step(home, |client, step| client.cancel(step, second));
@@ -110,7 +119,7 @@ fn a_newer_sign_in_a_cancel_and_a_restart_end_the_one_before() {
     approve(&mut world, &typed, Some("alice"));
     world.pass(60_000);
     assert_eq!(world.homes[home].client.binding(), BindingState::Unbound);
-    begin(&mut world, home, LoginFor::Bind);
+    begin(&mut world, home, PostLoginAction::Bind);
     world.restart(home);
     assert_eq!(world.homes[home].client.login(), &LoginState::Idle);
 }

@@ -3,37 +3,37 @@
 
 use messaging_core::code::Code;
 use messaging_core::realm::RealmView as _;
-use messaging_directory_client::{Act, Event, Freshness};
+use messaging_directory_client::{DirectoryClientEvent, DirectoryOp, RequiredFreshness};
 use messaging_wire::directory::{DirAsk, Resolve};
 
-use crate::home::Home;
-use crate::world::World;
+use crate::home::DirectoryTestDevice;
+use crate::world::DirectoryClientSim;
 
 #[test]
 fn a_device_that_is_not_known_is_found_by_reading_its_person_once() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let alice = world.settled("alice");
     let bob = world.settled("bob");
     let person = world.person("bob");
-    assert_eq!(world.reads(alice, &person, Freshness::First), Ok(()));
+    assert_eq!(world.reads(alice, &person, RequiredFreshness::First), Ok(()));
     let device = world.homes[bob].device();
     assert!(world.homes[alice].client.view().unwrap().device(&device).is_some());
     let lookups = world.homes[alice].count("dir.lookup");
-    assert_eq!(world.reads(alice, &person, Freshness::First), Ok(()), "as fresh as that");
+    assert_eq!(world.reads(alice, &person, RequiredFreshness::First), Ok(()), "as fresh as that");
     assert_eq!(world.homes[alice].count("dir.lookup"), lookups);
-    assert_eq!(world.reads(alice, &person, Freshness::Latest), Ok(()));
+    assert_eq!(world.reads(alice, &person, RequiredFreshness::Latest), Ok(()));
     assert!(world.homes[alice].count("dir.lookup") > lookups);
 }
 
 #[test]
 fn whoever_is_held_is_watched_and_their_changes_arrive_with_the_next_epoch() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let alice = world.settled("alice");
     let _ = world.settled("bob");
     let person = world.person("bob");
-    world.reads(alice, &person, Freshness::First).unwrap();
+    world.reads(alice, &person, RequiredFreshness::First).unwrap();
 
-    let watched = |world: &World| {
+    let watched = |world: &DirectoryClientSim| {
         let mut lists = world.homes[alice].asks.iter().filter_map(|ask| match ask {
             DirAsk::Watch(persons) => Some(persons.clone()),
             _ => None,
@@ -46,7 +46,7 @@ fn whoever_is_held_is_watched_and_their_changes_arrive_with_the_next_epoch() {
     let second = world.settled("bob");
     let device = world.homes[second].device();
     world.pass(10_000);
-    assert!(world.homes[alice].was_told(&Event::Person(person.clone())));
+    assert!(world.homes[alice].was_told(&DirectoryClientEvent::Person(person.clone())));
     assert!(world.homes[alice].client.view().unwrap().device(&device).is_some());
 
     // On the next connection they are watched and read again, because changes in between were not
@@ -63,26 +63,29 @@ fn whoever_is_held_is_watched_and_their_changes_arrive_with_the_next_epoch() {
 
 #[test]
 fn without_a_connection_a_read_ends_after_half_a_minute() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     world.offline.insert(home);
     world.cut(home);
     let person = world.person("bob");
     let start = world.now.mono;
-    assert_eq!(world.reads(home, &person, Freshness::First), Err(Code::DirectoryUnavailable));
+    assert_eq!(
+        world.reads(home, &person, RequiredFreshness::First),
+        Err(Code::DirectoryUnavailable)
+    );
     assert_eq!(world.now.mono.since(start), 30_000);
 }
 
 #[test]
 fn whoever_asks_later_does_not_wait_for_less_time() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     world.offline.insert(home);
     world.cut(home);
     let person = world.person("bob");
     for _ in 0..2 {
         let wanted = person.clone();
-        world.step(home, |client, step| client.read(step, [wanted], Freshness::First));
+        world.step(home, |client, step| client.read(step, [wanted], RequiredFreshness::First));
         world.pass(20_000);
     }
     assert_eq!(world.homes[home].read_ended(&person), None);
@@ -93,17 +96,17 @@ fn whoever_asks_later_does_not_wait_for_less_time() {
 
 #[test]
 fn somebody_whom_the_directory_never_held_has_no_devices() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     let person = world.person("nobody");
-    assert_eq!(world.reads(home, &person, Freshness::First), Ok(()));
+    assert_eq!(world.reads(home, &person, RequiredFreshness::First), Ok(()));
     let view = world.homes[home].client.view().unwrap();
     assert!(view.person(&person).unwrap().log.current_devices().is_empty());
 }
 
 #[test]
 fn a_directory_that_stops_and_starts_is_caught_up_with() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     world.stop_relay();
     world.pass(1_200_000);
@@ -119,18 +122,20 @@ fn a_directory_that_stops_and_starts_is_caught_up_with() {
 
 #[test]
 fn persons_are_found_by_address_and_discoverability_is_said_once_a_connection() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let alice = world.settled("alice");
     let bob = world.settled("bob");
     assert_eq!(world.homes[alice].count("dir.discoverable"), 1);
     let email = |account: &str| format!("{account}@example.org").parse().unwrap();
-    let ask = Act::Resolve(Resolve::Email(email("bob")));
+    let ask = DirectoryOp::Resolve(Resolve::Email(email("bob")));
     let found = world.does(alice, ask.clone()).unwrap();
-    let messaging_directory_client::Done::Found(found) = found else { panic!("persons") };
+    let messaging_directory_client::DirectoryOpOutput::Found(found) = found else {
+        panic!("persons")
+    };
     assert_eq!(found[0].person, world.person("bob"));
-    world.does(bob, Act::Discoverable(false)).unwrap();
+    world.does(bob, DirectoryOp::Discoverable(false)).unwrap();
     world.pass(1_000);
-    let said = |world: &World| {
+    let said = |world: &DirectoryClientSim| {
         let asks = world.homes[bob].asks.iter();
         asks.filter_map(|ask| match ask {
             DirAsk::Discoverable(said) => Some(*said),
@@ -146,48 +151,49 @@ fn persons_are_found_by_address_and_discoverability_is_said_once_a_connection() 
 
 #[test]
 fn a_question_that_nobody_answers_ends_after_half_a_minute() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.home();
     let token = world.token("alice", home);
     world.offline.insert(home);
     let start = world.now.mono;
-    let refused = world.does(home, Home::bind(token)).unwrap_err();
+    let refused = world.does(home, DirectoryTestDevice::bind(token)).unwrap_err();
     assert_eq!(refused.failure.code, Code::DirectoryUnavailable);
     assert_eq!(world.now.mono.since(start), 30_000);
 }
 
 #[test]
 fn whoever_waited_is_told_when_everybody_who_came_with_them_is_known() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let alice = world.settled("alice");
     let _ = world.settled("bob");
     let _ = world.settled("carol");
     let persons = [world.person("bob"), world.person("carol")];
     world.homes[alice].events.clear();
-    world.step(alice, |client, step| client.read(step, persons.clone(), Freshness::Latest));
+    world.step(alice, |client, step| client.read(step, persons.clone(), RequiredFreshness::Latest));
     world.until(|world| {
         persons.iter().all(|person| world.homes[alice].read_ended(person).is_some())
     });
     let events = &world.homes[alice].events;
-    let told = events.iter().position(|event| matches!(event, Event::Read { .. })).unwrap();
+    let told =
+        events.iter().position(|event| matches!(event, DirectoryClientEvent::Read { .. })).unwrap();
     assert!(persons.iter().all(|person| {
-        events.iter().take(told).any(|event| *event == Event::Person(person.clone()))
+        events.iter().take(told).any(|event| *event == DirectoryClientEvent::Person(person.clone()))
     }));
 }
 
 #[test]
 fn made_up_persons_take_nobodys_place_among_those_who_are_watched() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let alice = world.settled("alice");
     let _ = world.settled("bob");
     let bob = world.person("bob");
-    world.reads(alice, &bob, Freshness::First).unwrap();
+    world.reads(alice, &bob, RequiredFreshness::First).unwrap();
     let now = world.now.wall;
     world.step(alice, |client, _| client.deal(&bob, now));
     world.homes[alice].asks.clear();
     world.pass(3_000);
     let ghosts: Vec<_> = (0..600).map(|number| world.person(&format!("ghost{number}"))).collect();
-    world.step(alice, |client, step| client.read(step, ghosts.clone(), Freshness::First));
+    world.step(alice, |client, step| client.read(step, ghosts.clone(), RequiredFreshness::First));
     world.pass(60_000);
     assert!(ghosts.iter().all(|ghost| world.homes[alice].read_ended(ghost) == Some(Ok(()))));
     let lists = world.homes[alice].asks.iter().filter_map(|ask| match ask {
@@ -198,8 +204,9 @@ fn made_up_persons_take_nobodys_place_among_those_who_are_watched() {
     assert!(lists.iter().all(|list| list.contains(&bob)));
     assert_eq!(lists.last().map(|list| list.len()), Some(2), "nobody is watched who is not there");
     // There is no notification when they appear, so they are requested again after ten minutes.
-    let fresh =
-        |world: &World| world.homes[alice].client.is_fresh(&ghosts[0], Freshness::Usual, world.now);
+    let fresh = |world: &DirectoryClientSim| {
+        world.homes[alice].client.is_fresh(&ghosts[0], RequiredFreshness::Usual, world.now)
+    };
     assert!(fresh(&world));
     world.pass(600_000);
     assert!(!fresh(&world));

@@ -22,7 +22,7 @@ pub(crate) const ORIGIN: &str = "wss://relay.example";
 pub(crate) const URL: &str = "wss://relay.example/v1/connect";
 
 /// A directory, up or down.
-pub(crate) struct Relay {
+pub(crate) struct SimDirectoryServer {
     engine: Option<Loop<RelayEngine>>,
     disk: Option<Store>,
     pub(crate) epoch_key: SigningKey,
@@ -35,13 +35,13 @@ pub(crate) struct Relay {
 
 /// The outputs of a turn.
 #[derive(Default)]
-pub(crate) struct Said {
+pub(crate) struct DirectoryTurnOutput {
     pub(crate) texts: Vec<(ConnId, String)>,
     pub(crate) closed: Vec<(ConnId, Option<CloseCode>)>,
     pub(crate) errands: Vec<Errand>,
 }
 
-impl Relay {
+impl SimDirectoryServer {
     pub(crate) fn new(seed: u64) -> Self {
         Self {
             engine: None,
@@ -107,8 +107,8 @@ impl Relay {
         self.engine.as_ref().and_then(Loop::deadline)
     }
 
-    pub(crate) fn turn(&mut self, now: Now, inputs: Vec<In>) -> Said {
-        let mut said = Said::default();
+    pub(crate) fn turn(&mut self, now: Now, inputs: Vec<In>) -> DirectoryTurnOutput {
+        let mut said = DirectoryTurnOutput::default();
         let Some(engine) = &mut self.engine else { return said };
         let mut inputs = inputs;
         while !inputs.is_empty() {
@@ -130,7 +130,7 @@ impl Relay {
         said
     }
 
-    pub(crate) fn open(&mut self, now: Now) -> (ConnId, Said) {
+    pub(crate) fn open(&mut self, now: Now) -> (ConnId, DirectoryTurnOutput) {
         self.conns += 1;
         let conn = ConnId(self.conns);
         let nonce = Nonce32::from_bytes(&random::bytes(&mut self.rng));
@@ -139,21 +139,28 @@ impl Relay {
         (conn, self.turn(now, vec![In::Opened { conn, address, nonce }]))
     }
 
-    pub(crate) fn hear(&mut self, now: Now, conn: ConnId, text: &str) -> Said {
-        let Some(preparer) = self.preparers.get_mut(&conn) else { return Said::default() };
+    pub(crate) fn hear(&mut self, now: Now, conn: ConnId, text: &str) -> DirectoryTurnOutput {
+        let Some(preparer) = self.preparers.get_mut(&conn) else {
+            return DirectoryTurnOutput::default();
+        };
         let frame = preparer.prepare(text.as_bytes());
         self.turn(now, vec![In::Frame { conn, bytes: text.len(), frame }])
     }
 
-    pub(crate) fn hang_up(&mut self, now: Now, conn: ConnId) -> Said {
+    pub(crate) fn hang_up(&mut self, now: Now, conn: ConnId) -> DirectoryTurnOutput {
         if self.preparers.remove(&conn).is_none() {
-            return Said::default();
+            return DirectoryTurnOutput::default();
         }
         self.turn(now, vec![In::Closed { conn }])
     }
 
     /// Runs a background task that the relay requested.
-    pub(crate) fn run(&mut self, now: Now, errand: Errand, accounts: &mut AccountService) -> Said {
+    pub(crate) fn run(
+        &mut self,
+        now: Now,
+        errand: Errand,
+        accounts: &mut AccountService,
+    ) -> DirectoryTurnOutput {
         let answer = match errand {
             Errand::Keys(document) => {
                 let path = match document {

@@ -5,22 +5,27 @@ use messaging_core::code::Code;
 use messaging_core::keys::Identity;
 use messaging_core::realm::RealmView as _;
 use messaging_core::testing::SeededRandom;
-use messaging_directory_client::{Act, BindingState, Done, Event, LoginFor, Replacing};
+use messaging_directory_client::{
+    BindingState, DirectoryClientEvent, DirectoryOp, DirectoryOpOutput, PostLoginAction,
+    ReplacementProgress,
+};
 
-use crate::home::Home;
-use crate::world::{World, code};
+use crate::home::DirectoryTestDevice;
+use crate::world::{DirectoryClientSim, code};
 
-fn replace(token: Option<String>) -> Act {
-    Act::Replace { token, label: None, kind: None }
+fn replace(token: Option<String>) -> DirectoryOp {
+    DirectoryOp::Replace { token, label: None, kind: None }
 }
 
-fn make_keys(world: &mut World, home: usize) {
+fn make_keys(world: &mut DirectoryClientSim, home: usize) {
     world.homes[home].keys = Some(Identity::generate(&mut SeededRandom::new(77)));
 }
 
-fn replacing(done: Result<Done, messaging_directory_client::Refused>) -> Replacing {
+fn replacing(
+    done: Result<DirectoryOpOutput, messaging_directory_client::DirectoryOpError>,
+) -> ReplacementProgress {
     match done {
-        Ok(Done::Replacing(replacing)) => replacing,
+        Ok(DirectoryOpOutput::Replacing(replacing)) => replacing,
         other => panic!("{other:?}"),
     }
 }
@@ -28,7 +33,7 @@ fn replacing(done: Result<Done, messaging_directory_client::Refused>) -> Replaci
 #[test]
 fn a_host_token_binds_the_new_keys_and_removes_the_old_ones() {
     for restarts in [false, true] {
-        let mut world = World::new();
+        let mut world = DirectoryClientSim::new();
         let home = world.settled("alice");
         let other = world.settled("bob");
         let old = world.homes[home].device();
@@ -36,37 +41,43 @@ fn a_host_token_binds_the_new_keys_and_removes_the_old_ones() {
         // The keys are gone.
         world.homes[home].keys = None;
         world.restart(home);
-        assert_eq!(replacing(world.does(home, replace(None))), Replacing::MakeKeys);
+        assert_eq!(replacing(world.does(home, replace(None))), ReplacementProgress::MakeKeys);
 
-        let again = |world: &mut World| {
+        let again = |world: &mut DirectoryClientSim| {
             if restarts {
                 world.restart(home);
             }
         };
 
         again(&mut world);
-        assert_eq!(replacing(world.does(home, replace(None))), Replacing::MakeKeys);
+        assert_eq!(replacing(world.does(home, replace(None))), ReplacementProgress::MakeKeys);
 
         make_keys(&mut world, home);
         again(&mut world);
         let device = world.homes[home].device();
-        let wanted = Replacing::Token { device, bound: false };
+        let wanted = ReplacementProgress::Token { device, bound: false };
         assert_eq!(replacing(world.does(home, replace(None))), wanted);
 
         let token = world.token("alice", home);
         // As `device.bind` does it.
-        let done = replacing(world.does(home, Home::bind(token)));
-        let Replacing::Done { predecessor, device: now, .. } = done else { panic!("{done:?}") };
+        let done = replacing(world.does(home, DirectoryTestDevice::bind(token)));
+        let ReplacementProgress::Done { predecessor, device: now, .. } = done else {
+            panic!("{done:?}")
+        };
         assert_eq!((predecessor, now), (old, device));
 
         let told = &world.homes[home].events;
-        let at = |event: &dyn Fn(&Event) -> bool| told.iter().position(event).unwrap();
-        let bound = at(&|event| matches!(event, Event::Bound(_)));
+        let at =
+            |event: &dyn Fn(&DirectoryClientEvent) -> bool| told.iter().position(event).unwrap();
+        let bound = at(&|event| matches!(event, DirectoryClientEvent::Bound(_)));
         assert!(
             bound
                 < at(&|event| matches!(
                     event,
-                    Event::Ended { outcome: Ok(Done::Replacing(Replacing::Done { .. })), .. }
+                    DirectoryClientEvent::Ended {
+                        outcome: Ok(DirectoryOpOutput::Replacing(ReplacementProgress::Done { .. })),
+                        ..
+                    }
                 ))
         );
 
@@ -77,45 +88,48 @@ fn a_host_token_binds_the_new_keys_and_removes_the_old_ones() {
         // A sender who wrote to the old device finds the new one.
         let alice = world.person("alice");
         world.pass(10_000);
-        world.reads(other, &alice, messaging_directory_client::Freshness::Latest).unwrap();
+        world.reads(other, &alice, messaging_directory_client::RequiredFreshness::Latest).unwrap();
         assert_eq!(world.homes[other].client.view().unwrap().successor(&old), Some(device));
     }
 }
 
 #[test]
 fn a_restored_home_publishes_nothing_admits_nobody_and_is_replaced() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     let older = world.homes[home].store.clone();
     let token = world.token("alice", home);
-    world.does(home, Home::bind(token)).unwrap();
+    world.does(home, DirectoryTestDevice::bind(token)).unwrap();
     world.pass(10_000);
     world.homes[home].store = older;
     world.restart(home);
     world.until(|world| world.homes[home].client.is_restored());
-    assert!(world.homes[home].was_told(&Event::Ready), "it goes on sending and receiving");
+    assert!(
+        world.homes[home].was_told(&DirectoryClientEvent::Ready),
+        "it goes on sending and receiving"
+    );
     let enc = messaging_core::ids::EncKey::from_bytes(&[3; 32]);
     let token = world.token("alice", home);
     for act in [
-        Act::Publish { enc },
-        Home::bind(token),
-        Act::Link { label: None, kind: None },
-        Act::Login { purpose: LoginFor::Bind, label: None, kind: None },
+        DirectoryOp::Publish { enc },
+        DirectoryTestDevice::bind(token),
+        DirectoryOp::Link { label: None, kind: None },
+        DirectoryOp::Login { purpose: PostLoginAction::Bind, label: None, kind: None },
     ] {
         assert_eq!(code(world.does(home, act)), Code::InvalidState);
     }
-    assert_eq!(replacing(world.does(home, replace(None))), Replacing::MakeKeys);
+    assert_eq!(replacing(world.does(home, replace(None))), ReplacementProgress::MakeKeys);
     make_keys(&mut world, home);
     let token = world.token("alice", home);
     let done = replacing(world.does(home, replace(Some(token))));
-    assert!(matches!(done, Replacing::Done { .. }));
+    assert!(matches!(done, ReplacementProgress::Done { .. }));
     assert!(!world.homes[home].client.is_restored());
     world.until(|world| world.homes[home].client.is_ready());
 }
 
 #[test]
 fn a_person_with_ten_devices_makes_room_before_any_key_is_made() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let homes: Vec<usize> = (0..10)
         .map(|_| {
             let home = world.settled("alice");
@@ -132,19 +146,19 @@ fn a_person_with_ten_devices_makes_room_before_any_key_is_made() {
 
 #[test]
 fn a_sign_in_vouches_for_one_act_so_a_replacement_takes_two() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     replacing(world.does(home, replace(None)));
     make_keys(&mut world, home);
     let device = world.homes[home].device();
-    let sign_in = |world: &mut World| {
+    let sign_in = |world: &mut DirectoryClientSim| {
         let now = world.now.wall;
         world.accounts.sign_in_token("alice", &device, now).unwrap()
     };
     let token = sign_in(&mut world);
     let done = world.does(home, replace(Some(token.clone()))).unwrap();
-    assert!(matches!(done, Done::Entry { device: entered, .. } if entered == device));
-    let wanted = Replacing::Token { device, bound: true };
+    assert!(matches!(done, DirectoryOpOutput::Entry { device: entered, .. } if entered == device));
+    let wanted = ReplacementProgress::Token { device, bound: true };
     assert_eq!(replacing(world.does(home, replace(None))), wanted);
     assert!(matches!(
         world.homes[home].client.binding(),
@@ -153,12 +167,12 @@ fn a_sign_in_vouches_for_one_act_so_a_replacement_takes_two() {
     assert_eq!(code(world.does(home, replace(Some(token)))), Code::BindingInvalid, "it is spent");
     let token = sign_in(&mut world);
     let done = replacing(world.does(home, replace(Some(token))));
-    assert!(matches!(done, Replacing::Done { .. }));
+    assert!(matches!(done, ReplacementProgress::Done { .. }));
 }
 
 #[test]
 fn a_predecessor_that_is_removed_meanwhile_needs_no_removal() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     let keeper = world.settled("alice");
     world.pass(10_000);
@@ -167,40 +181,44 @@ fn a_predecessor_that_is_removed_meanwhile_needs_no_removal() {
     make_keys(&mut world, home);
     let token = world.token("alice", keeper);
     let reason = messaging_core::directory::UnbindReason::Lost;
-    world.does(keeper, Act::Remove { device: old, reason, token: Some(token) }).unwrap();
+    world.does(keeper, DirectoryOp::Remove { device: old, reason, token: Some(token) }).unwrap();
     let token = world.token("alice", home);
     let done = replacing(world.does(home, replace(Some(token))));
-    assert!(matches!(done, Replacing::Done { predecessor, .. } if predecessor == old));
+    assert!(matches!(done, ReplacementProgress::Done { predecessor, .. } if predecessor == old));
 }
 
 #[test]
 fn a_sign_in_that_has_no_keys_to_vouch_for_begins_the_replacement() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     let old = world.homes[home].device();
-    let act = || Act::Login { purpose: LoginFor::Replace, label: None, kind: None };
-    assert_eq!(replacing(world.does(home, act())), Replacing::MakeKeys);
+    let act = || DirectoryOp::Login { purpose: PostLoginAction::Replace, label: None, kind: None };
+    assert_eq!(replacing(world.does(home, act())), ReplacementProgress::MakeKeys);
     world.restart(home);
     let begun = BindingState::Replacing { predecessor: old, has_keys: false, bound: false };
     assert_eq!(world.homes[home].client.binding(), begun);
     world.homes[home].keys = None;
-    assert_eq!(replacing(world.does(home, act())), Replacing::MakeKeys);
+    assert_eq!(replacing(world.does(home, act())), ReplacementProgress::MakeKeys);
 }
 
 /// Discards a home's keys and generates replacements.
-fn lose_keys(world: &mut World, home: usize, seed: u64) {
+fn lose_keys(world: &mut DirectoryClientSim, home: usize, seed: u64) {
     world.homes[home].keys = None;
     world.restart(home);
-    assert_eq!(replacing(world.does(home, replace(None))), Replacing::MakeKeys);
+    assert_eq!(replacing(world.does(home, replace(None))), ReplacementProgress::MakeKeys);
     world.homes[home].keys = Some(Identity::generate(&mut SeededRandom::new(seed)));
     world.step(home, |client, step| client.tick(step));
 }
 
 /// Returns a person's devices, as another home sees them.
-fn devices(world: &mut World, reader: usize, account: &str) -> Vec<messaging_core::ids::MachineId> {
+fn devices(
+    world: &mut DirectoryClientSim,
+    reader: usize,
+    account: &str,
+) -> Vec<messaging_core::ids::MachineId> {
     let person = world.person(account);
     world.pass(10_000);
-    world.reads(reader, &person, messaging_directory_client::Freshness::Latest).unwrap();
+    world.reads(reader, &person, messaging_directory_client::RequiredFreshness::Latest).unwrap();
     let view = world.homes[reader].client.view().unwrap();
     let log = &view.person(&person).unwrap().log;
     log.current_devices().iter().map(|current| current.device).collect()
@@ -209,12 +227,12 @@ fn devices(world: &mut World, reader: usize, account: &str) -> Vec<messaging_cor
 #[test]
 fn keys_that_are_lost_during_a_replacement_leave_no_device_behind() {
     for by_host in [true, false] {
-        let mut world = World::new();
+        let mut world = DirectoryClientSim::new();
         let home = world.settled("alice");
         let other = world.settled("bob");
         let first = world.homes[home].device();
 
-        let sign_in = |world: &mut World| {
+        let sign_in = |world: &mut DirectoryClientSim| {
             let device = world.homes[home].device();
             let now = world.now.wall;
             let token = world.accounts.sign_in_token("alice", &device, now).unwrap();
@@ -224,7 +242,7 @@ fn keys_that_are_lost_during_a_replacement_leave_no_device_behind() {
         // The second keys are bound, and lost before the first ones are removed.
         lose_keys(&mut world, home, 81);
         let second = world.homes[home].device();
-        assert!(matches!(sign_in(&mut world), Done::Entry { .. }));
+        assert!(matches!(sign_in(&mut world), DirectoryOpOutput::Entry { .. }));
         assert_eq!(devices(&mut world, other, "alice").len(), 2);
 
         lose_keys(&mut world, home, 82);
@@ -235,12 +253,17 @@ fn keys_that_are_lost_during_a_replacement_leave_no_device_behind() {
         } else {
             for about in [third, first] {
                 let done = sign_in(&mut world);
-                assert!(matches!(done, Done::Entry { device, .. } if device == about), "{done:?}");
+                assert!(
+                    matches!(done, DirectoryOpOutput::Entry { device, .. } if device == about),
+                    "{done:?}"
+                );
             }
             Ok(sign_in(&mut world))
         };
         let done = replacing(done);
-        assert!(matches!(done, Replacing::Done { predecessor, .. } if predecessor == second));
+        assert!(
+            matches!(done, ReplacementProgress::Done { predecessor, .. } if predecessor == second)
+        );
         assert_eq!(devices(&mut world, other, "alice"), [third]);
 
         world.until(|world| world.homes[home].client.is_ready());
@@ -252,7 +275,7 @@ fn keys_that_are_lost_during_a_replacement_leave_no_device_behind() {
 #[test]
 fn keys_that_are_lost_before_their_binding_was_answered_leave_no_device_behind() {
     for arrives in [true, false] {
-        let mut world = World::new();
+        let mut world = DirectoryClientSim::new();
         let home = world.settled("alice");
         let other = world.settled("bob");
         lose_keys(&mut world, home, 83);
@@ -264,22 +287,22 @@ fn keys_that_are_lost_before_their_binding_was_answered_leave_no_device_behind()
         let third = world.homes[home].device();
         let token = world.token("alice", home);
         let done = replacing(world.does(home, replace(Some(token))));
-        assert!(matches!(done, Replacing::Done { device, .. } if device == third));
+        assert!(matches!(done, ReplacementProgress::Done { device, .. } if device == third));
         assert_eq!(devices(&mut world, other, "alice"), [third], "{arrives}");
     }
 }
 
 #[test]
 fn a_refusal_of_what_was_asked_before_a_binding_does_not_undo_it() {
-    let mut world = World::new();
+    let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     lose_keys(&mut world, home, 85);
     // The new keys are in no log yet, so they cannot be used to read this person's log.
     let alice = world.person("alice");
-    let latest = messaging_directory_client::Freshness::Latest;
+    let latest = messaging_directory_client::RequiredFreshness::Latest;
     world.step(home, |client, step| client.read(step, [alice], latest));
     let token = world.token("alice", home);
     let done = replacing(world.does(home, replace(Some(token))));
-    assert!(matches!(done, Replacing::Done { .. }));
+    assert!(matches!(done, ReplacementProgress::Done { .. }));
     world.until(|world| world.homes[home].client.is_ready());
 }

@@ -5,14 +5,14 @@ use messaging_core::code::Code;
 use messaging_core::limits::{DIR_FRESH_FIRST_MS, DIR_FRESH_MS, EPOCH_HEARTBEAT_MS};
 use messaging_core::realm::RealmView as _;
 use messaging_core::time::Now;
-use messaging_directory_client::{Effect, Event, Freshness};
+use messaging_directory_client::{DirectoryClientEffect, DirectoryClientEvent, RequiredFreshness};
 use messaging_wire::directory::{DirAsk, PersonsAt};
 
-use crate::double::Double;
+use crate::double::ScriptedDirectory;
 
 #[test]
 fn persons_are_asked_at_exactly_the_adopted_size() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     double.realm.epoch();
     double.read("bob");
     let size = double.home.client.head().unwrap().size.get();
@@ -22,7 +22,7 @@ fn persons_are_asked_at_exactly_the_adopted_size() {
 
 #[test]
 fn a_view_at_another_tree_head_is_refused() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     double.frame = |realm, at| PersonsAt { sth: realm.sth_at(1), ..at };
     double.read("bob");
     let bob = double.realm.person("bob");
@@ -33,7 +33,7 @@ fn a_view_at_another_tree_head_is_refused() {
 
 #[test]
 fn at_a_size_that_is_not_served_any_more_the_latest_head_is_adopted_and_asked_once() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let bob = double.realm.person("bob");
     double.realm.epoch();
     double.refuses = [("dir.lookup", Code::InvalidRequest)].into();
@@ -49,22 +49,23 @@ fn at_a_size_that_is_not_served_any_more_the_latest_head_is_adopted_and_asked_on
 
 #[test]
 fn one_read_is_under_way_at_a_time() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     double.silent = true;
     double.home.said.clear();
     double.read("bob");
     double.read("mallory");
-    let reads = |double: &Double| double.home.count("dir.sth") + double.home.count("dir.lookup");
+    let reads =
+        |double: &ScriptedDirectory| double.home.count("dir.sth") + double.home.count("dir.lookup");
     assert_eq!(reads(&double), 1, "no two views ever race");
 }
 
 #[test]
 fn what_is_held_is_fresh_for_ten_minutes_and_for_a_day() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let bob = double.realm.person("bob");
     double.read("bob");
     // The directory keeps signing heads, but reports nothing more about bob.
-    let fresh = |double: &Double, after: u64, bound: Freshness| {
+    let fresh = |double: &ScriptedDirectory, after: u64, bound: RequiredFreshness| {
         let Now { wall, mono } = double.now;
         let now = Now { wall: wall.plus(after), mono: mono.plus(after) };
         double.home.client.is_fresh(&bob, bound, now)
@@ -76,49 +77,49 @@ fn what_is_held_is_fresh_for_ten_minutes_and_for_a_day() {
         (DIR_FRESH_MS - 10_000, false, true),
         (DIR_FRESH_MS + 1, false, false),
     ] {
-        assert_eq!(fresh(&double, after, Freshness::First), first, "{after}");
-        assert_eq!(fresh(&double, after, Freshness::Usual), usual, "{after}");
+        assert_eq!(fresh(&double, after, RequiredFreshness::First), first, "{after}");
+        assert_eq!(fresh(&double, after, RequiredFreshness::Usual), usual, "{after}");
     }
     assert!(!double.home.client.is_fresh(
         &double.realm.person("mallory"),
-        Freshness::Usual,
+        RequiredFreshness::Usual,
         double.now
     ));
 }
 
 #[test]
 fn a_directory_that_signs_no_newer_head_is_unavailable_and_keeps_no_view_alive() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let bob = double.realm.person("bob");
     double.read("bob");
     let age = DIR_FRESH_FIRST_MS + EPOCH_HEARTBEAT_MS + 1;
     double.now = Now { wall: double.now.wall.plus(age), mono: double.now.mono.plus(age) };
-    double.step(|client, step| client.read(step, [bob.clone()], Freshness::First));
+    double.step(|client, step| client.read(step, [bob.clone()], RequiredFreshness::First));
     assert_eq!(double.home.read_ended(&bob), Some(Err(Code::DirectoryUnavailable)));
-    assert!(!double.home.client.is_fresh(&bob, Freshness::First, double.now));
-    assert!(double.home.client.is_fresh(&bob, Freshness::Usual, double.now));
+    assert!(!double.home.client.is_fresh(&bob, RequiredFreshness::First, double.now));
+    assert!(double.home.client.is_fresh(&bob, RequiredFreshness::Usual, double.now));
     double.realm.clock = double.now.wall;
     double.realm.epoch();
     double.pass(1);
-    double.step(|client, step| client.read(step, [bob.clone()], Freshness::First));
+    double.step(|client, step| client.read(step, [bob.clone()], RequiredFreshness::First));
     assert_eq!(double.home.read_ended(&bob), Some(Ok(())));
 }
 
 #[test]
 fn a_head_that_is_signed_in_the_future_is_not_fresh() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let bob = double.realm.person("bob");
     double.realm.clock = double.now.wall.plus(86_400_000);
     double.realm.epoch();
     double.pass(1);
-    double.step(|client, step| client.read(step, [bob.clone()], Freshness::Latest));
+    double.step(|client, step| client.read(step, [bob.clone()], RequiredFreshness::Latest));
     assert_eq!(double.home.read_ended(&bob), Some(Err(Code::DirectoryUnavailable)));
-    assert!(!double.home.client.is_fresh(&bob, Freshness::Usual, double.now));
+    assert!(!double.home.client.is_fresh(&bob, RequiredFreshness::Usual, double.now));
 }
 
 #[test]
 fn a_person_who_changed_is_not_fresh_until_they_are_read_again() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let bob = double.realm.person("bob");
     double.read("bob");
     double.silent = true;
@@ -129,15 +130,15 @@ fn a_person_who_changed_is_not_fresh_until_they_are_read_again() {
     let reply = messaging_wire::directory::DirReply::Changed(changed);
     double.now = Now { wall: double.now.wall.plus(1), mono: double.now.mono.plus(1) };
     double.step(|client, step| client.heard(step, reply));
-    assert!(!double.home.client.is_fresh(&bob, Freshness::Usual, double.now));
+    assert!(!double.home.client.is_fresh(&bob, RequiredFreshness::Usual, double.now));
     double.silent = false;
     double.link();
-    assert!(double.home.client.is_fresh(&bob, Freshness::First, double.now));
+    assert!(double.home.client.is_fresh(&bob, RequiredFreshness::First, double.now));
 }
 
 #[test]
 fn what_was_stored_is_verified_again_and_what_does_not_hold_is_read_again() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let alice = double.realm.person("alice");
     let bob = double.realm.person("bob");
     double.read("bob");
@@ -157,7 +158,7 @@ fn what_was_stored_is_verified_again_and_what_does_not_hold_is_read_again() {
 
 #[test]
 fn a_device_without_a_keys_statement_is_no_device() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     double.realm.link("bob", 3, 2);
     double.realm.epoch();
     double.read("bob");
@@ -169,8 +170,8 @@ fn a_device_without_a_keys_statement_is_no_device() {
 
 #[test]
 fn this_device_is_checked_each_hour_and_before_anything_flows() {
-    let mut double = Double::new();
-    assert!(double.home.was_told(&Event::Ready));
+    let mut double = ScriptedDirectory::new();
+    assert!(double.home.was_told(&DirectoryClientEvent::Ready));
     let checked = double.home.asks.iter().any(|ask| matches!(ask, DirAsk::Lookup(_)));
     assert!(checked, "its own log came first");
     let lookups = double.home.count("dir.lookup");
@@ -189,7 +190,7 @@ fn this_device_is_checked_each_hour_and_before_anything_flows() {
 #[test]
 fn an_unrecorded_entry_or_a_higher_keys_statement_means_that_this_home_is_an_older_copy() {
     for kind in ["attest", "keys", "removal"] {
-        let mut double = Double::new();
+        let mut double = ScriptedDirectory::new();
         match kind {
             "attest" => double.realm.attest("alice", 1),
             "keys" => double.realm.publish("alice", 1),
@@ -202,7 +203,7 @@ fn an_unrecorded_entry_or_a_higher_keys_statement_means_that_this_home_is_an_old
         double.read("alice");
         let is_removal = kind == "removal";
         assert_eq!(double.home.client.is_restored(), !is_removal, "{kind}");
-        assert_eq!(double.home.was_told(&Event::Removed), is_removal, "{kind}");
+        assert_eq!(double.home.was_told(&DirectoryClientEvent::Removed), is_removal, "{kind}");
         double.home.restart(double.now);
         assert_eq!(double.home.client.is_restored(), !is_removal, "{kind} stands");
     }
@@ -210,7 +211,7 @@ fn an_unrecorded_entry_or_a_higher_keys_statement_means_that_this_home_is_an_old
 
 #[test]
 fn a_visitor_reads_its_own_person_with_a_proof_and_nobody_else() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let alice = double.realm.person("alice");
     let bob = double.realm.person("bob");
     let entry = serde_json::Value::Null;
@@ -219,7 +220,7 @@ fn a_visitor_reads_its_own_person_with_a_proof_and_nobody_else() {
     double.pass(1);
     double.step(|client, step| client.heard(step, gone));
     double.home.asks.clear();
-    double.step(|client, step| client.read(step, [bob.clone()], Freshness::Latest));
+    double.step(|client, step| client.read(step, [bob.clone()], RequiredFreshness::Latest));
     double.now = Now { wall: double.now.wall.plus(1), mono: double.now.mono.plus(1) };
     double.link();
     let lookups: Vec<(bool, Vec<_>)> = double
@@ -241,15 +242,18 @@ fn a_visitor_reads_its_own_person_with_a_proof_and_nobody_else() {
 
 #[test]
 fn an_older_view_does_not_answer_the_word_that_a_person_changed() {
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let bob = double.realm.person("bob");
     double.read("bob");
     double.pass(1);
     let read = [bob.clone()];
-    let ((), asks) =
-        double.home.step(double.now, |client, step| client.read(step, read, Freshness::Latest));
+    let ((), asks) = double
+        .home
+        .step(double.now, |client, step| client.read(step, read, RequiredFreshness::Latest));
     let lookup: Vec<_> = asks.into_iter().flat_map(|ask| double.answer(ask)).collect();
-    assert!(matches!(&lookup[..], [Effect::Ask(asked)] if asked.ask.t() == "dir.lookup"));
+    assert!(
+        matches!(&lookup[..], [DirectoryClientEffect::Ask(asked)] if asked.ask.t() == "dir.lookup")
+    );
     // Bob changes between the tree head and the view.
     double.now = Now { wall: double.now.wall.plus(1), mono: double.now.mono.plus(1) };
     let changed = messaging_wire::directory::ChangedPersons {
@@ -259,19 +263,19 @@ fn an_older_view_does_not_answer_the_word_that_a_person_changed() {
     let reply = messaging_wire::directory::DirReply::Changed(changed);
     let _ = double.home.step(double.now, |client, step| client.heard(step, reply));
     let next: Vec<_> = lookup.into_iter().flat_map(|ask| double.answer(ask)).collect();
-    assert!(!double.home.client.is_fresh(&bob, Freshness::Usual, double.now));
+    assert!(!double.home.client.is_fresh(&bob, RequiredFreshness::Usual, double.now));
     for ask in next {
         for lookup in double.answer(ask) {
             double.answer(lookup);
         }
     }
-    assert!(double.home.client.is_fresh(&bob, Freshness::Usual, double.now));
+    assert!(double.home.client.is_fresh(&bob, RequiredFreshness::Usual, double.now));
 }
 
 #[test]
 fn what_was_read_before_is_not_new_because_the_clock_stood_still() {
     // All of this is within one millisecond.
-    let mut double = Double::new();
+    let mut double = ScriptedDirectory::new();
     let said = &double.home.said;
     let linked = said.iter().position(|said| *said == "dir.watch").unwrap();
     assert!(said[..linked].contains(&"dir.sth"), "a visitor looked at its own log");

@@ -8,10 +8,12 @@ use messaging_core::random;
 use messaging_core::realm::RealmView as _;
 use messaging_core::testing::SeededRandom;
 use messaging_core::ticket::TextForm as _;
-use messaging_directory_client::{Act, BindingState, Freshness, Replacing};
+use messaging_directory_client::{
+    BindingState, DirectoryOp, ReplacementProgress, RequiredFreshness,
+};
 
-use crate::home::Home;
-use crate::world::World;
+use crate::home::DirectoryTestDevice;
+use crate::world::DirectoryClientSim;
 
 const ACCOUNTS: [&str; 2] = ["alice", "bob"];
 const FRAMES: [&str; 9] = [
@@ -26,14 +28,14 @@ const FRAMES: [&str; 9] = [
     "nack",
 ];
 
-struct Storm {
-    world: World,
+struct RandomFailureFixture {
+    world: DirectoryClientSim,
     dice: SeededRandom,
     /// The account of each home.
     accounts: Vec<&'static str>,
 }
 
-impl Storm {
+impl RandomFailureFixture {
     fn below(&mut self, bound: usize) -> usize {
         usize::try_from(random::below(&mut self.dice, bound as u64)).unwrap()
     }
@@ -49,29 +51,31 @@ impl Storm {
         let token = self.world.token(account, home);
         let device = self.world.homes[other].keys.as_ref().map(|keys| *keys.machine());
         let act = match self.below(12) {
-            0..=3 => Home::bind(token),
-            4 => Act::Link { label: None, kind: None },
+            0..=3 => DirectoryTestDevice::bind(token),
+            4 => DirectoryOp::Link { label: None, kind: None },
             5 => {
                 let Some(shown) = self.world.homes[other].client.link() else { return };
                 let link =
                     Box::new(messaging_core::directory::LinkRequest::decode(&shown.text).unwrap());
-                Act::Approve { link, sas: shown.sas }
+                DirectoryOp::Approve { link, sas: shown.sas }
             }
-            6 => Act::Publish {
+            6 => DirectoryOp::Publish {
                 enc: messaging_core::ids::EncKey::from_bytes(&random::bytes(&mut self.dice)),
             },
-            7 => Act::Replace { token: Some(token), label: None, kind: None },
+            7 => DirectoryOp::Replace { token: Some(token), label: None, kind: None },
             8 => {
                 let (Some(device), true) =
                     (device, device != Some(self.world.homes[home].device()))
                 else {
                     return;
                 };
-                Act::Remove { device, reason: UnbindReason::Lost, token: Some(token) }
+                DirectoryOp::Remove { device, reason: UnbindReason::Lost, token: Some(token) }
             }
             _ => {
                 let person = self.world.person(self.accounts[other]);
-                let fresh = [Freshness::Usual, Freshness::First, Freshness::Latest][self.below(3)];
+                let fresh =
+                    [RequiredFreshness::Usual, RequiredFreshness::First, RequiredFreshness::Latest]
+                        [self.below(3)];
                 return self.world.step(home, |client, step| client.read(step, [person], fresh));
             }
         };
@@ -103,7 +107,7 @@ impl Storm {
     }
 
     fn run(seed: u64) {
-        let mut world = World::new();
+        let mut world = DirectoryClientSim::new();
         let accounts: Vec<&str> = (0..5).map(|home| ACCOUNTS[home % 2]).collect();
         for _ in &accounts {
             world.home();
@@ -136,7 +140,7 @@ impl Storm {
                 assert!(client.is_ready(), "{seed}: home {home} {standing:?}");
             }
             assert!(!matches!(standing, BindingState::Binding { .. }), "{seed}: home {home}");
-            let _ = (is_in, Replacing::MakeKeys);
+            let _ = (is_in, ReplacementProgress::MakeKeys);
         }
         // Every bound device is visible to every other.
         let bound: Vec<usize> = (0..world.homes.len())
@@ -145,7 +149,11 @@ impl Storm {
         for reader in &bound {
             for home in &bound {
                 let person = world.person(self.accounts[*home]);
-                assert_eq!(world.reads(*reader, &person, Freshness::Latest), Ok(()), "{seed}");
+                assert_eq!(
+                    world.reads(*reader, &person, RequiredFreshness::Latest),
+                    Ok(()),
+                    "{seed}"
+                );
                 let device = world.homes[*home].device();
                 let view = world.homes[*reader].client.view().unwrap();
                 assert!(view.device(&device).is_some(), "{seed}: {reader} does not see {home}");
@@ -157,6 +165,6 @@ impl Storm {
 #[test]
 fn whatever_breaks_on_the_way_nobody_is_suspected_and_everybody_gets_there() {
     for seed in 0..40 {
-        Storm::run(seed);
+        RandomFailureFixture::run(seed);
     }
 }

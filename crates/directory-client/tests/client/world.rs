@@ -10,18 +10,19 @@ use messaging_core::limits::ROSTER_FRAME_BYTES;
 use messaging_core::time::{Mono, Now};
 use messaging_dev_issuer::{AccountService, Ask, Body, DevIssuerSettings};
 use messaging_directory_client::{
-    Act, DirectoryClient, Done, Effect, Event, Freshness, Pins, Refused, Step, Visit, WebAnswer,
-    WebAsk, WebId,
+    ClientStepContext, ConnectionNeed, DirectoryClient, DirectoryClientEffect,
+    DirectoryClientEvent, DirectoryOp, DirectoryOpError, DirectoryOpOutput, DirectoryPins,
+    IssuerHttpRequest, IssuerHttpResponse, RequiredFreshness, WebRequestId,
 };
 use messaging_relay_engine::{ConnId, Errand, In};
 use messaging_wire::directory::DirRequest;
 use messaging_wire::{ClientFrame, CloseCode, RelayFrame};
 
-use crate::home::Home;
-use crate::relay::{Relay, Said, URL};
+use crate::home::DirectoryTestDevice;
+use crate::relay::{DirectoryTurnOutput, SimDirectoryServer, URL};
 
 /// A scheduled event.
-enum Due {
+enum ClientSimEvent {
     /// A frame to the directory.
     Up(ConnId, String),
     /// A frame to a home.
@@ -29,18 +30,18 @@ enum Due {
     /// A home learns that its connection is gone.
     Gone(ConnId, Option<CloseCode>),
     Dial(usize),
-    Web(usize, WebId, WebAsk),
+    Web(usize, WebRequestId, IssuerHttpRequest),
     Errand(Errand),
 }
 
 /// The whole simulation.
-pub(crate) struct World {
+pub(crate) struct DirectoryClientSim {
     pub(crate) now: Now,
-    pub(crate) relay: Relay,
+    pub(crate) relay: SimDirectoryServer,
     pub(crate) accounts: AccountService,
-    pub(crate) homes: Vec<Home>,
-    pins: Pins,
-    agenda: BTreeMap<(Mono, u64), Due>,
+    pub(crate) homes: Vec<DirectoryTestDevice>,
+    pins: DirectoryPins,
+    agenda: BTreeMap<(Mono, u64), ClientSimEvent>,
     last: u64,
     whose: BTreeMap<ConnId, usize>,
     /// The next frame of this type is dropped, and its connection breaks.
@@ -52,14 +53,15 @@ pub(crate) struct World {
 /// The network latency of a frame, in ms.
 const HOP_MS: u64 = 20;
 
-impl World {
+impl DirectoryClientSim {
     pub(crate) fn new() -> Self {
         let now = Now { wall: START, mono: Mono(1_000_000) };
-        let relay = Relay::new(1);
+        let relay = SimDirectoryServer::new(1);
         let url = RelayUrl::parse(URL).unwrap();
         let key = *relay.epoch_key.machine();
         let domains = vec!["example.org".to_owned()];
-        let pins = Pins::new(url, ISSUER.to_owned(), RESOURCE.to_owned(), key, domains).unwrap();
+        let pins =
+            DirectoryPins::new(url, ISSUER.to_owned(), RESOURCE.to_owned(), key, domains).unwrap();
         let mut world = Self {
             now,
             relay,
@@ -84,16 +86,21 @@ impl World {
 
     pub(crate) fn stop_relay(&mut self) {
         self.relay.stop();
-        self.agenda.retain(|_, due| !matches!(due, Due::Errand(_) | Due::Up(..) | Due::Down(..)));
+        self.agenda.retain(|_, due| {
+            !matches!(
+                due,
+                ClientSimEvent::Errand(_) | ClientSimEvent::Up(..) | ClientSimEvent::Down(..)
+            )
+        });
         for conn in self.whose.keys().copied().collect::<Vec<_>>() {
-            self.after(HOP_MS, Due::Gone(conn, None));
+            self.after(HOP_MS, ClientSimEvent::Gone(conn, None));
         }
     }
 
     /// Adds a home and returns its index.
     pub(crate) fn home(&mut self) -> usize {
         let number = self.homes.len();
-        self.homes.push(Home::new(&self.pins, 100 + number as u64, self.now));
+        self.homes.push(DirectoryTestDevice::new(&self.pins, 100 + number as u64, self.now));
         self.step(number, |client, step| client.tick(step));
         number
     }
@@ -102,7 +109,7 @@ impl World {
     pub(crate) fn settled(&mut self, account: &str) -> usize {
         let home = self.home();
         let token = self.token(account, home);
-        self.does(home, Home::bind(token)).unwrap();
+        self.does(home, DirectoryTestDevice::bind(token)).unwrap();
         self.until(|world| world.homes[home].client.is_ready());
         home
     }
@@ -114,7 +121,11 @@ impl World {
     }
 
     /// Runs an act on a home and waits for its result.
-    pub(crate) fn does(&mut self, home: usize, act: Act) -> Result<Done, Refused> {
+    pub(crate) fn does(
+        &mut self,
+        home: usize,
+        act: DirectoryOp,
+    ) -> Result<DirectoryOpOutput, DirectoryOpError> {
         let job = self.step(home, |client, step| client.begin(step, act))?;
         self.until(|world| world.homes[home].ended(job).is_some());
         self.homes[home].ended(job).unwrap()
@@ -125,7 +136,7 @@ impl World {
         &mut self,
         home: usize,
         person: &HostedPerson,
-        fresh: Freshness,
+        fresh: RequiredFreshness,
     ) -> Result<(), Code> {
         self.homes[home].events.clear();
         let wanted = person.clone();
@@ -153,7 +164,7 @@ impl World {
         self.move_to(end);
     }
 
-    fn told(&self) -> Vec<(&Vec<&'static str>, &std::collections::VecDeque<Event>)> {
+    fn told(&self) -> Vec<(&Vec<&'static str>, &std::collections::VecDeque<DirectoryClientEvent>)> {
         self.homes.iter().map(|home| (&home.said, &home.events)).collect()
     }
 
@@ -188,39 +199,39 @@ impl World {
         true
     }
 
-    fn after(&mut self, ms: u64, due: Due) {
+    fn after(&mut self, ms: u64, due: ClientSimEvent) {
         self.last += 1;
         self.agenda.insert((self.now.mono.plus(ms), self.last), due);
     }
 
-    fn take_said(&mut self, said: Said) {
+    fn take_said(&mut self, said: DirectoryTurnOutput) {
         for (conn, text) in said.texts {
-            self.after(HOP_MS, Due::Down(conn, text));
+            self.after(HOP_MS, ClientSimEvent::Down(conn, text));
         }
         for (conn, code) in said.closed {
-            self.after(HOP_MS, Due::Gone(conn, code));
+            self.after(HOP_MS, ClientSimEvent::Gone(conn, code));
         }
         for errand in said.errands {
             let takes = if matches!(errand, Errand::Resume(_)) { 0 } else { 30 };
-            self.after(takes, Due::Errand(errand));
+            self.after(takes, ClientSimEvent::Errand(errand));
         }
     }
 
-    fn happens(&mut self, due: Due) {
+    fn happens(&mut self, due: ClientSimEvent) {
         let now = self.now;
         match due {
-            Due::Up(conn, text) => {
+            ClientSimEvent::Up(conn, text) => {
                 let said = self.relay.hear(now, conn, &text);
                 self.take_said(said);
             }
-            Due::Down(conn, text) => self.home_hears(conn, &text),
-            Due::Gone(conn, code) => self.gone(conn, code),
-            Due::Dial(home) => self.dial(home),
-            Due::Web(home, id, ask) => {
+            ClientSimEvent::Down(conn, text) => self.home_hears(conn, &text),
+            ClientSimEvent::Gone(conn, code) => self.gone(conn, code),
+            ClientSimEvent::Dial(home) => self.dial(home),
+            ClientSimEvent::Web(home, id, ask) => {
                 let answer = self.ask_accounts(&ask);
                 self.step(home, |client, step| client.answered(step, id, answer));
             }
-            Due::Errand(errand) => {
+            ClientSimEvent::Errand(errand) => {
                 let said = self.relay.run(now, errand, &mut self.accounts);
                 self.take_said(said);
             }
@@ -229,7 +240,9 @@ impl World {
 
     fn dial(&mut self, home: usize) {
         self.homes[home].dials = false;
-        if self.homes[home].client.wants() == Visit::Nothing || self.homes[home].conn.is_some() {
+        if self.homes[home].client.wants() == ConnectionNeed::Nothing
+            || self.homes[home].conn.is_some()
+        {
             return;
         }
         if !self.relay.is_up() || self.offline.contains(&home) {
@@ -250,7 +263,7 @@ impl World {
             self.take_said(said);
         }
         self.agenda.retain(
-            |_, due| !matches!(due, Due::Web(owner, ..) | Due::Dial(owner) if *owner == home),
+            |_, due| !matches!(due, ClientSimEvent::Web(owner, ..) | ClientSimEvent::Dial(owner) if *owner == home),
         );
         self.homes[home].restart(self.now);
         self.step(home, |client, step| client.tick(step));
@@ -301,14 +314,16 @@ impl World {
     pub(crate) fn step<T>(
         &mut self,
         home: usize,
-        act: impl FnOnce(&mut DirectoryClient, &mut Step<'_>) -> T,
+        act: impl FnOnce(&mut DirectoryClient, &mut ClientStepContext<'_>) -> T,
     ) -> T {
         let (done, effects) = self.homes[home].step(self.now, act);
         for effect in effects {
             match effect {
-                Effect::Ask(request) => self.say(home, request),
-                Effect::Hello(hello) => self.send(home, ClientFrame::HostedHello(hello).print()),
-                Effect::Redial => {
+                DirectoryClientEffect::Ask(request) => self.say(home, request),
+                DirectoryClientEffect::Hello(hello) => {
+                    self.send(home, ClientFrame::HostedHello(hello).print())
+                }
+                DirectoryClientEffect::Redial => {
                     if let Some(conn) = self.homes[home].conn.take() {
                         self.whose.remove(&conn);
                         let said = self.relay.hang_up(self.now, conn);
@@ -316,11 +331,13 @@ impl World {
                     }
                     self.homes[home].rest_until = self.now.mono;
                 }
-                Effect::Web { id, ask } => {
+                DirectoryClientEffect::Web { id, ask } => {
                     self.homes[home].asked.push(ask.url.clone());
-                    self.after(100, Due::Web(home, id, ask));
+                    self.after(100, ClientSimEvent::Web(home, id, ask));
                 }
-                Effect::Keep(_) | Effect::Told(_) => unreachable!("taken by the home"),
+                DirectoryClientEffect::Keep(_) | DirectoryClientEffect::Told(_) => {
+                    unreachable!("taken by the home")
+                }
             }
         }
         self.connect(home);
@@ -331,17 +348,17 @@ impl World {
     fn connect(&mut self, home: usize) {
         let at = &mut self.homes[home];
         match (at.client.wants(), at.conn) {
-            (Visit::Nothing, Some(conn)) => {
+            (ConnectionNeed::Nothing, Some(conn)) => {
                 at.conn = None;
                 self.whose.remove(&conn);
                 let said = self.relay.hang_up(self.now, conn);
                 self.take_said(said);
                 self.step(home, |client, step| client.closed(step));
             }
-            (Visit::Visitor | Visit::Device, None) if !at.dials => {
+            (ConnectionNeed::Visitor | ConnectionNeed::Device, None) if !at.dials => {
                 at.dials = true;
                 let wait = at.rest_until.since(self.now.mono).max(HOP_MS);
-                self.after(wait, Due::Dial(home));
+                self.after(wait, ClientSimEvent::Dial(home));
             }
             _ => {}
         }
@@ -354,10 +371,10 @@ impl World {
 
     fn send(&mut self, home: usize, text: String) {
         let conn = self.homes[home].conn.unwrap();
-        self.after(HOP_MS, Due::Up(conn, text));
+        self.after(HOP_MS, ClientSimEvent::Up(conn, text));
     }
 
-    fn ask_accounts(&mut self, ask: &WebAsk) -> Option<WebAnswer> {
+    fn ask_accounts(&mut self, ask: &IssuerHttpRequest) -> Option<IssuerHttpResponse> {
         let path = ask.url.strip_prefix(ISSUER).unwrap();
         let fields = ask.form.iter().flatten();
         let form = fields.map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
@@ -365,7 +382,7 @@ impl World {
             .accounts
             .answer(&Ask { post: ask.form.is_some(), path, form: &form }, self.now.wall);
         let Body::Json(body) = answer.body else { return None };
-        Some(WebAnswer {
+        Some(IssuerHttpResponse {
             status: answer.status,
             retry_after_ms: answer.retry_after_s.map(|s| s * 1_000),
             body: body.to_string().into(),
@@ -374,6 +391,6 @@ impl World {
 }
 
 /// The code of a refusal.
-pub(crate) fn code(outcome: Result<Done, Refused>) -> Code {
+pub(crate) fn code(outcome: Result<DirectoryOpOutput, DirectoryOpError>) -> Code {
     outcome.unwrap_err().failure.code
 }

@@ -8,7 +8,7 @@ use messaging_daemon_engine::{
     ConnId, DaemonEffect, DaemonEngine, DaemonInput, EngineStartParams, LAYOUT, LinkId,
     RelayLinkError, SocketTier,
 };
-use messaging_directory_client::{WebAnswer, WebId};
+use messaging_directory_client::{IssuerHttpResponse, WebRequestId};
 use messaging_ipc::request::Request;
 use messaging_store::{FaultPlan, Loop, MAX_BATCH, Store, View};
 
@@ -278,8 +278,8 @@ impl World {
         &mut self,
         machine: usize,
         life: u32,
-        id: WebId,
-        answer: Option<WebAnswer>,
+        id: WebRequestId,
+        answer: Option<IssuerHttpResponse>,
     ) {
         if self.daemons.get(machine).is_some_and(|daemon| daemon.life == life) {
             self.daemon_input(machine, DaemonInput::Answered { id, answer });

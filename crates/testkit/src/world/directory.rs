@@ -10,7 +10,9 @@ use messaging_core::directory::{InOrder, KeyDocument, WitnessLine};
 use messaging_core::ids::RelayUrl;
 use messaging_core::time::{Ms, Now};
 use messaging_dev_issuer::{AccountService, Ask, Body, DevIssuerSettings};
-use messaging_directory_client::{Pins, WebAnswer, WebAsk, WebId};
+use messaging_directory_client::{
+    DirectoryPins, IssuerHttpRequest, IssuerHttpResponse, WebRequestId,
+};
 use messaging_relay_engine::{Answer, Config, Errand, In, RelayEngine};
 use messaging_store::Store;
 use serde_json::json;
@@ -41,14 +43,14 @@ impl Outside {
     }
 
     /// Sends a request to the account service, as a real program would.
-    fn ask(&mut self, ask: &WebAsk, now: Ms) -> (u64, Option<WebAnswer>) {
+    fn ask(&mut self, ask: &IssuerHttpRequest, now: Ms) -> (u64, Option<IssuerHttpResponse>) {
         let Some(path) = ask.url.strip_prefix(ISSUER) else { return (0, None) };
         let fields = ask.form.iter().flatten();
         let form = fields.map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
         let answer =
             self.accounts.answer(&Ask { post: ask.form.is_some(), path, form: &form }, now);
         let Body::Json(body) = answer.body else { return (answer.delay_ms, None) };
-        let read = WebAnswer {
+        let read = IssuerHttpResponse {
             status: answer.status,
             retry_after_ms: answer.retry_after_s.map(|s| s.saturating_mul(1_000)),
             body: body.to_string().into(),
@@ -64,7 +66,7 @@ impl Outside {
                     KeyDocument::KeySet => "/.well-known/jwks.json",
                     KeyDocument::History => "/.well-known/jwks-history.json",
                 };
-                let ask = WebAsk { url: format!("{ISSUER}{path}"), form: None };
+                let ask = IssuerHttpRequest { url: format!("{ISSUER}{path}"), form: None };
                 let answer = self.ask(&ask, now).1.filter(|answer| answer.status == 200);
                 Answer::Keys { document, text: answer.map(|answer| answer.body) }
             }
@@ -86,12 +88,12 @@ impl World {
     /// Returns the directory's identifying details that a home pins in its configuration, or `None`
     /// if the world has a team relay.
     #[must_use]
-    pub fn pins(&self) -> Option<Pins> {
+    pub fn pins(&self) -> Option<DirectoryPins> {
         self.outside.as_ref()?;
         let url = RelayUrl::parse(RELAY_URL).ok()?;
         let domains = vec!["example.org".to_owned()];
         let key = *SimulatedDirectory::at(RELAY_ORIGIN).epoch_key.machine();
-        Pins::new(url, ISSUER.to_owned(), RESOURCE.to_owned(), key, domains).ok()
+        DirectoryPins::new(url, ISSUER.to_owned(), RESOURCE.to_owned(), key, domains).ok()
     }
 
     /// Adds a device whose home is in the directory's realm. Its daemon is not started.
@@ -159,7 +161,12 @@ impl World {
     }
 
     /// Sends a daemon's request to the account service.
-    pub(super) fn daemon_asks_web(&mut self, machine: usize, id: WebId, ask: &WebAsk) {
+    pub(super) fn daemon_asks_web(
+        &mut self,
+        machine: usize,
+        id: WebRequestId,
+        ask: &IssuerHttpRequest,
+    ) {
         let now = self.true_time();
         let Some(outside) = &mut self.outside else {
             return self.watch.violation(format!("machine {machine} asks an account service"));

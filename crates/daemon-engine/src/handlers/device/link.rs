@@ -13,7 +13,7 @@ use messaging_ipc::scalars::{Sas, Secret};
 use super::{kind, refuse_host};
 use crate::engine::DaemonEngine;
 use crate::handlers::{HandlerResponse, HandlerResult, IpcCallContext, field};
-use crate::membership::key_directory::{self, Act, DirectoryJobPurpose};
+use crate::membership::key_directory::{self, DirectoryJobPurpose, DirectoryOp};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Starts a request for another of the person's devices to approve this one. Returns the link and
@@ -26,7 +26,7 @@ pub(in crate::handlers) fn link(
 ) -> HandlerResult<Linked> {
     refuse_host(engine)?;
     key_directory::keys::check(engine)?;
-    let act = Act::Link { label: params.label, kind: Some(kind(params.kind)) };
+    let act = DirectoryOp::Link { label: params.label, kind: Some(kind(params.kind)) };
     key_directory::begin(engine, cx, act, DirectoryJobPurpose::Link)??;
     let shown = engine.realm.directory().and_then(|directory| directory.client.link());
     let shown = shown.ok_or(Refusal::code(Code::Internal))?;
@@ -65,7 +65,7 @@ pub(in crate::handlers) fn approve(
 ) -> HandlerResult<Approved> {
     let link = read(&params.link)?;
     let purpose = DirectoryJobPurpose::Approve(call.reply.clone(), link.label.clone());
-    let act = Act::Approve { link: Box::new(link), sas: params.sas.as_str().to_owned() };
+    let act = DirectoryOp::Approve { link: Box::new(link), sas: params.sas.as_str().to_owned() };
     key_directory::begin(engine, cx, act, purpose)??;
     Ok(HandlerResponse::Later)
 }

@@ -12,7 +12,7 @@ use super::{kind, refuse_host};
 use crate::engine::DaemonEngine;
 use crate::handlers::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::membership::key_directory::login::LoginCaller;
-use crate::membership::key_directory::{self, LoginFor};
+use crate::membership::key_directory::{self, PostLoginAction};
 use crate::turn::ctx::TurnContext;
 
 /// Starts a sign-in, and returns its page and code. [`login_status`] and events report the outcome.
@@ -26,10 +26,10 @@ pub(in crate::handlers) fn login(
     let purpose = match params.remove {
         None => {
             key_directory::keys::check(engine)?;
-            LoginFor::Bind
+            PostLoginAction::Bind
         }
         Some(LoginRemove { device, reason: why }) => {
-            LoginFor::Remove { device, reason: reason(why) }
+            PostLoginAction::Remove { device, reason: reason(why) }
         }
     };
     let named = (params.label, Some(kind(params.kind)));

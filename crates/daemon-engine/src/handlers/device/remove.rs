@@ -7,7 +7,7 @@ use messaging_ipc::results::device::{RemovePreview, Removed};
 
 use crate::engine::DaemonEngine;
 use crate::handlers::{HandlerResponse, HandlerResult, IpcCallContext, field, not_found};
-use crate::membership::key_directory::{self, Act, DirectoryJobPurpose};
+use crate::membership::key_directory::{self, DirectoryJobPurpose, DirectoryOp};
 use crate::turn::ctx::TurnContext;
 
 /// Returns the device that would be removed. Ignores the call's reason and token.
@@ -45,7 +45,7 @@ pub(in crate::handlers) fn remove(
         why => reason(why.unwrap_or_default()),
     };
     let token = token.map(|token| token.expose().to_owned());
-    let act = Act::Remove { device, reason, token };
+    let act = DirectoryOp::Remove { device, reason, token };
     key_directory::begin(engine, cx, act, DirectoryJobPurpose::Remove(call.reply.clone()))??;
     Ok(HandlerResponse::Later)
 }

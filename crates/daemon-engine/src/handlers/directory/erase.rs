@@ -10,7 +10,7 @@ use crate::engine::DaemonEngine;
 use crate::handlers::device::view;
 use crate::handlers::{HandlerResponse, HandlerResult, IpcCallContext, field};
 use crate::membership::key_directory::login::LoginCaller;
-use crate::membership::key_directory::{self, Act, DirectoryJobPurpose, LoginFor};
+use crate::membership::key_directory::{self, DirectoryJobPurpose, DirectoryOp, PostLoginAction};
 use crate::turn::ctx::{CallError, TurnContext};
 
 /// Returns what an erasure deletes, keeps and requires. Ignores the call's token.
@@ -46,7 +46,7 @@ pub(in crate::handlers) fn erase(
     let reply = call.reply.clone();
     match params.token {
         Some(token) => {
-            let act = Act::Erase { token: token.expose().to_owned() };
+            let act = DirectoryOp::Erase { token: token.expose().to_owned() };
             key_directory::begin(engine, cx, act, DirectoryJobPurpose::Erase(reply))??;
         }
         None if engine.has_host() => {
@@ -59,7 +59,7 @@ pub(in crate::handlers) fn erase(
             key_directory::login::begin(
                 engine,
                 cx,
-                LoginFor::Erase,
+                PostLoginAction::Erase,
                 (None, None),
                 LoginCaller::Erase(reply),
             )??;

@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use messaging_core::code::Code;
 use messaging_core::ids::Label;
 use messaging_core::time::Mono;
-use messaging_directory_client::{Act, AlarmKind, Done, JobId, Refused};
+use messaging_directory_client::{
+    AlarmKind, DirectoryOp, DirectoryOpError, DirectoryOpOutput, JobId,
+};
 use messaging_ipc::error::Refusal;
 use messaging_ipc::results::device::{Approved, Bound, Removed};
 use messaging_ipc::results::identity::Erased;
@@ -97,7 +99,7 @@ impl PendingDirectoryJobs {
 pub(crate) fn begin(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    act: Act,
+    act: DirectoryOp,
     purpose: DirectoryJobPurpose,
 ) -> Result<Result<(), Refusal>, StoreError> {
     // Fail an account change at once if the relay is down, instead of queuing it.
@@ -160,7 +162,7 @@ pub(super) fn ended(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     job: JobId,
-    outcome: Result<Done, Refused>,
+    outcome: Result<DirectoryOpOutput, DirectoryOpError>,
 ) -> Result<(), StoreError> {
     let Some(purpose) = engine.key_directory.acts.0.remove(&job) else {
         // The caller was already answered with an error after a failed write.
@@ -187,12 +189,12 @@ fn done(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     purpose: DirectoryJobPurpose,
-    done: Done,
+    done: DirectoryOpOutput,
 ) -> Result<(), StoreError> {
     let logged = entry(&engine.home, &done);
     match (purpose, logged) {
         (DirectoryJobPurpose::Find(call, _), _) => {
-            let Done::Found(found) = done else {
+            let DirectoryOpOutput::Found(found) = done else {
                 call.reply.refuse(cx, Refusal::code(Code::Internal));
                 return Ok(());
             };
@@ -214,7 +216,8 @@ fn done(
             reply.result(cx, &Removed { device, seq });
         }
         (DirectoryJobPurpose::Erase(reply), Some((person, ..))) => {
-            let devices = if let Done::Erased { devices, .. } = done { devices } else { 0 };
+            let devices =
+                if let DirectoryOpOutput::Erased { devices, .. } = done { devices } else { 0 };
             reply.result(cx, &Erased::Done { person: person.into(), devices: devices as u64 });
         }
         // No caller to answer. A rotation continues when it sees its key in the realm.

@@ -5,7 +5,7 @@
 
 use messaging_core::consent::Subject;
 use messaging_core::ids::{Email, HostedPerson, PersonId};
-use messaging_directory_client::{Act, Freshness};
+use messaging_directory_client::{DirectoryOp, RequiredFreshness};
 use messaging_store::{StoreError, View};
 use messaging_wire::directory::{Resolve, Search};
 
@@ -24,7 +24,7 @@ use crate::turn::ctx::{CallError, CallResult, DirectorySearchQuery, TurnContext}
 /// Errors: [`CallError::NeedsLookup`] until the person has been looked up for this call; then the
 /// lookup's error.
 pub(crate) fn meet(engine: &DaemonEngine, person: &PersonId) -> CallResult<()> {
-    meet_all(engine, [person], Freshness::Usual)?;
+    meet_all(engine, [person], RequiredFreshness::Usual)?;
     match engine.key_directory.parked.learned.read.get(person) {
         Some(Err(failure)) if !engine.realm.knows(person) => Err(words::unread(failure).into()),
         _ => Ok(()),
@@ -37,7 +37,7 @@ pub(crate) fn meet(engine: &DaemonEngine, person: &PersonId) -> CallResult<()> {
 fn meet_all<'p>(
     engine: &DaemonEngine,
     persons: impl IntoIterator<Item = &'p PersonId>,
-    fresh: Freshness,
+    fresh: RequiredFreshness,
 ) -> CallResult<()> {
     let tried = &engine.key_directory.parked.learned.read;
     let persons = persons.into_iter().filter(|person| !tried.contains_key(*person));
@@ -65,7 +65,7 @@ pub(crate) fn look_up<'p>(
     if unread.is_empty() {
         return Ok(());
     }
-    drive(engine, cx, |client, step| client.read(step, unread, Freshness::Usual)).map(drop)
+    drive(engine, cx, |client, step| client.read(step, unread, RequiredFreshness::Usual)).map(drop)
 }
 
 /// Retries the lookups of channel members after the directory comes back.
@@ -94,7 +94,11 @@ pub(crate) fn find(
     };
     // A search by email address usually precedes a message.
     let is_first = matches!(query, DirectorySearchQuery::Email(_));
-    meet_all(engine, found, if is_first { Freshness::First } else { Freshness::Usual })?;
+    meet_all(
+        engine,
+        found,
+        if is_first { RequiredFreshness::First } else { RequiredFreshness::Usual },
+    )?;
     Ok(found.iter().filter(|person| engine.realm.knows(person)).cloned().collect())
 }
 
@@ -114,7 +118,7 @@ pub(crate) fn addressed(engine: &DaemonEngine, email: &Email) -> CallResult<Vec<
     let older: Vec<_> =
         older.filter_map(|person| HostedPerson::parse(person.as_str()).ok()).collect();
     if !older.is_empty() {
-        return Err(CallError::NeedsLookup(older, Freshness::Latest));
+        return Err(CallError::NeedsLookup(older, RequiredFreshness::Latest));
     }
     found.retain(has);
     Ok(found)
@@ -135,7 +139,7 @@ pub(crate) fn say_discoverable(
     let grant = grants::get(cx.tx, &Subject::Person((&own).into()))?;
     let wanted = grant.is_none_or(|grant| grant.discoverable != Some(false));
     // Sent on each change and each connection, in the background.
-    let act = Act::Discoverable(wanted);
+    let act = DirectoryOp::Discoverable(wanted);
     drive(engine, cx, |client, step| client.begin(step, act)).map(drop)
 }
 
@@ -148,8 +152,8 @@ pub(crate) fn park_to_find(
 ) -> Result<(), StoreError> {
     let reply = call.reply.clone();
     let act = match query {
-        DirectorySearchQuery::Email(email) => Act::Resolve(Resolve::Email(email)),
-        DirectorySearchQuery::Start(query, limit) => Act::Search(Search { query, limit }),
+        DirectorySearchQuery::Email(email) => DirectoryOp::Resolve(Resolve::Email(email)),
+        DirectorySearchQuery::Start(query, limit) => DirectoryOp::Search(Search { query, limit }),
     };
     if let Err(refusal) = acts::begin(engine, cx, act, DirectoryJobPurpose::Find(call, cx.mono()))?
     {

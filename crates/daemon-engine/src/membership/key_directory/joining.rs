@@ -8,7 +8,7 @@ use messaging_core::code::{Code, Failure};
 use messaging_core::ids::{Hash, RelayUrl};
 use messaging_core::keys::fingerprint;
 use messaging_core::peer_text::PeerText;
-use messaging_directory_client::{Pins, WebAnswer, WebId};
+use messaging_directory_client::{DirectoryPins, IssuerHttpResponse, WebRequestId};
 use messaging_ipc::error::Refusal;
 use messaging_ipc::results::directory::Directory;
 use messaging_store::StoreError;
@@ -24,7 +24,7 @@ use crate::turn::input::{DaemonEffect, SaveToken};
 /// Calls that wait for a relay's answer or for the settings to be saved.
 #[derive(Debug, Default)]
 pub(super) struct DirectoryJoinFlow {
-    asked: BTreeMap<WebId, PendingRealmQuery>,
+    asked: BTreeMap<WebRequestId, PendingRealmQuery>,
     saving: Option<PendingRealmSave>,
     last: u64,
 }
@@ -43,7 +43,7 @@ struct PendingRealmQuery {
 struct PendingRealmSave {
     token: SaveToken,
     reply: ReplyHandle,
-    pins: Box<Pins>,
+    pins: Box<DirectoryPins>,
 }
 
 impl DirectoryJoinFlow {
@@ -69,8 +69,8 @@ pub(crate) fn ask(
     let joining = &mut engine.key_directory.joining;
     joining.last += 1;
     // Set a marker bit, because the realm's client numbers its own requests from 1.
-    let id = WebId(OWN | joining.last);
-    cx.emit(DaemonEffect::Web { id, ask: Pins::ask(&url) });
+    let id = WebRequestId(OWN | joining.last);
+    cx.emit(DaemonEffect::Web { id, ask: DirectoryPins::ask(&url) });
     joining.asked.insert(id, PendingRealmQuery { reply, url, realm });
     Ok(())
 }
@@ -90,15 +90,15 @@ fn check_free(engine: &DaemonEngine) -> CallResult<()> {
 pub(super) fn answered(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    id: WebId,
-    answer: Option<&WebAnswer>,
+    id: WebRequestId,
+    answer: Option<&IssuerHttpResponse>,
 ) -> bool {
     let Some(PendingRealmQuery { reply, url, realm }) =
         engine.key_directory.joining.asked.remove(&id)
     else {
         return id.0 & OWN != 0;
     };
-    let pins = match Pins::served(&url, answer) {
+    let pins = match DirectoryPins::served(&url, answer) {
         Ok(pins) => pins,
         Err(failure) => {
             reply.refuse(cx, refusal(failure));
@@ -155,7 +155,7 @@ pub(super) fn saved(
     Ok(())
 }
 
-fn shown(pins: &Pins) -> Directory {
+fn shown(pins: &DirectoryPins) -> Directory {
     Directory {
         realm: pins.realm.realm,
         relay: pins.url.clone(),

@@ -10,7 +10,10 @@ use messaging_core::ids::{HostedPerson, Label, MachineId};
 use messaging_core::keys::fingerprint;
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Mono;
-use messaging_directory_client::{Act, Done, LoginFor, LoginPurpose, LoginState, Replacing, Shown};
+use messaging_directory_client::{
+    DirectoryOp, DirectoryOpOutput, LoginPurpose, LoginState, PostLoginAction, ReplacementProgress,
+    SignInPrompt,
+};
 use messaging_ipc::error::Refusal;
 use messaging_ipc::event::{Event, LoginWord};
 use messaging_ipc::results::identity::{Erased, Replaced};
@@ -72,11 +75,11 @@ impl LoginWaiters {
 pub(crate) fn begin(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    purpose: LoginFor,
+    purpose: PostLoginAction,
     (label, kind): (Option<Label>, Option<DeviceKind>),
     asker: LoginCaller,
 ) -> Result<Result<(), Refusal>, StoreError> {
-    let act = Act::Login { purpose, label, kind };
+    let act = DirectoryOp::Login { purpose, label, kind };
     acts::begin(engine, cx, act, acts::DirectoryJobPurpose::Login(Some(asker)))
 }
 
@@ -195,18 +198,23 @@ fn failed(purpose: shapes::LoginPurpose, code: Code, words: &str) -> shapes::Log
 
 /// Returns the log entry that a directory operation produced: its person, its device and its
 /// sequence number.
-pub(super) fn entry(home: &HomeIdentity, done: &Done) -> Option<(HostedPerson, MachineId, u64)> {
+pub(super) fn entry(
+    home: &HomeIdentity,
+    done: &DirectoryOpOutput,
+) -> Option<(HostedPerson, MachineId, u64)> {
     match done {
-        Done::Entry { person, device, seq }
-        | Done::Replacing(Replacing::Done { person, device, seq, .. }) => {
+        DirectoryOpOutput::Entry { person, device, seq }
+        | DirectoryOpOutput::Replacing(ReplacementProgress::Done { person, device, seq, .. }) => {
             Some((person.clone(), *device, seq.0))
         }
-        Done::Erased { person, seq, .. } => Some((person.clone(), home.machine?, seq.0)),
+        DirectoryOpOutput::Erased { person, seq, .. } => {
+            Some((person.clone(), home.machine?, seq.0))
+        }
         _ => None,
     }
 }
 
-fn start(home: &HomeIdentity, purpose: LoginPurpose, shown: &Shown) -> Option<LoginStart> {
+fn start(home: &HomeIdentity, purpose: LoginPurpose, shown: &SignInPrompt) -> Option<LoginStart> {
     Some(LoginStart {
         purpose: named(purpose),
         verification_uri: PeerText::new(shown.verification_uri.as_str()),

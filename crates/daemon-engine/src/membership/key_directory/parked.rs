@@ -10,7 +10,7 @@ use std::fmt;
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::{HostedPerson, PersonId};
 use messaging_core::time::Mono;
-use messaging_directory_client::Freshness;
+use messaging_directory_client::RequiredFreshness;
 use messaging_ipc::methods::Method;
 use messaging_store::StoreError;
 use serde_json::Value;
@@ -50,7 +50,7 @@ pub(super) struct CallLookupResults {
     pub(super) found: Option<Vec<PersonId>>,
     /// Persons who have a cached record but whose lookup failed, each with the freshness that their
     /// record must reach before mail to them is sent.
-    late: BTreeMap<PersonId, Freshness>,
+    late: BTreeMap<PersonId, RequiredFreshness>,
 }
 
 /// A call that waits for directory lookups.
@@ -97,14 +97,14 @@ pub(crate) fn check<'p>(
     let Some(directory) = engine.realm.directory() else { return Ok(()) };
     let waiting = &engine.key_directory.parked;
     let mut stale = Vec::new();
-    let mut bound = Freshness::Usual;
+    let mut bound = RequiredFreshness::Usual;
     let mut late = BTreeMap::new();
     let persons: BTreeSet<&PersonId> = persons.into_iter().collect();
 
     for person in &persons {
         let Ok(hosted) = HostedPerson::parse(person.as_str()) else { continue };
         let is_first = !waiting.written.contains(*person);
-        let wanted = if is_first { Freshness::First } else { Freshness::Usual };
+        let wanted = if is_first { RequiredFreshness::First } else { RequiredFreshness::Usual };
         if directory.client.is_fresh(&hosted, wanted, cx.now) {
             continue;
         }
@@ -135,7 +135,10 @@ pub(crate) fn check<'p>(
 
 /// Returns the freshness that a person's record must reach before this call's mail to them is sent;
 /// `None` if the record is already fresh. Spec: §15.9
-pub(crate) fn is_late(key_directory: &DirectoryFlows, person: &PersonId) -> Option<Freshness> {
+pub(crate) fn is_late(
+    key_directory: &DirectoryFlows,
+    person: &PersonId,
+) -> Option<RequiredFreshness> {
     key_directory.parked.learned.late.get(person).copied()
 }
 
@@ -145,7 +148,7 @@ pub(crate) fn may_go_out(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     person: &PersonId,
-    bound: Freshness,
+    bound: RequiredFreshness,
 ) -> Result<bool, StoreError> {
     let (Some(directory), Ok(hosted)) =
         (engine.realm.directory(), HostedPerson::parse(person.as_str()))
@@ -168,7 +171,7 @@ pub(crate) fn park(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: ParkedCall,
-    (persons, bound): (Vec<HostedPerson>, Freshness),
+    (persons, bound): (Vec<HostedPerson>, RequiredFreshness),
 ) -> Result<(), StoreError> {
     // Earlier lookups of this call still count.
     let learned = std::mem::take(&mut engine.key_directory.parked.learned);

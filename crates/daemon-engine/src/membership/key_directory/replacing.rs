@@ -7,7 +7,9 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{HostedPerson, Label, MachineId};
 use messaging_core::time::Ms;
-use messaging_directory_client::{Act, Done, LoginFor, Replacing};
+use messaging_directory_client::{
+    DirectoryOp, DirectoryOpOutput, PostLoginAction, ReplacementProgress,
+};
 use messaging_ipc::error::Refusal;
 use messaging_ipc::results::identity::Replaced;
 use messaging_store::{StoreError, Tx, View};
@@ -50,8 +52,14 @@ pub(crate) struct CompletedReplacement {
 }
 
 impl CompletedReplacement {
-    fn of(done: &Done, at: Ms) -> Option<Self> {
-        let Done::Replacing(Replacing::Done { person, device, predecessor, seq }) = done else {
+    fn of(done: &DirectoryOpOutput, at: Ms) -> Option<Self> {
+        let DirectoryOpOutput::Replacing(ReplacementProgress::Done {
+            person,
+            device,
+            predecessor,
+            seq,
+        }) = done
+        else {
             return None;
         };
         let person = person.clone();
@@ -72,7 +80,7 @@ pub(crate) fn go_on(
         return Ok(());
     }
     let (label, kind) = engine.named(asked.label.clone(), None);
-    let act = Act::Replace { token, label, kind };
+    let act = DirectoryOp::Replace { token, label, kind };
     let reply = asked.reply.clone();
     if let Err(refusal) = acts::begin(engine, cx, act, acts::DirectoryJobPurpose::Replace(asked))? {
         reply.refuse(cx, refusal);
@@ -103,15 +111,17 @@ pub(super) fn went_on(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     asked: KeyReplacementCaller,
-    done: Done,
+    done: DirectoryOpOutput,
 ) -> Result<(), StoreError> {
     match done {
-        Done::Replacing(Replacing::MakeKeys) => engine.key_directory.replacing.0.push(asked),
-        Done::Replacing(Replacing::Token { device, .. }) => {
+        DirectoryOpOutput::Replacing(ReplacementProgress::MakeKeys) => {
+            engine.key_directory.replacing.0.push(asked)
+        }
+        DirectoryOpOutput::Replacing(ReplacementProgress::Token { device, .. }) => {
             return wants_token(engine, cx, asked, device);
         }
         // The new keys are bound; the old ones are still to be removed.
-        Done::Entry { .. } => return go_on(engine, cx, asked, None),
+        DirectoryOpOutput::Entry { .. } => return go_on(engine, cx, asked, None),
         done => match CompletedReplacement::of(&done, cx.wall()) {
             Some(ended) => answer(cx, &asked.reply, ended),
             None => asked.reply.refuse(cx, Refusal::code(Code::Internal)),
@@ -132,14 +142,15 @@ fn wants_token(
         return Ok(());
     }
     let asker = LoginCaller::Replace(reply.clone(), device);
-    if let Err(refusal) = login::begin(engine, cx, LoginFor::Replace, (label, None), asker)? {
+    if let Err(refusal) = login::begin(engine, cx, PostLoginAction::Replace, (label, None), asker)?
+    {
         reply.refuse(cx, refusal);
     }
     Ok(())
 }
 
 /// Stores the result of a replacement that has no caller, for the next caller.
-pub(super) fn note(tx: &mut Tx<'_>, done: &Done, now: Ms) -> Result<(), StoreError> {
+pub(super) fn note(tx: &mut Tx<'_>, done: &DirectoryOpOutput, now: Ms) -> Result<(), StoreError> {
     let Some(ended) = CompletedReplacement::of(done, now) else { return Ok(()) };
     let text = serde_json::to_string(&ended).map_err(|_| StoreError::Other)?;
     kv::set(tx, kv::REPLACED, &text)

@@ -7,7 +7,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::json;
-use messaging_directory_client::Act;
+use messaging_directory_client::DirectoryOp;
 use messaging_ipc::error::Refusal;
 use messaging_ipc::results::daemon::{WakeArmed, WakeState};
 use messaging_store::{StoreError, Tx};
@@ -99,14 +99,14 @@ fn tell(
     let act = match kv::get(cx.tx, kv::WAKE_PENDING)? {
         Some(text) => {
             let raw = json::parse(text.as_bytes(), text.len()).map_err(|_| StoreError::Corrupt)?;
-            Act::Arm(Box::new(json::decode(&raw).map_err(|_| StoreError::Corrupt)?))
+            DirectoryOp::Arm(Box::new(json::decode(&raw).map_err(|_| StoreError::Corrupt)?))
         }
-        None if kv::get(cx.tx, kv::WAKE_ARMED)?.as_deref() == Some(OWED) => Act::Disarm,
+        None if kv::get(cx.tx, kv::WAKE_ARMED)?.as_deref() == Some(OWED) => DirectoryOp::Disarm,
         None => return Ok(()),
     };
     let word = WakeTicketRequest {
         wish: engine.key_directory.waking.wish,
-        arms: matches!(act, Act::Arm(_)),
+        arms: matches!(act, DirectoryOp::Arm(_)),
         asker,
     };
     engine.key_directory.waking.is_out = true;

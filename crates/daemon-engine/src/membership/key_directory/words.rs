@@ -2,14 +2,14 @@
 //! Spec: §8.2
 
 use messaging_core::code::{Code, Failure};
-use messaging_directory_client::Refused;
+use messaging_directory_client::DirectoryOpError;
 use messaging_ipc::error::{NOT_BOUND, Reason, Refusal};
 
 use crate::realm::home::TWO_HISTORIES;
 
 /// Converts a failure to the refusal that a caller gets.
-pub(super) fn refusal(refused: Refused) -> Refusal {
-    let Refused { failure, retry_after_ms } = refused;
+pub(super) fn refusal(refused: DirectoryOpError) -> Refusal {
+    let DirectoryOpError { failure, retry_after_ms } = refused;
     match (failure.code, failure.at, retry_after_ms) {
         (Code::RateLimited, _, Some(wait)) => Refusal::rate_limited(wait),
         (Code::InvalidRequest, at @ ("sas" | "token" | "reason"), _) => {

@@ -6,15 +6,15 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use messaging_daemon_engine::RelayLinkError;
-use messaging_egress::{Proxies, ProxyFault, Trust};
+use messaging_egress::{ProxySettings, ProxyTunnelError, TlsTrustStore};
 use messaging_runtime::hosting::Hosting;
 use tokio::net::TcpStream;
 
 /// The proxy and certificate settings for outgoing connections.
 #[derive(Clone, Default)]
 pub(crate) struct Connector {
-    pub(crate) proxies: Proxies,
-    pub(crate) trust: Trust,
+    pub(crate) proxies: ProxySettings,
+    pub(crate) trust: TlsTrustStore,
     /// The home, which may host a relay.
     pub(crate) home: Option<PathBuf>,
 }
@@ -39,10 +39,10 @@ impl Connector {
         match tunnel {
             Ok(Some(stream)) => Ok(stream),
             Ok(None) => direct(host, port, secure).await,
-            Err(ProxyFault::Unknown) => Err(RelayLinkError::ProxyUnknown),
-            Err(ProxyFault::Silent) => Err(RelayLinkError::ProxySilent),
-            Err(ProxyFault::Password) => Err(RelayLinkError::ProxyPassword),
-            Err(ProxyFault::Refused) => Err(RelayLinkError::ProxyRefused),
+            Err(ProxyTunnelError::Unknown) => Err(RelayLinkError::ProxyUnknown),
+            Err(ProxyTunnelError::Silent) => Err(RelayLinkError::ProxySilent),
+            Err(ProxyTunnelError::Password) => Err(RelayLinkError::ProxyPassword),
+            Err(ProxyTunnelError::Refused) => Err(RelayLinkError::ProxyRefused),
         }
     }
 }

@@ -5,9 +5,9 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use messaging_egress::Trust;
+use messaging_egress::TlsTrustStore;
 
-use crate::Proxies;
+use crate::ProxySettings;
 
 /// The variables that a daemon uses. The default is an empty environment.
 #[derive(Debug, Clone, Default)]
@@ -19,9 +19,9 @@ pub struct Environment {
     /// The only variables that are passed to a command that wakes a client.
     pub(crate) for_commands: Vec<(OsString, OsString)>,
     /// The proxies for outgoing connections.
-    pub(crate) proxies: Proxies,
+    pub(crate) proxies: ProxySettings,
     /// The certificates that verify relays and the account service.
-    pub(crate) trust: Trust,
+    pub(crate) trust: TlsTrustStore,
 }
 
 impl Environment {
@@ -48,8 +48,8 @@ impl Environment {
         let for_commands = messaging_runtime::command::inherited(variable);
         let text = |name: &str| variable(name).map(|value| value.to_string_lossy().into_owned());
         let named = |name: &str| variable(name).map(PathBuf::from);
-        let trust = Trust::of(named("SSL_CERT_FILE"), named("SSL_CERT_DIR"));
-        Self { registration, user_home, for_commands, proxies: Proxies::read(text), trust }
+        let trust = TlsTrustStore::of(named("SSL_CERT_FILE"), named("SSL_CERT_DIR"));
+        Self { registration, user_home, for_commands, proxies: ProxySettings::read(text), trust }
     }
 }
 

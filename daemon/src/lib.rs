@@ -48,5 +48,5 @@ mod web;
 pub use daemon::{Daemon, Options, STOP_GRACE};
 pub use environment::Environment;
 pub use host::Supervision;
-pub use messaging_egress::Proxies;
+pub use messaging_egress::ProxySettings;
 pub use program::{command, run_as_program};

@@ -3,15 +3,15 @@
 //! Spec: §7 "TLS"; decision 0024
 
 use messaging_daemon_engine::RelayLinkError;
-use messaging_egress::{CertificateFault, NoTrust, Trust};
+use messaging_egress::{ServerCertError, TlsTrustStore, TrustStoreError};
 use tokio_tungstenite::{Connector, MaybeTlsStream};
 
 /// Returns the connector for `wss://`.
-pub(crate) async fn connector(trust: &Trust) -> Result<Connector, RelayLinkError> {
+pub(crate) async fn connector(trust: &TlsTrustStore) -> Result<Connector, RelayLinkError> {
     match trust.config().await {
         Ok(config) => Ok(Connector::Rustls(config)),
-        Err(NoTrust::NoRoots) => Err(RelayLinkError::NoRoots),
-        Err(NoTrust::Tls) => Err(RelayLinkError::Tls),
+        Err(TrustStoreError::NoRoots) => Err(RelayLinkError::NoRoots),
+        Err(TrustStoreError::Tls) => Err(RelayLinkError::Tls),
     }
 }
 
@@ -29,13 +29,13 @@ pub(crate) fn group<S>(stream: &MaybeTlsStream<S>) -> Option<&'static str> {
 
 /// Maps a failed TLS handshake to a `RelayLinkError`, naming the certificate problem if there is one.
 pub(crate) fn fault_of(error: &std::io::Error) -> RelayLinkError {
-    match CertificateFault::of(error) {
+    match ServerCertError::of(error) {
         None => RelayLinkError::Tls,
-        Some(CertificateFault::CaAsServer) => RelayLinkError::CaAsServer,
-        Some(CertificateFault::UnknownIssuer) => RelayLinkError::UnknownIssuer,
-        Some(CertificateFault::WrongName) => RelayLinkError::OtherName,
-        Some(CertificateFault::Expired) => RelayLinkError::Expired,
-        Some(CertificateFault::NotYetValid) => RelayLinkError::NotAtThisTime,
-        Some(CertificateFault::Invalid) => RelayLinkError::BadCertificate,
+        Some(ServerCertError::CaAsServer) => RelayLinkError::CaAsServer,
+        Some(ServerCertError::UnknownIssuer) => RelayLinkError::UnknownIssuer,
+        Some(ServerCertError::WrongName) => RelayLinkError::OtherName,
+        Some(ServerCertError::Expired) => RelayLinkError::Expired,
+        Some(ServerCertError::NotYetValid) => RelayLinkError::NotAtThisTime,
+        Some(ServerCertError::Invalid) => RelayLinkError::BadCertificate,
     }
 }

@@ -8,7 +8,7 @@
 
 use messaging_daemon_engine::DaemonInput;
 use messaging_directory_client::{IssuerHttpRequest, IssuerHttpResponse, WebRequestId};
-use messaging_egress::{Request, Unanswered, WAIT};
+use messaging_egress::{EgressRequest, HttpRequestError, WAIT};
 use tokio::runtime::Handle;
 
 use crate::connector::Connector;
@@ -49,14 +49,16 @@ pub(crate) async fn answer(
 async fn carry(
     ask: &IssuerHttpRequest,
     ways: &Connector,
-) -> Result<IssuerHttpResponse, Unanswered> {
+) -> Result<IssuerHttpResponse, HttpRequestError> {
     let request = match &ask.form {
-        None => Request::get(&ask.url)?,
-        Some(form) => Request::post(&ask.url, form.iter().map(|(name, value)| (name, value)))?,
+        None => EgressRequest::get(&ask.url)?,
+        Some(form) => {
+            EgressRequest::post(&ask.url, form.iter().map(|(name, value)| (name, value)))?
+        }
     };
     let way = async {
         let stream = ways.connect(request.host(), request.port(), request.is_secure()).await;
-        stream.map_err(|_| Unanswered::Unreachable)
+        stream.map_err(|_| HttpRequestError::Unreachable)
     };
     let reply = request.ask(way, &ways.trust, WAIT).await?;
     let status = reply.status;

@@ -30,7 +30,7 @@ use crate::preauth::{Full, Gate, Permit};
 use crate::survey::Surveyor;
 use crate::throttle::Throttle;
 use crate::websocket::{Stream, WebSocket};
-use messaging_egress::{ClientAddress, Network};
+use messaging_egress::{ClientAddress, IpRange};
 
 /// Which requests a socket may make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +45,7 @@ pub(crate) enum Access {
 pub(crate) struct Door {
     inbox: Inbox,
     gate: Gate,
-    trusted: Vec<Network>,
+    trusted: Vec<IpRange>,
     relay: Arc<str>,
     pub(crate) health: Arc<Health>,
     surveyor: Arc<Surveyor>,

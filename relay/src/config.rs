@@ -17,7 +17,7 @@ use std::time::Duration;
 use clap::Args;
 use messaging_core::ids::MachineId;
 use messaging_core::{input, limits, url};
-use messaging_egress::Network;
+use messaging_egress::IpRange;
 use messaging_postgres::{Database, Shard};
 use messaging_relay_engine::{GenesisPolicy, RelayLimits};
 use messaging_runtime::log::Level;
@@ -46,7 +46,7 @@ pub struct Config {
     /// The devices that may create a team.
     pub genesis: GenesisPolicy,
     /// The proxies whose `X-Forwarded-For` is trusted.
-    pub trusted_proxies: Vec<Network>,
+    pub trusted_proxies: Vec<IpRange>,
     /// The limit on unauthenticated connections (before `hello`), in total.
     pub preauth_connections: usize,
     /// The limit on unauthenticated connections (before `hello`) per client address.
@@ -421,8 +421,8 @@ pub(crate) struct Flags {
     genesis_allow: Vec<String>,
 
     /// Trust X-Forwarded-For from this proxy; repeatable [default: none]
-    #[arg(long, value_name = "CIDR", env = "MESSAGING_RELAY_TRUSTED_PROXY", value_parser = |text: &str| Listed::read(text, str::parse::<Network>))]
-    trusted_proxy: Vec<Listed<Network>>,
+    #[arg(long, value_name = "CIDR", env = "MESSAGING_RELAY_TRUSTED_PROXY", value_parser = |text: &str| Listed::read(text, str::parse::<IpRange>))]
+    trusted_proxy: Vec<Listed<IpRange>>,
 
     /// Limit the total number of authenticated connections
     #[arg(long, value_name = "N", env = "MESSAGING_RELAY_MAX_CONNECTIONS", default_value_t = RelayLimits::default().connections, value_parser = count)]

@@ -13,7 +13,7 @@ use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use messaging_egress::{ClientAddress, Sockets};
+use messaging_egress::{ClientAddress, SocketLimiter};
 use messaging_runtime::files;
 use messaging_runtime::log::{Level, Logger};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -50,7 +50,7 @@ struct Front {
     log: Logger,
     listener: TcpListener,
     metrics: Option<TcpListener>,
-    sockets: Sockets,
+    sockets: SocketLimiter,
 }
 
 /// A term: one period in which a relay either holds the store or waits for it on standby. A relay
@@ -123,7 +123,7 @@ impl Relay {
                 .map(|(socket, _)| listen_on(socket))
                 .transpose()
                 .map_err(StartError::of_metrics)?,
-            sockets: Sockets::new(sockets_for(&config)),
+            sockets: SocketLimiter::new(sockets_for(&config)),
             config,
             relay_id: relay_id.clone(),
             log: log.clone(),
@@ -306,7 +306,7 @@ fn listen_on(socket: TcpSocket) -> Result<TcpListener, StartError> {
 async fn accept(
     listener: &TcpListener,
     door: &Arc<Door>,
-    sockets: &Sockets,
+    sockets: &SocketLimiter,
     certificate: Option<Arc<Certificate>>,
 ) -> Infallible {
     let serve = |stream, peer, permit| {

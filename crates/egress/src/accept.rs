@@ -24,9 +24,9 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// The socket limit of one server.
 #[derive(Debug)]
-pub struct Sockets(Arc<Semaphore>);
+pub struct SocketLimiter(Arc<Semaphore>);
 
-impl Sockets {
+impl SocketLimiter {
     /// Creates a limit, where `most` is the maximum number of sockets.
     #[must_use]
     pub fn new(most: usize) -> Self {
@@ -108,7 +108,7 @@ mod tests {
                 stream.write_u8(byte).await.unwrap();
             }
         };
-        tokio::spawn(async move { Sockets::new(4).accept(&listener, drop, echo).await });
+        tokio::spawn(async move { SocketLimiter::new(4).accept(&listener, drop, echo).await });
         let connect = async |from: u8| {
             let socket = TcpSocket::new_v4().unwrap();
             socket.bind(([127, 0, 0, from], 0).into()).unwrap();

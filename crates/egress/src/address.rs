@@ -39,7 +39,7 @@ impl ClientAddress {
     /// is the rightmost `X-Forwarded-For` entry outside the trusted ranges. An invalid entry ends
     /// the search, and the last valid hop is used.
     #[must_use]
-    pub fn behind(peer: IpAddr, headers: &HeaderMap, trusted: &[Network]) -> Self {
+    pub fn behind(peer: IpAddr, headers: &HeaderMap, trusted: &[IpRange]) -> Self {
         let is_trusted = |address: IpAddr| trusted.iter().any(|network| network.contains(address));
         let mut hop = peer.to_canonical();
         let lines = headers.get_all(FORWARDED_FOR).iter().rev();
@@ -63,7 +63,7 @@ impl ClientAddress {
         peer: IpAddr,
         headers: &HeaderMap,
         header: &HeaderName,
-        trusted: &[Network],
+        trusted: &[IpRange],
     ) -> Option<Self> {
         if !trusted.iter().any(|network| network.contains(peer)) {
             return Some(Self::of(peer));
@@ -88,12 +88,12 @@ impl fmt::Display for ClientAddress {
 
 /// A range of addresses, written `10.0.0.0/8`, `fd00::/8` or as one address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Network {
+pub struct IpRange {
     base: IpAddr,
     bits: u8,
 }
 
-impl Network {
+impl IpRange {
     /// Whether an address is in the range. An IPv4-mapped IPv6 address counts as IPv4.
     #[must_use]
     pub fn contains(&self, address: IpAddr) -> bool {
@@ -117,28 +117,30 @@ impl Network {
 
 /// The error for text that is not an address range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct NotANetwork;
+pub struct ParseIpRangeError;
 
-impl fmt::Display for NotANetwork {
+impl fmt::Display for ParseIpRangeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("expected an address range such as 10.0.0.0/8")
     }
 }
 
-impl std::error::Error for NotANetwork {}
+impl std::error::Error for ParseIpRangeError {}
 
-impl FromStr for Network {
-    type Err = NotANetwork;
+impl FromStr for IpRange {
+    type Err = ParseIpRangeError;
 
-    fn from_str(text: &str) -> Result<Self, NotANetwork> {
+    fn from_str(text: &str) -> Result<Self, ParseIpRangeError> {
         let (base, bits) = match text.split_once('/') {
             Some((base, bits)) => (base, Some(bits)),
             None => (text, None),
         };
-        let base: IpAddr = base.parse().map_err(|_| NotANetwork)?;
+        let base: IpAddr = base.parse().map_err(|_| ParseIpRangeError)?;
         let most = if base.is_ipv4() { 32 } else { 128 };
         let bits = match bits {
-            Some(bits) => bits.parse().ok().filter(|bits| *bits <= most).ok_or(NotANetwork)?,
+            Some(bits) => {
+                bits.parse().ok().filter(|bits| *bits <= most).ok_or(ParseIpRangeError)?
+            }
             None => most,
         };
         Ok(Self { base, bits })
@@ -168,7 +170,7 @@ pub fn is_public(address: IpAddr) -> bool {
         "2002::/16",
         "3fff::/20",
     ];
-    let is_in = |range: &str| range.parse().is_ok_and(|network: Network| network.contains(address));
+    let is_in = |range: &str| range.parse().is_ok_and(|network: IpRange| network.contains(address));
     match address.to_canonical() {
         // A NAT64 address stands for the IPv4 address in its last four bytes.
         IpAddr::V6(v6) if is_in("64:ff9b::/96") => {
@@ -249,7 +251,7 @@ mod tests {
         for line in lines {
             headers.append(FORWARDED_FOR, line.parse().unwrap());
         }
-        let trusted: Vec<Network> = trusted.iter().map(|text| text.parse().unwrap()).collect();
+        let trusted: Vec<IpRange> = trusted.iter().map(|text| text.parse().unwrap()).collect();
         ClientAddress::behind(peer.parse().unwrap(), &headers, &trusted).to_string()
     }
 
@@ -305,7 +307,7 @@ mod tests {
     #[test]
     fn networks_are_read_and_hold_what_they_should() {
         let holds = |network: &str, address: &str| {
-            network.parse::<Network>().unwrap().contains(address.parse().unwrap())
+            network.parse::<IpRange>().unwrap().contains(address.parse().unwrap())
         };
         assert!(holds("10.0.0.0/8", "10.255.0.1") && !holds("10.0.0.0/8", "11.0.0.1"));
         assert!(holds("10.1.2.3", "10.1.2.3") && !holds("10.1.2.3", "10.1.2.4"));
@@ -323,7 +325,7 @@ mod tests {
             "10.0.0.0/",
             "1.2.3.4/8/8",
         ] {
-            assert_eq!(text.parse::<Network>(), Err(NotANetwork), "{text}");
+            assert_eq!(text.parse::<IpRange>(), Err(ParseIpRangeError), "{text}");
         }
     }
 }

@@ -5,7 +5,7 @@ use rustls::CertificateError;
 
 /// Why a server's certificate was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CertificateFault {
+pub enum ServerCertError {
     /// It is a CA certificate, which is what `openssl req -x509` makes by default.
     CaAsServer,
     /// No trusted authority signed it.
@@ -20,7 +20,7 @@ pub enum CertificateFault {
     Invalid,
 }
 
-impl CertificateFault {
+impl ServerCertError {
     /// Reads the reason from the error of a TLS handshake. Returns `None` if the certificate was not the cause.
     #[must_use]
     pub fn of(error: &std::io::Error) -> Option<Self> {

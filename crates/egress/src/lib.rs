@@ -3,11 +3,11 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! A [`Request`] uses one connection and follows no redirects. It uses TLS unless the account
-//! service is local. The caller opens the connection, which may have to go through [`Proxies`].
-//! [`Trust`] holds the certificates that verify servers, for any protocol. [`connect`] opens a
-//! direct connection, racing IPv6 and IPv4. [`Sockets`] is the incoming side: the accept loop of
-//! every HTTP server. [`Request::ask_stranger`] is for hosts that untrusted parties choose, and
+//! A [`EgressRequest`] uses one connection and follows no redirects. It uses TLS unless the account
+//! service is local. The caller opens the connection, which may have to go through [`ProxySettings`].
+//! [`TlsTrustStore`] holds the certificates that verify servers, for any protocol. [`connect`] opens a
+//! direct connection, racing IPv6 and IPv4. [`SocketLimiter`] is the incoming side: the accept loop of
+//! every HTTP server. [`EgressRequest::ask_stranger`] is for hosts that untrusted parties choose, and
 //! connects only to addresses that are [public](is_public).
 //!
 //! ```
@@ -33,14 +33,14 @@ mod race;
 mod request;
 mod trust;
 
-pub use accept::Sockets;
-pub use address::{ClientAddress, Network, NotANetwork, is_public};
-pub use certificate::CertificateFault;
+pub use accept::SocketLimiter;
+pub use address::{ClientAddress, IpRange, ParseIpRangeError, is_public};
+pub use certificate::ServerCertError;
 pub use pin::pin_of_pem;
-pub use proxy::{Proxies, ProxyFault};
+pub use proxy::{ProxySettings, ProxyTunnelError};
 pub use race::{connect, race};
-pub use request::{Reply, Request, Unanswered, WAIT, get_plain};
-pub use trust::{NoTrust, Trust};
+pub use request::{EgressRequest, EgressResponse, HttpRequestError, WAIT, get_plain};
+pub use trust::{TlsTrustStore, TrustStoreError};
 
 /// The `User-Agent` header of every outgoing request.
 pub const USER_AGENT: &str = concat!("messaging/", env!("CARGO_PKG_VERSION"));

@@ -78,13 +78,13 @@ mod tests {
     use tokio_rustls::{TlsAcceptor, TlsConnector};
 
     use super::*;
-    use crate::Trust;
+    use crate::TlsTrustStore;
 
     #[tokio::test]
     async fn a_server_needs_the_pinned_certificate_and_its_private_key() {
         let [ours, theirs] =
             [(); 2].map(|()| rcgen::generate_simple_self_signed(["elsewhere".to_owned()]).unwrap());
-        let trust = Trust::default().or_pinned(pin_of_pem(ours.cert.pem().as_bytes()));
+        let trust = TlsTrustStore::default().or_pinned(pin_of_pem(ours.cert.pem().as_bytes()));
         for version in [&TLS12, &TLS13] {
             for (shown, signer, is_accepted) in
                 [(&ours, &ours, true), (&theirs, &theirs, false), (&ours, &theirs, false)]

@@ -16,7 +16,7 @@ use tokio::net::TcpStream;
 
 /// Why a proxy tunnel could not be opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ProxyFault {
+pub enum ProxyTunnelError {
     /// The proxy variable's value is invalid.
     Unknown,
     /// The proxy does not answer.
@@ -29,31 +29,31 @@ pub enum ProxyFault {
 
 /// The proxy settings of an environment.
 #[derive(Clone, Debug, Default)]
-pub struct Proxies {
-    out: Named,
-    direct: Vec<Direct>,
+pub struct ProxySettings {
+    out: ProxyVariable,
+    direct: Vec<NoProxyEntry>,
 }
 
 /// The parsed proxy variable.
 #[derive(Clone, Debug, Default)]
-enum Named {
+enum ProxyVariable {
     #[default]
     None,
-    At(Proxy),
+    At(HttpProxy),
     /// A value that is not an `http` proxy.
     Unknown,
 }
 
 /// An HTTP proxy. `Debug` prints only the host and port, because the rest may contain a password.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct Proxy {
+pub(crate) struct HttpProxy {
     pub(crate) host: String,
     pub(crate) port: u16,
     /// The value of `proxy-authorization`.
     pub(crate) authorization: Option<String>,
 }
 
-impl fmt::Debug for Proxy {
+impl fmt::Debug for HttpProxy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}", self.host, self.port)
     }
@@ -61,7 +61,7 @@ impl fmt::Debug for Proxy {
 
 /// One `NO_PROXY` entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Direct {
+enum NoProxyEntry {
     Everything,
     /// A domain and all its subdomains.
     Name(String),
@@ -71,22 +71,26 @@ enum Direct {
     },
 }
 
-impl Proxies {
+impl ProxySettings {
     /// Reads the proxy settings from variables.
     pub fn read(variable: impl Fn(&str) -> Option<String>) -> Self {
         let either =
             |upper: &str| variable(upper).or_else(|| variable(&upper.to_ascii_lowercase()));
         let out = match either("HTTPS_PROXY").or_else(|| either("ALL_PROXY")) {
-            None => Named::None,
-            Some(text) => proxy(text.trim()).map_or(Named::Unknown, Named::At),
+            None => ProxyVariable::None,
+            Some(text) => proxy(text.trim()).map_or(ProxyVariable::Unknown, ProxyVariable::At),
         };
         let direct = either("NO_PROXY").unwrap_or_default();
-        Self { out, direct: direct.split([',', ' ']).filter_map(Direct::read).collect() }
+        Self { out, direct: direct.split([',', ' ']).filter_map(NoProxyEntry::read).collect() }
     }
 
     /// Opens a tunnel to `host`, or returns `None` if it is reached directly. The caller must apply
     /// a timeout.
-    pub async fn tunnel(&self, host: &str, port: u16) -> Result<Option<TcpStream>, ProxyFault> {
+    pub async fn tunnel(
+        &self,
+        host: &str,
+        port: u16,
+    ) -> Result<Option<TcpStream>, ProxyTunnelError> {
         match self.towards(host)? {
             Some(proxy) => tunnel::through(proxy, host, port).await.map(Some),
             None => Ok(None),
@@ -97,7 +101,7 @@ impl Proxies {
     /// reached directly.
     ///
     /// Errors: the configured proxy is invalid.
-    fn towards(&self, host: &str) -> Result<Option<&Proxy>, ProxyFault> {
+    fn towards(&self, host: &str) -> Result<Option<&HttpProxy>, ProxyTunnelError> {
         let name = host.trim_end_matches('.').to_ascii_lowercase();
         let address: Option<IpAddr> = name.parse().ok();
         let own = name == "localhost" || address.is_some_and(|address| address.is_loopback());
@@ -105,15 +109,15 @@ impl Proxies {
             return Ok(None);
         }
         match &self.out {
-            Named::None => Ok(None),
-            Named::At(proxy) => Ok(Some(proxy)),
-            Named::Unknown => Err(ProxyFault::Unknown),
+            ProxyVariable::None => Ok(None),
+            ProxyVariable::At(proxy) => Ok(Some(proxy)),
+            ProxyVariable::Unknown => Err(ProxyTunnelError::Unknown),
         }
     }
 }
 
 /// Parses `http://[user[:password]@]host[:port][/]`. The scheme is optional.
-fn proxy(text: &str) -> Option<Proxy> {
+fn proxy(text: &str) -> Option<HttpProxy> {
     let rest = match text.split_once("://") {
         None => text,
         Some((scheme, rest)) if scheme.eq_ignore_ascii_case("http") => rest,
@@ -158,7 +162,7 @@ fn proxy(text: &str) -> Option<Proxy> {
             Some(format!("Basic {}", b64::encode_standard(&pair)))
         }
     };
-    Some(Proxy { host: host.to_owned(), port, authorization })
+    Some(HttpProxy { host: host.to_owned(), port, authorization })
 }
 
 /// Decodes percent-encoded text (`%XX`).
@@ -177,7 +181,7 @@ fn unescaped(text: &str) -> Option<Vec<u8>> {
     Some(bytes)
 }
 
-impl Direct {
+impl NoProxyEntry {
     fn read(text: &str) -> Option<Self> {
         let text = text.trim().to_ascii_lowercase();
         if text == "*" {
@@ -230,8 +234,8 @@ const USUAL_PORT: u16 = 80;
 mod tests {
     use super::*;
 
-    fn of(set: &[(&str, &str)]) -> Proxies {
-        Proxies::read(|name| {
+    fn of(set: &[(&str, &str)]) -> ProxySettings {
+        ProxySettings::read(|name| {
             set.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).to_owned())
         })
     }

@@ -71,17 +71,18 @@ mod tests {
 
     /// How an address responds, and after how many milliseconds.
     #[derive(Clone, Copy)]
-    enum Peer {
+    enum MockAddressBehavior {
         Accepts(u64),
         Refuses(u64),
         Silent,
     }
-    use Peer::{Accepts, Refuses, Silent};
+    use MockAddressBehavior::{Accepts, Refuses, Silent};
 
     /// Races made-up peers, whose port is their position. Returns the winner, and each attempt's peer and start time.
-    async fn run(peers: &[(&str, Peer)]) -> (Option<u16>, Vec<(u16, u128)>) {
-        let address =
-            |((ip, _), port): (&(&str, Peer), u16)| SocketAddr::new(ip.parse().unwrap(), port);
+    async fn run(peers: &[(&str, MockAddressBehavior)]) -> (Option<u16>, Vec<(u16, u128)>) {
+        let address = |((ip, _), port): (&(&str, MockAddressBehavior), u16)| {
+            SocketAddr::new(ip.parse().unwrap(), port)
+        };
         let addresses: Vec<_> = peers.iter().zip(0..).map(address).collect();
         let began = Instant::now();
         let started = RefCell::new(Vec::new());

@@ -20,12 +20,12 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use url::{Host, Position, Url, form_urlencoded};
 
-use crate::{CertificateFault, Trust};
+use crate::{ServerCertError, TlsTrustStore};
 
 /// An HTTP request. [`get`](Self::get) and [`post`](Self::post) accept only a URL that
 /// [`is_issuer_url`](messaging_core::url::is_issuer_url) allows.
 #[derive(Clone)]
-pub struct Request {
+pub struct EgressRequest {
     host: String,
     port: u16,
     /// The name that the certificate must match. `None` for plaintext.
@@ -37,7 +37,7 @@ pub struct Request {
 
 /// An HTTP response.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Reply {
+pub struct EgressResponse {
     /// The status. Redirects are returned, not followed.
     pub status: u16,
     /// The `Retry-After` header (seconds or a date), converted to ms from now.
@@ -46,13 +46,13 @@ pub struct Reply {
     pub date: Option<SystemTime>,
     /// The headers.
     pub headers: hyper::HeaderMap,
-    /// The body, at most 262,144 bytes unless the request has another [limit](Request::limit).
+    /// The body, at most 262,144 bytes unless the request has another [limit](EgressRequest::limit).
     pub body: Vec<u8>,
 }
 
 /// Why a request got no response. It never contains text from the peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unanswered {
+pub enum HttpRequestError {
     /// The URL is invalid or not allowed.
     Url,
     /// The host has no public address, so it was not contacted.
@@ -62,7 +62,7 @@ pub enum Unanswered {
     /// TLS failed, or no trusted certificates are installed.
     Tls,
     /// The server's certificate was refused.
-    Certificate(CertificateFault),
+    Certificate(ServerCertError),
     /// The response is not HTTP, or ended early.
     Broken,
     /// The response body exceeds the limit.
@@ -74,28 +74,28 @@ pub enum Unanswered {
 /// The timeout for a request, from the DNS lookup to the last byte.
 pub const WAIT: Duration = Duration::from_secs(10);
 
-impl Request {
+impl EgressRequest {
     /// Builds a `GET`.
     ///
-    /// Errors: [`Unanswered::Url`].
-    pub fn get(url: &str) -> Result<Self, Unanswered> {
+    /// Errors: [`HttpRequestError::Url`].
+    pub fn get(url: &str) -> Result<Self, HttpRequestError> {
         Self::new(url, None)
     }
 
     /// Builds a `POST` with a form body.
     ///
-    /// Errors: [`Unanswered::Url`].
+    /// Errors: [`HttpRequestError::Url`].
     pub fn post<N: AsRef<str>, V: AsRef<str>>(
         url: &str,
         form: impl IntoIterator<Item = (N, V)>,
-    ) -> Result<Self, Unanswered> {
+    ) -> Result<Self, HttpRequestError> {
         let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
         Self::new(url, Some(form))
     }
 
-    fn new(url: &str, form: Option<String>) -> Result<Self, Unanswered> {
+    fn new(url: &str, form: Option<String>) -> Result<Self, HttpRequestError> {
         if !messaging_core::url::is_issuer_url(url) {
-            return Err(Unanswered::Url);
+            return Err(HttpRequestError::Url);
         }
         match form {
             None => Self::to("GET", url),
@@ -108,26 +108,27 @@ impl Request {
     /// Builds a request with any method to any HTTP or HTTPS URL. The caller decides whether
     /// plaintext is acceptable.
     ///
-    /// Errors: [`Unanswered::Url`].
-    pub fn to(method: &str, url: &str) -> Result<Self, Unanswered> {
-        let url = Url::parse(url).map_err(|_| Unanswered::Url)?;
-        let port = url.port_or_known_default().ok_or(Unanswered::Url)?;
-        let (host, name) = match url.host().ok_or(Unanswered::Url)? {
+    /// Errors: [`HttpRequestError::Url`].
+    pub fn to(method: &str, url: &str) -> Result<Self, HttpRequestError> {
+        let url = Url::parse(url).map_err(|_| HttpRequestError::Url)?;
+        let port = url.port_or_known_default().ok_or(HttpRequestError::Url)?;
+        let (host, name) = match url.host().ok_or(HttpRequestError::Url)? {
             Host::Domain(name) => (name.to_owned(), ServerName::try_from(name.to_owned())),
             Host::Ipv4(ip) => (ip.to_string(), Ok(IpAddr::from(ip).into())),
             Host::Ipv6(ip) => (ip.to_string(), Ok(IpAddr::from(ip).into())),
         };
         let name = match url.scheme() {
             "http" => None,
-            "https" => Some(name.map_err(|_| Unanswered::Url)?),
-            _ => return Err(Unanswered::Url),
+            "https" => Some(name.map_err(|_| HttpRequestError::Url)?),
+            _ => return Err(HttpRequestError::Url),
         };
         let message = hyper::Request::builder()
             .uri(&url[Position::BeforePath..Position::AfterQuery])
             .header(HOST, &url[Position::BeforeHost..Position::AfterPort])
             .header(USER_AGENT, crate::USER_AGENT)
             .header(CONNECTION, "close");
-        let message = message.method(method).body(Full::default()).map_err(|_| Unanswered::Url)?;
+        let message =
+            message.method(method).body(Full::default()).map_err(|_| HttpRequestError::Url)?;
         Ok(Self { host, port, name, message, limit: BODY_BYTES })
     }
 
@@ -153,9 +154,9 @@ impl Request {
 
     /// Adds a bearer token.
     ///
-    /// Errors: [`Unanswered::Url`] if the token is not a valid header value.
-    pub fn bearer(mut self, token: &str) -> Result<Self, Unanswered> {
-        let value = format!("Bearer {token}").parse().map_err(|_| Unanswered::Url)?;
+    /// Errors: [`HttpRequestError::Url`] if the token is not a valid header value.
+    pub fn bearer(mut self, token: &str) -> Result<Self, HttpRequestError> {
+        let value = format!("Bearer {token}").parse().map_err(|_| HttpRequestError::Url)?;
         self.message.headers_mut().insert(AUTHORIZATION, value);
         Ok(self)
     }
@@ -192,31 +193,31 @@ impl Request {
     /// Sends the request over the connection that `way` opens to [`host`](Self::host) and
     /// [`port`](Self::port). The timeout `wait` includes connecting.
     ///
-    /// Errors: [`Unanswered`].
+    /// Errors: [`HttpRequestError`].
     pub async fn ask(
         &self,
-        way: impl Future<Output = Result<TcpStream, Unanswered>>,
-        trust: &Trust,
+        way: impl Future<Output = Result<TcpStream, HttpRequestError>>,
+        trust: &TlsTrustStore,
         wait: Duration,
-    ) -> Result<Reply, Unanswered> {
-        timeout(wait, self.exchange(way, trust)).await.unwrap_or(Err(Unanswered::Late))
+    ) -> Result<EgressResponse, HttpRequestError> {
+        timeout(wait, self.exchange(way, trust)).await.unwrap_or(Err(HttpRequestError::Late))
     }
 
     /// Sends the request directly to a host that an untrusted party chose. The name is resolved
     /// once, and only its public addresses are tried. With `is_local`, only its loopback addresses
     /// are tried instead.
     ///
-    /// Errors: [`Unanswered`].
+    /// Errors: [`HttpRequestError`].
     pub async fn ask_stranger(
         &self,
         is_local: bool,
-        trust: &Trust,
+        trust: &TlsTrustStore,
         wait: Duration,
-    ) -> Result<Reply, Unanswered> {
+    ) -> Result<EgressResponse, HttpRequestError> {
         let way = async {
             let found = tokio::net::lookup_host((self.host(), self.port))
                 .await
-                .map_err(|_| Unanswered::Unreachable)?;
+                .map_err(|_| HttpRequestError::Unreachable)?;
             let allowed: Vec<_> = found
                 .filter(|address| {
                     if is_local {
@@ -227,25 +228,26 @@ impl Request {
                 })
                 .collect();
             if allowed.is_empty() {
-                return Err(Unanswered::NotPublic);
+                return Err(HttpRequestError::NotPublic);
             }
-            crate::race(&allowed).await.map_err(|_| Unanswered::Unreachable)
+            crate::race(&allowed).await.map_err(|_| HttpRequestError::Unreachable)
         };
         self.ask(way, trust, wait).await
     }
 
     async fn exchange(
         &self,
-        way: impl Future<Output = Result<TcpStream, Unanswered>>,
-        trust: &Trust,
-    ) -> Result<Reply, Unanswered> {
+        way: impl Future<Output = Result<TcpStream, HttpRequestError>>,
+        trust: &TlsTrustStore,
+    ) -> Result<EgressResponse, HttpRequestError> {
         let stream = way.await?;
         let message = self.message.clone();
         let Some(name) = &self.name else { return talk(stream, message, self.limit).await };
-        let config = trust.config().await.map_err(|_| Unanswered::Tls)?;
+        let config = trust.config().await.map_err(|_| HttpRequestError::Tls)?;
         let stream = TlsConnector::from(config).connect(name.clone(), stream).await;
-        let refused =
-            |error| CertificateFault::of(&error).map_or(Unanswered::Tls, Unanswered::Certificate);
+        let refused = |error| {
+            ServerCertError::of(&error).map_or(HttpRequestError::Tls, HttpRequestError::Certificate)
+        };
         talk(stream.map_err(refused)?, message, self.limit).await
     }
 }
@@ -253,38 +255,43 @@ impl Request {
 /// Sends a `GET` without TLS over an open connection, for endpoints that need no secret, such as a relay's health and metrics.
 /// The caller limits the time.
 ///
-/// Errors: [`Unanswered`].
-pub async fn get_plain(stream: TcpStream, host: &str, path: &str) -> Result<Reply, Unanswered> {
+/// Errors: [`HttpRequestError`].
+pub async fn get_plain(
+    stream: TcpStream,
+    host: &str,
+    path: &str,
+) -> Result<EgressResponse, HttpRequestError> {
     let message = hyper::Request::get(path).header(HOST, host).header(CONNECTION, "close");
-    talk(stream, message.body(Full::default()).map_err(|_| Unanswered::Url)?, BODY_BYTES).await
+    talk(stream, message.body(Full::default()).map_err(|_| HttpRequestError::Url)?, BODY_BYTES)
+        .await
 }
 
 async fn talk(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     message: hyper::Request<Full<Bytes>>,
     limit: usize,
-) -> Result<Reply, Unanswered> {
+) -> Result<EgressResponse, HttpRequestError> {
     let (mut sender, connection) = http1::Builder::new()
         .max_header_size(HEAD_BYTES)
         .handshake(TokioIo::new(stream))
         .await
-        .map_err(|_| Unanswered::Broken)?;
+        .map_err(|_| HttpRequestError::Broken)?;
     // Dropping the set aborts the connection task on every return path.
     let mut driver = JoinSet::new();
     driver.spawn(connection);
-    let answer = sender.send_request(message).await.map_err(|_| Unanswered::Broken)?;
+    let answer = sender.send_request(message).await.map_err(|_| HttpRequestError::Broken)?;
     let (head, mut incoming) = answer.into_parts();
     let mut body =
         Vec::with_capacity(usize::try_from(incoming.size_hint().lower()).unwrap_or(0).min(limit));
     while let Some(frame) = incoming.frame().await {
-        let data = frame.map_err(|_| Unanswered::Broken)?.into_data().unwrap_or_default();
+        let data = frame.map_err(|_| HttpRequestError::Broken)?.into_data().unwrap_or_default();
         if data.len() > limit - body.len() {
-            return Err(Unanswered::TooLarge);
+            return Err(HttpRequestError::TooLarge);
         }
         body.extend_from_slice(&data);
     }
     let retry_after = head.headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok());
-    Ok(Reply {
+    Ok(EgressResponse {
         status: head.status.as_u16(),
         retry_after_ms: retry_after.and_then(|text| wait_of(text, SystemTime::now())),
         date: head
@@ -307,7 +314,7 @@ fn wait_of(text: &str, now: SystemTime) -> Option<u64> {
     Some(u64::try_from(wait.as_millis()).unwrap_or(u64::MAX))
 }
 
-impl Unanswered {
+impl HttpRequestError {
     /// Returns the error's name for logs.
     #[must_use]
     pub const fn name(self) -> &'static str {
@@ -339,15 +346,15 @@ impl Unanswered {
     }
 }
 
-impl fmt::Display for Unanswered {
+impl fmt::Display for HttpRequestError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
 }
 
-impl std::error::Error for Unanswered {}
+impl std::error::Error for HttpRequestError {}
 
-impl fmt::Debug for Request {
+impl fmt::Debug for EgressRequest {
     // Omit the body, because a form may contain a ticket or a code that can be exchanged for a
     // token.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -355,7 +362,7 @@ impl fmt::Debug for Request {
     }
 }
 
-impl fmt::Debug for Reply {
+impl fmt::Debug for EgressResponse {
     // Omit the body, because it may contain a token.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Reply").field("status", &self.status).finish_non_exhaustive()
@@ -391,13 +398,15 @@ mod tests {
     }
 
     /// Sends a request over a direct connection.
-    async fn ask(request: Result<Request, Unanswered>) -> Result<Reply, Unanswered> {
+    async fn ask(
+        request: Result<EgressRequest, HttpRequestError>,
+    ) -> Result<EgressResponse, HttpRequestError> {
         let request = request?;
         let way = async {
             let stream = crate::connect(request.host(), request.port()).await;
-            stream.map_err(|_| Unanswered::Unreachable)
+            stream.map_err(|_| HttpRequestError::Unreachable)
         };
-        request.ask(way, &Trust::default(), WAIT).await
+        request.ask(way, &TlsTrustStore::default(), WAIT).await
     }
 
     #[tokio::test]
@@ -405,7 +414,7 @@ mod tests {
         let text = "HTTP/1.1 429 Too Many\r\nretry-after: 90\r\ncontent-length: 4\r\n\r\nbody";
         let (url, served) = answering(text.to_owned()).await;
         let form = [("ticket", "a+b&c"), ("n", "1")];
-        let reply = ask(Request::post(&format!("{url}/x/y"), form)).await.unwrap();
+        let reply = ask(EgressRequest::post(&format!("{url}/x/y"), form)).await.unwrap();
         assert_eq!((reply.status, reply.retry_after_ms), (429, Some(90_000)));
         assert_eq!(reply.body, b"body");
         let request = served.await.unwrap();
@@ -420,7 +429,7 @@ mod tests {
         let text =
             "HTTP/1.1 302 Found\r\nlocation: http://127.0.0.1:1/\r\ncontent-length: 0\r\n\r\n";
         let (url, _served) = answering(text.to_owned()).await;
-        assert_eq!(ask(Request::get(&url)).await.unwrap().status, 302);
+        assert_eq!(ask(EgressRequest::get(&url)).await.unwrap().status, 302);
     }
 
     #[tokio::test]
@@ -428,18 +437,21 @@ mod tests {
         let head = |length: usize| format!("HTTP/1.1 200 OK\r\ncontent-length: {length}\r\n\r\n");
         let long = BODY_BYTES + 1;
         for (answer, expected) in [
-            (format!("{}{}", head(long), "x".repeat(long)), Unanswered::TooLarge),
-            (format!("{}x", head(2)), Unanswered::Broken),
-            ("SSH-2.0-x\r\n".to_owned(), Unanswered::Broken),
+            (format!("{}{}", head(long), "x".repeat(long)), HttpRequestError::TooLarge),
+            (format!("{}x", head(2)), HttpRequestError::Broken),
+            ("SSH-2.0-x\r\n".to_owned(), HttpRequestError::Broken),
         ] {
             let (url, _served) = answering(answer).await;
-            assert_eq!(ask(Request::get(&url)).await.unwrap_err(), expected);
+            assert_eq!(ask(EgressRequest::get(&url)).await.unwrap_err(), expected);
         }
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         drop(listener);
-        assert_eq!(ask(Request::get(&url)).await.unwrap_err(), Unanswered::Unreachable);
-        assert_eq!(ask(Request::get("http://id.example/")).await.unwrap_err(), Unanswered::Url);
+        assert_eq!(ask(EgressRequest::get(&url)).await.unwrap_err(), HttpRequestError::Unreachable);
+        assert_eq!(
+            ask(EgressRequest::get("http://id.example/")).await.unwrap_err(),
+            HttpRequestError::Url
+        );
     }
 
     #[tokio::test(start_paused = true)]
@@ -447,7 +459,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let began = tokio::time::Instant::now();
-        assert_eq!(ask(Request::get(&url)).await.unwrap_err(), Unanswered::Late);
+        assert_eq!(ask(EgressRequest::get(&url)).await.unwrap_err(), HttpRequestError::Late);
         assert_eq!(began.elapsed().as_secs(), 10);
     }
 

@@ -15,7 +15,7 @@ use crate::pin::PinVerifier;
 /// The trusted certificates: the system's, or those in a given file and folder. They are loaded on
 /// first use, and a failed load is retried on the next use. Clones share the loaded certificates.
 #[derive(Clone, Debug, Default)]
-pub struct Trust {
+pub struct TlsTrustStore {
     file: Option<PathBuf>,
     folder: Option<PathBuf>,
     pin: Option<Hash>,
@@ -24,14 +24,14 @@ pub struct Trust {
 
 /// Why no TLS client configuration could be built.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NoTrust {
+pub enum TrustStoreError {
     /// No trusted certificates were found.
     NoRoots,
     /// The TLS library failed to initialize.
     Tls,
 }
 
-impl Trust {
+impl TlsTrustStore {
     /// Trusts the certificates in `file` and `folder`. Without either, trusts the system's, or
     /// those that `SSL_CERT_FILE` and `SSL_CERT_DIR` name.
     #[must_use]
@@ -39,7 +39,7 @@ impl Trust {
         Self { file, folder, pin: None, config: Arc::default() }
     }
 
-    /// Returns a `Trust` that accepts only the key with this pin, or a clone of `self` if there is
+    /// Returns a `TlsTrustStore` that accepts only the key with this pin, or a clone of `self` if there is
     /// no pin.
     #[must_use]
     pub fn or_pinned(&self, pin: Option<Hash>) -> Self {
@@ -48,8 +48,8 @@ impl Trust {
 
     /// Returns the TLS client configuration.
     ///
-    /// Errors: [`NoTrust`].
-    pub async fn config(&self) -> Result<Arc<ClientConfig>, NoTrust> {
+    /// Errors: [`TrustStoreError`].
+    pub async fn config(&self) -> Result<Arc<ClientConfig>, TrustStoreError> {
         if let Some(pin) = self.pin {
             let algorithms = provider().signature_verification_algorithms;
             let builder = builder()?
@@ -73,7 +73,7 @@ fn certificates(file: Option<&Path>, folder: Option<&Path>) -> CertificateResult
 async fn load(
     file: Option<PathBuf>,
     folder: Option<PathBuf>,
-) -> Result<Arc<ClientConfig>, NoTrust> {
+) -> Result<Arc<ClientConfig>, TrustStoreError> {
     let roots = tokio::task::spawn_blocking(move || {
         let mut roots = RootCertStore::empty();
         let found = certificates(file.as_deref(), folder.as_deref());
@@ -81,16 +81,16 @@ async fn load(
         roots
     })
     .await
-    .map_err(|_| NoTrust::NoRoots)?;
+    .map_err(|_| TrustStoreError::NoRoots)?;
     if roots.is_empty() {
-        return Err(NoTrust::NoRoots);
+        return Err(TrustStoreError::NoRoots);
     }
     Ok(Arc::new(builder()?.with_root_certificates(roots).with_no_client_auth()))
 }
 
 /// Sets the crypto provider explicitly, because a process-wide default would depend on which crate
 /// sets it first.
-fn builder() -> Result<ConfigBuilder<ClientConfig, WantsVerifier>, NoTrust> {
+fn builder() -> Result<ConfigBuilder<ClientConfig, WantsVerifier>, TrustStoreError> {
     let builder = ClientConfig::builder_with_provider(Arc::new(provider()));
-    builder.with_safe_default_protocol_versions().map_err(|_| NoTrust::Tls)
+    builder.with_safe_default_protocol_versions().map_err(|_| TrustStoreError::Tls)
 }

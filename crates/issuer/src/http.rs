@@ -13,7 +13,7 @@ use hyper::service::service_fn;
 use hyper::{Method, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use messaging_core::json;
-use messaging_egress::{Request, Sockets, Trust, Unanswered, WAIT};
+use messaging_egress::{EgressRequest, HttpRequestError, SocketLimiter, TlsTrustStore, WAIT};
 use serde_json::Value;
 use tokio::net::TcpListener;
 use tokio::time::timeout;
@@ -105,7 +105,7 @@ where
             drop(permit);
         }
     };
-    Sockets::new(CONNECTIONS).accept(&listener, drop, serve).await
+    SocketLimiter::new(CONNECTIONS).accept(&listener, drop, serve).await
 }
 
 /// Converts an answer to an HTTP response.
@@ -140,20 +140,22 @@ pub fn reply(answer: &Answer) -> Reply {
 }
 
 /// Fetches the key set of the feed's reader.
-pub async fn key_set(url: &str, trust: &Trust) -> Option<Value> {
-    let reply =
-        fetch(Request::get(url).ok()?, trust).await.ok().filter(|reply| reply.status == 200)?;
+pub async fn key_set(url: &str, trust: &TlsTrustStore) -> Option<Value> {
+    let reply = fetch(EgressRequest::get(url).ok()?, trust)
+        .await
+        .ok()
+        .filter(|reply| reply.status == 200)?;
     json::parse(&reply.body, MOST_BYTES).ok()
 }
 
 pub(crate) async fn fetch(
-    request: Request,
-    trust: &Trust,
-) -> Result<messaging_egress::Reply, Unanswered> {
+    request: EgressRequest,
+    trust: &TlsTrustStore,
+) -> Result<messaging_egress::EgressResponse, HttpRequestError> {
     let stream = async {
         messaging_egress::connect(request.host(), request.port())
             .await
-            .map_err(|_| Unanswered::Unreachable)
+            .map_err(|_| HttpRequestError::Unreachable)
     };
     request.ask(stream, trust, WAIT).await
 }

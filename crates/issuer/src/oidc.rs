@@ -5,7 +5,7 @@ use std::pin::Pin;
 use messaging_core::bounded::Str;
 use messaging_core::ids::{AccountId, Email};
 use messaging_core::{b64, url};
-use messaging_egress::{Request, Trust, Unanswered};
+use messaging_egress::{EgressRequest, HttpRequestError, TlsTrustStore};
 use openidconnect::core::{
     CoreAuthenticationFlow, CoreClient, CoreClientAuthMethod, CoreIdToken, CoreIdTokenVerifier,
     CoreJsonWebKeySet, CoreJwsSigningAlgorithm as Algorithm, CoreProviderMetadata,
@@ -111,16 +111,16 @@ impl Provider {
     pub(crate) async fn discover(
         settings: &ProviderSettings,
         callback: String,
-        trust: &Trust,
+        trust: &TlsTrustStore,
     ) -> Result<Self, Refused> {
         let http = Http(trust.clone());
         let issuer =
             IssuerUrl::new(settings.issuer.clone()).map_err(|_| "--oidc-issuer is not a URL")?;
         let metadata = CoreProviderMetadata::discover_async(issuer, &http).await.map_err(
             |error| match error {
-                DiscoveryError::Request(Unanswered::Tls | Unanswered::Certificate(_)) => {
-                    "the provider's certificate is not trusted"
-                }
+                DiscoveryError::Request(
+                    HttpRequestError::Tls | HttpRequestError::Certificate(_),
+                ) => "the provider's certificate is not trusted",
                 DiscoveryError::Request(_) => "the provider cannot be reached",
                 DiscoveryError::Validation(_) => OTHER_ISSUER,
                 _ => "the provider has no valid /.well-known/openid-configuration",
@@ -287,26 +287,27 @@ fn account(settings: &ProviderSettings, claims: &Value) -> Result<Account, Refus
 /// The HTTP client for the OIDC library. It uses the same client and TLS roots as all other
 /// requests, and follows no redirects.
 #[derive(Clone)]
-struct Http(Trust);
+struct Http(TlsTrustStore);
 
 impl<'c> AsyncHttpClient<'c> for Http {
-    type Error = Unanswered;
-    type Future = Pin<Box<dyn Future<Output = Result<HttpResponse, Unanswered>> + Send + 'c>>;
+    type Error = HttpRequestError;
+    type Future = Pin<Box<dyn Future<Output = Result<HttpResponse, HttpRequestError>> + Send + 'c>>;
 
     fn call(&'c self, request: HttpRequest) -> Self::Future {
         Box::pin(async move {
             let (head, body) = request.into_parts();
             let target = head.uri.to_string();
             if !url::is_issuer_url(target.split('?').next().unwrap_or_default()) {
-                return Err(Unanswered::Url);
+                return Err(HttpRequestError::Url);
             }
             let reply = http::fetch(
-                Request::to(head.method.as_str(), &target)?.headers(head.headers).bytes(body),
+                EgressRequest::to(head.method.as_str(), &target)?.headers(head.headers).bytes(body),
                 &self.0,
             )
             .await?;
             let mut response = HttpResponse::new(reply.body);
-            *response.status_mut() = reply.status.try_into().map_err(|_| Unanswered::Broken)?;
+            *response.status_mut() =
+                reply.status.try_into().map_err(|_| HttpRequestError::Broken)?;
             *response.headers_mut() = reply.headers;
             Ok(response)
         })

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use hyper::header::{HeaderName, HeaderValue, LOCATION, SET_COOKIE};
 use messaging_core::time::{Mono, Now};
-use messaging_egress::{ClientAddress, Network, Trust};
+use messaging_egress::{ClientAddress, IpRange, TlsTrustStore};
 use messaging_runtime::clock::SystemClock;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::log::{Level, Logger};
@@ -42,7 +42,7 @@ pub struct Config {
     /// The provider.
     pub provider: ProviderSettings,
     /// The proxies whose `X-Forwarded-For` is trusted.
-    pub trusted_proxies: Vec<Network>,
+    pub trusted_proxies: Vec<IpRange>,
     /// The limit on sign-ins per IP address per hour.
     pub sign_ins_per_hour: u64,
     /// The file in which a backup of the database is kept.
@@ -52,7 +52,7 @@ pub struct Config {
 /// An issuer that is ready to serve.
 pub struct Issuer {
     config: Config,
-    trust: Trust,
+    trust: TlsTrustStore,
     clock: SystemClock,
     log: Logger,
     state: Mutex<State>,
@@ -84,7 +84,7 @@ impl Issuer {
         records: Records,
         log: Logger,
     ) -> Result<Self, &'static str> {
-        let trust = Trust::default();
+        let trust = TlsTrustStore::default();
         let provider = match Provider::discover(&config.provider, callback(&config), &trust).await {
             Err(OTHER_ISSUER) => return Err(OTHER_ISSUER),
             found => found.inspect_err(|why| upkeep::tell_provider_down(&log, why)).ok(),

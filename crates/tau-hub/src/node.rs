@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
 use messaging_core::input;
-use messaging_egress::Trust;
+use messaging_egress::TlsTrustStore;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::files;
 use messaging_runtime::variables::variable;
@@ -40,7 +40,7 @@ pub struct Node {
     folder: PathBuf,
     store: Store,
     pub(crate) variables: Variables,
-    pub(crate) trust: Trust,
+    pub(crate) trust: TlsTrustStore,
     /// Whether to refuse to send text that contains a credential.
     pub refuses_secrets: bool,
 }
@@ -72,7 +72,13 @@ impl Node {
         let path = folder.join(DATABASE);
         let store =
             Store::open(&path, &store::LAYOUT, &[]).map_err(|why| Error::file(&path, why))?;
-        Ok(Self { folder, store, variables, trust: Trust::default(), refuses_secrets: true })
+        Ok(Self {
+            folder,
+            store,
+            variables,
+            trust: TlsTrustStore::default(),
+            refuses_secrets: true,
+        })
     }
 
     /// Returns the error of a command that needs `init` first.

@@ -11,7 +11,7 @@ use messaging_core::ids::SessionName;
 use messaging_core::secrets;
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
-use messaging_egress::Unanswered;
+use messaging_egress::HttpRequestError;
 use messaging_runtime::clock::wall;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_store::Tx;
@@ -258,7 +258,9 @@ async fn post(node: &Node, identity: &Identity, from: &Address, outgoing: &Outgo
 
     let reply = match peers::post(node, address, &header.sign(&sealed, identity)).await {
         Ok(reply) => reply,
-        Err(why @ (Unanswered::Url | Unanswered::NotPublic)) => return unusable(why.explained()),
+        Err(why @ (HttpRequestError::Url | HttpRequestError::NotPublic)) => {
+            return unusable(why.explained());
+        }
         Err(_) => return Tried::Later,
     };
     let body: Value = serde_json::from_slice(&reply.body).unwrap_or_default();

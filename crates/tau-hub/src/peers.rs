@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use messaging_core::code::Code;
-use messaging_egress::{Reply, Request, Unanswered, WAIT};
+use messaging_egress::{EgressRequest, EgressResponse, HttpRequestError, WAIT};
 use messaging_tau::{Address, CARD_BYTES, CARD_PATH, Card, INBOX_PATH};
 use serde_json::Value;
 
@@ -39,7 +39,7 @@ pub(crate) async fn post(
     node: &Node,
     address: &Address,
     envelope: &Value,
-) -> Result<Reply, Unanswered> {
+) -> Result<EgressResponse, HttpRequestError> {
     ask(node, address, INBOX_PATH, Some(envelope), WAIT).await
 }
 
@@ -49,12 +49,12 @@ async fn ask(
     path: &str,
     body: Option<&Value>,
     wait: Duration,
-) -> Result<Reply, Unanswered> {
+) -> Result<EgressResponse, HttpRequestError> {
     let insecure = node.variables.insecure;
     let url = address.base_url(insecure) + path;
     let request = match body {
-        Some(body) => Request::to("POST", &url)?.json(body.to_string()),
-        None => Request::to("GET", &url)?,
+        Some(body) => EgressRequest::to("POST", &url)?.json(body.to_string()),
+        None => EgressRequest::to("GET", &url)?,
     };
     request.limit(CARD_BYTES).ask_stranger(insecure && address.is_local(), &node.trust, wait).await
 }

@@ -4,7 +4,9 @@ use std::time::{Duration, SystemTime};
 
 use messaging_core::code::Code;
 use messaging_core::input;
-use messaging_egress::{Proxies, Request, Trust, Unanswered, WAIT, connect};
+use messaging_egress::{
+    EgressRequest, HttpRequestError, ProxySettings, TlsTrustStore, WAIT, connect,
+};
 use messaging_runtime::variables::variable;
 use messaging_tau::{Address, CARD_PATH, Card, ENVELOPE_BYTES, Identity, Key};
 use serde::Deserialize;
@@ -27,7 +29,7 @@ pub(crate) type Doorbell = WebSocketStream<MaybeTlsStream<TcpStream>>;
 pub struct Spine {
     pub(crate) url: String,
     pub(crate) token: String,
-    trust: Trust,
+    trust: TlsTrustStore,
 }
 
 /// The spine's health report.
@@ -52,7 +54,7 @@ pub(crate) struct Update {
 
 impl Spine {
     /// Validates a URL as typed. Without a scheme it defaults to HTTPS, except for localhost.
-    pub(crate) fn new(typed: &str, token: &str, trust: Trust) -> Result<Self, Error> {
+    pub(crate) fn new(typed: &str, token: &str, trust: TlsTrustStore) -> Result<Self, Error> {
         let typed = input::value(typed);
         let is_plain = |prefix: &str| {
             typed.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
@@ -130,7 +132,7 @@ impl Spine {
     /// Opens the WebSocket on which the spine announces mail. Returns `None` if the spine has none.
     pub(crate) async fn doorbell(&self) -> Result<Option<Doorbell>, Error> {
         let target =
-            Request::to("GET", &self.url).map_err(|why| self.unavailable(why.explained()))?;
+            EgressRequest::to("GET", &self.url).map_err(|why| self.unavailable(why.explained()))?;
         let open = async {
             let mut request =
                 format!("{}/hub/ws", self.url.replacen("http", "ws", 1)).into_client_request()?;
@@ -172,13 +174,13 @@ impl Spine {
         wait: Duration,
     ) -> Result<(Value, Option<SystemTime>), Error> {
         let ask = async {
-            let request = Request::to(method, &format!("{}{path}", self.url))?;
+            let request = EgressRequest::to(method, &format!("{}{path}", self.url))?;
             let mut request =
                 request.bearer(&self.token)?.limit((BATCH + 1) * (ENVELOPE_BYTES + 256));
             if let Some(body) = body {
                 request = request.json(body.to_string());
             }
-            let way = async { dial(&request).await.map_err(|_| Unanswered::Unreachable) };
+            let way = async { dial(&request).await.map_err(|_| HttpRequestError::Unreachable) };
             request.ask(way, &self.trust, wait).await
         };
         match ask.await.map_err(|why| self.unavailable(why.explained()))? {
@@ -211,8 +213,8 @@ impl Spine {
 }
 
 /// Connects to the spine, through the environment's proxy unless that exempts it.
-async fn dial(to: &Request) -> std::io::Result<TcpStream> {
-    let proxies = Proxies::read(|name| variable(name)?.into_string().ok());
+async fn dial(to: &EgressRequest) -> std::io::Result<TcpStream> {
+    let proxies = ProxySettings::read(|name| variable(name)?.into_string().ok());
     match proxies.tunnel(to.host(), to.port()).await {
         Ok(Some(stream)) => Ok(stream),
         Ok(None) => connect(to.host(), to.port()).await,
@@ -226,7 +228,9 @@ mod tests {
 
     #[test]
     fn a_url_is_read_as_typed_and_the_token_leaves_this_machine_only_over_tls() {
-        let url = |typed| Spine::new(typed, "token", Trust::default()).map(|spine| spine.url).ok();
+        let url = |typed| {
+            Spine::new(typed, "token", TlsTrustStore::default()).map(|spine| spine.url).ok()
+        };
         for (typed, read) in [
             (" HTTPS://Tau.Example/ ", Some("https://tau.example")),
             ("tau.example:8443", Some("https://tau.example:8443")),

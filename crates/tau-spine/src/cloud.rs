@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use hyper::Method;
-use messaging_egress::{Unanswered, connect};
+use messaging_egress::{HttpRequestError, connect};
 use messaging_runtime::clock::wall;
 use messaging_store::{View, params};
 use percent_encoding::percent_decode_str;
@@ -153,7 +153,7 @@ pub(crate) async fn brain(spine: &Spine) -> Handled {
     const UNAVAILABLE: Error = Error::Code(503, "brain_unavailable");
     let request = spine.config.brain.as_ref().ok_or(UNAVAILABLE)?;
     let way = async {
-        connect(request.host(), request.port()).await.map_err(|_| Unanswered::Unreachable)
+        connect(request.host(), request.port()).await.map_err(|_| HttpRequestError::Unreachable)
     };
     let reply = request
         .ask(way, &spine.trust, Duration::from_secs(90))

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use hyper::header::HeaderName;
 use messaging_core::input;
-use messaging_egress::{Network, Request};
+use messaging_egress::{EgressRequest, IpRange};
 use messaging_tau::Address;
 use sha2::{Digest as _, Sha256};
 
@@ -17,7 +17,7 @@ pub struct Flags {
     /// The database file.
     pub db: PathBuf,
     /// The trusted proxies, whose header gives the client's address.
-    pub trusted_proxies: Vec<Network>,
+    pub trusted_proxies: Vec<IpRange>,
     /// The name of the header that gives the client's address.
     pub client_ip_header: String,
 }
@@ -33,9 +33,9 @@ pub(crate) struct Config {
     /// The limit on envelopes per minute. 0 means no limit.
     pub(crate) ip_limit: usize,
     pub(crate) sender_limit: usize,
-    pub(crate) brain: Option<Request>,
+    pub(crate) brain: Option<EgressRequest>,
     pub(crate) keep_awake: bool,
-    pub(crate) trusted_proxies: Vec<Network>,
+    pub(crate) trusted_proxies: Vec<IpRange>,
     pub(crate) client_ip_header: HeaderName,
 }
 
@@ -80,7 +80,7 @@ impl Config {
         };
         // Do not include the URL in the error, because it may contain a password.
         let brain = variable("BRAIN_URL")
-            .map(|url| Request::to("GET", &format!("{}/health", url.trim_end_matches('/'))));
+            .map(|url| EgressRequest::to("GET", &format!("{}/health", url.trim_end_matches('/'))));
         let header = &flags.client_ip_header;
 
         Ok(Self {

@@ -172,9 +172,10 @@ async fn sender_key(
         return cached;
     }
     let insecure = spine.config.insecure;
-    let request = messaging_egress::Request::to("GET", &(sender.base_url(insecure) + CARD_PATH))
-        .ok()?
-        .limit(CARD_BYTES);
+    let request =
+        messaging_egress::EgressRequest::to("GET", &(sender.base_url(insecure) + CARD_PATH))
+            .ok()?
+            .limit(CARD_BYTES);
     let fetch = async {
         let lane = spine.gate.by_ip.hasher.hash_one(client) % LANES as u64;
         let _lane = spine.gate.lanes.get(usize::try_from(lane).ok()?)?.acquire().await.ok()?;

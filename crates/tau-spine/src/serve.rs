@@ -11,7 +11,7 @@ use hyper::header::{ACCESS_CONTROL_ALLOW_ORIGIN, CACHE_CONTROL, HOST};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use messaging_egress::{Sockets, Trust};
+use messaging_egress::{SocketLimiter, TlsTrustStore};
 use messaging_tau::{Address, CARD_PATH, INBOX_PATH};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
@@ -39,7 +39,7 @@ pub(crate) struct Spine {
     pub(crate) db: Db,
     pub(crate) gate: Gate,
     pub(crate) doorbells: Doorbells,
-    pub(crate) trust: Trust,
+    pub(crate) trust: TlsTrustStore,
 }
 
 impl Spine {
@@ -49,7 +49,7 @@ impl Spine {
             config,
             db,
             doorbells: Doorbells::default(),
-            trust: Trust::default(),
+            trust: TlsTrustStore::default(),
         }
     }
 
@@ -87,7 +87,7 @@ pub(crate) async fn accept(listener: TcpListener, spine: &Arc<Spine>) {
             drop(permit);
         }
     };
-    Sockets::new(CONNECTIONS).accept(&listener, drop, serve).await;
+    SocketLimiter::new(CONNECTIONS).accept(&listener, drop, serve).await;
 }
 
 async fn answer(

@@ -7,7 +7,7 @@ use std::time::Duration;
 use messaging_client::Client;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::one_line;
-use messaging_egress::Reply;
+use messaging_egress::EgressResponse;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::web::{SetPush, Subscription};
@@ -141,7 +141,7 @@ impl<'a> Delivery<'a> {
         }
     }
 
-    fn retry(&mut self, push: Push, reply: Option<Reply>) {
+    fn retry(&mut self, push: Push, reply: Option<EgressResponse>) {
         let Some(&seconds) = PAUSES.get(push.retries) else { return };
         let asked = reply.and_then(|reply| reply.retry_after_ms).map(Duration::from_millis);
         let pause = asked.unwrap_or(Duration::from_secs(seconds));

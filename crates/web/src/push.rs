@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 use messaging_core::{b64, random, url};
-use messaging_egress::{Reply, Request, Trust};
+use messaging_egress::{EgressRequest, EgressResponse, TlsTrustStore};
 use messaging_ipc::params::web::Subscription;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::{clock, files};
@@ -41,7 +41,7 @@ pub(crate) struct Pusher {
     subject: String,
     /// Whether endpoints are on loopback instead of the internet.
     is_local: bool,
-    trust: Trust,
+    trust: TlsTrustStore,
     /// The time and the `Authorization` header of the last signature for each push service.
     signatures: RefCell<HashMap<String, (u64, String)>>,
 }
@@ -65,7 +65,13 @@ impl Pusher {
             .filter(|origin| is_public(origin))
             .unwrap_or(NO_CONTACT)
             .to_owned();
-        Ok(Self { key, subject, is_local, trust: Trust::default(), signatures: RefCell::default() })
+        Ok(Self {
+            key,
+            subject,
+            is_local,
+            trust: TlsTrustStore::default(),
+            signatures: RefCell::default(),
+        })
     }
 
     /// Returns the key that a browser subscribes with.
@@ -78,7 +84,7 @@ impl Pusher {
         &self,
         to: &Subscription,
         payload: &[u8],
-    ) -> impl Future<Output = Option<Reply>> + use<> {
+    ) -> impl Future<Output = Option<EgressResponse>> + use<> {
         let request = self.request(to, payload);
         let is_local = self.is_local;
         let trust = self.trust.clone();
@@ -86,9 +92,9 @@ impl Pusher {
     }
 
     /// Builds the request for a push. Returns `None` for an invalid key, or an endpoint that is not allowed.
-    pub(crate) fn request(&self, to: &Subscription, payload: &[u8]) -> Option<Request> {
+    pub(crate) fn request(&self, to: &Subscription, payload: &[u8]) -> Option<EgressRequest> {
         let endpoint = to.endpoint.expose();
-        let request = Request::to("POST", endpoint).ok()?;
+        let request = EgressRequest::to("POST", endpoint).ok()?;
         if !self.is_local && (!request.is_secure() || request.port() != 443) {
             return None;
         }

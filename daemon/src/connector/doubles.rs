@@ -129,6 +129,6 @@ impl Double {
 pub(crate) fn ways(proxy: Option<&str>, certificates: &Path) -> Connector {
     let variable =
         |name: &str| if name == "HTTPS_PROXY" { proxy.map(ToOwned::to_owned) } else { None };
-    let proxies = Proxies::read(variable);
-    Connector { proxies, trust: Trust::of(Some(certificates.to_owned()), None), home: None }
+    let proxies = ProxySettings::read(variable);
+    Connector { proxies, trust: TlsTrustStore::of(Some(certificates.to_owned()), None), home: None }
 }

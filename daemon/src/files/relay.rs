@@ -9,7 +9,7 @@ use messaging_core::file::{FileId, Layout, Token, size_text};
 use messaging_core::ids::{Hash, RelayUrl};
 use messaging_core::keys::SigningKey;
 use messaging_core::url;
-use messaging_egress::{Reply, Request, Unanswered, WAIT};
+use messaging_egress::{EgressRequest, EgressResponse, HttpRequestError, WAIT};
 use messaging_ipc::files::Error;
 use messaging_runtime::clock;
 use serde_json::Value;
@@ -108,20 +108,21 @@ impl Relay {
         target: &str,
         size: u64,
         wait: Duration,
-        finish: impl FnOnce(Request) -> Request,
-    ) -> Result<Reply, Setback> {
+        finish: impl FnOnce(EgressRequest) -> EgressRequest,
+    ) -> Result<EgressResponse, Setback> {
         let access = self.access.borrow().clone().ok_or(Setback::Unknown)?;
         let request = finish(signed(&access, method, target).ok_or_else(unsupported)?);
         let connecting = tokio::time::timeout(
             WAIT,
             self.connector.connect(request.host(), request.port(), request.is_secure()),
         );
-        let stream =
-            async { connecting.await.ok().and_then(Result::ok).ok_or(Unanswered::Unreachable) };
+        let stream = async {
+            connecting.await.ok().and_then(Result::ok).ok_or(HttpRequestError::Unreachable)
+        };
         match request.ask(stream, &self.connector.trust.or_pinned(access.relay_key), wait).await {
             Ok(reply) if (200..300).contains(&reply.status) => Ok(reply),
             Ok(reply) => Err(setback(&reply, size)),
-            Err(Unanswered::TooLarge) => Err(Setback::Final(altered())),
+            Err(HttpRequestError::TooLarge) => Err(Setback::Final(altered())),
             Err(_) => Err(Setback::Later("the relay cannot be reached")),
         }
     }
@@ -129,12 +130,13 @@ impl Relay {
 
 /// Builds a signed request. The file routes are beside the relay's `connect` route, so a shard's
 /// path prefix is kept.
-fn signed(access: &Access, method: &str, target: &str) -> Option<Request> {
+fn signed(access: &Access, method: &str, target: &str) -> Option<EgressRequest> {
     let connect = access.url.as_str().split('?').next()?;
     let relay = url::origin(access.url.as_str())?;
     let base = connect.strip_suffix("/v1/connect").unwrap_or(&relay).strip_prefix("ws")?;
     let request =
-        Request::to(method, &format!("http{base}{}{target}", messaging_core::file::PATH)).ok()?;
+        EgressRequest::to(method, &format!("http{base}{}{target}", messaging_core::file::PATH))
+            .ok()?;
     let token = Token {
         relay,
         realm: access.realm,
@@ -147,7 +149,7 @@ fn signed(access: &Access, method: &str, target: &str) -> Option<Request> {
 
 /// Turns an error response into a `Setback`. Only numbers from the response are shown, never its
 /// text.
-fn setback(reply: &Reply, size: u64) -> Setback {
+fn setback(reply: &EgressResponse, size: u64) -> Setback {
     let body: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
     let [limit, used] = ["limit", "used"].map(|name| body[name].as_u64().unwrap_or(0));
     let refused =

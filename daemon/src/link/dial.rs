@@ -4,7 +4,7 @@
 
 use messaging_core::ids::Hash;
 use messaging_daemon_engine::RelayLinkError;
-use messaging_egress::CertificateFault;
+use messaging_egress::ServerCertError;
 use tokio_tungstenite::client_async_tls_with_config;
 use tokio_tungstenite::tungstenite::Error;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
@@ -45,7 +45,7 @@ pub(super) async fn dial(
             Err(RelayLinkError::Full)
         }
         Err(Error::Http(_)) => Err(RelayLinkError::Upgrade),
-        Err(Error::Io(error)) if relay_key.is_some() && CertificateFault::of(&error).is_some() => {
+        Err(Error::Io(error)) if relay_key.is_some() && ServerCertError::of(&error).is_some() => {
             Err(RelayLinkError::OtherKey)
         }
         // rustls reports a certificate it does not accept as an I/O error of this kind.

@@ -7,7 +7,7 @@ use std::net::{SocketAddr, TcpListener, ToSocketAddrs as _};
 use std::path::Path;
 
 use clap::Args;
-use messaging_egress::Network;
+use messaging_egress::IpRange;
 use messaging_relay_engine::{DIRECTORY_RELAY, GenesisPolicy, TEAM_RELAY};
 use messaging_runtime::files;
 use messaging_store::{Layout, Store, StoreError};
@@ -125,7 +125,7 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
             "a reverse proxy terminates TLS, but --trusted-proxy is not set: all clients count as one address".to_owned(),
         );
     }
-    if config.trusted_proxies.iter().any(Network::is_everybody) {
+    if config.trusted_proxies.iter().any(IpRange::is_everybody) {
         notes.push(
             "--trusted-proxy covers every address: a client can spoof its address to evade limits"
                 .to_owned(),

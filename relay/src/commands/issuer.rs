@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use messaging_core::{input, url};
-use messaging_egress::Network;
+use messaging_egress::IpRange;
 use messaging_issuer::{Config, ProviderSettings, Records};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::log::{Level, Logger};
@@ -80,8 +80,8 @@ pub(crate) struct Issuer {
     #[arg(long, value_name = "N", env = "MESSAGING_ISSUER_SIGN_INS_PER_HOUR", default_value_t = SIGN_INS_PER_HOUR, value_parser = at_least_1)]
     sign_ins_per_hour: u64,
     /// Trust X-Forwarded-For from this proxy; repeatable [default: none]
-    #[arg(long, value_name = "CIDR", env = "MESSAGING_ISSUER_TRUSTED_PROXY", value_parser = |text: &str| Listed::read(text, str::parse::<Network>))]
-    trusted_proxy: Vec<Listed<Network>>,
+    #[arg(long, value_name = "CIDR", env = "MESSAGING_ISSUER_TRUSTED_PROXY", value_parser = |text: &str| Listed::read(text, str::parse::<IpRange>))]
+    trusted_proxy: Vec<Listed<IpRange>>,
     /// Serve Prometheus metrics at this address, which needs no password [default: off]
     #[arg(long, value_name = "HOST:PORT", env = "MESSAGING_ISSUER_METRICS")]
     metrics: Option<Listen>,

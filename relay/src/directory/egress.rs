@@ -3,35 +3,47 @@
 
 use std::time::Duration;
 
-use messaging_egress::{Reply, Request, Trust, Unanswered, WAIT};
+use messaging_egress::{EgressRequest, EgressResponse, HttpRequestError, TlsTrustStore, WAIT};
 
 /// The HTTP client for the account service. It verifies the server against the system's
 /// certificates.
 #[derive(Debug, Default)]
 pub(crate) struct Egress {
-    trust: Trust,
+    trust: TlsTrustStore,
 }
 
 impl Egress {
     /// Sends a `GET`.
-    pub(crate) async fn get(&self, url: &str) -> Result<Reply, Unanswered> {
+    pub(crate) async fn get(&self, url: &str) -> Result<EgressResponse, HttpRequestError> {
         self.get_within(url, WAIT).await
     }
 
     /// Sends a `GET` with the timeout `wait`.
-    pub(crate) async fn get_within(&self, url: &str, wait: Duration) -> Result<Reply, Unanswered> {
-        self.ask(&Request::get(url)?, wait).await
+    pub(crate) async fn get_within(
+        &self,
+        url: &str,
+        wait: Duration,
+    ) -> Result<EgressResponse, HttpRequestError> {
+        self.ask(&EgressRequest::get(url)?, wait).await
     }
 
     /// Sends a form with `POST`.
-    pub(crate) async fn post(&self, url: &str, form: &[(&str, &str)]) -> Result<Reply, Unanswered> {
-        self.ask(&Request::post(url, form.iter().copied())?, WAIT).await
+    pub(crate) async fn post(
+        &self,
+        url: &str,
+        form: &[(&str, &str)],
+    ) -> Result<EgressResponse, HttpRequestError> {
+        self.ask(&EgressRequest::post(url, form.iter().copied())?, WAIT).await
     }
 
-    async fn ask(&self, request: &Request, wait: Duration) -> Result<Reply, Unanswered> {
+    async fn ask(
+        &self,
+        request: &EgressRequest,
+        wait: Duration,
+    ) -> Result<EgressResponse, HttpRequestError> {
         let way = async {
             let stream = messaging_egress::connect(request.host(), request.port()).await;
-            stream.map_err(|_| Unanswered::Unreachable)
+            stream.map_err(|_| HttpRequestError::Unreachable)
         };
         request.ask(way, &self.trust, wait).await
     }

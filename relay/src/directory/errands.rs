@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use messaging_core::directory::{KeyDocument, Split, WitnessLine};
 use messaging_core::{json, url};
-use messaging_egress::{Reply, Unanswered};
+use messaging_egress::{EgressResponse, HttpRequestError};
 use messaging_relay_engine::{Answer, Errand, FeedAnswer, FeedAsk, WakeAnswer, WakeAsk};
 use messaging_runtime::log::{Level, Logger};
 use serde_json::Value;
@@ -169,9 +169,13 @@ impl Outside {
     }
 
     /// Returns the body of a 200 response, and logs any other outcome.
-    fn good(&self, place: &'static str, reply: Result<Reply, Unanswered>) -> Option<Vec<u8>> {
+    fn good(
+        &self,
+        place: &'static str,
+        reply: Result<EgressResponse, HttpRequestError>,
+    ) -> Option<Vec<u8>> {
         match reply {
-            Ok(Reply { status: 200, body, .. }) => return Some(body),
+            Ok(EgressResponse { status: 200, body, .. }) => return Some(body),
             Ok(reply) => self.tell(place, &format!("status_{}", reply.status)),
             Err(why) => self.tell(place, why.name()),
         }

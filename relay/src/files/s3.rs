@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use http_body_util::BodyExt as _;
 use messaging_core::input;
-use messaging_egress::{Request, Trust, Unanswered, connect};
+use messaging_egress::{EgressRequest, HttpRequestError, TlsTrustStore, connect};
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
@@ -38,7 +38,7 @@ fn setting(name: &str, value: &str) -> Option<(AmazonS3ConfigKey, String)> {
 }
 
 #[derive(Clone, Default)]
-struct Egress(Trust);
+struct Egress(TlsTrustStore);
 
 impl std::fmt::Debug for Egress {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -55,9 +55,9 @@ impl HttpConnector for Egress {
 #[async_trait::async_trait]
 impl HttpService for Egress {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let failed = |why: Unanswered| {
+        let failed = |why: HttpRequestError| {
             HttpError::new(
-                if why == Unanswered::Unreachable {
+                if why == HttpRequestError::Unreachable {
                     HttpErrorKind::Connect
                 } else {
                     HttpErrorKind::Interrupted
@@ -66,17 +66,19 @@ impl HttpService for Egress {
             )
         };
         let (head, body) = request.into_parts();
-        let request = Request::to(head.method.as_str(), &head.uri.to_string()).map_err(failed)?;
+        let request =
+            EgressRequest::to(head.method.as_str(), &head.uri.to_string()).map_err(failed)?;
         let request = request
             .headers(head.headers)
             .bytes(body.collect().await?.to_bytes())
             .limit(ANSWER_BYTES);
         let stream = async {
-            connect(request.host(), request.port()).await.map_err(|_| Unanswered::Unreachable)
+            connect(request.host(), request.port()).await.map_err(|_| HttpRequestError::Unreachable)
         };
         let reply = request.ask(stream, &self.0, WAIT).await.map_err(failed)?;
         let mut response = HttpResponse::new(reply.body.into());
-        *response.status_mut() = reply.status.try_into().map_err(|_| failed(Unanswered::Broken))?;
+        *response.status_mut() =
+            reply.status.try_into().map_err(|_| failed(HttpRequestError::Broken))?;
         *response.headers_mut() = reply.headers;
         Ok(response)
     }

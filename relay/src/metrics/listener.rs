@@ -14,7 +14,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use messaging_egress::Sockets;
+use messaging_egress::SocketLimiter;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
@@ -55,7 +55,9 @@ impl<'a> Listener<'a> {
                 drop(permit);
             }
         };
-        Sockets::new(SOCKETS).accept(self.listener, |_| self.watch.tally.http_failed(), serve).await
+        SocketLimiter::new(SOCKETS)
+            .accept(self.listener, |_| self.watch.tally.http_failed(), serve)
+            .await
     }
 }
 

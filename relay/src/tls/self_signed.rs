@@ -37,7 +37,8 @@ impl TlsFiles {
             }
             Err(error) => return Err(unreadable(error)),
         };
-        let address = messaging_egress::Request::get(&relay.as_str().replacen("ws", "http", 1));
+        let address =
+            messaging_egress::EgressRequest::get(&relay.as_str().replacen("ws", "http", 1));
         let host = address.map_err(|_| TlsError::CertInvalid)?.host().to_owned();
         let mut params = CertificateParams::new([host]).map_err(|_| TlsError::CertInvalid)?;
         params.distinguished_name.push(DnType::CommonName, "messaging-relay");

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use messaging_egress::Network;
+use messaging_egress::IpRange;
 use messaging_runtime::follow;
 use messaging_runtime::log::{Level, Logger};
 use messaging_tau_hub::{Error, Options};
@@ -28,7 +28,7 @@ pub(crate) struct TauSpineArgs {
     db: PathBuf,
     /// Address range of a proxy whose header names the client (repeatable)
     #[arg(long, value_name = "CIDR", value_delimiter = ',')]
-    trusted_proxy: Vec<Network>,
+    trusted_proxy: Vec<IpRange>,
     /// Header in which a trusted proxy names the client
     #[arg(long, value_name = "NAME", default_value = "X-Forwarded-For")]
     client_ip_header: String,

@@ -10,45 +10,50 @@ use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 
-use super::{Proxy, ProxyFault};
+use super::{HttpProxy, ProxyTunnelError};
 
 /// Connects to the proxy and requests a tunnel to `host` (a name, or an address without brackets)
 /// at `port`. The proxy resolves the name. The caller must apply a timeout.
 ///
-/// Errors: a `ProxyFault`, which never quotes the proxy's response.
-pub(super) async fn through(proxy: &Proxy, host: &str, port: u16) -> Result<TcpStream, ProxyFault> {
-    let stream = crate::connect(&proxy.host, proxy.port).await.map_err(|_| ProxyFault::Silent)?;
+/// Errors: a `ProxyTunnelError`, which never quotes the proxy's response.
+pub(super) async fn through(
+    proxy: &HttpProxy,
+    host: &str,
+    port: u16,
+) -> Result<TcpStream, ProxyTunnelError> {
+    let stream =
+        crate::connect(&proxy.host, proxy.port).await.map_err(|_| ProxyTunnelError::Silent)?;
     let place =
         if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
     let mut request =
         Request::connect(&place).header(HOST, &place).header(USER_AGENT, crate::USER_AGENT);
     if let Some(words) = &proxy.authorization {
-        let mut value = HeaderValue::from_str(words).map_err(|_| ProxyFault::Unknown)?;
+        let mut value = HeaderValue::from_str(words).map_err(|_| ProxyTunnelError::Unknown)?;
         value.set_sensitive(true);
         request = request.header(PROXY_AUTHORIZATION, value);
     }
-    let request = request.body(Empty::<Bytes>::new()).map_err(|_| ProxyFault::Unknown)?;
+    let request = request.body(Empty::<Bytes>::new()).map_err(|_| ProxyTunnelError::Unknown)?;
     let (mut sender, connection) = http1::Builder::new()
         .max_buf_size(HEAD_BYTES)
         .handshake(TokioIo::new(stream))
         .await
-        .map_err(|_| ProxyFault::Silent)?;
+        .map_err(|_| ProxyTunnelError::Silent)?;
     let asking = async {
-        let answer = sender.send_request(request).await.map_err(|_| ProxyFault::Refused)?;
+        let answer = sender.send_request(request).await.map_err(|_| ProxyTunnelError::Refused)?;
         match answer.status() {
             status if status.is_success() => {
-                hyper::upgrade::on(answer).await.map_err(|_| ProxyFault::Refused)
+                hyper::upgrade::on(answer).await.map_err(|_| ProxyTunnelError::Refused)
             }
-            StatusCode::PROXY_AUTHENTICATION_REQUIRED => Err(ProxyFault::Password),
-            _ => Err(ProxyFault::Refused),
+            StatusCode::PROXY_AUTHENTICATION_REQUIRED => Err(ProxyTunnelError::Password),
+            _ => Err(ProxyTunnelError::Refused),
         }
     };
     // The connection makes progress only while it is polled.
     let (tunnel, _) = tokio::join!(asking, connection.with_upgrades());
-    let parts = tunnel?.downcast::<TokioIo<TcpStream>>().map_err(|_| ProxyFault::Refused)?;
+    let parts = tunnel?.downcast::<TokioIo<TcpStream>>().map_err(|_| ProxyTunnelError::Refused)?;
     if !parts.read_buf.is_empty() {
         // The relay never sends first, so these bytes came from the proxy.
-        return Err(ProxyFault::Refused);
+        return Err(ProxyTunnelError::Refused);
     }
     Ok(parts.io.into_inner())
 }

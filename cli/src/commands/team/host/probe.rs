@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use messaging_core::url;
-use messaging_egress::{Request, Trust, Unanswered};
+use messaging_egress::{EgressRequest, HttpRequestError, TlsTrustStore};
 use messaging_runtime::hosting::Hosting;
 
 const WAIT: Duration = Duration::from_secs(3);
@@ -19,12 +19,12 @@ pub(in crate::commands) async fn problem(home: &Path, hosting: &Hosting) -> Opti
     let origin = url::origin(hosting.relay.as_str())?;
     let address =
         origin.strip_prefix("wss://").filter(|address| *address != hosting.listen.to_string())?;
-    let trust = Trust::default().or_pinned(Some(super::key(home)?));
-    let request = Request::get(&format!("https://{address}/healthz")).ok()?;
+    let trust = TlsTrustStore::default().or_pinned(Some(super::key(home)?));
+    let request = EgressRequest::get(&format!("https://{address}/healthz")).ok()?;
 
     let way = async {
         let stream = messaging_egress::connect(request.host(), request.port()).await;
-        stream.map_err(|_| Unanswered::Unreachable)
+        stream.map_err(|_| HttpRequestError::Unreachable)
     };
     let answer = request.ask(way, &trust, WAIT).await;
     answer.is_err().then(|| format!("this computer cannot reach its relay at {address}"))

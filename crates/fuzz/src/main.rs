@@ -12,7 +12,7 @@ mod websocket {
 
 use std::sync::LazyLock;
 
-static CHECK: LazyLock<checks::Check> = LazyLock::new(|| {
+static CHECK: LazyLock<checks::FuzzCheck> = LazyLock::new(|| {
     let wanted = std::env::var("FUZZ_TARGET").unwrap_or_default();
     checks::TARGETS.iter().find(|(name, _)| *name == wanted).expect("FUZZ_TARGET names a target").1
 });

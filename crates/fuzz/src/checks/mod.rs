@@ -8,10 +8,10 @@ mod tokens;
 mod websocket;
 
 /// Panics if the input shows a bug. Returns whether the code under test accepted the input.
-pub(crate) type Check = fn(&[u8]) -> bool;
+pub(crate) type FuzzCheck = fn(&[u8]) -> bool;
 
 /// Every target, by the name of its corpus file.
-pub(crate) const TARGETS: [(&str, Check); 9] = [
+pub(crate) const TARGETS: [(&str, FuzzCheck); 9] = [
     ("json", json::strict),
     ("jcs", json::canonical),
     ("websocket", websocket::codec),

@@ -89,7 +89,8 @@ fn library(stream: &[u8], role: Role) -> Vec<Message> {
     let config = tungstenite::protocol::WebSocketConfig::default()
         .read_buffer_size(4096)
         .max_frame_size(Some(stream.len()));
-    let mut socket = WebSocket::from_raw_socket(Peer(Cursor::new(stream)), role, Some(config));
+    let mut socket =
+        WebSocket::from_raw_socket(FuzzInputSocket(Cursor::new(stream)), role, Some(config));
     let mut messages = Vec::new();
     loop {
         messages.push(match socket.read() {
@@ -103,15 +104,15 @@ fn library(stream: &[u8], role: Role) -> Vec<Message> {
 }
 
 /// A socket that yields fixed bytes and discards writes.
-struct Peer<'a>(Cursor<&'a [u8]>);
+struct FuzzInputSocket<'a>(Cursor<&'a [u8]>);
 
-impl Read for Peer<'_> {
+impl Read for FuzzInputSocket<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         self.0.read(buffer)
     }
 }
 
-impl Write for Peer<'_> {
+impl Write for FuzzInputSocket<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         Ok(bytes.len())
     }

@@ -4,7 +4,7 @@
 //! A command without a row is refused. See `docs/decisions/0026-an-agents-shell.md`.
 
 use messaging_core::code::Code;
-use messaging_harness::caller::Caller;
+use messaging_harness::caller::ProcessCallerKind;
 use messaging_ipc::error::AGENTS_SHELL;
 use messaging_ipc::methods::Method;
 
@@ -236,7 +236,7 @@ fn access(command: &str) -> Option<CommandAccess> {
 pub(crate) fn admit(context: &CliContext, command: &str) -> Result<(), CliError> {
     match access(command) {
         Some(CommandAccess::Anyone) => Ok(()),
-        Some(CommandAccess::Agent) if matches!(context.caller(), Caller::SomeAgent) => {
+        Some(CommandAccess::Agent) if matches!(context.caller(), ProcessCallerKind::SomeAgent) => {
             let cause =
                 "this shell belongs to an agent, but its session in this home cannot be found";
             Err(CliError::new(Code::Forbidden, cause).next("use the agent's messaging tools; `messaging setup HARNESS --workers` adds those for workers."))
@@ -276,15 +276,15 @@ pub(crate) fn admit_call(context: &CliContext, method: Method) -> Result<(), Cli
 /// having a terminal is enough.
 pub(crate) fn require_person(context: &CliContext) -> Result<(), CliError> {
     match context.caller() {
-        Caller::Person => Ok(()),
-        Caller::Unseen | Caller::Unknown if context.globals.yes && context.environment.as_person => Ok(()),
-        Caller::Unseen if prompt::can_ask() => Ok(()),
-        Caller::Unseen => Err(CliError::new(
+        ProcessCallerKind::Person => Ok(()),
+        ProcessCallerKind::Unseen | ProcessCallerKind::Unknown if context.globals.yes && context.environment.as_person => Ok(()),
+        ProcessCallerKind::Unseen if prompt::can_ask() => Ok(()),
+        ProcessCallerKind::Unseen => Err(CliError::new(
             Code::Forbidden,
             "cannot tell whether an agent ran this command: the parent process is hidden, and there is no terminal",
         )
         .next("run it in your own terminal, or with --yes and MESSAGING_AS_PERSON=1.")),
-        Caller::Unknown => Err(CliError::new(
+        ProcessCallerKind::Unknown => Err(CliError::new(
             Code::Forbidden,
             "the process table cannot be read, so this shell may belong to an agent",
         )

@@ -10,8 +10,8 @@ use messaging_core::code::Code;
 use messaging_core::file::{FILES_PER_LINE, StoredFile};
 use messaging_core::input;
 use messaging_core::limits::{PARTS_PER_MESSAGE, PLAINTEXT_BYTES};
-use messaging_harness::attach::{Attachable, FILE_BYTES, Refusal};
-use messaging_harness::caller::Caller;
+use messaging_harness::attach::{AttachmentPathError, AttachmentPolicy, FILE_BYTES};
+use messaging_harness::caller::ProcessCallerKind;
 use messaging_ipc::params::msg::FileRoute;
 use messaging_ipc::scalars::List;
 use messaging_ipc::shapes::Part;
@@ -176,11 +176,11 @@ fn text_of(bytes: Vec<u8>) -> Result<String, CliError> {
 /// If the caller is an agent, returns the limits on which files `--file` may attach. They are the
 /// same as for the messaging tools, and are needed because the harness's own file rules do not
 /// apply to this command.
-fn limits(context: &CliContext) -> Result<Option<Attachable>, CliError> {
-    let Caller::Agent(agent) = context.caller() else { return Ok(None) };
+fn limits(context: &CliContext) -> Result<Option<AttachmentPolicy>, CliError> {
+    let ProcessCallerKind::Agent(agent) = context.caller() else { return Ok(None) };
     // Use the working folder of the agent's MCP server, because the model can choose this command's
     // working folder.
-    let limits = Attachable::new(
+    let limits = AttachmentPolicy::new(
         agent.cwd.as_deref(),
         context.environment.user.as_deref(),
         &context.place()?,
@@ -188,7 +188,7 @@ fn limits(context: &CliContext) -> Result<Option<Attachable>, CliError> {
     Ok(Some(limits.without(context.home().ok())))
 }
 
-fn file(path: &Path, limits: Option<&Attachable>) -> Result<Outgoing, CliError> {
+fn file(path: &Path, limits: Option<&AttachmentPolicy>) -> Result<Outgoing, CliError> {
     let name =
         path.file_name().and_then(|name| name.to_str()).filter(|name| Part::is_file_name(name));
     let name = name.ok_or_else(|| {
@@ -199,7 +199,7 @@ fn file(path: &Path, limits: Option<&Attachable>) -> Result<Outgoing, CliError> 
     })?;
     let opened = match limits {
         Some(limits) => std::path::absolute(path)
-            .map_err(|_| Refusal::Unreadable)
+            .map_err(|_| AttachmentPathError::Unreadable)
             .and_then(|path| limits.open(&path))
             .map_err(BodyReadError::Refused),
         None => File::open(path).map_err(|_| BodyReadError::Unreadable),
@@ -220,7 +220,7 @@ fn file(path: &Path, limits: Option<&Attachable>) -> Result<Outgoing, CliError> 
 enum BodyReadError {
     Unreadable,
     TooLong,
-    Refused(Refusal),
+    Refused(AttachmentPathError),
 }
 
 impl BodyReadError {

@@ -12,7 +12,7 @@ use messaging_client::{Client, Events, Place, Socket};
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text;
-use messaging_harness::caller::Caller;
+use messaging_harness::caller::ProcessCallerKind;
 use messaging_ipc::latest::Approvals;
 use messaging_ipc::latest::call::{self, Call};
 use messaging_ipc::methods::Method;
@@ -45,7 +45,7 @@ pub(crate) struct CliContext {
     pub(crate) screen: OutputSettings,
     /// Whether the command prints a list as JSON, with every text.
     pub(crate) prints_whole_list: bool,
-    caller: OnceLock<Caller>,
+    caller: OnceLock<ProcessCallerKind>,
 }
 
 impl CliContext {
@@ -60,8 +60,8 @@ impl CliContext {
 
     /// Returns who runs the command. Detected once, no later than the first daemon call, because
     /// the parent shell may exit while the command waits for a peer.
-    pub(crate) fn caller(&self) -> &Caller {
-        self.caller.get_or_init(|| Caller::of_this_process(self.place().ok().as_ref()))
+    pub(crate) fn caller(&self) -> &ProcessCallerKind {
+        self.caller.get_or_init(|| ProcessCallerKind::of_this_process(self.place().ok().as_ref()))
     }
 
     /// Prepares text for output. In an agent's shell a model reads it, so anything that resembles a
@@ -289,7 +289,7 @@ impl DaemonLink<'_> {
     }
 
     /// Returns who runs the command.
-    pub(crate) fn caller(&self) -> &Caller {
+    pub(crate) fn caller(&self) -> &ProcessCallerKind {
         self.context.caller()
     }
 
@@ -340,7 +340,7 @@ impl DaemonLink<'_> {
     ) -> Result<C::Result, CliError> {
         access::admit_call(self.context, C::METHOD)?;
         let called = match self.caller() {
-            Caller::Agent(agent) if guarded_text::may_return_text(C::METHOD) => {
+            ProcessCallerKind::Agent(agent) if guarded_text::may_return_text(C::METHOD) => {
                 self.timed(
                     C::METHOD.name(),
                     what,

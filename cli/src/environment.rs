@@ -1,7 +1,7 @@
 //! All the environment variables that the command line reads.
 //! Spec: §8.1, §11
 
-use messaging_harness::settings::Places;
+use messaging_harness::settings::UserSettingsDirs;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -61,7 +61,7 @@ impl CliEnvironment {
                 .find_map(|name| variable(name)),
             roaming: if cfg!(windows) { variable("APPDATA").map(PathBuf::from) } else { None },
             config: variable("XDG_CONFIG_HOME").map(PathBuf::from).filter(|at| at.is_absolute()),
-            moved: Places::variables()
+            moved: UserSettingsDirs::variables()
                 .filter_map(|name| Some((name, variable(name)?.into())))
                 .collect(),
             as_person: variable("MESSAGING_AS_PERSON").is_some_and(|value| value == "1"),

@@ -9,7 +9,7 @@ use messaging_client::files::{self, Error, Observer, Outgoing, Progress};
 use messaging_core::code::Code;
 use messaging_core::file::{StoredFile, size_text};
 use messaging_core::peer_text::{FenceKind, one_line};
-use messaging_harness::save::{Entry, Folder, defuse, plan};
+use messaging_harness::save::{FileToSave, SaveFolder, defuse, plan};
 use messaging_ipc::latest::call;
 use messaging_ipc::params::msg::FileRoute;
 use messaging_ipc::shapes::A2aObject;
@@ -81,7 +81,7 @@ pub(crate) async fn save(
         defuse(&mut entries);
     }
     // An error may name a file, and the sender chose that name.
-    save_in(context, Folder::open(folder)?, entries).await.map_err(|fault| CliError {
+    save_in(context, SaveFolder::open(folder)?, entries).await.map_err(|fault| CliError {
         message: context.screen.fence(&fault.message, from, FenceKind::Name).into(),
         ..fault
     })
@@ -96,8 +96,8 @@ pub(crate) fn saved_lines(screen: &OutputSettings, from: &str, names: &[String])
 /// Writes these entries, and returns their names.
 pub(crate) async fn save_in(
     context: &CliContext,
-    folder: Folder,
-    entries: Vec<Entry>,
+    folder: SaveFolder,
+    entries: Vec<FileToSave>,
 ) -> Result<Vec<String>, CliError> {
     let save = move |place: &Place, observer: Observer<'_>| {
         folder

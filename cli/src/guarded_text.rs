@@ -4,9 +4,9 @@
 use messaging_client::Client;
 use messaging_core::ids::Ulid;
 use messaging_core::{jcs, json};
-use messaging_harness::caller::Caller;
+use messaging_harness::caller::ProcessCallerKind;
 use messaging_harness::guard::notice;
-use messaging_harness::guard::release::{self, TextGate, Withheld};
+use messaging_harness::guard::release::{self, GuardedTextFilter, WithheldTextError};
 use messaging_ipc::call::Call;
 use messaging_ipc::methods::Method;
 use messaging_ipc::scalars::SessionKey;
@@ -27,7 +27,7 @@ pub(crate) async fn call<C: Call>(
     agent: &SessionKey,
     params: &C::Params,
 ) -> Result<C::Result, CliError> {
-    let Some(gate) = TextGate::of(&context.place()?, agent).map_err(refused)? else {
+    let Some(gate) = GuardedTextFilter::of(&context.place()?, agent).map_err(refused)? else {
         return Ok(daemon.call::<C>(params).await?);
     };
 
@@ -57,8 +57,8 @@ pub(crate) async fn release_task(
     daemon: &Client,
     task: Ulid,
 ) -> Result<(), CliError> {
-    let Caller::Agent(agent) = context.caller() else { return Ok(()) };
-    match TextGate::of(&context.place()?, &agent.key).map_err(refused)? {
+    let ProcessCallerKind::Agent(agent) = context.caller() else { return Ok(()) };
+    match GuardedTextFilter::of(&context.place()?, &agent.key).map_err(refused)? {
         Some(gate) => start_guard(context, daemon, &gate, vec![task]).await,
         None => Ok(()),
     }
@@ -67,7 +67,7 @@ pub(crate) async fn release_task(
 async fn start_guard(
     context: &CliContext,
     daemon: &Client,
-    gate: &TextGate,
+    gate: &GuardedTextFilter,
     ids: Vec<Ulid>,
 ) -> Result<(), CliError> {
     if let Some(sender) = gate.release(daemon, ids).await.map_err(refused)? {
@@ -76,6 +76,6 @@ async fn start_guard(
     Ok(())
 }
 
-fn refused(Withheld { code, message }: Withheld) -> CliError {
+fn refused(WithheldTextError { code, message }: WithheldTextError) -> CliError {
     CliError::new(code, message)
 }

@@ -9,8 +9,8 @@ use messaging_core::b64;
 use messaging_core::code::Code;
 use messaging_core::ids::{ClientKind, SessionName};
 use messaging_core::random;
-use messaging_harness::caller::Caller;
-use messaging_harness::seat::Record;
+use messaging_harness::caller::ProcessCallerKind;
+use messaging_harness::seat::SessionFileRecord;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::scalars::SessionKey;
@@ -93,18 +93,18 @@ impl CliMailbox {
     /// person.
     pub(crate) async fn open(&self, link: &DaemonLink<'_>) -> Result<SessionKey, CliError> {
         match link.caller() {
-            Caller::Agent(record) if self.name.as_str() == DEFAULT => {
+            ProcessCallerKind::Agent(record) if self.name.as_str() == DEFAULT => {
                 let (key, _) = Self::of_agent(link, record).await?;
                 return Ok(key);
             }
-            Caller::Agent(_) => {
+            ProcessCallerKind::Agent(_) => {
                 return Err(CliError::new(
                     Code::Forbidden,
                     "an agent's shell cannot use the person's mailbox",
                 )
                 .next("omit --as to use the agent's own inbox."));
             }
-            Caller::Person | Caller::Unseen => {}
+            ProcessCallerKind::Person | ProcessCallerKind::Unseen => {}
             // The daemon cannot identify this caller either, so it would not refuse an agent. Check
             // here instead.
             _ => link.require_person()?,
@@ -124,7 +124,7 @@ impl CliMailbox {
     /// Registers as the agent whose shell runs this command. Returns its key and its public name.
     pub(crate) async fn of_agent(
         link: &DaemonLink<'_>,
-        agent: &Record,
+        agent: &SessionFileRecord,
     ) -> Result<(SessionKey, SessionName), CliError> {
         // The agent is busy, since it is running this command.
         let register = agent.registration(SessionState::Busy).ok_or_else(|| {

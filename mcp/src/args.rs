@@ -8,8 +8,8 @@ use clap::Parser;
 use messaging_client::Place;
 use messaging_core::ids::{ChannelName, ClientKind, PersonId, SessionName};
 use messaging_core::input;
-use messaging_harness::attach::Attachable;
-use messaging_harness::workspace::Workspace;
+use messaging_harness::attach::AttachmentPolicy;
+use messaging_harness::workspace::AgentWorkspace;
 use messaging_runtime::variables::variable;
 use messaging_tools::{ANSWER_BYTES, LEAST_ANSWER_BYTES};
 
@@ -150,9 +150,9 @@ impl Args {
     }
 
     /// The files that the agent may attach by path: those below this process's working folder.
-    pub(crate) fn attachable(&self, environment: &Environment, place: &Place) -> Attachable {
+    pub(crate) fn attachable(&self, environment: &Environment, place: &Place) -> AttachmentPolicy {
         let home = self.home.clone().or_else(|| environment.home.clone().map(PathBuf::from));
-        Attachable::new(environment.folder.as_deref(), environment.user.as_deref(), place)
+        AttachmentPolicy::new(environment.folder.as_deref(), environment.user.as_deref(), place)
             .without(home)
     }
 
@@ -164,7 +164,8 @@ impl Args {
             return Ok(name.clone());
         }
         let folder = if self.name_from_folder { environment.folder.as_deref() } else { None };
-        let text = match (&environment.name, folder.and_then(|cwd| Workspace::of(cwd).name())) {
+        let text = match (&environment.name, folder.and_then(|cwd| AgentWorkspace::of(cwd).name()))
+        {
             (Some(text), _) => text.to_str().unwrap_or_default(),
             (None, Some(name)) => return Ok(name),
             (None, None) => "mcp",

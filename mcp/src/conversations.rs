@@ -3,7 +3,7 @@
 
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-use messaging_harness::seat::Seat;
+use messaging_harness::seat::SessionFile;
 use messaging_ipc::event::Event;
 use messaging_ipc::scalars::SessionKey;
 use messaging_runtime::entropy::SystemRandom;
@@ -44,7 +44,7 @@ impl Conversations {
             return first;
         };
         let key = seat?.key;
-        let open = link.with_seat(Seat::further).unwrap_or_default();
+        let open = link.with_seat(SessionFile::further).unwrap_or_default();
         // Poisoning can be ignored, because each change is a single statement.
         let mut further = self.further.lock().unwrap_or_else(PoisonError::into_inner);
         further.retain(|(key, _)| open.iter().any(|seat| seat.key == *key));

@@ -9,8 +9,8 @@ use messaging_client::files::{self, Error, Outgoing, Source};
 use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
 use messaging_core::ids::Ulid;
-use messaging_harness::attach::{Attachable, Refusal};
-use messaging_harness::save::{Folder, SAVED, defuse, plan};
+use messaging_harness::attach::{AttachmentPathError, AttachmentPolicy};
+use messaging_harness::save::{SAVED, SaveFolder, defuse, plan};
 use messaging_ipc::shapes::A2aObject;
 use messaging_tools::link::{Attachment, LinkError};
 
@@ -19,7 +19,7 @@ const UPLOAD_WAIT: Duration = Duration::from_secs(20);
 
 pub(crate) async fn store(
     place: Place,
-    allowed: &Attachable,
+    allowed: &AttachmentPolicy,
     files: Vec<Attachment>,
     upload: bool,
 ) -> Result<Vec<StoredFile>, LinkError> {
@@ -51,7 +51,7 @@ pub(crate) async fn await_uploads(
 /// working folder.
 pub(crate) async fn save(
     place: Place,
-    allowed: &Attachable,
+    allowed: &AttachmentPolicy,
     id: Ulid,
     parts: A2aObject,
 ) -> Result<Vec<String>, LinkError> {
@@ -64,7 +64,7 @@ pub(crate) async fn save(
             return Err(Error::new(Code::NotFound, "this item has no files", ""));
         }
         defuse(&mut entries);
-        let saved = Folder::open(&root)?.child(SAVED)?.child(id.as_str())?.save(
+        let saved = SaveFolder::open(&root)?.child(SAVED)?.child(id.as_str())?.save(
             &entries,
             &place,
             &mut |_| {},
@@ -92,7 +92,7 @@ pub(crate) async fn save(
     .await
 }
 
-fn refused(refusal: Refusal) -> LinkError {
+fn refused(refusal: AttachmentPathError) -> LinkError {
     LinkError::new(refusal.code(), refusal.message())
 }
 

@@ -10,11 +10,11 @@ use messaging_client::{Client, ClientError, Events, Place, Socket};
 use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
 use messaging_core::ids::{ChannelName, ClientKind, SessionName, Ulid};
-use messaging_harness::attach::Attachable;
-use messaging_harness::guard::release::{TextGate, Withheld};
+use messaging_harness::attach::AttachmentPolicy;
+use messaging_harness::guard::release::{GuardedTextFilter, WithheldTextError};
 use messaging_harness::guard::{self, release};
-use messaging_harness::seat::{self, Record, Seat};
-use messaging_harness::table::{Harness, Wake};
+use messaging_harness::seat::{self, SessionFile, SessionFileRecord};
+use messaging_harness::table::{Harness, WakeMethod};
 use messaging_ipc::call::{EventsSubscribe, SessionRegister};
 use messaging_ipc::event::Event;
 use messaging_ipc::hello::Mismatch;
@@ -50,7 +50,7 @@ pub(crate) struct Wish {
     pub(crate) is_named: bool,
     pub(crate) agent: ClientKind,
     pub(crate) ticket_file: Option<PathBuf>,
-    pub(crate) files: Attachable,
+    pub(crate) files: AttachmentPolicy,
     /// Whether the agent may start workers.
     pub(crate) workers: bool,
     /// Whether mail may start the first turn.
@@ -70,7 +70,7 @@ pub(crate) struct DaemonLink {
     fresh: SessionKey,
     /// Whether the link belongs to an additional conversation of a shared server.
     is_further: bool,
-    seat: OnceLock<Option<StdMutex<Seat>>>,
+    seat: OnceLock<Option<StdMutex<SessionFile>>>,
     open: Mutex<Option<Open>>,
     /// Whether the host accepts pushed notifications.
     push: AtomicBool,
@@ -170,7 +170,7 @@ impl DaemonLink {
 
     /// Runs `read` on this server's seat. Returns `None` before a daemon was reached, or without a
     /// seat.
-    pub(crate) fn with_seat<T>(&self, read: impl FnOnce(&Seat) -> T) -> Option<T> {
+    pub(crate) fn with_seat<T>(&self, read: impl FnOnce(&SessionFile) -> T) -> Option<T> {
         Some(read(&lock(self.seat.get()?.as_ref()?)))
     }
 
@@ -198,8 +198,9 @@ impl DaemonLink {
                 let window = window.clone();
                 let is_open = move |open| _ = window.send(open);
                 let wake = self.wish.wake && self.borrower.get().is_none();
-                let start =
-                    |seat: &Seat| messaging_harness::watch::start(&self.place, seat, wake, is_open);
+                let start = |seat: &SessionFile| {
+                    messaging_harness::watch::start(&self.place, seat, wake, is_open)
+                };
                 is_watched = self.with_seat(start).is_some();
             }
             if self.seat.get().is_some()
@@ -265,9 +266,9 @@ impl DaemonLink {
     /// daemon's home, so call this only after a daemon has started.
     pub(crate) fn key(&self) -> SessionKey {
         let seat = self.seat.get_or_init(|| {
-            let seat = Seat::take(
+            let seat = SessionFile::take(
                 &self.place,
-                seat::Wish {
+                seat::SessionFileOptions {
                     key: self.fresh.clone(),
                     agent: self.agent().clone(),
                     name: self.wish.name.clone(),
@@ -337,7 +338,7 @@ impl DaemonLink {
             name: asks_name.then(|| self.wish.name.clone()),
             tier: Some(tier),
             // Send the current state, so that a restarted daemon does not wake a busy agent.
-            state: self.with_seat(Seat::state),
+            state: self.with_seat(SessionFile::state),
             ticket: self.ticket()?,
             ..Register::new(key.clone(), self.agent().clone())
         };
@@ -351,9 +352,10 @@ impl DaemonLink {
             (first, _) => first?,
         };
         // This connection also keeps the sessions of the server's additional conversations alive.
-        let further = self.with_seat(Seat::further).unwrap_or_default();
-        for register in
-            further.iter().filter_map(|seat: &Record| seat.registration(SessionState::Idle))
+        let further = self.with_seat(SessionFile::further).unwrap_or_default();
+        for register in further
+            .iter()
+            .filter_map(|seat: &SessionFileRecord| seat.registration(SessionState::Idle))
         {
             // If this fails, the conversation's next hook or call registers it.
             let _ = client.call::<SessionRegister>(&register).await;
@@ -395,12 +397,12 @@ impl AgentLink for DaemonLink {
     }
 
     fn can_be_woken(&self) -> bool {
-        self.with_seat(Seat::can_wake).unwrap_or(false)
+        self.with_seat(SessionFile::can_wake).unwrap_or(false)
     }
 
     fn may_omit_recipient(&self) -> bool {
         Harness::parse(self.agent().as_str())
-            .is_none_or(|harness| harness.row().wake != Some(Wake::Plugin))
+            .is_none_or(|harness| harness.row().wake != Some(WakeMethod::Plugin))
     }
 
     fn now(&self) -> u64 {
@@ -472,13 +474,14 @@ impl DaemonLink {
     /// Returns whose turn it is, if it is guarded.
     pub(crate) async fn guarded_sender(&self) -> Result<Option<GuardedSender>, LinkError> {
         // `session` waits for a successor if the daemon was upgraded.
-        let gate = TextGate::of(&self.place, &self.session().await?.key).map_err(withheld)?;
+        let gate =
+            GuardedTextFilter::of(&self.place, &self.session().await?.key).map_err(withheld)?;
         Ok(gate.and_then(|gate| gate.sender().cloned()))
     }
 
-    async fn gate(&self) -> Result<Option<(TextGate, Client)>, LinkError> {
+    async fn gate(&self) -> Result<Option<(GuardedTextFilter, Client)>, LinkError> {
         let open = self.open().await.map_err(|error| link_error(&error))?;
-        Ok(TextGate::of(&self.place, &open.session.key)
+        Ok(GuardedTextFilter::of(&self.place, &open.session.key)
             .map_err(withheld)?
             .map(|gate| (gate, open.client)))
     }
@@ -520,12 +523,12 @@ async fn hear(mut events: Events, heard: mpsc::Sender<Heard>, stirred: Arc<Notif
     }
 }
 
-fn lock(seat: &StdMutex<Seat>) -> MutexGuard<'_, Seat> {
+fn lock(seat: &StdMutex<SessionFile>) -> MutexGuard<'_, SessionFile> {
     // Poisoning can be ignored, because each change is a single statement.
     seat.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn withheld(Withheld { code, message }: Withheld) -> LinkError {
+fn withheld(WithheldTextError { code, message }: WithheldTextError) -> LinkError {
     LinkError::new(code, message)
 }
 

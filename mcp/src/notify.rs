@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use messaging_core::ids::Ulid;
 use messaging_core::json;
-use messaging_harness::note::{self, Budget};
+use messaging_harness::note::{self, HookNoteLimits};
 use messaging_ipc::methods::Method;
 use messaging_ipc::results::inbox::InboxPage;
 use messaging_ipc::shapes::{InboxItem, InboxStage};
@@ -75,7 +75,8 @@ async fn words(
     let new: Vec<&InboxItem> =
         waiting.into_iter().filter(|item| items.contains(&item.id)).collect();
     let own = session.person();
-    let note = note::write(&new, &[], waits, own.as_ref(), Budget::default(), &mut SystemRandom)?;
+    let note =
+        note::write(&new, &[], waits, own.as_ref(), HookNoteLimits::default(), &mut SystemRandom)?;
     Some((note.text, note.items.len()))
 }
 

@@ -7,7 +7,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use messaging_core::json;
 use messaging_harness::approval;
-use messaging_harness::seat::{Seat, worker};
+use messaging_harness::seat::{SessionFile, worker};
 use messaging_ipc::latest::GuardedSender;
 use messaging_tools::schema::{TOOLS, Tool as Described, WORKER_TOOLS};
 use messaging_tools::{Answer, ToolError, instructions};
@@ -93,7 +93,7 @@ impl Server {
     fn may_use_files(&self, question: String) -> bool {
         let link = self.conversations.first.link();
         let is_worker = link
-            .with_seat(Seat::is_worker)
+            .with_seat(SessionFile::is_worker)
             .unwrap_or_else(|| std::env::var_os(worker::VARIABLE).is_some());
         // The options were chosen for the harness that `--agent` names, and for no other.
         let is_free = self.allow_files || !(self.ask_files || is_worker);

@@ -174,7 +174,7 @@ async fn download(
     attached: BTreeMap<Ulid, Vec<StoredFile>>,
 ) -> Result<(), CliError> {
     for (id, files) in attached {
-        let folder = save::Folder::open(to)?.child("files")?;
+        let folder = save::SaveFolder::open(to)?.child("files")?;
         for entry in
             save::plan(&A2aObject::of_parts(files.iter().map(|file| file.to_part().into())))?
         {

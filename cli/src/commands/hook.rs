@@ -4,9 +4,9 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use messaging_harness::hook::{self, MOST_WAIT, Options, Sender};
+use messaging_harness::hook::{self, HookOptions, MOST_WAIT, SenderPattern};
 use messaging_harness::input::Harness;
-use messaging_harness::note::{Budget, LEAST_BYTES, MOST_BYTES};
+use messaging_harness::note::{HookNoteLimits, LEAST_BYTES, MOST_BYTES};
 use messaging_harness::wake;
 
 use crate::context::CliContext;
@@ -47,12 +47,12 @@ pub(crate) struct HookArgs {
     hold_stop: bool,
     /// Also keep a turn from ending while a message from this person or agent is unread; repeatable
     #[arg(long, value_name = "WHO", value_parser = sender, requires = "hold_stop")]
-    hold_from: Vec<Sender>,
+    hold_from: Vec<SenderPattern>,
     /// Show at most this many items at a time
-    #[arg(long, value_name = "N", default_value_t = Budget::default().items, value_parser = items)]
+    #[arg(long, value_name = "N", default_value_t = HookNoteLimits::default().items, value_parser = items)]
     items: usize,
     /// Show at most this many bytes of text at a time
-    #[arg(long, value_name = "BYTES", default_value_t = Budget::default().bytes, value_parser = bytes)]
+    #[arg(long, value_name = "BYTES", default_value_t = HookNoteLimits::default().bytes, value_parser = bytes)]
     bytes: usize,
     /// Show only sender, kind and id for a guarded sender; the agent reads the text with its tool
     #[arg(long)]
@@ -83,8 +83,8 @@ impl HookArgs {
             return wake::run(harness, place.as_ref());
         }
         let words = std::env::args_os().map(|word| word.to_string_lossy().into_owned());
-        let options = Options {
-            budget: Budget { items: self.items, bytes: self.bytes },
+        let options = HookOptions {
+            budget: HookNoteLimits { items: self.items, bytes: self.bytes },
             hold_stop: self.hold_stop,
             hold_from: self.hold_from,
             pointers: self.pointers,
@@ -98,8 +98,9 @@ impl HookArgs {
     }
 }
 
-fn sender(text: &str) -> Result<Sender, &'static str> {
-    Sender::parse(&messaging_core::input::address(text)).ok_or("a person, or person/agent[@label]")
+fn sender(text: &str) -> Result<SenderPattern, &'static str> {
+    SenderPattern::parse(&messaging_core::input::address(text))
+        .ok_or("a person, or person/agent[@label]")
 }
 
 fn items(text: &str) -> Result<usize, &'static str> {

@@ -1,8 +1,8 @@
 //! Says when the desktop's keyring would keep this device's keys from Codex.
 //! Spec: §12 "Key storage"
 
-use messaging_harness::settings::Scope;
-use messaging_harness::setup::Installed;
+use messaging_harness::settings::SetupScope;
+use messaging_harness::setup::InstalledHarnessSetup;
 use messaging_harness::table::Harness;
 use messaging_runtime::secret_service::DefaultCollection;
 use serde::Deserialize;
@@ -18,7 +18,9 @@ struct KeyLocation {
 
 /// Returns the advice if Codex is set up and can read the keys, and the Secret Service answers.
 pub(super) fn keyring_advice(context: &CliContext) -> Option<&'static str> {
-    let codex = Installed::read(Harness::Codex, &Scope::User, &places(context).ok()?).ok()??;
+    let codex =
+        InstalledHarnessSetup::read(Harness::Codex, &SetupScope::User, &places(context).ok()?)
+            .ok()??;
     let is_exposed = !is_in_keyring(context)? && !codex.hides_home;
     (is_exposed && matches!(DefaultCollection::find(), DefaultCollection::Locked | DefaultCollection::Unlocked)).then_some(
         "Codex can read this device's keys. To move them to your keyring, stop the daemon and run `messaging identity migrate --to keychain`.",

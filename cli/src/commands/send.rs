@@ -16,7 +16,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_core::input;
 use messaging_core::stage::{Stage, Track};
-use messaging_harness::caller::Caller;
+use messaging_harness::caller::ProcessCallerKind;
 use messaging_ipc::call::MsgSend;
 use messaging_ipc::event::Event;
 use messaging_ipc::latest::call;
@@ -392,7 +392,7 @@ impl MessageArgs {
         let link = context.connect().await?;
         let unknown =
             |fault| if_unknown(fault, self.key.as_deref(), "look for it with `messaging chat`");
-        if let Caller::Agent(agent) = link.caller() {
+        if let ProcessCallerKind::Agent(agent) = link.caller() {
             // In an agent's shell, the message is sent and labelled as that agent's.
             let (key, name) = CliMailbox::of_agent(&link, agent).await?;
             let to = to.resolve(&link).await?;

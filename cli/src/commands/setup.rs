@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, PersonId, SessionName};
-use messaging_harness::settings::{Places, Scope};
+use messaging_harness::settings::{SetupScope, UserSettingsDirs};
 use messaging_harness::setup::{
-    Abilities, Action, Chosen, Installed, Plan, Refused, Trouble, Want, hidden_home,
+    DesiredSetup, HarnessSetupPlan, InstalledHarnessSetup, RecordedSetupOptions, SettingsEditError,
+    SetupError, SetupFileAction, SupportedSetupOptions, hidden_home,
 };
-use messaging_harness::shell::Shell;
-use messaging_harness::table::{Harness, Wake};
-use messaging_harness::version::Version;
+use messaging_harness::shell::HookShell;
+use messaging_harness::table::{Harness, WakeMethod};
+use messaging_harness::version::HarnessVersion;
 use messaging_worker::Preset;
 use serde_json::{Value, json};
 
@@ -91,11 +92,11 @@ impl SetupArgs {
         let places = places(context)?;
         self.check_options(&places)?;
         let scope = match &self.project {
-            Some(folder) => Scope::Project(
+            Some(folder) => SetupScope::Project(
                 std::path::absolute(folder)
                     .map_err(|_| CliError::usage("the project path is empty", "give a folder."))?,
             ),
-            None => Scope::User,
+            None => SetupScope::User,
         };
         if !self.remove
             && !self.no_hooks
@@ -108,7 +109,8 @@ impl SetupArgs {
 
         let want = if self.remove { None } else { Some(self.want(context, &scope)?) };
         let home = context.home()?;
-        let plan = Plan::new(self.harness, &scope, &places, &home, want.as_ref()).map_err(fault)?;
+        let plan = HarnessSetupPlan::new(self.harness, &scope, &places, &home, want.as_ref())
+            .map_err(fault)?;
         if plan.is_done() {
             // This changes only our own record of the options.
             (!self.print).then(|| plan.apply()).transpose().map_err(fault)?;
@@ -137,7 +139,9 @@ impl SetupArgs {
 
         plan.apply().map_err(fault)?;
         let mut text = String::new();
-        for change in plan.changes.iter().filter(|change| change.action() != Action::Nothing) {
+        for change in
+            plan.changes.iter().filter(|change| change.action() != SetupFileAction::Nothing)
+        {
             text += &format!("{} {}\n", word(change.action()), path_of(&change.path));
             if let Some(backup) = change.backup() {
                 text += &format!("  backup: {}\n", path_of(&backup));
@@ -151,7 +155,7 @@ impl SetupArgs {
             row if row.hooks.needs_trust && !self.remove && !self.no_hooks => {
                 format!("Next: restart {title}, and trust the hooks when it asks.")
             }
-            row if row.wake == Some(Wake::Background) && self.wake && self.project.is_some() => {
+            row if row.wake == Some(WakeMethod::Background) && self.wake && self.project.is_some() => {
                 format!("{title} ignores a project's policies, so it asks before it starts the command that waits for \
                  mail.\nNext: restart {title}.")
             }
@@ -167,8 +171,8 @@ impl SetupArgs {
     pub(super) fn recommended(
         context: &CliContext,
         harness: Harness,
-        installed: &Installed,
-    ) -> Result<Want, CliError> {
+        installed: &InstalledHarnessSetup,
+    ) -> Result<DesiredSetup, CliError> {
         let earlier = Self::as_chosen(harness, &installed.into());
         let setup = Self {
             name_from_folder: earlier.name.is_none(),
@@ -177,11 +181,11 @@ impl SetupArgs {
             start_daemon: true,
             ..earlier
         };
-        setup.want(context, &Scope::User)
+        setup.want(context, &SetupScope::User)
     }
 
     /// Returns the command that has these options.
-    pub(super) fn as_chosen(harness: Harness, chosen: &Chosen) -> Self {
+    pub(super) fn as_chosen(harness: Harness, chosen: &RecordedSetupOptions) -> Self {
         let words = &chosen.server;
         let has = |option: &str| words.iter().any(|word| word == option);
         let values = |option: &'static str| {
@@ -208,9 +212,9 @@ impl SetupArgs {
     }
 
     /// Refuses an option that the harness does not support.
-    fn check_options(&self, places: &Places) -> Result<(), CliError> {
+    fn check_options(&self, places: &UserSettingsDirs) -> Result<(), CliError> {
         let row = self.harness.row();
-        let abilities = Abilities::of(self.harness, places);
+        let abilities = SupportedSetupOptions::of(self.harness, places);
         let is_all_plugin = abilities.is_all_plugin;
         if self.no_hooks && (is_all_plugin || (self.allow && row.hooks.allow.is_some())) {
             let what = if is_all_plugin { "the tools" } else { "--allow" };
@@ -240,8 +244,12 @@ impl SetupArgs {
         ))
     }
 
-    pub(super) fn want(&self, context: &CliContext, scope: &Scope) -> Result<Want, CliError> {
-        let shared = matches!(scope, Scope::Project(_));
+    pub(super) fn want(
+        &self,
+        context: &CliContext,
+        scope: &SetupScope,
+    ) -> Result<DesiredSetup, CliError> {
+        let shared = matches!(scope, SetupScope::Project(_));
         let program = |name: &str| match shared {
             // A shared project file must not contain this device's paths.
             true => Ok(name.to_owned()),
@@ -296,15 +304,16 @@ impl SetupArgs {
             }
             words
         });
-        let shell = Shell::of(self.harness.row().hooks.uses_git_bash);
+        let shell = HookShell::of(self.harness.row().hooks.uses_git_bash);
 
         let places = places(context)?;
-        let has_deny_rules = !shared && Abilities::of(self.harness, &places).always_hides_home;
+        let has_deny_rules =
+            !shared && SupportedSetupOptions::of(self.harness, &places).always_hides_home;
         let hidden = match self.hide_home || has_deny_rules {
             true => Some(hidden_home::path(&context.home()?, &places)),
             false => None,
         };
-        Ok(Want {
+        Ok(DesiredSetup {
             program,
             server,
             hook,
@@ -328,7 +337,7 @@ impl SetupArgs {
         }
         // `--ask-files` is not needed for OpenCode, whose plugin asks for approval itself before it
         // calls the server.
-        let asks_first = self.harness.row().wake == Some(Wake::Plugin);
+        let asks_first = self.harness.row().wake == Some(WakeMethod::Plugin);
         if self.allow_files {
             server.push("--allow-files".to_owned());
         }
@@ -337,7 +346,7 @@ impl SetupArgs {
         }
         let server_waits = matches!(
             self.harness.row().wake,
-            Some(Wake::Rewake | Wake::Queue | Wake::Server { .. })
+            Some(WakeMethod::Rewake | WakeMethod::Queue | WakeMethod::Server { .. })
         );
         if self.wake && server_waits {
             server.push("--wake".to_owned());
@@ -360,7 +369,7 @@ impl SetupArgs {
         server
     }
 
-    fn report(&self, plan: &Plan, done: bool, text: String) -> CliOutput {
+    fn report(&self, plan: &HarnessSetupPlan, done: bool, text: String) -> CliOutput {
         let changes: Vec<Value> = plan
             .changes
             .iter()
@@ -376,7 +385,7 @@ impl SetupArgs {
 }
 
 /// Describes what agents may do without asking after this setup.
-pub(super) fn permissions(want: &Want) -> Vec<String> {
+pub(super) fn permissions(want: &DesiredSetup) -> Vec<String> {
     let allows_files = want.server.iter().any(|word| word == "--allow-files");
     let lines = [
         (
@@ -405,13 +414,13 @@ pub(super) fn permissions(want: &Want) -> Vec<String> {
     lines.into_iter().filter(|(applies, _)| *applies).map(|(_, line)| line.to_owned()).collect()
 }
 
-pub(super) fn places(context: &CliContext) -> Result<Places, CliError> {
+pub(super) fn places(context: &CliContext) -> Result<UserSettingsDirs, CliError> {
     let environment = &context.environment;
     let user = environment
         .user
         .clone()
         .ok_or_else(|| CliError::usage("cannot find the user's home folder", "set HOME."))?;
-    Ok(Places {
+    Ok(UserSettingsDirs {
         config: environment.config.clone().unwrap_or_else(|| user.join(".config")),
         moved: environment.moved.clone(),
         mac: cfg!(target_os = "macos"),
@@ -421,12 +430,15 @@ pub(super) fn places(context: &CliContext) -> Result<Places, CliError> {
 }
 
 /// Returns the version of an installed harness, if it tells.
-pub(super) async fn version(context: &CliContext, harness: Harness) -> Option<Version> {
-    Version::installed(harness, context.environment.path.as_ref()?).await
+pub(super) async fn version(context: &CliContext, harness: Harness) -> Option<HarnessVersion> {
+    HarnessVersion::installed(harness, context.environment.path.as_ref()?).await
 }
 
 /// Says that a version may not accept our hooks, with the next step.
-pub(super) fn too_old(harness: Harness, version: Option<Version>) -> Option<(String, String)> {
+pub(super) fn too_old(
+    harness: Harness,
+    version: Option<HarnessVersion>,
+) -> Option<(String, String)> {
     let oldest = harness.row().versions?.oldest;
     let version = version.filter(|version| *version < oldest)?;
     let title = harness.title();
@@ -461,9 +473,9 @@ fn found(context: &CliContext, name: &str) -> Result<String, CliError> {
     })
 }
 
-fn shown(plan: &Plan) -> String {
+fn shown(plan: &HarnessSetupPlan) -> String {
     let mut text = String::new();
-    for change in plan.changes.iter().filter(|change| change.action() != Action::Nothing) {
+    for change in plan.changes.iter().filter(|change| change.action() != SetupFileAction::Nothing) {
         text += &format!("{} {}\n", word(change.action()), path_of(&change.path));
         for row in change.diff() {
             text += &format!("  {}\n", render::line(&row));
@@ -472,12 +484,12 @@ fn shown(plan: &Plan) -> String {
     text
 }
 
-pub(super) const fn word(action: Action) -> &'static str {
+pub(super) const fn word(action: SetupFileAction) -> &'static str {
     match action {
-        Action::Nothing => "unchanged",
-        Action::Create => "create",
-        Action::Edit => "edit",
-        Action::Delete => "delete",
+        SetupFileAction::Nothing => "unchanged",
+        SetupFileAction::Create => "create",
+        SetupFileAction::Edit => "edit",
+        SetupFileAction::Delete => "delete",
     }
 }
 
@@ -485,56 +497,56 @@ pub(super) fn path_of(path: &Path) -> String {
     render::line(&path.to_string_lossy())
 }
 
-pub(super) fn fault(trouble: Trouble) -> CliError {
+pub(super) fn fault(trouble: SetupError) -> CliError {
     let (message, next) = describe(trouble);
     CliError::new(Code::InvalidState, format!("{message}; nothing was changed")).next(next)
 }
 
 /// Returns a description of a file's problem, and the next step.
-pub(super) fn describe(trouble: Trouble) -> (String, &'static str) {
+pub(super) fn describe(trouble: SetupError) -> (String, &'static str) {
     let (path, what, next) = match trouble {
-        Trouble::File(path, problem) => {
+        SetupError::File(path, problem) => {
             let (what, next) = messaging_harness::setup::words_of(problem);
             (path, what.to_owned(), next)
         }
-        Trouble::Text(path, refused) => {
+        SetupError::Text(path, refused) => {
             let (what, next) = match refused {
-                Refused::Malformed(line, column) => (
+                SettingsEditError::Malformed(line, column) => (
                     format!("cannot be read at line {line}, column {column}"),
                     "fix it, then run this again.",
                 ),
-                Refused::Kind(key) if key.is_empty() => {
+                SettingsEditError::Kind(key) if key.is_empty() => {
                     ("does not contain an object".to_owned(), "fix it, then run this again.")
                 }
-                Refused::Kind(key) => {
+                SettingsEditError::Kind(key) => {
                     (format!("has an unexpected value at {key}"), "fix it, then run this again.")
                 }
-                Refused::Twice(key) => {
+                SettingsEditError::Twice(key) => {
                     (format!("has {key} twice"), "remove one of the two, then run this again.")
                 }
-                Refused::Taken(key) => (
+                SettingsEditError::Taken(key) => (
                     format!("has another program's server at {key}"),
                     "rename that server, then run this again.",
                 ),
-                Refused::Bare(key) => (
+                SettingsEditError::Bare(key) => (
                     format!("lists servers outside \"{key}\", and adding that key would hide them"),
                     "move them into that key, then run this again.",
                 ),
-                Refused::Foreign => (
+                SettingsEditError::Foreign => (
                     "exists and was not written by `messaging setup`".to_owned(),
                     "rename the file, then run this again.",
                 ),
-                Refused::Widens => (
+                SettingsEditError::Widens => (
                     "cannot hide the home without changing what your Codex sandbox allows"
                         .to_owned(),
                     "if you have no sandbox settings, add --project. Otherwise select a permission profile with \
                      default_permissions in your own config.toml first.",
                 ),
-                Refused::ByHand(key) => (
+                SettingsEditError::ByHand(key) => (
                     format!("has a permission profile in which setup cannot write {key}"),
                     "add the home's path to that table with the value \"deny\", and omit --hide-home.",
                 ),
-                Refused::Unfaithful => (
+                SettingsEditError::Unfaithful => (
                     "cannot be edited without changing other content".to_owned(),
                     "add a table [mcp_servers.messaging] with command = \"messaging-mcp\" by hand.",
                 ),

@@ -10,7 +10,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, GroupName, SessionName};
 use messaging_core::peer_text::one_line;
 use messaging_harness::caller;
-use messaging_harness::shell::Shell;
+use messaging_harness::shell::HookShell;
 use messaging_harness::table::Harness;
 use messaging_ipc::results::worker::{OneWorker, WaitedWorkers};
 use messaging_ipc::scalars::Printable;
@@ -143,7 +143,7 @@ impl SpawnArgs {
         let wait = self.wait;
         let is_typed = self.prompt.as_deref() != Some("-")
             && !self.stdin
-            && matches!(context.caller(), caller::Caller::Person)
+            && matches!(context.caller(), caller::ProcessCallerKind::Person)
             && Family::mine().is_some_and(|family| family.is_typed());
         let request = Request { is_typed, ..self.request(&caller, prompt).await? };
         if !confirm_settings(context, &request).await? {
@@ -325,14 +325,14 @@ impl SpawnArgs {
 
 /// Refuses channels that the worker's scope excludes, or that the calling agent was not given.
 fn check_channels(
-    caller: &caller::Caller,
+    caller: &caller::ProcessCallerKind,
     channels: &[ChannelName],
     scope: Option<WorkerScope>,
 ) -> Result<(), CliError> {
     if scope.is_some_and(|scope| scope != WorkerScope::Team) {
         return Err(CliError::usage("--channel needs the scope team", "omit --scope."));
     }
-    let caller::Caller::Agent(agent) = caller else { return Ok(()) };
+    let caller::ProcessCallerKind::Agent(agent) = caller else { return Ok(()) };
     match channels.iter().find(|name| !agent.channels.contains(name)) {
         Some(name) => {
             Err(CliError::new(Code::Forbidden, format!("this agent was not given #{name}"))
@@ -413,7 +413,7 @@ fn resumable(old: Record, may_run: bool) -> Result<Record, CliError> {
 /// Names the arguments of a worker's last run, if it had any.
 fn earlier_arguments(old: &Record) -> Option<String> {
     let words = old.job().filter(|job| matches!(job, Job::Harness { .. }))?.words();
-    let line = Shell::Posix.line(words.get(1..).filter(|rest| !rest.is_empty())?);
+    let line = HookShell::Posix.line(words.get(1..).filter(|rest| !rest.is_empty())?);
     let line = one_line(&messaging_core::secrets::redact(&line), 1_000);
     Some(format!("Its last run also had these arguments, which this one lacks: -- {line}"))
 }

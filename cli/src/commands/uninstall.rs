@@ -5,8 +5,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
-use messaging_harness::settings::Scope;
-use messaging_harness::setup::{Action, Installed, Kept, Plan, Trouble};
+use messaging_harness::settings::SetupScope;
+use messaging_harness::setup::{
+    HarnessSetupPlan, InstalledHarnessSetup, SettingsBackup, SetupError, SetupFileAction,
+};
 use messaging_harness::table::Harness;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::worker::{ListWorkers, StopWorkers};
@@ -82,7 +84,8 @@ impl UninstallArgs {
         let mut steps = Vec::new();
         for (harness, plan) in &plans {
             steps.push(format!("Remove messaging from {}", harness.title()));
-            let changes = plan.changes.iter().filter(|change| change.action() != Action::Nothing);
+            let changes =
+                plan.changes.iter().filter(|change| change.action() != SetupFileAction::Nothing);
             steps.extend(
                 changes.map(|change| {
                     format!("    {} {}", word(change.action()), path_of(&change.path))
@@ -164,7 +167,7 @@ impl UninstallArgs {
         service.as_ref().map(DaemonUserService::uninstall).transpose()?;
         control::stop(context).await?;
         let unmerged = unmerged(&worktrees(&context.place()?), &workers);
-        let projects = Kept::paths(&home);
+        let projects = SettingsBackup::paths(&home);
         let mut text = "Uninstalled. Restart your coding agents.\n".to_owned();
         for folder in &unmerged {
             text += &format!("Unmerged work is kept in {}\n", path_of(folder));
@@ -204,11 +207,15 @@ impl UninstallArgs {
 }
 
 /// Plans the removal from each harness that is set up for this home.
-fn harness_plans(context: &CliContext, home: &Path) -> Result<Vec<(Harness, Plan)>, CliError> {
+fn harness_plans(
+    context: &CliContext,
+    home: &Path,
+) -> Result<Vec<(Harness, HarnessSetupPlan)>, CliError> {
     let places = places(context)?;
     let mut plans = Vec::new();
     for &harness in Harness::EVERY {
-        let Some(installed) = Installed::read(harness, &Scope::User, &places).map_err(refusal)?
+        let Some(installed) =
+            InstalledHarnessSetup::read(harness, &SetupScope::User, &places).map_err(refusal)?
         else {
             continue;
         };
@@ -216,7 +223,8 @@ fn harness_plans(context: &CliContext, home: &Path) -> Result<Vec<(Harness, Plan
         if named.map_or_else(|| places.user.join(".messaging"), PathBuf::from) == home {
             plans.push((
                 harness,
-                Plan::new(harness, &Scope::User, &places, home, None).map_err(refusal)?,
+                HarnessSetupPlan::new(harness, &SetupScope::User, &places, home, None)
+                    .map_err(refusal)?,
             ));
         }
     }
@@ -224,7 +232,7 @@ fn harness_plans(context: &CliContext, home: &Path) -> Result<Vec<(Harness, Plan
     Ok(plans)
 }
 
-fn refusal(trouble: Trouble) -> CliError {
+fn refusal(trouble: SetupError) -> CliError {
     let (message, next) = describe(trouble);
     CliError::new(Code::InvalidState, message).next(next)
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use messaging_client::Place;
-use messaging_harness::collision::Inspector;
+use messaging_harness::collision::EditCollisionInspector;
 use messaging_ipc::shapes::Worker;
 use messaging_worker::Waiting;
 use tokio::time::Instant;
@@ -60,7 +60,7 @@ pub(crate) async fn check_overlaps(overview: &mut DeviceOverview) {
     let mut edits = std::mem::take(&mut overview.attention.overlaps);
     if !edits.is_empty() {
         let uncommitted = workers::apart(move || {
-            Inspector::start().retain_uncommitted(&mut edits);
+            EditCollisionInspector::start().retain_uncommitted(&mut edits);
             Ok(edits)
         });
         overview.attention.overlaps = uncommitted.await.unwrap_or_default();

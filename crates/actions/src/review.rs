@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use messaging_client::{Client, ClientError, Place};
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, SessionName, Ulid};
-use messaging_harness::shell::Shell;
+use messaging_harness::shell::HookShell;
 use messaging_ipc::call::MsgSend;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::worker::{Retire, WaitForWorkers};
@@ -85,7 +85,7 @@ impl WorkerRestartPlan {
             "Start {} again in {}, with your environment, as `{}`.",
             record.handle(),
             exact(&request.cwd.to_string_lossy()),
-            exact(&Shell::Posix.line(&request.job.words())),
+            exact(&HookShell::Posix.line(&request.job.words())),
         );
 
         let changed = request.changed_settings(place);

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use messaging_client::Place;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_harness::folder;
-use messaging_harness::workspace::Workspace;
+use messaging_harness::workspace::AgentWorkspace;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::TmuxPane;
 use messaging_runtime::program;
@@ -68,7 +68,7 @@ pub fn spawn(
     name: Option<SessionName>,
     prompt: String,
 ) -> io::Result<String> {
-    let worktree = Workspace::of(&cwd).repo.is_some();
+    let worktree = AgentWorkspace::of(&cwd).repo.is_some();
     let job = Job::Harness { preset, prompt, extra: Vec::new(), resume: None };
     let started = messaging_worker::start(
         place,

@@ -12,9 +12,9 @@ use std::time::{Duration, Instant};
 use messaging_core::peer_text::one_line;
 use serde_json::Value;
 
-use crate::input::Moment;
-use crate::seat::{self, Found, Seat};
-use crate::shown::Held;
+use crate::input::HookEventKind;
+use crate::seat::{self, LoadedSessionFile, SessionFile};
+use crate::shown::LockedHookState;
 
 /// The tools that `--allow` approves. They are listed individually, so that a tool added later is
 /// not approved without review.
@@ -82,7 +82,7 @@ fn collect_paths(value: &Value, paths: &mut Vec<String>) {
 }
 
 /// Records that the harness was told to ask this question.
-pub fn leave_ticket(seat: &Found, question: String, is_subagents: bool) -> Option<()> {
+pub fn leave_ticket(seat: &LoadedSessionFile, question: String, is_subagents: bool) -> Option<()> {
     let mut ticket = seat::short_hash(question)?;
     if is_subagents {
         ticket.insert(0, SUBAGENTS);
@@ -97,12 +97,12 @@ pub fn leave_ticket(seat: &Found, question: String, is_subagents: bool) -> Optio
 
 /// Consumes the ticket that was left for this question. Returns false if there is none.
 #[must_use]
-pub fn take_ticket(seat: &Seat, question: String) -> bool {
+pub fn take_ticket(seat: &SessionFile, question: String) -> bool {
     remove_ticket(&seat.found(), question).is_some()
 }
 
 /// Consumes the ticket of a call that has failed or was refused.
-pub(crate) fn remove_ticket(seat: &Found, question: String) -> Option<()> {
+pub(crate) fn remove_ticket(seat: &LoadedSessionFile, question: String) -> Option<()> {
     let ticket = seat::short_hash(question)?;
     let mut held = open(seat)?;
     let at =
@@ -113,20 +113,20 @@ pub(crate) fn remove_ticket(seat: &Found, question: String) -> Option<()> {
 
 /// Drops the tickets of the calls that `moment` proves to be over. Most harnesses raise no event
 /// for a call that the person refused.
-pub(crate) fn expire_tickets(tickets: &mut Vec<String>, moment: &Moment) {
+pub(crate) fn expire_tickets(tickets: &mut Vec<String>, moment: &HookEventKind) {
     match moment {
         _ if moment.is_persons() => tickets.clear(),
-        Moment::Prompt(_)
-        | Moment::Batch { .. }
-        | Moment::BeforeModel
-        | Moment::Stop { .. }
-        | Moment::Interrupt => tickets.retain(|ticket| ticket.starts_with(SUBAGENTS)),
+        HookEventKind::Prompt(_)
+        | HookEventKind::Batch { .. }
+        | HookEventKind::BeforeModel
+        | HookEventKind::Stop { .. }
+        | HookEventKind::Interrupt => tickets.retain(|ticket| ticket.starts_with(SUBAGENTS)),
         _ => {}
     }
 }
 
-fn open(seat: &Found) -> Option<Held> {
-    Held::open_by(&seat.shown, Instant::now() + Duration::from_secs(1))
+fn open(seat: &LoadedSessionFile) -> Option<LockedHookState> {
+    LockedHookState::open_by(&seat.shown, Instant::now() + Duration::from_secs(1))
 }
 
 #[cfg(test)]
@@ -181,16 +181,16 @@ mod tests {
             tickets.len()
         };
         for moment in [
-            Moment::Batch { ours: true },
-            Moment::BeforeModel,
-            Moment::Stop { going_on: false },
-            Moment::Interrupt,
+            HookEventKind::Batch { ours: true },
+            HookEventKind::BeforeModel,
+            HookEventKind::Stop { going_on: false },
+            HookEventKind::Interrupt,
         ] {
             assert_eq!(left(moment), 1);
         }
-        assert_eq!(left(Moment::Prompt("Try again.".into())), 0);
+        assert_eq!(left(HookEventKind::Prompt("Try again.".into())), 0);
         assert_eq!(
-            left(Moment::Tool { ours: true }),
+            left(HookEventKind::Tool { ours: true }),
             2,
             "another call of the batch may still wait"
         );

@@ -15,14 +15,14 @@ use messaging_runtime::files;
 
 /// The files that an agent may attach: those at or below its working folder.
 #[derive(Clone, Debug)]
-pub struct Attachable {
-    root: Result<PathBuf, Refusal>,
+pub struct AttachmentPolicy {
+    root: Result<PathBuf, AttachmentPathError>,
     private: Vec<PathBuf>,
 }
 
 /// Why a path cannot be attached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum AttachmentPathError {
     /// The agent's working folder is unknown, or is the user's home folder or above it.
     NoFolder,
     /// The file is missing or outside the working folder. Both give the same error, so that an
@@ -42,7 +42,7 @@ pub enum Refusal {
     Unreadable,
 }
 
-impl Refusal {
+impl AttachmentPathError {
     /// The error code.
     pub const fn code(self) -> Code {
         match self {
@@ -79,7 +79,7 @@ pub const FILE_BYTES: usize = PLAINTEXT_BYTES / 4 * 3;
 
 const _: () = assert!(PLAINTEXT_BYTES == 512 * 1_024, "the message of TooLarge names this limit");
 
-impl Attachable {
+impl AttachmentPolicy {
     /// The files at or below `folder`, except those of the daemon at `place`. Nothing is attachable if `folder` or the
     /// user's home folder is unknown, or if `folder` contains the user's home folder.
     pub fn new(folder: Option<&Path>, user_home: Option<&Path>, place: &Place) -> Self {
@@ -88,7 +88,7 @@ impl Attachable {
             root.parent().is_some() && user_home.is_some_and(|home| !real(home).starts_with(root))
         });
         let private = vec![place.home_folder().unwrap_or(place.folder()).to_owned()];
-        Self { root: root.ok_or(Refusal::NoFolder), private }
+        Self { root: root.ok_or(AttachmentPathError::NoFolder), private }
     }
 
     /// Also refuses the files in `home`, a messaging home whose sockets are elsewhere.
@@ -98,52 +98,54 @@ impl Attachable {
         self
     }
 
-    /// Returns the working folder. Errors: [`Refusal::NoFolder`].
-    pub fn folder(&self) -> Result<&Path, Refusal> {
+    /// Returns the working folder. Errors: [`AttachmentPathError::NoFolder`].
+    pub fn folder(&self) -> Result<&Path, AttachmentPathError> {
         self.root.as_deref().map_err(|refusal| *refusal)
     }
 
     /// Reads a file that is small enough to travel inside a message.
     ///
-    /// Errors: see [`Refusal`].
-    pub fn read(&self, path: &Path) -> Result<Vec<u8>, Refusal> {
+    /// Errors: see [`AttachmentPathError`].
+    pub fn read(&self, path: &Path) -> Result<Vec<u8>, AttachmentPathError> {
         let mut bytes = Vec::new();
         self.open(path)?
             .take(FILE_BYTES as u64 + 1)
             .read_to_end(&mut bytes)
-            .map_err(|_| Refusal::Unreadable)?;
-        if bytes.len() > FILE_BYTES { Err(Refusal::TooLarge) } else { Ok(bytes) }
+            .map_err(|_| AttachmentPathError::Unreadable)?;
+        if bytes.len() > FILE_BYTES { Err(AttachmentPathError::TooLarge) } else { Ok(bytes) }
     }
 
     /// Opens a file. A relative path starts at the working folder.
     ///
-    /// Errors: see [`Refusal`].
-    pub fn open(&self, path: &Path) -> Result<File, Refusal> {
+    /// Errors: see [`AttachmentPathError`].
+    pub fn open(&self, path: &Path) -> Result<File, AttachmentPathError> {
         let root = self.folder()?;
-        let resolved = files::real(root.join(path)).map_err(|_| Refusal::NotInFolder)?;
-        let inside = resolved.strip_prefix(root).map_err(|_| Refusal::NotInFolder)?;
+        let resolved =
+            files::real(root.join(path)).map_err(|_| AttachmentPathError::NotInFolder)?;
+        let inside = resolved.strip_prefix(root).map_err(|_| AttachmentPathError::NotInFolder)?;
         if is_hidden(inside) || is_hidden(path.strip_prefix(root).unwrap_or(path)) {
-            return Err(Refusal::Hidden);
+            return Err(AttachmentPathError::Hidden);
         }
         let mut folders = resolved.ancestors().take_while(|folder| folder.starts_with(root));
         if self.private.iter().any(|folder| resolved.starts_with(real(folder)))
             || folders.any(|folder| Place::home(folder).socket(Socket::Agent).exists())
         {
-            return Err(Refusal::Private);
+            return Err(AttachmentPathError::Private);
         }
         // Check early, because opening a device or a FIFO can have side effects. The authoritative
         // check is on the open file, below.
         if !resolved.is_file() {
-            return Err(Refusal::NotRegular);
+            return Err(AttachmentPathError::NotRegular);
         }
         // If a symlink is swapped in after the checks, the open fails.
-        let file = files::open_without_links(root, inside).map_err(|_| Refusal::Unreadable)?;
-        let metadata = file.metadata().map_err(|_| Refusal::Unreadable)?;
+        let file =
+            files::open_without_links(root, inside).map_err(|_| AttachmentPathError::Unreadable)?;
+        let metadata = file.metadata().map_err(|_| AttachmentPathError::Unreadable)?;
         if !metadata.is_file() {
-            return Err(Refusal::NotRegular);
+            return Err(AttachmentPathError::NotRegular);
         }
-        if files::number_and_links(&file).map_err(|_| Refusal::Unreadable)?.1 > 1 {
-            return Err(Refusal::HardLinked);
+        if files::number_and_links(&file).map_err(|_| AttachmentPathError::Unreadable)?.1 > 1 {
+            return Err(AttachmentPathError::HardLinked);
         }
         Ok(file)
     }
@@ -208,7 +210,7 @@ mod tests {
         std::fs::write(work.join("large"), vec![0; FILE_BYTES + 1]).unwrap();
 
         let place = Place::home(&work.join("state"));
-        let files = Attachable::new(Some(&work), Some(home.path()), &place)
+        let files = AttachmentPolicy::new(Some(&work), Some(home.path()), &place)
             .without(Some(work.join("moved")));
 
         for path in ["src/a.txt", "./src/../src/a.txt", "inner"] {
@@ -219,7 +221,7 @@ mod tests {
 
         for (refusal, paths) in [
             (
-                Refusal::NotInFolder,
+                AttachmentPathError::NotInFolder,
                 &[
                     "none",
                     "../secret",
@@ -231,11 +233,11 @@ mod tests {
                     "a\0",
                 ][..],
             ),
-            (Refusal::Hidden, &[".env", ".git/config", "env", ".alias"]),
-            (Refusal::Private, &["state/key", "store/key", "moved/key", "other/key"]),
-            (Refusal::NotRegular, &["", "src", "fifo"]),
-            (Refusal::HardLinked, &["hard"]),
-            (Refusal::TooLarge, &["large"]),
+            (AttachmentPathError::Hidden, &[".env", ".git/config", "env", ".alias"]),
+            (AttachmentPathError::Private, &["state/key", "store/key", "moved/key", "other/key"]),
+            (AttachmentPathError::NotRegular, &["", "src", "fifo"]),
+            (AttachmentPathError::HardLinked, &["hard"]),
+            (AttachmentPathError::TooLarge, &["large"]),
         ] {
             for path in paths {
                 assert_eq!(files.read(Path::new(path)), Err(refusal), "{path}");
@@ -259,8 +261,12 @@ mod tests {
             (Some(&work), None),
             (None, Some(home.path())),
         ] {
-            let files = Attachable::new(folder, user, &Place::home(&work.join("state")));
-            assert_eq!(files.read(&work.join("src/a.txt")), Err(Refusal::NoFolder), "{folder:?}");
+            let files = AttachmentPolicy::new(folder, user, &Place::home(&work.join("state")));
+            assert_eq!(
+                files.read(&work.join("src/a.txt")),
+                Err(AttachmentPathError::NoFolder),
+                "{folder:?}"
+            );
         }
     }
 

@@ -15,17 +15,17 @@ use messaging_ipc::scalars::List;
 use messaging_runtime::family::{self, Family, Process};
 
 use crate::folder;
-use crate::seat::{self, Record, worker};
+use crate::seat::{self, SessionFileRecord, worker};
 use crate::table::Harness;
 
 /// Who runs a process.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub enum Caller {
+pub enum ProcessCallerKind {
     /// A person or their script: the process's ancestors are visible, and none is an agent.
     Person,
     /// The agent of this session.
-    Agent(Box<Record>),
+    Agent(Box<SessionFileRecord>),
     /// An agent whose session cannot be determined, because it has several or none in this home.
     SomeAgent,
     /// The process's ancestors are gone or hidden, and nothing indicates an agent. This is typical
@@ -35,7 +35,7 @@ pub enum Caller {
     Unknown,
 }
 
-impl Caller {
+impl ProcessCallerKind {
     /// Identifies this process, as a client of the daemon at `place`.
     #[must_use]
     pub fn of_this_process(place: Option<&Place>) -> Self {

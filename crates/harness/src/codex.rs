@@ -12,26 +12,26 @@ use std::path::Path;
 use messaging_runtime::family::{self, Process};
 use serde::Deserialize;
 
-use crate::turn::{SilentEnd, Turn};
+use crate::turn::{AgentTurnState, UnreportedTurnEnd};
 
 /// The most bytes of a transcript that one hook reads.
 const SCAN_BYTES: u64 = 8 << 20;
 
 /// One line of a transcript.
 #[derive(Deserialize)]
-struct Line {
+struct CodexTranscriptLine {
     r#type: String,
-    payload: Payload,
+    payload: CodexTranscriptPayload,
 }
 
 #[derive(Deserialize)]
-struct Payload {
+struct CodexTranscriptPayload {
     r#type: Option<String>,
     source: Option<serde_json::Value>,
     error: Option<serde_json::Value>,
 }
 
-fn lines(transcript: &Path, from: u64) -> Option<impl Iterator<Item = Line>> {
+fn lines(transcript: &Path, from: u64) -> Option<impl Iterator<Item = CodexTranscriptLine>> {
     let mut file = transcript.is_file().then(|| File::open(transcript).ok())??;
     file.seek(SeekFrom::Start(from)).ok()?;
     let lines = BufReader::new(file.take(SCAN_BYTES)).split(b'\n').map_while(Result::ok);
@@ -49,7 +49,7 @@ pub(crate) fn answered_since(transcript: &Path, length: u64) -> bool {
 }
 
 /// Returns the error that has ended the running turn. Codex runs no hook for it.
-pub(crate) fn failure(turn: &Turn) -> Option<SilentEnd> {
+pub(crate) fn failure(turn: &AgentTurnState) -> Option<UnreportedTurnEnd> {
     /// The most bytes that follow the end of a turn.
     const TAIL_BYTES: u64 = 65_536;
     let (transcript, began) = turn.transcript()?;
@@ -58,7 +58,7 @@ pub(crate) fn failure(turn: &Turn) -> Option<SilentEnd> {
     let ends = lines(transcript, from)?
         .filter(|line| line.payload.r#type.as_deref() == Some("task_complete"));
     let error = ends.last()?.payload.error?;
-    Some(SilentEnd::Failed(error["message"].as_str().unwrap_or("unknown error").to_owned()))
+    Some(UnreportedTurnEnd::Failed(error["message"].as_str().unwrap_or("unknown error").to_owned()))
 }
 
 /// Whether the conversation is a run of `codex exec`.

@@ -1,7 +1,7 @@
 //! Finds the uncommitted work of other agents that a tool call would overwrite.
 //! Spec: §11 "Collisions"
 //!
-//! The daemon tracks who edited which file. Only when it reports a match does [`Inspector`] ask git
+//! The daemon tracks who edited which file. Only when it reports a match does [`EditCollisionInspector`] ask git
 //! whether that work is still uncommitted.
 
 mod git_command;
@@ -16,33 +16,37 @@ use messaging_ipc::scalars::{Printable, Str};
 use messaging_ipc::shapes::{Action, Change, EditedFile, PathText};
 use messaging_runtime::files::real;
 
-pub use inspect::Inspector;
+pub use inspect::EditCollisionInspector;
 
-use crate::table::Hooks;
+use crate::table::HarnessHookSpec;
 use crate::tool_input::{ToolCall, ToolInput};
-use crate::workspace::Checkout;
-use git_command::GitUse;
+use crate::workspace::GitCheckoutInfo;
+use git_command::RiskyGitCommand;
 
 /// A change that a call is about to make.
 #[derive(Debug)]
-pub(crate) struct Intent {
+pub(crate) struct IntendedFileChange {
     pub(crate) change: Change,
     /// The git command, whose paths may limit the change.
-    git: Option<GitUse>,
+    git: Option<RiskyGitCommand>,
 }
 
 /// Lists what a call is about to change in git worktrees. It starts no process.
-pub(crate) fn intents(hooks: &Hooks, call: &ToolCall, cwd: &Path) -> Vec<Intent> {
+pub(crate) fn intents(
+    hooks: &HarnessHookSpec,
+    call: &ToolCall,
+    cwd: &Path,
+) -> Vec<IntendedFileChange> {
     let edit = |path: PathBuf| {
-        let checkout = Checkout::containing(path.parent()?)?;
+        let checkout = GitCheckoutInfo::containing(path.parent()?)?;
         let action = Action::Edit { path: below(&checkout.root, &path)? };
-        Some(Intent { change: change(&checkout, action)?, git: None })
+        Some(IntendedFileChange { change: change(&checkout, action)?, git: None })
     };
-    let run = |git: GitUse| {
-        let git = GitUse { cwd: real(&git.cwd).ok()?, ..git };
+    let run = |git: RiskyGitCommand| {
+        let git = RiskyGitCommand { cwd: real(&git.cwd).ok()?, ..git };
         let change =
-            change(&Checkout::containing(&git.cwd)?, Action::Git { command: git.command })?;
-        Some(Intent { change, git: Some(git) })
+            change(&GitCheckoutInfo::containing(&git.cwd)?, Action::Git { command: git.command })?;
+        Some(IntendedFileChange { change, git: Some(git) })
     };
     if !hooks.shell_tools.contains(&call.tool.as_str()) {
         return files(hooks, call, cwd).into_iter().filter_map(edit).collect();
@@ -53,10 +57,10 @@ pub(crate) fn intents(hooks: &Hooks, call: &ToolCall, cwd: &Path) -> Vec<Intent>
 }
 
 /// Lists the files in git worktrees that a call has edited.
-pub(crate) fn edited(hooks: &Hooks, call: &ToolCall, cwd: &Path) -> Vec<EditedFile> {
-    let mut inspector = Inspector::start();
+pub(crate) fn edited(hooks: &HarnessHookSpec, call: &ToolCall, cwd: &Path) -> Vec<EditedFile> {
+    let mut inspector = EditCollisionInspector::start();
     let file = |full: PathBuf| {
-        let checkout = Checkout::containing(full.parent()?)?;
+        let checkout = GitCheckoutInfo::containing(full.parent()?)?;
         Some(EditedFile {
             repository: text(&checkout.common_dir()?)?,
             worktree: text(&checkout.root)?,
@@ -68,7 +72,7 @@ pub(crate) fn edited(hooks: &Hooks, call: &ToolCall, cwd: &Path) -> Vec<EditedFi
 }
 
 /// Lists the files that an editing tool names, with links resolved.
-fn files(hooks: &Hooks, call: &ToolCall, cwd: &Path) -> Vec<PathBuf> {
+fn files(hooks: &HarnessHookSpec, call: &ToolCall, cwd: &Path) -> Vec<PathBuf> {
     if !hooks.edit_tools.contains(&call.tool.as_str()) {
         return Vec::new();
     }
@@ -77,7 +81,7 @@ fn files(hooks: &Hooks, call: &ToolCall, cwd: &Path) -> Vec<PathBuf> {
     paths.filter_map(|path| resolve(&cwd.join(path))).collect()
 }
 
-fn change(checkout: &Checkout, action: Action) -> Option<Change> {
+fn change(checkout: &GitCheckoutInfo, action: Action) -> Option<Change> {
     Some(Change {
         repository: text(&checkout.common_dir()?)?,
         worktree: text(&checkout.root)?,

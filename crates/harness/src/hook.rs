@@ -35,16 +35,16 @@ use messaging_runtime::entropy::SystemRandom;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
-use crate::input::{Event, Harness, Moment, is_ours};
-use crate::note::{self, Budget};
-use crate::seat::Found;
-use crate::shown::{Held, Shown, Stops};
-use crate::table::Wake;
-use crate::turn::{Proof, Turn};
+use crate::input::{Harness, HookEvent, HookEventKind, is_ours};
+use crate::note::{self, HookNoteLimits};
+use crate::seat::LoadedSessionFile;
+use crate::shown::{BlockedStopCounts, HookState, LockedHookState};
+use crate::table::WakeMethod;
+use crate::turn::{AgentTurnState, NewsDeliveryProof};
 use crate::{approval, codex, wake};
-use activity::Verdict;
-use session::Session;
-use stop::{Ending, Wait};
+use activity::HookPermissionDecision;
+use session::HookDaemonSession;
+use stop::{HookNextStep, StopHookWait};
 
 /// How long a daemon has to accept a hook's connection.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(150);
@@ -64,13 +64,13 @@ pub const MOST_WAIT: u64 = 3_600;
 
 /// The user's hook options.
 #[derive(Clone, Debug, Default)]
-pub struct Options {
+pub struct HookOptions {
     /// The size limits of one note, which is the text that a hook shows the model.
-    pub budget: Budget,
+    pub budget: HookNoteLimits,
     /// Whether the hook may block the end of a turn, so that the agent keeps working.
     pub hold_stop: bool,
     /// Senders whose messages also block the end of a turn. Each is a person or one agent.
-    pub hold_from: Vec<Sender>,
+    pub hold_from: Vec<SenderPattern>,
     /// Whether to show only a reference to a guarded sender's message instead of its text. The
     /// model gives hook output a privileged role.
     pub pointers: bool,
@@ -87,14 +87,14 @@ pub struct Options {
 
 /// A sender to match: a person or one agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Sender {
+pub enum SenderPattern {
     /// A person and all their agents.
     Person(PersonId),
     /// One agent.
     Agent(Address),
 }
 
-impl Sender {
+impl SenderPattern {
     /// Parses `person` or `person/agent[@label]`.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
@@ -119,7 +119,7 @@ impl Sender {
 
 /// Runs a hook on the process's standard streams. Either returns, or exits the process with status
 /// 0.
-pub fn run(harness: Harness, place: Option<&Place>, options: &Options) {
+pub fn run(harness: Harness, place: Option<&Place>, options: &HookOptions) {
     let printing = Arc::new(AtomicBool::new(false));
     let extra = Arc::new(AtomicU64::new(0));
     let last_resort = Arc::new(OnceLock::<Value>::new());
@@ -147,10 +147,10 @@ pub fn run(harness: Harness, place: Option<&Place>, options: &Options) {
     });
 
     let (Some(event), Some(place)) = (read_event(harness), place) else { return };
-    if matches!(event.moment, Moment::Stop { .. }) && !options.wait_workers.is_zero() {
+    if matches!(event.moment, HookEventKind::Stop { .. }) && !options.wait_workers.is_zero() {
         extra.store(options.wait_workers.saturating_add(stop::SLACK).as_secs(), Ordering::SeqCst);
     }
-    if matches!(event.moment, Moment::Permission { .. }) {
+    if matches!(event.moment, HookEventKind::Permission { .. }) {
         extra.store(activity::MOST_WAIT.saturating_add(stop::SLACK).as_secs(), Ordering::SeqCst);
     }
     let mut print = |document: &Value| {
@@ -160,7 +160,7 @@ pub fn run(harness: Harness, place: Option<&Place>, options: &Options) {
         let mut out = std::io::stdout().lock();
         writeln!(out, "{document}").and_then(|()| out.flush()).is_ok()
     };
-    let hook = Hook { harness, place, options, event };
+    let hook = HookHandler { harness, place, options, event };
     if hook.is_before_tool() && !matches!(hook.guard(), Ok(None)) {
         last_resort.get_or_init(|| (harness.row().hooks.deny)(guard::FAILED));
     }
@@ -168,10 +168,10 @@ pub fn run(harness: Harness, place: Option<&Place>, options: &Options) {
 }
 
 /// Prints a document for the harness, and returns whether that succeeded.
-type Print<'a> = &'a mut dyn FnMut(&Value) -> bool;
+type HookPrintFn<'a> = &'a mut dyn FnMut(&Value) -> bool;
 
 /// Reads the event on standard input.
-pub(crate) fn read_event(harness: Harness) -> Option<Event> {
+pub(crate) fn read_event(harness: Harness) -> Option<HookEvent> {
     harness.read(&read_document(std::io::stdin().lock())?)
 }
 
@@ -188,15 +188,20 @@ fn read_document(input: impl BufRead) -> Option<Vec<u8>> {
     Some(document)
 }
 
-struct Hook<'a> {
+struct HookHandler<'a> {
     harness: Harness,
     place: &'a Place,
-    options: &'a Options,
-    event: Event,
+    options: &'a HookOptions,
+    event: HookEvent,
 }
 
-impl Hook<'_> {
-    fn act(&self, find: impl FnOnce() -> Option<Found>, print: Print<'_>, rng: &mut impl Random) {
+impl HookHandler<'_> {
+    fn act(
+        &self,
+        find: impl FnOnce() -> Option<LoadedSessionFile>,
+        print: HookPrintFn<'_>,
+        rng: &mut impl Random,
+    ) {
         let hooks = &self.harness.row().hooks;
         let seat = LazyCell::new(find);
         let find = || (*seat).clone();
@@ -208,7 +213,7 @@ impl Hook<'_> {
         }
 
         match &self.event.moment {
-            Moment::BeforeTool { question } => {
+            HookEventKind::BeforeTool { question } => {
                 if let Some(refusal) = self.our_arguments().and_then(approval::misfit) {
                     print(&(hooks.deny)(refusal));
                     return;
@@ -229,10 +234,10 @@ impl Hook<'_> {
                     print(&(hooks.deny)(&refusal));
                 }
             }
-            Moment::Permission { can_answer } => {
+            HookEventKind::Permission { can_answer } => {
                 let Some(seat) = find() else { return };
                 let refusal = hooks.prompts_first.then(|| self.check_tool(&seat, rng)).flatten();
-                let denial = refusal.map(|message| Verdict::Deny { message });
+                let denial = refusal.map(|message| HookPermissionDecision::Deny { message });
                 if let Some(decision) = denial.or_else(|| self.ask_person(&seat, *can_answer)) {
                     let output = json!({"hookEventName": self.event.name, "decision": decision});
                     print(&json!({"hookSpecificOutput": output}));
@@ -256,7 +261,7 @@ impl Hook<'_> {
     }
 
     /// Removes the ticket of a call that has failed, so that no later call can use it.
-    fn void_ticket(&self, seat: &Found) -> Option<()> {
+    fn void_ticket(&self, seat: &LoadedSessionFile) -> Option<()> {
         if !self.event.has_failed {
             return None;
         }
@@ -267,8 +272,8 @@ impl Hook<'_> {
     /// Updates the turn state, and shows the agent its news.
     fn deliver(
         &self,
-        find: impl FnOnce() -> Option<Found>,
-        print: Print<'_>,
+        find: impl FnOnce() -> Option<LoadedSessionFile>,
+        print: HookPrintFn<'_>,
         rng: &mut impl Random,
     ) {
         let wait_until = Instant::now() + self.options.wait_workers;
@@ -280,17 +285,22 @@ impl Hook<'_> {
         }
         let Some(seat) = find() else { return };
         // Whatever fails from here on, the next event tries again.
-        if self.event.moment == Moment::End {
+        if self.event.moment == HookEventKind::End {
             return direct::close(daemon.ok(), &seat);
         }
-        let wait = Wait { until: wait_until, since: None };
+        let wait = StopHookWait { until: wait_until, since: None };
         let ending = self.speak(daemon.ok(), &seat, &wait, print, rng);
-        if let Some(Ending::Waits(since)) = &ending {
-            self.wait_for_workers(&seat, &Wait { since: Some(since.clone()), ..wait }, print, rng);
+        if let Some(HookNextStep::Waits(since)) = &ending {
+            self.wait_for_workers(
+                &seat,
+                &StopHookWait { since: Some(since.clone()), ..wait },
+                print,
+                rng,
+            );
         }
         if let Some(command) = self.ends_turn().then(|| self.queue_waiter(&seat)).flatten() {
             codex::waiter::start(command, self.place, &seat);
-        } else if let Some(Ending::Wakes) = ending {
+        } else if let Some(HookNextStep::Wakes) = ending {
             // The waiter that this wakes then finds the stored reminder.
             wake::dismiss(self.place, &seat, true);
         }
@@ -298,7 +308,7 @@ impl Hook<'_> {
 
     /// Makes the harness ask the person for approval. If the harness cannot ask, no ticket is left,
     /// so the server refuses the call.
-    fn ask(&self, question: &str, seat: &Found, print: Print<'_>) -> Option<()> {
+    fn ask(&self, question: &str, seat: &LoadedSessionFile, print: HookPrintFn<'_>) -> Option<()> {
         let hooks = &self.harness.row().hooks;
         if hooks.ask_needs_window && (hooks.is_headless)(seat.host()?) {
             return None;
@@ -310,39 +320,39 @@ impl Hook<'_> {
     }
 
     /// Approves the call if it is one of our tools.
-    fn allow(&self, seat: &Found, print: Print<'_>) -> Option<bool> {
+    fn allow(&self, seat: &LoadedSessionFile, print: HookPrintFn<'_>) -> Option<bool> {
         let allow = self.harness.row().hooks.allow?;
         Some(print(&allow(self.event.call.as_ref()?, seat.host()?)?))
     }
 
     /// Returns the command line of the background waiter that this hook spawns, if the agent has a
     /// window.
-    fn queue_waiter(&self, seat: &Found) -> Option<&[String]> {
+    fn queue_waiter(&self, seat: &LoadedSessionFile) -> Option<&[String]> {
         let is_headless = || self.event.transcript.as_deref().is_some_and(codex::is_headless);
-        let waiter = self.waiter(Wake::Queue)?;
+        let waiter = self.waiter(WakeMethod::Queue)?;
         (!seat.record.is_worker && !is_headless()).then_some(waiter)
     }
 
     /// Whether a waiter will run once this turn has ended, without the model's help.
-    fn will_wait(&self, seat: &Found) -> bool {
+    fn will_wait(&self, seat: &LoadedSessionFile) -> bool {
         self.queue_waiter(seat).is_some()
-            || (self.waiter(Wake::Rewake).is_some() && !self.is_unattended(seat))
+            || (self.waiter(WakeMethod::Rewake).is_some() && !self.is_unattended(seat))
     }
 
     /// Returns the waiter's command line, if waking is enabled and the harness uses this wake
     /// method.
-    fn waiter(&self, way: Wake) -> Option<&[String]> {
+    fn waiter(&self, way: WakeMethod) -> Option<&[String]> {
         if self.harness.row().wake == Some(way) { self.options.waiter.as_deref() } else { None }
     }
 
     const fn ends_turn(&self) -> bool {
-        matches!(self.event.moment, Moment::Stop { .. } | Moment::Interrupt)
+        matches!(self.event.moment, HookEventKind::Stop { .. } | HookEventKind::Interrupt)
     }
 
     /// Returns the notice that the daemon is not running. It is shown only once, when a new
     /// conversation starts.
     fn notice(&self, error: &ClientError, until: Instant) -> Option<&'static str> {
-        let begins = self.event.moment == Moment::Start { afresh: true };
+        let begins = self.event.moment == HookEventKind::Start { afresh: true };
         let is_down = matches!(error, ClientError::Unavailable(_)) && Instant::now() < until;
         // Stay silent if no daemon ever ran in this home, because the person does not use
         // messaging.
@@ -356,16 +366,16 @@ impl Hook<'_> {
     fn speak(
         &self,
         daemon: Option<Blocking>,
-        seat: &Found,
-        wait: &Wait,
-        print: Print<'_>,
+        seat: &LoadedSessionFile,
+        wait: &StopHookWait,
+        print: HookPrintFn<'_>,
         rng: &mut impl Random,
-    ) -> Option<Ending> {
+    ) -> Option<HookNextStep> {
         let event = &self.event;
         let until = Instant::now() + CALLS;
-        let mut held = Held::open_by(&seat.shown, until)?;
+        let mut held = LockedHookState::open_by(&seat.shown, until)?;
         if wait.is_overtaken(&held.shown) {
-            return Some(Ending::Done);
+            return Some(HookNextStep::Done);
         }
 
         let before = held.shown.clone();
@@ -376,7 +386,7 @@ impl Hook<'_> {
         }
         if event.moment.is_persons() {
             shown.holds = 0;
-            shown.stops = Stops::default();
+            shown.stops = BlockedStopCounts::default();
         }
 
         let step = self.turn(shown).step(self.harness, event);
@@ -388,18 +398,18 @@ impl Hook<'_> {
         // After a failure, the hook before a tool tries again.
         let _ = self.record_session(seat, &conversation);
         if step.seals
-            && matches!(&event.moment, Moment::Prompt(prompt) if note::is_own_work(prompt))
+            && matches!(&event.moment, HookEventKind::Prompt(prompt) if note::is_own_work(prompt))
         {
             self.end_guard(&conversation);
         }
-        if matches!(event.moment, Moment::Stop { .. }) {
+        if matches!(event.moment, HookEventKind::Stop { .. }) {
             shown.set_background(&event.background, clock::wall());
         }
 
-        let may_hold = step.shows && matches!(event.moment, Moment::Stop { .. });
+        let may_hold = step.shows && matches!(event.moment, HookEventKind::Stop { .. });
         let state = match event.moment {
             // A start event in the middle of a turn comes from a context compaction.
-            _ if event.peer.is_some() || matches!(event.moment, Moment::Start { .. }) => {
+            _ if event.peer.is_some() || matches!(event.moment, HookEventKind::Start { .. }) => {
                 state_of(shown.turn.is_running())
             }
             // Keep the agent busy while this hook may still block the stop. Otherwise the waiter
@@ -409,7 +419,8 @@ impl Hook<'_> {
 
         let told = daemon.and_then(|mut daemon| {
             daemon.set_deadline(until);
-            let mut session = Session::open(daemon, seat, &self.registration(seat, state)?)?;
+            let mut session =
+                HookDaemonSession::open(daemon, seat, &self.registration(seat, state)?)?;
             self.settle(&mut session, step.proof)?;
             self.report(&mut session, shown, rng);
             if wait.since.is_none() {
@@ -418,11 +429,11 @@ impl Hook<'_> {
             if event.failure.is_some() {
                 self.end_turn(&mut session, shown);
             }
-            if event.moment == Moment::BeforeStop {
+            if event.moment == HookEventKind::BeforeStop {
                 return self.foretell(&mut session, shown, wait, print);
             }
             if !step.shows && !step.seals {
-                return Some(Ending::Done);
+                return Some(HookNextStep::Done);
             }
             let page = self.list(&mut session)?;
             if may_hold {
@@ -435,17 +446,17 @@ impl Hook<'_> {
             if step.seals {
                 self.turn(shown).seal(self.harness, event, mark);
             }
-            Some(Ending::Done)
+            Some(HookNextStep::Done)
         });
 
         held.shown.peers.retain(|_, turn| turn.is_open());
         if held.shown != before && held.save().is_err() {
-            return Some(Ending::Done);
+            return Some(HookNextStep::Done);
         }
         told
     }
 
-    fn registration(&self, seat: &Found, state: SessionState) -> Option<Register> {
+    fn registration(&self, seat: &LoadedSessionFile, state: SessionState) -> Option<Register> {
         let conversation = if seat.record.is_worker {
             Printable::parse(&self.event.conversation).ok()
         } else {
@@ -454,7 +465,7 @@ impl Hook<'_> {
         Some(Register { hooks: Some(true), conversation, ..seat.record.registration(state)? })
     }
 
-    fn turn<'s>(&self, shown: &'s mut Shown) -> &'s mut Turn {
+    fn turn<'s>(&self, shown: &'s mut HookState) -> &'s mut AgentTurnState {
         match &self.event.peer {
             Some(peer) => shown.peers.entry(peer.clone()).or_default(),
             None => &mut shown.turn,
@@ -463,7 +474,7 @@ impl Hook<'_> {
 
     /// Tells the daemon whether the event proves that earlier news reached the model or was lost,
     /// and whether the person acted.
-    fn settle(&self, session: &mut Session<'_>, proof: Proof) -> Option<()> {
+    fn settle(&self, session: &mut HookDaemonSession<'_>, proof: NewsDeliveryProof) -> Option<()> {
         let key = session.key();
         let peer = self.event.peer.clone();
         if self.event.moment.is_persons() && peer.is_none() {
@@ -476,21 +487,21 @@ impl Hook<'_> {
             session.daemon.call::<SessionUpdate>(&update).ok()?;
         }
         let (sent, up_to) = match proof {
-            Proof::None => return Some(()),
-            Proof::Sent(up_to) => (true, up_to),
-            Proof::Lost => (false, None),
+            NewsDeliveryProof::None => return Some(()),
+            NewsDeliveryProof::Sent(up_to) => (true, up_to),
+            NewsDeliveryProof::Lost => (false, None),
         };
         session.daemon.call::<NewsSettle>(&SettleNews { key, sent, up_to, peer }).ok().map(drop)
     }
 
     /// Sends the daemon the person's prompt or the model's last answer, if the session allows
     /// peeking at its conversation.
-    fn post_turn(&self, session: &mut Session<'_>) {
-        let Event { moment, answer, peer, .. } = &self.event;
+    fn post_turn(&self, session: &mut HookDaemonSession<'_>) {
+        let HookEvent { moment, answer, peer, .. } = &self.event;
         let (role, text) = match (moment, answer) {
             _ if !session.registered.peek || peer.is_some() => return,
-            (Moment::Prompt(prompt), _) if moment.is_persons() => (TurnRole::User, prompt),
-            (Moment::Stop { .. }, Some(answer)) => (TurnRole::Assistant, answer),
+            (HookEventKind::Prompt(prompt), _) if moment.is_persons() => (TurnRole::User, prompt),
+            (HookEventKind::Stop { .. }, Some(answer)) => (TurnRole::Assistant, answer),
             _ => return,
         };
         // The daemon has a worker's first prompt already, and drops an exact repeat.
@@ -504,7 +515,7 @@ impl Hook<'_> {
     }
 
     /// Whether the agent is a worker, or another run without a terminal.
-    fn is_unattended(&self, seat: &Found) -> bool {
+    fn is_unattended(&self, seat: &LoadedSessionFile) -> bool {
         seat.record.is_worker || seat.host().is_some_and(self.harness.row().hooks.is_headless)
     }
 }

@@ -14,17 +14,17 @@ use serde_json::json;
 
 use super::choice::choose;
 use super::*;
-use crate::seat::Record;
+use crate::seat::SessionFileRecord;
 use crate::testing::{ATTACK, harmless, id, item_value};
 
 #[path = "hook/stop_tests.rs"]
 mod stop_tests;
 
 /// A scripted daemon with news, and the options for one session's hooks.
-struct Scene {
+struct HookFixture {
     daemon: FakeDaemon,
     news: Arc<Mutex<BTreeSet<usize>>>,
-    options: Options,
+    options: HookOptions,
 }
 
 /// Builds item `n`. Items from 50 on belong to a task, and item 50 is its request.
@@ -47,7 +47,7 @@ fn task(state: &str) -> Value {
     }})
 }
 
-impl Scene {
+impl HookFixture {
     fn new() -> Self {
         Self::with("TASK_STATE_INPUT_REQUIRED")
     }
@@ -80,7 +80,7 @@ impl Scene {
     fn of(daemon: FakeDaemon, news: Arc<Mutex<BTreeSet<usize>>>) -> Self {
         let run = daemon.home().join("run");
         std::fs::hard_link(run.join("admin.sock"), run.join("agent.sock")).unwrap();
-        Self { daemon, news, options: Options::default() }
+        Self { daemon, news, options: HookOptions::default() }
     }
 
     fn arrives(&self, n: usize) {
@@ -96,8 +96,8 @@ impl Scene {
         self.daemon.home().join("x.shown")
     }
 
-    fn seat(&self) -> Vec<Found> {
-        let record = Record {
+    fn seat(&self) -> Vec<LoadedSessionFile> {
+        let record = SessionFileRecord {
             key: SessionKey::parse("kkkkkkkkkkkkkkkkkkkkkkkk").unwrap(),
             server: crate::seat::worker::this_process(),
             agent: ClientKind::parse("mcp").unwrap(),
@@ -109,17 +109,21 @@ impl Scene {
             beside: None,
             is_worker: false,
         };
-        vec![Found { record, shown: self.shown() }]
+        vec![LoadedSessionFile { record, shown: self.shown() }]
     }
 
     /// Runs the hook for one event of the conversation `c`, and returns its output. With `takes`
     /// false, printing fails as if the harness had exited.
-    fn at(&mut self, moment: Moment, takes: bool) -> Option<Value> {
+    fn at(&mut self, moment: HookEventKind, takes: bool) -> Option<Value> {
         let place = Place::home(self.daemon.home());
-        let event = Event::new("c", "x", moment);
+        let event = HookEvent::new("c", "x", moment);
         let mut printed = None;
-        let hook =
-            Hook { harness: Harness::ClaudeCode, place: &place, options: &self.options, event };
+        let hook = HookHandler {
+            harness: Harness::ClaudeCode,
+            place: &place,
+            options: &self.options,
+            event,
+        };
         hook.act(
             || self.seat().pop(),
             &mut |document| {
@@ -131,7 +135,7 @@ impl Scene {
         printed
     }
 
-    fn text(&mut self, moment: Moment) -> Option<String> {
+    fn text(&mut self, moment: HookEventKind) -> Option<String> {
         let document = self.at(moment, true)?;
         let text = document["hookSpecificOutput"]["additionalContext"].as_str();
         let text = text.or_else(|| document["reason"].as_str()).unwrap().to_owned();
@@ -140,15 +144,15 @@ impl Scene {
     }
 
     fn prompt(&mut self) -> Option<String> {
-        self.text(Moment::Prompt("go on".into()))
+        self.text(HookEventKind::Prompt("go on".into()))
     }
 
     fn tool(&mut self) -> Option<String> {
-        self.text(Moment::Tool { ours: false })
+        self.text(HookEventKind::Tool { ours: false })
     }
 
     fn stop(&mut self) -> Option<String> {
-        self.text(Moment::Stop { going_on: false })
+        self.text(HookEventKind::Stop { going_on: false })
     }
 
     fn calls(&self, method: &str) -> usize {
@@ -158,14 +162,14 @@ impl Scene {
 
 #[test]
 fn a_conversation_is_introduced_once_and_counts_what_waits() {
-    let mut scene = Scene::new();
+    let mut scene = HookFixture::new();
     scene.arrives(1);
-    let text = scene.text(Moment::Start { afresh: true }).unwrap();
+    let text = scene.text(HookEventKind::Start { afresh: true }).unwrap();
     assert!(text.contains("You are alice/mcp.") && text.contains("1 unread message: call"));
     // The introduction only counted the message, so the next prompt shows it.
     let text = scene.prompt().unwrap();
     assert!(text.starts_with("Messaging: Other people") && text.contains(id(1).as_str()), "{text}");
-    let mut late = Scene::new();
+    let mut late = HookFixture::new();
     let text = late.prompt().unwrap();
     assert!(text.starts_with("Messaging is on"), "a server that was not up yet: {text}");
     assert_eq!(late.prompt(), None);
@@ -173,7 +177,7 @@ fn a_conversation_is_introduced_once_and_counts_what_waits() {
 
 #[test]
 fn mail_that_was_shown_whole_is_offered_as_read_and_a_request_is_not() {
-    let mut scene = Scene::new();
+    let mut scene = HookFixture::new();
     scene.arrives(1);
     scene.arrives(50);
     scene.tool().unwrap();
@@ -188,60 +192,60 @@ fn mail_that_was_shown_whole_is_offered_as_read_and_a_request_is_not() {
 
 #[test]
 fn what_could_not_be_printed_is_not_offered() {
-    let mut scene = Scene::new();
+    let mut scene = HookFixture::new();
     scene.arrives(1);
-    scene.at(Moment::Tool { ours: false }, false).unwrap();
+    scene.at(HookEventKind::Tool { ours: false }, false).unwrap();
     assert_eq!(scene.calls("news.ack"), 0);
     assert!(scene.tool().unwrap().contains(id(1).as_str()));
 }
 
 #[test]
 fn a_persons_prompt_begins_anew_and_what_a_host_sends_does_not() {
-    let mut scene = Scene::new();
+    let mut scene = HookFixture::new();
     scene.prompt();
     assert_eq!(scene.calls("session.update"), 1);
-    scene.text(Moment::Prompt("<channel source=\"x\">…</channel>".into()));
-    scene.text(Moment::Prompt(note::NUDGE.into()));
-    scene.text(Moment::Prompt(format!("User steering update: {}", note::NUDGE)));
+    scene.text(HookEventKind::Prompt("<channel source=\"x\">…</channel>".into()));
+    scene.text(HookEventKind::Prompt(note::NUDGE.into()));
+    scene.text(HookEventKind::Prompt(format!("User steering update: {}", note::NUDGE)));
     scene.tool();
     scene.stop();
-    scene.text(Moment::Start { afresh: false });
+    scene.text(HookEventKind::Start { afresh: false });
     assert_eq!(scene.calls("session.update"), 1);
 }
 
 #[test]
 fn what_came_as_a_prompt_is_offered_and_not_shown_again() {
-    let mut scene = Scene::new();
-    scene.text(Moment::Start { afresh: true });
+    let mut scene = HookFixture::new();
+    scene.text(HookEventKind::Start { afresh: true });
     scene.arrives(1);
     scene.arrives(2);
     let pushed = format!("<channel source=\"messaging\">… id {} …</channel>", id(1));
-    let text = scene.text(Moment::Prompt(pushed)).unwrap();
+    let text = scene.text(HookEventKind::Prompt(pushed)).unwrap();
     assert!(text.contains(id(2).as_str()) && !text.contains(id(1).as_str()));
     assert_eq!(scene.acked()["ids"], json!([id(2), id(1)]));
 }
 
 #[test]
 fn our_own_tools_say_themselves_what_is_new() {
-    let mut scene = Scene::new();
-    scene.text(Moment::Start { afresh: true });
+    let mut scene = HookFixture::new();
+    scene.text(HookEventKind::Start { afresh: true });
     scene.arrives(1);
-    assert_eq!(scene.text(Moment::Tool { ours: true }), None);
+    assert_eq!(scene.text(HookEventKind::Tool { ours: true }), None);
     assert!(scene.tool().is_some());
 }
 
 #[test]
 fn a_stop_is_held_for_an_awaited_answer_three_times_until_the_person_writes() {
-    let mut scene = Scene::new();
+    let mut scene = HookFixture::new();
     scene.options.hold_stop = true;
-    scene.text(Moment::Start { afresh: true });
+    scene.text(HookEventKind::Start { afresh: true });
     scene.arrives(1);
     assert_eq!(scene.stop(), None, "ordinary mail holds nothing");
     scene.arrives(50);
     assert_eq!(scene.stop(), None, "a task's request is no answer");
     for n in 51..54 {
         scene.arrives(n);
-        let document = scene.at(Moment::Stop { going_on: false }, true).unwrap();
+        let document = scene.at(HookEventKind::Stop { going_on: false }, true).unwrap();
         assert_eq!(document.get("decision"), None, "the window would report a problem");
         assert!(
             document["hookSpecificOutput"]["additionalContext"]
@@ -249,12 +253,12 @@ fn a_stop_is_held_for_an_awaited_answer_three_times_until_the_person_writes() {
                 .unwrap()
                 .contains(id(n).as_str())
         );
-        assert_eq!(scene.text(Moment::Stop { going_on: true }), None);
+        assert_eq!(scene.text(HookEventKind::Stop { going_on: true }), None);
     }
     scene.arrives(54);
     assert_eq!(scene.stop(), None, "three times");
     scene.arrives(55);
-    assert_eq!(scene.text(Moment::Stop { going_on: true }), None, "it goes on already");
+    assert_eq!(scene.text(HookEventKind::Stop { going_on: true }), None, "it goes on already");
     scene.prompt();
     scene.arrives(56);
     assert!(scene.stop().is_some());
@@ -262,13 +266,13 @@ fn a_stop_is_held_for_an_awaited_answer_three_times_until_the_person_writes() {
 
 #[test]
 fn a_stop_is_not_held_for_a_task_that_waits_for_nothing_nor_without_being_asked_to() {
-    let mut scene = Scene::with("TASK_STATE_WORKING");
+    let mut scene = HookFixture::with("TASK_STATE_WORKING");
     scene.options.hold_stop = true;
-    scene.text(Moment::Start { afresh: true });
+    scene.text(HookEventKind::Start { afresh: true });
     scene.arrives(51);
     assert_eq!(scene.stop(), None);
-    let mut scene = Scene::new();
-    scene.text(Moment::Start { afresh: true });
+    let mut scene = HookFixture::new();
+    scene.text(HookEventKind::Start { afresh: true });
     scene.arrives(51);
     assert_eq!(scene.stop(), None);
 }
@@ -282,14 +286,14 @@ fn a_stop_is_held_for_whom_the_person_named() {
         ("bob/other", false),
         ("bob/api@x", false),
     ] {
-        let mut scene = Scene::new();
+        let mut scene = HookFixture::new();
         scene.options.hold_stop = true;
-        scene.options.hold_from = vec![Sender::parse(who).unwrap()];
-        scene.text(Moment::Start { afresh: true });
+        scene.options.hold_from = vec![SenderPattern::parse(who).unwrap()];
+        scene.text(HookEventKind::Start { afresh: true });
         scene.arrives(1);
         assert_eq!(scene.stop().is_some(), holds, "{who}");
     }
-    assert_eq!(Sender::parse("*"), None);
+    assert_eq!(SenderPattern::parse("*"), None);
 }
 
 #[test]
@@ -297,10 +301,10 @@ fn without_a_daemon_one_notice_is_said_when_a_conversation_begins() {
     let home = messaging_client::testing::private_home();
     let place = Place::home(home.path());
     let say = |moment| {
-        let event = Event::new("c", "SessionStart", moment);
-        let options = Options::default();
+        let event = HookEvent::new("c", "SessionStart", moment);
+        let options = HookOptions::default();
         let mut printed = None;
-        let hook = Hook { harness: Harness::Codex, place: &place, options: &options, event };
+        let hook = HookHandler { harness: Harness::Codex, place: &place, options: &options, event };
         let mut print = |document: &Value| {
             printed = Some(document.clone());
             true
@@ -308,11 +312,11 @@ fn without_a_daemon_one_notice_is_said_when_a_conversation_begins() {
         hook.act(|| None, &mut print, &mut SeededRandom::new(1));
         printed
     };
-    assert!(say(Moment::Start { afresh: true }).is_some());
-    assert!(say(Moment::Start { afresh: false }).is_none());
-    assert!(say(Moment::Prompt("x".into())).is_none());
+    assert!(say(HookEventKind::Start { afresh: true }).is_some());
+    assert!(say(HookEventKind::Start { afresh: false }).is_none());
+    assert!(say(HookEventKind::Prompt("x".into())).is_none());
     std::fs::remove_dir(home.path().join("run")).unwrap();
-    assert!(say(Moment::Start { afresh: true }).is_none(), "nobody uses it here");
+    assert!(say(HookEventKind::Start { afresh: true }).is_none(), "nobody uses it here");
 }
 
 #[test]
@@ -324,10 +328,11 @@ fn a_daemon_that_says_nothing_is_not_waited_for() {
         let place = Place::home(daemon.home());
         let (end, ended) = std::sync::mpsc::channel();
         std::thread::spawn(move || {
-            let options = Options::default();
-            let event = Event::new("c", "PostToolUse", Moment::Tool { ours: false });
-            let hook = Hook { harness: Harness::Codex, place: &place, options: &options, event };
-            let scene = Scene::new();
+            let options = HookOptions::default();
+            let event = HookEvent::new("c", "PostToolUse", HookEventKind::Tool { ours: false });
+            let hook =
+                HookHandler { harness: Harness::Codex, place: &place, options: &options, event };
+            let scene = HookFixture::new();
             hook.act(
                 || scene.seat().pop(),
                 &mut |_| panic!("nothing is said"),
@@ -342,7 +347,7 @@ fn a_daemon_that_says_nothing_is_not_waited_for() {
 #[test]
 fn an_event_goes_to_its_own_conversation_or_to_none() {
     let folder = tempfile::tempdir().unwrap();
-    let scene = Scene::new();
+    let scene = HookFixture::new();
     let found = |conversations: &[Option<&str>]| {
         let mut all = Vec::new();
         for (n, conversation) in conversations.iter().enumerate() {
@@ -351,18 +356,18 @@ fn an_event_goes_to_its_own_conversation_or_to_none() {
             std::fs::write(&shown, text).unwrap();
             std::fs::set_permissions(&shown, std::os::unix::fs::PermissionsExt::from_mode(0o600))
                 .unwrap();
-            all.push(Found { shown, ..scene.seat().remove(0) });
+            all.push(LoadedSessionFile { shown, ..scene.seat().remove(0) });
         }
         all
     };
 
-    let pick = |conversations: &[Option<&str>], moment: Moment| {
-        let event = Event::new("c", "x", moment);
+    let pick = |conversations: &[Option<&str>], moment: HookEventKind| {
+        let event = HookEvent::new("c", "x", moment);
         let picked = choose(Harness::ClaudeCode, found(conversations), &event)?;
         picked.shown.file_stem()?.to_str()?.parse::<usize>().ok()
     };
-    let tool = || Moment::Tool { ours: false };
-    let start = |afresh| Moment::Start { afresh };
+    let tool = || HookEventKind::Tool { ours: false };
+    let start = |afresh| HookEventKind::Start { afresh };
 
     assert_eq!(pick(&[], tool()), None);
     assert_eq!(pick(&[None], tool()), Some(0));

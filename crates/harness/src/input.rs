@@ -12,14 +12,14 @@ use serde::Deserialize;
 use serde_json::Value;
 
 pub use crate::table::Harness;
-use crate::table::Kind;
+use crate::table::HookEventTag;
 use crate::tool_input::ToolCall;
 use crate::{approval, note};
 
 impl Harness {
     /// Builds the output that adds text for the model.
     #[must_use]
-    pub fn context(self, event: &Event, text: &str) -> Value {
+    pub fn context(self, event: &HookEvent, text: &str) -> Value {
         (self.row().hooks.context)(event, text)
     }
 
@@ -30,7 +30,7 @@ impl Harness {
     }
 
     /// Builds the output that adds a note, and shows its lines in the window.
-    pub(crate) fn show(self, event: &Event, text: &str, lines: &[String]) -> Value {
+    pub(crate) fn show(self, event: &HookEvent, text: &str, lines: &[String]) -> Value {
         let mut output = self.context(event, text);
         if self.row().hooks.shows_lines && !lines.is_empty() {
             output["systemMessage"] = lines.join("\n").into();
@@ -41,24 +41,28 @@ impl Harness {
     /// Parses a harness's input to a hook. Returns `None` unless it is an event that the hook
     /// handles.
     #[must_use]
-    pub fn read(self, input: &[u8]) -> Option<Event> {
+    pub fn read(self, input: &[u8]) -> Option<HookEvent> {
         // Do not use the strict wire parser: tool results in the host's JSON can have any depth and
         // content.
-        let raw: Raw = serde_json::from_slice(input).ok()?;
+        let raw: RawHookInput = serde_json::from_slice(input).ok()?;
         let conversation = [&raw.conversation_id, &raw.session_id, &raw.camel_session_id]
             .into_iter()
             .find_map(Option::as_deref)?;
         let hooks = &self.row().hooks;
         let known = hooks.events.iter().find(|event| event.name == raw.hook_event_name)?;
         let is_subagents = raw.agent_id.is_some();
-        let has_call = matches!(known.kind, Kind::BeforeTool | Kind::Tool | Kind::Permission);
+        let has_call = matches!(
+            known.kind,
+            HookEventTag::BeforeTool | HookEventTag::Tool | HookEventTag::Permission
+        );
         // A subagent gets no mail, but its tool calls count as its parent's.
         if !(1..=256).contains(&conversation.len()) || (is_subagents && !has_call) {
             return None;
         }
         let call = has_call.then(|| raw.call(input)).flatten();
-        let event = Event::new(conversation, known.name, raw.moment(known.kind, call.as_ref())?);
-        let event = Event {
+        let event =
+            HookEvent::new(conversation, known.name, raw.moment(known.kind, call.as_ref())?);
+        let event = HookEvent {
             call,
             is_subagents,
             subagent: raw.agent_id.as_ref().and_then(Value::as_str).map(str::to_owned),
@@ -67,8 +71,12 @@ impl Harness {
             permission_mode: raw.permission_mode,
             transcript: raw.transcript_path,
             peer: raw.guarded_peer,
-            failure: (known.kind == Kind::Interrupt).then(|| failure(input)).flatten(),
-            background: if known.kind == Kind::Stop { background(input) } else { Vec::new() },
+            failure: (known.kind == HookEventTag::Interrupt).then(|| failure(input)).flatten(),
+            background: if known.kind == HookEventTag::Stop {
+                background(input)
+            } else {
+                Vec::new()
+            },
             answer: raw.last_assistant_message.or(raw.prompt_response),
             ..event
         };
@@ -79,13 +87,13 @@ impl Harness {
 /// Returns the error of a turn that has failed, in the most detailed form that the input has.
 fn failure(input: &[u8]) -> Option<String> {
     #[derive(Deserialize)]
-    struct Failure {
+    struct HookFailureInput {
         error: String,
         error_details: Option<String>,
         last_assistant_message: Option<String>,
     }
 
-    let Failure { error, error_details, last_assistant_message } =
+    let HookFailureInput { error, error_details, last_assistant_message } =
         serde_json::from_slice(input).ok()?;
     let texts = [error_details, last_assistant_message, Some(error)];
     texts.into_iter().flatten().find(|text| !text.trim().is_empty())
@@ -94,16 +102,16 @@ fn failure(input: &[u8]) -> Option<String> {
 /// Lists the ids of the background commands that run at the end of a turn.
 fn background(input: &[u8]) -> Vec<String> {
     #[derive(Default, Deserialize)]
-    struct Stop {
-        background_tasks: Vec<Task>,
+    struct StopHookInput {
+        background_tasks: Vec<HookBackgroundTask>,
     }
     #[derive(Deserialize)]
-    struct Task {
+    struct HookBackgroundTask {
         id: String,
         status: String,
     }
 
-    let Stop { background_tasks } = serde_json::from_slice(input).unwrap_or_default();
+    let StopHookInput { background_tasks } = serde_json::from_slice(input).unwrap_or_default();
     background_tasks
         .into_iter()
         .filter(|task| task.status == "running")
@@ -113,7 +121,7 @@ fn background(input: &[u8]) -> Vec<String> {
 
 /// The input members that the hook uses. All others are skipped.
 #[derive(Deserialize)]
-struct Raw {
+struct RawHookInput {
     session_id: Option<String>,
     #[serde(rename = "sessionId")]
     camel_session_id: Option<String>,
@@ -129,58 +137,62 @@ struct Raw {
     last_assistant_message: Option<String>,
     prompt_response: Option<String>,
     tool_name: Option<String>,
-    tool_calls: Option<Vec<RawCall>>,
+    tool_calls: Option<Vec<RawHookToolName>>,
     stop_hook_active: Option<bool>,
     agent_id: Option<Value>,
     guarded_peer: Option<PersonId>,
 }
 
 #[derive(Deserialize)]
-struct RawCall {
+struct RawHookToolName {
     tool_name: String,
 }
 
-impl Raw {
+impl RawHookInput {
     fn call(&self, input: &[u8]) -> Option<ToolCall> {
         /// Parsed separately, so that a tool input of any depth cannot make the event unreadable.
         #[derive(Default, Deserialize)]
-        struct Call {
+        struct RawHookToolInput {
             tool_input: Value,
         }
-        let Call { tool_input } = serde_json::from_slice(input).unwrap_or_default();
+        let RawHookToolInput { tool_input } = serde_json::from_slice(input).unwrap_or_default();
         Some(ToolCall { tool: Str::cut(self.tool_name.as_deref()?)?, input: tool_input })
     }
 
-    fn moment(&self, kind: Kind, call: Option<&ToolCall>) -> Option<Moment> {
+    fn moment(&self, kind: HookEventTag, call: Option<&ToolCall>) -> Option<HookEventKind> {
         Some(match kind {
-            Kind::Start => Moment::Start {
+            HookEventTag::Start => HookEventKind::Start {
                 afresh: self.source.as_deref().is_none_or(|source| source == "startup"),
             },
-            Kind::Prompt => Moment::Prompt(self.prompt.clone().unwrap_or_default()),
-            Kind::Tool => Moment::Tool { ours: self.tool_name.as_deref().is_some_and(is_ours) },
-            Kind::Batch => {
-                let calls = self.tool_calls.as_ref()?;
-                Moment::Batch { ours: calls.iter().all(|call| is_ours(&call.tool_name)) }
+            HookEventTag::Prompt => HookEventKind::Prompt(self.prompt.clone().unwrap_or_default()),
+            HookEventTag::Tool => {
+                HookEventKind::Tool { ours: self.tool_name.as_deref().is_some_and(is_ours) }
             }
-            Kind::BeforeModel => Moment::BeforeModel,
-            Kind::BeforeTool => {
+            HookEventTag::Batch => {
+                let calls = self.tool_calls.as_ref()?;
+                HookEventKind::Batch { ours: calls.iter().all(|call| is_ours(&call.tool_name)) }
+            }
+            HookEventTag::BeforeModel => HookEventKind::BeforeModel,
+            HookEventTag::BeforeTool => {
                 let call = call.filter(|call| is_ours(&call.tool));
-                Moment::BeforeTool {
+                HookEventKind::BeforeTool {
                     question: call.and_then(|call| approval::question(&call.input)),
                 }
             }
-            Kind::Permission => Moment::Permission { can_answer: true },
-            Kind::BeforeStop => Moment::BeforeStop,
-            Kind::Stop => Moment::Stop { going_on: self.stop_hook_active.unwrap_or(true) },
-            Kind::Interrupt => Moment::Interrupt,
-            Kind::End => Moment::End,
+            HookEventTag::Permission => HookEventKind::Permission { can_answer: true },
+            HookEventTag::BeforeStop => HookEventKind::BeforeStop,
+            HookEventTag::Stop => {
+                HookEventKind::Stop { going_on: self.stop_hook_active.unwrap_or(true) }
+            }
+            HookEventTag::Interrupt => HookEventKind::Interrupt,
+            HookEventTag::End => HookEventKind::End,
         })
     }
 }
 
 /// One invocation of a hook.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Event {
+pub struct HookEvent {
     /// The harness's id of the conversation.
     pub conversation: String,
     /// Whether that id is certain. If not, it counts only while no hook has reported one.
@@ -188,7 +200,7 @@ pub struct Event {
     /// The harness's name for the event.
     pub name: &'static str,
     /// The event's meaning.
-    pub moment: Moment,
+    pub moment: HookEventKind,
     /// Whether the harness passes this event's text on to the model.
     pub takes_text: bool,
     /// The harness's id of the turn.
@@ -221,10 +233,10 @@ pub struct Event {
     pub has_failed: bool,
 }
 
-impl Event {
+impl HookEvent {
     /// Creates an event that accepts text and has no further details.
     #[must_use]
-    pub fn new(conversation: &str, name: &'static str, moment: Moment) -> Self {
+    pub fn new(conversation: &str, name: &'static str, moment: HookEventKind) -> Self {
         Self {
             conversation: conversation.to_owned(),
             names_conversation: true,
@@ -251,7 +263,7 @@ impl Event {
 
 /// A point in an agent's work at which a hook runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Moment {
+pub enum HookEventKind {
     /// A conversation starts, either new or continued by the same process.
     Start {
         /// Whether this is a fresh startup.
@@ -299,7 +311,7 @@ pub enum Moment {
     },
 }
 
-impl Moment {
+impl HookEventKind {
     /// Whether a person sent the prompt. A harness's own prompts start with a tag or are empty, and
     /// ours contain a fixed text. If a person's prompt starts with a tag, the only effect is that
     /// the loop guard's budget is not reset.
@@ -340,19 +352,19 @@ mod tests {
                 let moment = read.as_ref().map(|event| &event.moment);
 
                 let fits = match (event, variant) {
-                    ("start", "startup") => moment == Some(&Moment::Start { afresh: true }),
-                    ("start", _) => moment == Some(&Moment::Start { afresh: false }),
+                    ("start", "startup") => moment == Some(&HookEventKind::Start { afresh: true }),
+                    ("start", _) => moment == Some(&HookEventKind::Start { afresh: false }),
                     ("prompt", "pushed") => moment.is_some_and(|moment| !moment.is_persons()),
-                    ("prompt", _) => moment.is_some_and(Moment::is_persons),
-                    ("tool", "ours") => moment == Some(&Moment::Tool { ours: true }),
+                    ("prompt", _) => moment.is_some_and(HookEventKind::is_persons),
+                    ("tool", "ours") => moment == Some(&HookEventKind::Tool { ours: true }),
                     ("tool", "failed") if harness == Harness::Gemini => {
                         read.as_ref().is_some_and(|event| !event.takes_text)
                     }
-                    ("batch", _) => moment == Some(&Moment::Batch { ours: false }),
-                    ("interrupt", _) => moment == Some(&Moment::Interrupt),
-                    ("tool", _) => moment == Some(&Moment::Tool { ours: false }),
-                    ("stop", "again") => moment == Some(&Moment::Stop { going_on: true }),
-                    ("stop", _) => moment == Some(&Moment::Stop { going_on: false }),
+                    ("batch", _) => moment == Some(&HookEventKind::Batch { ours: false }),
+                    ("interrupt", _) => moment == Some(&HookEventKind::Interrupt),
+                    ("tool", _) => moment == Some(&HookEventKind::Tool { ours: false }),
+                    ("stop", "again") => moment == Some(&HookEventKind::Stop { going_on: true }),
+                    ("stop", _) => moment == Some(&HookEventKind::Stop { going_on: false }),
                     ("other", "subagent") => read.as_ref().is_some_and(|event| event.is_subagents),
                     ("other", _) => moment.is_none(),
                     _ => false,
@@ -398,7 +410,7 @@ mod tests {
     fn a_stop_that_does_not_say_whether_it_goes_on_counts_as_going_on() {
         let input = br#"{"session_id":"s","hook_event_name":"Stop"}"#;
         let event = Harness::ClaudeCode.read(input).unwrap();
-        assert_eq!(event.moment, Moment::Stop { going_on: true });
+        assert_eq!(event.moment, HookEventKind::Stop { going_on: true });
         let event = Harness::Opencode.read(input).unwrap();
         assert!(!event.takes_text, "an older plugin drops the text of a held stop");
     }

@@ -20,18 +20,18 @@ use messaging_ipc::shapes::{
     A2aObject, Approved, ChatLine, InboxItem, PeerRef, TaskListItem, TaskOrMessage, TaskRole,
 };
 
-use long::{Bodies, Long};
+use long::{FullMessagesById, LongNewsEntry};
 
 /// The size limits of one note.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Budget {
+pub struct HookNoteLimits {
     /// The maximum number of items.
     pub items: usize,
     /// The maximum text length in bytes.
     pub bytes: usize,
 }
 
-impl Default for Budget {
+impl Default for HookNoteLimits {
     fn default() -> Self {
         Self { items: 5, bytes: 4_096 }
     }
@@ -45,7 +45,7 @@ pub const MOST_BYTES: usize = 8_192;
 
 /// A note's text and the entries that it shows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Note {
+pub struct HookNote {
     /// The text.
     pub text: String,
     /// The items that it shows.
@@ -62,7 +62,7 @@ pub struct Note {
     pub lines: Vec<String>,
 }
 
-impl Note {
+impl HookNote {
     pub(crate) fn followed_by(mut self, line: Option<String>) -> Self {
         self.text.extend(line.map(|line| format!("\n{line}")));
         self
@@ -139,9 +139,9 @@ pub fn write(
     tasks: &[TaskListItem],
     waits: u64,
     own: Option<&PersonId>,
-    budget: Budget,
+    budget: HookNoteLimits,
     rng: &mut (impl Random + ?Sized),
-) -> Option<Note> {
+) -> Option<HookNote> {
     let class = |person: &PersonId| match own == Some(person) {
         true => ConsentClass::Own,
         false => ConsentClass::Guarded,
@@ -165,19 +165,19 @@ pub fn of_news(
     entries: &[NewsEntry],
     waits: u64,
     pointers: bool,
-    budget: Budget,
+    budget: HookNoteLimits,
     rng: &mut (impl Random + ?Sized),
-) -> Option<Note> {
-    let style = Style { pointers, budget, alone: budget.bytes, explains: true, key: None };
-    with_bodies(entries, &Bodies::new(), waits, style, rng)
+) -> Option<HookNote> {
+    let style = HookNoteStyle { pointers, budget, alone: budget.bytes, explains: true, key: None };
+    with_bodies(entries, &FullMessagesById::new(), waits, style, rng)
 }
 
 /// How a note is written.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Style<'a> {
+pub(crate) struct HookNoteStyle<'a> {
     /// Whether to omit the text of guarded senders.
     pub(crate) pointers: bool,
-    pub(crate) budget: Budget,
+    pub(crate) budget: HookNoteLimits,
     /// The size limit in bytes for a note with one entry. Harnesses move the middle or end of a
     /// long note into a file. Only a single entry may therefore use this much room, so that a long
     /// entry never hides another.
@@ -205,13 +205,13 @@ fn explanation(key: Option<&str>) -> String {
 /// Writes a note as [`of_news`] does, with whole texts in place of the previews of some items.
 pub(crate) fn with_bodies(
     entries: &[NewsEntry],
-    bodies: &Bodies,
+    bodies: &FullMessagesById,
     waits: u64,
-    style: Style<'_>,
+    style: HookNoteStyle<'_>,
     rng: &mut (impl Random + ?Sized),
-) -> Option<Note> {
-    let Style { pointers, budget, alone, explains, key } = style;
-    let mut note = Note { text: HEAD.to_owned(), ..Note::default() };
+) -> Option<HookNote> {
+    let HookNoteStyle { pointers, budget, alone, explains, key } = style;
+    let mut note = HookNote { text: HEAD.to_owned(), ..HookNote::default() };
     if explains {
         note.text.push_str(&explanation(key));
     }
@@ -223,7 +223,7 @@ pub(crate) fn with_bodies(
         if let (NewsEntry::Item { item, .. }, Some(approved)) = (entry, approved) {
             row.pointer = approved_line(item, approved, key, rng);
             row.full = None;
-        } else if let Some(long) = Long::of(entry, bodies, key) {
+        } else if let Some(long) = LongNewsEntry::of(entry, bodies, key) {
             let left = room.saturating_sub(note.text.len() + 1);
             // Only the first entry is truncated. A later entry that does not fit stays unseen, and
             // comes first in the next note.
@@ -232,7 +232,7 @@ pub(crate) fn with_bodies(
             row.is_whole = is_whole;
         }
 
-        let Row { class, pointer, full, is_whole } = row;
+        let HookNoteRow { class, pointer, full, is_whole } = row;
         let fits = |line: &String| note.text.len() + 1 + line.len() <= room;
         let is_hidden = pointers && class == Some(ConsentClass::Guarded);
         let full = if is_hidden { None } else { full.filter(fits) };
@@ -276,7 +276,7 @@ pub(crate) fn with_bodies(
 }
 
 /// The two ways to show one entry.
-struct Row {
+struct HookNoteRow {
     /// How far its author is trusted; none when the daemon wrote it.
     class: Option<ConsentClass>,
     /// The form without any peer text.
@@ -287,7 +287,7 @@ struct Row {
     is_whole: bool,
 }
 
-fn row(entry: &NewsEntry, rng: &mut (impl Random + ?Sized)) -> Row {
+fn row(entry: &NewsEntry, rng: &mut (impl Random + ?Sized)) -> HookNoteRow {
     match entry {
         NewsEntry::Item { item, .. } => item_row(item, rng),
         NewsEntry::Task { task, consent, .. } => {
@@ -295,7 +295,7 @@ fn row(entry: &NewsEntry, rng: &mut (impl Random + ?Sized)) -> Row {
             let full = status_preview(task, rng)
                 .map(|said| format!("{head}: {said} messaging_read shows all."));
             let pointer = format!("{head}: messaging_read shows it.");
-            Row { class: Some(*consent), pointer, full, is_whole: false }
+            HookNoteRow { class: Some(*consent), pointer, full, is_whole: false }
         }
         NewsEntry::Undelivered { id, to, task_id, code } => {
             let what = match task_id {
@@ -303,7 +303,7 @@ fn row(entry: &NewsEntry, rng: &mut (impl Random + ?Sized)) -> Row {
                 None => format!("message {id}"),
             };
             let pointer = format!("- your {what} to {to} {}: {code}.", fate(*code));
-            Row { class: None, pointer, full: None, is_whole: false }
+            HookNoteRow { class: None, pointer, full: None, is_whole: false }
         }
         NewsEntry::Line { line, consent } => line_row(line, *consent, rng),
     }
@@ -409,17 +409,17 @@ fn approved_line(
     format!("{head}. messaging_read shows it. {allowed} {how}")
 }
 
-fn item_row(item: &InboxItem, rng: &mut (impl Random + ?Sized)) -> Row {
+fn item_row(item: &InboxItem, rng: &mut (impl Random + ?Sized)) -> HookNoteRow {
     let class = Some(class_of(item));
     let head = item_head(item, Some(address(&item.from)));
     if let Some(state) = item.task_ended {
         let pointer =
             format!("{head}: the task is already {}, so there is nothing to do.", word(state));
-        return Row { class, pointer, full: None, is_whole: false };
+        return HookNoteRow { class, pointer, full: None, is_whole: false };
     }
     let rest = rest_of(item);
     let text = fenced(item, item.preview.as_untrusted(), FenceKind::Preview, &rest, rng);
-    Row {
+    HookNoteRow {
         class,
         pointer: format!("{head}. messaging_read shows it."),
         full: Some(format!("{}: {text}", item_head(item, None))),
@@ -428,7 +428,7 @@ fn item_row(item: &InboxItem, rng: &mut (impl Random + ?Sized)) -> Row {
     }
 }
 
-fn line_row(line: &ChatLine, class: ConsentClass, rng: &mut (impl Random + ?Sized)) -> Row {
+fn line_row(line: &ChatLine, class: ConsentClass, rng: &mut (impl Random + ?Sized)) -> HookNoteRow {
     let room = match &line.conversation {
         Room::Channel(name) => format!("#{name}"),
         Room::Dm(person) => person.to_string(),
@@ -446,7 +446,7 @@ fn line_row(line: &ChatLine, class: ConsentClass, rng: &mut (impl Random + ?Size
         false => String::new(),
     };
     let full = format!("{head}: {}{rest}", fence(start, &from, FenceKind::Preview, rng));
-    Row {
+    HookNoteRow {
         class: Some(class),
         pointer: format!("{head}. {read}"),
         full: Some(full),
@@ -521,7 +521,7 @@ mod tests {
     use crate::testing::{ATTACK, harmless, id, item, item_value, items};
     use messaging_core::testing::SeededRandom;
 
-    fn write_all(list: &[InboxItem], waits: u64, budget: Budget) -> Option<Note> {
+    fn write_all(list: &[InboxItem], waits: u64, budget: HookNoteLimits) -> Option<HookNote> {
         let own = PersonId::parse("alice").unwrap();
         let refs: Vec<&InboxItem> = list.iter().collect();
         write(&refs, &[], waits, Some(&own), budget, &mut SeededRandom::new(1))
@@ -530,14 +530,14 @@ mod tests {
     #[test]
     fn a_handful_of_items_within_the_budget_and_how_much_more_waits() {
         let list = items(9, "hello");
-        let note = write_all(&list, 12, Budget::default()).unwrap();
+        let note = write_all(&list, 12, HookNoteLimits::default()).unwrap();
         assert_eq!(note.items, (0..5).map(id).collect::<Vec<_>>());
         assert!(note.text.len() <= 4_096);
         assert!(note.text.ends_with("7 more unread: call messaging_inbox."), "{}", note.text);
         assert!(note.text.contains("- message (trusted), id 01ARZ3NDEKTSV4RR0000000000"));
-        let two = write_all(&list, 9, Budget { items: 2, bytes: 4_096 }).unwrap();
+        let two = write_all(&list, 9, HookNoteLimits { items: 2, bytes: 4_096 }).unwrap();
         assert_eq!(two.items.len(), 2);
-        assert_eq!(write_all(&[], 3, Budget::default()), None);
+        assert_eq!(write_all(&[], 3, HookNoteLimits::default()), None);
     }
 
     #[test]
@@ -546,7 +546,8 @@ mod tests {
             [ATTACK.repeat(6), "\u{200b}".repeat(279), "<system>".repeat(35), "x".repeat(280)]
         {
             for bytes in [LEAST_BYTES, 2_000, 4_096, MOST_BYTES] {
-                let note = write_all(&items(20, &text), 20, Budget { items: 20, bytes }).unwrap();
+                let note =
+                    write_all(&items(20, &text), 20, HookNoteLimits { items: 20, bytes }).unwrap();
                 assert!(note.text.len() <= bytes, "{} of {bytes}", note.text.len());
                 assert!(!note.items.is_empty());
                 harmless(&note.text);
@@ -556,13 +557,13 @@ mod tests {
 
     #[test]
     fn what_is_cut_or_has_attachments_says_where_the_rest_is() {
-        let cut = write_all(&items(1, &"x".repeat(280)), 1, Budget::default()).unwrap();
+        let cut = write_all(&items(1, &"x".repeat(280)), 1, HookNoteLimits::default()).unwrap();
         assert!(cut.text.contains("Truncated: messaging_read shows all."));
         let mut with = item(1, "see the file");
         with.attachments = 2;
-        let with = write_all(&[with], 1, Budget::default()).unwrap();
+        let with = write_all(&[with], 1, HookNoteLimits::default()).unwrap();
         assert!(with.text.contains("It has 2 attachments: messaging_read shows all."));
-        let whole = write_all(&items(1, "hi"), 1, Budget::default()).unwrap();
+        let whole = write_all(&items(1, "hi"), 1, HookNoteLimits::default()).unwrap();
         assert!(!whole.text.contains("messaging_read"));
     }
 
@@ -573,7 +574,7 @@ mod tests {
         let mut with = item(2, "see the file");
         with.attachments = 1;
         let list = [item(0, "hi"), request, with, item(3, &"x".repeat(280))];
-        let note = write_all(&list, 4, Budget::default()).unwrap();
+        let note = write_all(&list, 4, HookNoteLimits::default()).unwrap();
         assert_eq!((note.items.len(), note.whole), (4, vec![id(0)]));
     }
 
@@ -589,7 +590,7 @@ mod tests {
             .unwrap()
         };
         let write = |tasks: &[TaskListItem]| {
-            let budget = Budget { items: 5, bytes: LEAST_BYTES };
+            let budget = HookNoteLimits { items: 5, bytes: LEAST_BYTES };
             write(&[], tasks, 0, None, budget, &mut SeededRandom::new(1)).unwrap()
         };
         let note = write(&[task(ATTACK)]);
@@ -607,7 +608,7 @@ mod tests {
         list[2].consent = Some(ConsentClass::Guarded);
         list[3].consent = None;
         list[3].from.person = PersonId::parse("alice").unwrap();
-        let note = write_all(&list, 4, Budget { items: 5, bytes: 8_192 }).unwrap();
+        let note = write_all(&list, 4, HookNoteLimits { items: 5, bytes: 8_192 }).unwrap();
         harmless(&note.text);
         assert_eq!(note.text.matches("(self)").count(), 2);
         assert_eq!(note.text.matches("(guarded)").count(), 2);
@@ -634,7 +635,8 @@ mod tests {
             .unwrap();
 
             let note =
-                of_news(&entries, 1, true, Budget::default(), &mut SeededRandom::new(1)).unwrap();
+                of_news(&entries, 1, true, HookNoteLimits::default(), &mut SeededRandom::new(1))
+                    .unwrap();
             assert_eq!(note.ids, [id(1), id(2), id(3)]);
             assert_eq!(
                 note.text.matches("their words").count(),
@@ -665,7 +667,8 @@ mod tests {
             let entries = [serde_json::from_value(entry).unwrap()];
 
             let note =
-                of_news(&entries, 1, true, Budget::default(), &mut SeededRandom::new(1)).unwrap();
+                of_news(&entries, 1, true, HookNoteLimits::default(), &mut SeededRandom::new(1))
+                    .unwrap();
             for shown in [note.lines.concat(), note.text] {
                 assert_eq!(shown.contains("may still be running"), is_told, "{shown}");
             }
@@ -680,7 +683,8 @@ mod tests {
             let entry =
                 NewsEntry::Undelivered { id: id(1), to: "bob/web".into(), task_id: None, code };
             let note =
-                of_news(&[entry], 1, true, Budget::default(), &mut SeededRandom::new(1)).unwrap();
+                of_news(&[entry], 1, true, HookNoteLimits::default(), &mut SeededRandom::new(1))
+                    .unwrap();
             assert!(note.text.contains(words) && note.lines.concat().contains(words), "{code}");
         }
     }

@@ -29,16 +29,16 @@ const RAW: &str = "read it with --raw instead.";
 /// An open folder. Names are resolved relative to its handle, so a symlink that is swapped in later
 /// has no effect.
 #[derive(Debug)]
-pub struct Folder(disk::Folder);
+pub struct SaveFolder(disk::Folder);
 
 /// A file to be saved.
 #[derive(Debug)]
-pub struct Entry {
+pub struct FileToSave {
     /// The sanitized file name.
     pub name: String,
     /// Whether the part is a file, and not a text, a link or data.
     pub is_file: bool,
-    body: Body,
+    body: FileToSaveContent,
 }
 
 /// The extensions that no tool automatically runs or loads as instructions. Any other name gets
@@ -53,7 +53,7 @@ const DEFUSED: &str = ".saved";
 
 /// Renames entries so that no tool loads them automatically because of their name. This is needed
 /// because an agent saves files that its person has not seen.
-pub fn defuse(entries: &mut [Entry]) {
+pub fn defuse(entries: &mut [FileToSave]) {
     let is_inert = |name: &str| {
         name.rsplit_once('.').is_some_and(|(_, end)| INERT.contains(&&*end.to_lowercase()))
     };
@@ -63,7 +63,7 @@ pub fn defuse(entries: &mut [Entry]) {
 }
 
 #[derive(Debug)]
-enum Body {
+enum FileToSaveContent {
     Inline(Vec<u8>),
     Stored(StoredFile),
 }
@@ -72,21 +72,23 @@ enum Body {
 /// becomes `part-N` with an extension for its kind.
 ///
 /// Errors: `invalid_request` for an inline part that is not base64.
-pub fn plan(message: &A2aObject) -> Result<Vec<Entry>, Error> {
+pub fn plan(message: &A2aObject) -> Result<Vec<FileToSave>, Error> {
     let mut entries = Vec::new();
     let mut names = BTreeSet::new();
     for ((content, part), number) in message.parts().zip(1..) {
         let (ending, body) = match (content, StoredFile::of_part(part)) {
-            (_, Some(file)) => ("bin", Body::Stored(file)),
-            (Content::Text(text), _) => ("txt", Body::Inline(text.into())),
+            (_, Some(file)) => ("bin", FileToSaveContent::Stored(file)),
+            (Content::Text(text), _) => ("txt", FileToSaveContent::Inline(text.into())),
             (Content::Raw(raw), _) => (
                 "bin",
-                Body::Inline(
+                FileToSaveContent::Inline(
                     b64::decode_standard(raw).map_err(|_| invalid("a part is not base64", RAW))?,
                 ),
             ),
-            (Content::Url(url), _) => ("url", Body::Inline(url.into())),
-            (Content::Data(data), _) => ("json", Body::Inline(data.to_string().into())),
+            (Content::Url(url), _) => ("url", FileToSaveContent::Inline(url.into())),
+            (Content::Data(data), _) => {
+                ("json", FileToSaveContent::Inline(data.to_string().into()))
+            }
         };
         let chosen = part
             .get("filename")
@@ -103,7 +105,7 @@ pub fn plan(message: &A2aObject) -> Result<Vec<Entry>, Error> {
             .chain(numbered)
             .find(|name| names.insert(name.to_lowercase()))
             .unwrap_or_default();
-        entries.push(Entry { name, is_file: ending == "bin", body });
+        entries.push(FileToSave { name, is_file: ending == "bin", body });
     }
     Ok(entries)
 }
@@ -121,7 +123,7 @@ pub fn attachment_paths(id: &Ulid, message: &A2aObject) -> Result<Vec<String>, E
 /// Saves every part but the texts for an agent that works in `root`, where git ignores them. Files
 /// that an earlier call saved are kept.
 ///
-/// Errors: as [`plan`] and [`Folder::save`].
+/// Errors: as [`plan`] and [`SaveFolder::save`].
 pub fn attachments(
     root: &Path,
     id: &Ulid,
@@ -132,14 +134,14 @@ pub fn attachments(
     if entries.is_empty() {
         return Ok(());
     }
-    let ignore_all = Body::Inline(b"*\n".into());
-    entries.push(Entry { name: ".gitignore".to_owned(), is_file: true, body: ignore_all });
-    let folder = Folder::open(root)?.child(SAVED)?.child(id.as_str())?;
+    let ignore_all = FileToSaveContent::Inline(b"*\n".into());
+    entries.push(FileToSave { name: ".gitignore".to_owned(), is_file: true, body: ignore_all });
+    let folder = SaveFolder::open(root)?.child(SAVED)?.child(id.as_str())?;
     entries.retain(|entry| !folder.0.has(&entry.name));
     folder.save(&entries, place, &mut |_| {})
 }
 
-fn attached(message: &A2aObject) -> Result<Vec<Entry>, Error> {
+fn attached(message: &A2aObject) -> Result<Vec<FileToSave>, Error> {
     let parts = plan(message)?.into_iter().zip(message.parts());
     let others = parts.filter(|(_, (content, _))| !matches!(content, Content::Text(_)));
     let mut entries = Vec::from_iter(others.map(|(entry, _)| entry));
@@ -156,7 +158,7 @@ fn is_safe(name: &str) -> bool {
         && terminal_safe(name) == name
 }
 
-impl Folder {
+impl SaveFolder {
     /// Opens a folder that the caller chose, and creates it if it is missing.
     pub fn open(path: &Path) -> Result<Self, Error> {
         disk::Folder::open(path).map(Self).map_err(|_| no_folder())
@@ -172,7 +174,7 @@ impl Folder {
     /// Errors: `invalid_request` for a name that is taken; `internal` for a disk that fails; those of [`files::fetch`].
     pub fn save(
         &self,
-        entries: &[Entry],
+        entries: &[FileToSave],
         place: &Place,
         observer: Observer<'_>,
     ) -> Result<(), Error> {
@@ -182,17 +184,19 @@ impl Folder {
 
         // The hidden name of each file, and the open handle that holds its lock.
         let mut staged = Vec::new();
-        let mut stage = |(entry, number): (&Entry, u32)| {
+        let mut stage = |(entry, number): (&FileToSave, u32)| {
             let id = match &entry.body {
-                Body::Stored(file) => file.id,
-                Body::Inline(_) => Hex(random::bytes(&mut SystemRandom)),
+                FileToSaveContent::Stored(file) => file.id,
+                FileToSaveContent::Inline(_) => Hex(random::bytes(&mut SystemRandom)),
             };
             let name = format!(".{id}.{number}.part");
             let file = self.lock(&name)?;
             let written = match &entry.body {
-                Body::Stored(stored) => download(&self.0, &file, stored, place, observer)
-                    .map_err(|error| error.about(&entry.name)),
-                Body::Inline(bytes) => (&file).write_all(bytes).map_err(unwritable),
+                FileToSaveContent::Stored(stored) => {
+                    download(&self.0, &file, stored, place, observer)
+                        .map_err(|error| error.about(&entry.name))
+                }
+                FileToSaveContent::Inline(bytes) => (&file).write_all(bytes).map_err(unwritable),
             };
             let synced = written.and_then(|()| file.sync_all().map_err(unwritable));
             staged.push((name, file));
@@ -209,7 +213,7 @@ impl Folder {
             matches!(error.code, Code::RelayUnavailable | Code::DaemonUnavailable)
         });
         for ((name, _), entry) in staged.iter().zip(entries) {
-            if !(may_resume && matches!(entry.body, Body::Stored(_))) {
+            if !(may_resume && matches!(entry.body, FileToSaveContent::Stored(_))) {
                 let _ = self.0.remove(name);
             }
         }
@@ -238,7 +242,7 @@ impl Folder {
     }
 
     /// Renames all staged files to their final names, or none of them.
-    fn publish(&self, entries: &[Entry], staged: &[(String, File)]) -> Result<(), Error> {
+    fn publish(&self, entries: &[FileToSave], staged: &[(String, File)]) -> Result<(), Error> {
         for (done, (entry, (hidden, _))) in entries.iter().zip(staged).enumerate() {
             if let Err(why) = self.0.rename_new(hidden, &entry.name) {
                 for entry in entries.iter().take(done) {
@@ -344,7 +348,7 @@ mod tests {
 
     fn save(folder: &Path, message: &A2aObject) -> Result<Vec<String>, Error> {
         let entries = plan(message)?;
-        Folder::open(folder)?.save(&entries, &Place::home(folder), &mut |_| {})?;
+        SaveFolder::open(folder)?.save(&entries, &Place::home(folder), &mut |_| {})?;
         Ok(entries.into_iter().map(|entry| entry.name).collect())
     }
 

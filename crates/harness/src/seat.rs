@@ -34,7 +34,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::shown::look;
-use crate::workspace::Workspace;
+use crate::workspace::AgentWorkspace;
 use crate::{caller, folder};
 
 /// The length of a session key in bytes.
@@ -48,7 +48,7 @@ const BETWEEN: Duration = Duration::from_millis(2);
 /// The stored record of a session.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub struct Record {
+pub struct SessionFileRecord {
     /// The session's key.
     pub key: SessionKey,
     /// The server that holds the seat.
@@ -76,7 +76,7 @@ pub struct Record {
     pub is_worker: bool,
 }
 
-impl Record {
+impl SessionFileRecord {
     /// Builds the registration that lets another program of the same agent act as this session.
     /// Returns `None` if the session ticket's file is gone.
     #[must_use]
@@ -112,7 +112,7 @@ impl Record {
 #[must_use]
 pub fn located(register: Register, cwd: Option<&Path>, channels: &[ChannelName]) -> Register {
     let channels = List::new(channels.to_vec()).ok().filter(|list| !list.is_empty());
-    let Some(Workspace { folder, repo, branch }) = cwd.map(Workspace::of) else {
+    let Some(AgentWorkspace { folder, repo, branch }) = cwd.map(AgentWorkspace::of) else {
         return Register { channels, ..register };
     };
     let short = |text: Option<String>| Str::new(utf16_cut(&text?, PRESENCE_TEXT)).ok();
@@ -121,7 +121,7 @@ pub fn located(register: Register, cwd: Option<&Path>, channels: &[ChannelName])
     Register { folder, repo: short(repo), branch: short(branch), channels, ..register }
 }
 
-impl std::fmt::Debug for Record {
+impl std::fmt::Debug for SessionFileRecord {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Record").field("server", &self.server).finish_non_exhaustive()
     }
@@ -134,12 +134,12 @@ pub fn fresh_key(rng: &mut impl Random) -> Option<SessionKey> {
 
 /// A seat that this process, a server, holds.
 #[derive(Debug)]
-pub struct Seat {
+pub struct SessionFile {
     path: PathBuf,
-    record: Record,
+    record: SessionFileRecord,
 }
 
-impl Seat {
+impl SessionFile {
     /// Takes a seat for this process, or finds its existing one. `key` is used only for a new seat,
     /// because a seat left by another server keeps its key. The first server that a worker starts
     /// gets the worker's key.
@@ -147,7 +147,7 @@ impl Seat {
     /// Returns `None` if sessions cannot be recorded here, because process ancestry is unavailable
     /// or no folder is private.
     #[must_use]
-    pub fn take(place: &Place, wish: Wish) -> Option<Self> {
+    pub fn take(place: &Place, wish: SessionFileOptions) -> Option<Self> {
         let family = Family::mine()?;
         let host = family.agents_host()?;
         caller::record_host(host);
@@ -170,7 +170,12 @@ impl Seat {
         Some(seat)
     }
 
-    fn take_in(folder: &Path, place: &Place, family: &Family, wish: Wish) -> Option<Self> {
+    fn take_in(
+        folder: &Path,
+        place: &Place,
+        family: &Family,
+        wish: SessionFileOptions,
+    ) -> Option<Self> {
         let host = family.agents_host()?;
         if !folder::prepare(folder) {
             return None;
@@ -179,12 +184,12 @@ impl Seat {
         let scope = scope(place)?;
         remove_stale_seats(folder, &scope);
 
-        let Wish { key, agent, name, ticket_file, cwd, channels } = wish;
+        let SessionFileOptions { key, agent, name, ticket_file, cwd, channels } = wish;
         // A path that is not UTF-8 cannot be stored.
         let cwd = cwd.map(|cwd| PathBuf::from(&*cwd.to_string_lossy()));
         let server = family.me;
         let tier = SessionTier::Pull;
-        let mut record = Record {
+        let mut record = SessionFileRecord {
             key,
             server,
             agent,
@@ -258,8 +263,8 @@ impl Seat {
     }
 
     /// Returns the seat as a hook would find it.
-    pub(crate) fn found(&self) -> Found {
-        Found { record: self.record.clone(), shown: self.path.with_extension("shown") }
+    pub(crate) fn found(&self) -> LoadedSessionFile {
+        LoadedSessionFile { record: self.record.clone(), shown: self.path.with_extension("shown") }
     }
 
     /// Returns whether the agent is busy or idle, as its hooks last saw it.
@@ -283,7 +288,7 @@ impl Seat {
 
 /// A server's request for a seat.
 #[derive(Clone)]
-pub struct Wish {
+pub struct SessionFileOptions {
     /// The key to use if the seat is new.
     pub key: SessionKey,
     /// The client kind that the session registers as.
@@ -300,14 +305,14 @@ pub struct Wish {
 
 /// A seat as a hook finds it.
 #[derive(Clone, Debug)]
-pub struct Found {
+pub struct LoadedSessionFile {
     /// The record that the seat's server wrote.
-    pub record: Record,
+    pub record: SessionFileRecord,
     /// The file in which this session's hooks keep their state.
     pub shown: PathBuf,
 }
 
-impl Found {
+impl LoadedSessionFile {
     /// Reads the seat that a `.seat` or `.shown` file belongs to, if its server is running.
     pub(crate) fn at(path: &Path) -> Option<Self> {
         let record = read(&path.with_extension("seat")).filter(|record| record.server.lives())?;
@@ -333,32 +338,36 @@ impl Found {
 
 /// Returns the seats with a running server that belong to the host that started this process.
 #[must_use]
-pub fn around(place: &Place) -> Vec<Found> {
+pub fn around(place: &Place) -> Vec<LoadedSessionFile> {
     let found = || Some(around_in(&folder::of(place)?, place, &Family::mine()?));
     found().unwrap_or_default()
 }
 
 /// Returns the seats with a running server that belong to `host`.
-pub(crate) fn of_host(place: &Place, host: Process) -> Vec<Found> {
+pub(crate) fn of_host(place: &Place, host: Process) -> Vec<LoadedSessionFile> {
     folder::of(place).map_or_else(Vec::new, |folder| nearest(&folder, place, [host]))
 }
 
-fn around_in(folder: &Path, place: &Place, family: &Family) -> Vec<Found> {
+fn around_in(folder: &Path, place: &Place, family: &Family) -> Vec<LoadedSessionFile> {
     // Check only the parent, and no earlier ancestor. An agent may start another harness in its
     // shell, and that harness has its own session or none.
     nearest(folder, place, family.parent_program())
 }
 
 /// Returns the seats of the first process in `hosts` that has a seat with a running server.
-fn nearest(folder: &Path, place: &Place, hosts: impl IntoIterator<Item = Process>) -> Vec<Found> {
+fn nearest(
+    folder: &Path,
+    place: &Place,
+    hosts: impl IntoIterator<Item = Process>,
+) -> Vec<LoadedSessionFile> {
     if !folder::is_usable(folder) {
         return Vec::new();
     }
     let Some(scope) = scope(place) else { return Vec::new() };
     let names = names(folder, &scope);
-    let of_host = |host: Process| -> Vec<Found> {
+    let of_host = |host: Process| -> Vec<LoadedSessionFile> {
         let own = names.iter().filter(|(of, _)| *of == host);
-        own.filter_map(|(_, name)| Found::at(&folder.join(name))).collect()
+        own.filter_map(|(_, name)| LoadedSessionFile::at(&folder.join(name))).collect()
     };
     let mut all = hosts.into_iter().map(of_host);
     all.find(|seats| !seats.is_empty()).unwrap_or_default()
@@ -368,25 +377,31 @@ fn nearest(folder: &Path, place: &Place, hosts: impl IntoIterator<Item = Process
 /// sessions of the nearest ancestor that has any, narrowed to one if the environment names its
 /// conversation. The list is empty for a person's own program.
 #[must_use]
-pub fn above(place: &Place, family: &Family) -> Vec<Record> {
+pub fn above(place: &Place, family: &Family) -> Vec<SessionFileRecord> {
     let named: Vec<String> =
         CONVERSATION.iter().filter_map(|name| std::env::var(name).ok()).collect();
     folder::of(place).map_or_else(Vec::new, |folder| above_in(&folder, place, family, &named))
 }
 
 /// Lists the seats of these conversations, whichever process runs them.
-pub(crate) fn of_conversations(place: &Place, ids: &[String]) -> Vec<Found> {
+pub(crate) fn of_conversations(place: &Place, ids: &[String]) -> Vec<LoadedSessionFile> {
     let folder = folder::of(place).filter(|folder| !ids.is_empty() && folder::is_usable(folder));
     let Some((folder, scope)) = folder.zip(scope(place)) else { return Vec::new() };
-    let seats =
-        names(&folder, &scope).into_iter().filter_map(|(_, name)| Found::at(&folder.join(name)));
+    let seats = names(&folder, &scope)
+        .into_iter()
+        .filter_map(|(_, name)| LoadedSessionFile::at(&folder.join(name)));
     seats.filter(|seat| ids.iter().any(|id| seat.is_of(id))).collect()
 }
 
 /// The variables in which OpenCode's plugin and Codex pass the conversation ID to a shell.
 const CONVERSATION: [&str; 3] = ["MESSAGING_CONVERSATION", "CODEX_THREAD_ID", "CODEX_SESSION_ID"];
 
-fn above_in(folder: &Path, place: &Place, family: &Family, named: &[String]) -> Vec<Record> {
+fn above_in(
+    folder: &Path,
+    place: &Place,
+    family: &Family,
+    named: &[String],
+) -> Vec<SessionFileRecord> {
     let hosts = family.ancestors.iter().map(|(host, _)| *host);
     let seats = nearest(folder, place, hosts);
     let of_conversation = seats.iter().find(|seat| named.iter().any(|id| seat.is_of(id)));
@@ -398,7 +413,7 @@ fn above_in(folder: &Path, place: &Place, family: &Family, named: &[String]) -> 
     }
 }
 
-fn read(path: &Path) -> Option<Record> {
+fn read(path: &Path) -> Option<SessionFileRecord> {
     serde_json::from_str(&folder::read(path)?).ok()
 }
 
@@ -418,7 +433,7 @@ pub(crate) fn short_hash(text: String) -> Option<String> {
 }
 
 /// The parts of a seat's file name.
-struct Name<'a> {
+struct SessionFileName<'a> {
     scope: &'a str,
     host: Process,
     number: u32,
@@ -428,12 +443,12 @@ fn path_of(folder: &Path, scope: &str, host: Process, number: u32) -> PathBuf {
     folder.join(format!("{scope}.{}.{}.{number}.seat", host.pid, host.start))
 }
 
-fn parse_name(name: &str) -> Option<Name<'_>> {
+fn parse_name(name: &str) -> Option<SessionFileName<'_>> {
     let mut parts = name.strip_suffix(".seat")?.split('.');
     let scope = parts.next()?;
     let host = Process { pid: parts.next()?.parse().ok()?, start: parts.next()?.parse().ok()? };
     let number = parts.next()?.parse().ok()?;
-    parts.next().is_none().then_some(Name { scope, host, number })
+    parts.next().is_none().then_some(SessionFileName { scope, host, number })
 }
 
 /// Lists a scope's seats in number order, each as its host and file name.
@@ -441,7 +456,8 @@ fn names(folder: &Path, scope: &str) -> Vec<(Process, String)> {
     let Ok(entries) = std::fs::read_dir(folder) else { return Vec::new() };
     let files = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
     let read = |file: String| {
-        let Name { host, number, .. } = parse_name(&file).filter(|name| name.scope == scope)?;
+        let SessionFileName { host, number, .. } =
+            parse_name(&file).filter(|name| name.scope == scope)?;
         Some((number, host, file))
     };
     let mut names: Vec<_> = files.filter_map(read).collect();

@@ -8,26 +8,31 @@ use crate::table::Harness;
 
 /// Which sessions a setup applies to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Scope {
+pub enum SetupScope {
     /// All of this user's sessions.
     User,
     /// The sessions in one project folder.
     Project(PathBuf),
 }
 
-impl Scope {
+impl SetupScope {
     /// Returns the user's file, or the file `project` in the project's folder.
-    pub(crate) fn target(&self, user: PathBuf, project: &str, form: Form) -> Target {
+    pub(crate) fn target(
+        &self,
+        user: PathBuf,
+        project: &str,
+        form: SettingsFileFormat,
+    ) -> HarnessSettingsFile {
         match self {
-            Self::User => Target { path: user, form },
-            Self::Project(folder) => Target { path: folder.join(project), form },
+            Self::User => HarnessSettingsFile { path: user, form },
+            Self::Project(folder) => HarnessSettingsFile { path: folder.join(project), form },
         }
     }
 }
 
 /// The locations of a user's settings.
 #[derive(Clone, Debug, Default)]
-pub struct Places {
+pub struct UserSettingsDirs {
     /// The user's home folder.
     pub user: PathBuf,
     /// `XDG_CONFIG_HOME`, or `~/.config`.
@@ -40,7 +45,7 @@ pub struct Places {
     pub roaming: Option<PathBuf>,
 }
 
-impl Places {
+impl UserSettingsDirs {
     /// Lists the variables that move a harness's settings.
     pub fn variables() -> impl Iterator<Item = &'static str> {
         let rows = Harness::EVERY.iter().map(|harness| harness.row());
@@ -70,7 +75,7 @@ impl Places {
 
 /// The file in which an administrator overrides a user's settings, with its folder on each system.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Managed {
+pub(crate) struct ManagedSettingsFile {
     pub(crate) linux: &'static str,
     pub(crate) mac: &'static str,
     pub(crate) windows: &'static str,
@@ -79,8 +84,8 @@ pub(crate) struct Managed {
     pub(crate) variable: Option<&'static str>,
 }
 
-impl Managed {
-    pub(crate) fn path(self, places: &Places) -> PathBuf {
+impl ManagedSettingsFile {
+    pub(crate) fn path(self, places: &UserSettingsDirs) -> PathBuf {
         let unix = if places.mac { self.mac } else { self.linux };
         let folder = PathBuf::from(if cfg!(windows) { self.windows } else { unix });
         let moved = self.variable.and_then(|name| places.moved.get(name));
@@ -90,22 +95,22 @@ impl Managed {
 
 /// One file of a harness, and its format.
 #[derive(Clone, Debug)]
-pub struct Target {
+pub struct HarnessSettingsFile {
     /// The file's path.
     pub path: PathBuf,
     /// Its format.
-    pub form: Form,
+    pub form: SettingsFileFormat,
 }
 
 /// The format of a harness's settings file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Form {
+pub enum SettingsFileFormat {
     /// A JSON file that lists servers by name under one key.
     Servers {
         /// The key.
         under: &'static str,
         /// How one server is written.
-        shape: Shape,
+        shape: McpServerEntryFormat,
     },
     /// A JSON file that lists hooks by event under `hooks`.
     Hooks,
@@ -122,12 +127,12 @@ pub enum Form {
     /// OpenCode's configuration. It lists the server only when there is no plugin.
     Opencode,
     /// A file that we generate entirely.
-    Generated(Generated),
+    Generated(GeneratedSetupFile),
 }
 
 /// How a server is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shape {
+pub enum McpServerEntryFormat {
     /// `command` and `args`.
     Plain,
     /// Like `Plain`, with `type: stdio`.
@@ -138,7 +143,7 @@ pub enum Shape {
 
 /// A file that we generate entirely.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Generated {
+pub enum GeneratedSetupFile {
     /// Lets `messaging send` run outside Codex's sandbox.
     CodexRule,
     /// Lets Gemini CLI's model use our tools and start the waiter without asking the person.

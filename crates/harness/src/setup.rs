@@ -23,34 +23,36 @@ mod plan;
 mod toml;
 mod trust;
 
-pub use chosen::{Chosen, Written};
-pub use edit::Refused;
-pub use files::{Kept, Problem, sha256};
-pub use form::{Abilities, Want};
-pub use installed::Installed;
+pub use chosen::{RecordedSetupOptions, SetupEditedFiles};
+pub use edit::SettingsEditError;
+pub use files::{SettingsBackup, SettingsFileError, sha256};
+pub use form::{DesiredSetup, SupportedSetupOptions};
+pub use installed::InstalledHarnessSetup;
 pub(crate) use managed::with_drop_ins;
-pub use plan::{Action, Change, Plan, Trouble};
-pub use trust::Blocked;
+pub use plan::{HarnessSetupPlan, SetupError, SetupFileAction, SetupFileChange};
+pub use trust::HooksDisabledReason;
 pub(crate) use trust::{get, text_of};
 
 /// Returns the description of a file problem, worded to follow the file's name, and the next step.
-pub const fn words_of(problem: files::Problem) -> (&'static str, &'static str) {
+pub const fn words_of(problem: files::SettingsFileError) -> (&'static str, &'static str) {
     match problem {
-        files::Problem::Unreadable => ("cannot be read", "check its owner and permissions."),
-        files::Problem::NotText => {
+        files::SettingsFileError::Unreadable => {
+            ("cannot be read", "check its owner and permissions.")
+        }
+        files::SettingsFileError::NotText => {
             ("is not UTF-8 text", "save it as UTF-8 (not UTF-16), which the harness also needs.")
         }
-        files::Problem::Unwritable => (
+        files::SettingsFileError::Unwritable => (
             "or its backup cannot be written",
             "check the permissions of its folder and of the home.",
         ),
-        files::Problem::Changed => {
+        files::SettingsFileError::Changed => {
             ("keeps being changed by another program", "close the harness, then run this again.")
         }
-        files::Problem::Dangling => {
+        files::SettingsFileError::Dangling => {
             ("is a broken symbolic link", "create the link's target, or remove the link.")
         }
-        files::Problem::Locked => {
+        files::SettingsFileError::Locked => {
             ("is read-only", "make it writable, or change the source that generates it.")
         }
     }

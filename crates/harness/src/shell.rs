@@ -5,7 +5,7 @@ use messaging_runtime::program::quoted;
 
 /// A shell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shell {
+pub enum HookShell {
     /// `sh`.
     Posix,
     /// Git Bash, which Claude Code uses on Windows.
@@ -14,7 +14,7 @@ pub enum Shell {
     PowerShell,
 }
 
-impl Shell {
+impl HookShell {
     /// Returns the shell of Claude Code, or of the other harnesses, on this system.
     #[must_use]
     pub const fn of(is_claude_code: bool) -> Self {
@@ -109,16 +109,17 @@ mod tests {
             (r"C:\O'Neil’s\m.exe", r"'C:/O'\''Neil’s/m.exe'", "& 'C:/O''Neil’’s/m.exe'"),
             (r"C:\a,b\m.exe", "C:/a,b/m.exe", "& 'C:/a,b/m.exe'"),
         ] {
-            for (shell, start) in [(Shell::GitBash, bash), (Shell::PowerShell, powershell)] {
+            for (shell, start) in [(HookShell::GitBash, bash), (HookShell::PowerShell, powershell)]
+            {
                 assert_eq!(
                     shell.line(&[path.to_owned(), "hook".to_owned()]),
                     format!("{start} hook")
                 );
-                assert_eq!(Shell::program(start), path.replace('\\', "/"));
+                assert_eq!(HookShell::program(start), path.replace('\\', "/"));
 
                 let guarded = shell.guarded_line(&[path.to_owned(), "hook".to_owned()]);
                 let (guarded_start, _) = guarded.split_once(" hook").unwrap();
-                assert_eq!(Shell::program(guarded_start), Shell::program(start));
+                assert_eq!(HookShell::program(guarded_start), HookShell::program(start));
             }
         }
     }

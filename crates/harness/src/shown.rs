@@ -12,13 +12,13 @@ use messaging_runtime::lock::Locked;
 use serde::{Deserialize, Serialize};
 
 use crate::folder;
-use crate::input::{Event, Moment};
-use crate::turn::{Proof, Turn};
+use crate::input::{HookEvent, HookEventKind};
+use crate::turn::{AgentTurnState, NewsDeliveryProof};
 
 /// The state that a session's hooks keep between events.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub struct Shown {
+pub struct HookState {
     /// The harness's id of the conversation that the session is in.
     pub conversation: Option<String>,
     /// Whether the conversation has been shown the introduction to the tools.
@@ -38,12 +38,12 @@ pub struct Shown {
     pub wakes: u32,
     /// The reminder to show with the next prompt. It is set when the hook starts a new turn instead
     /// of keeping the old one from ending.
-    pub reminder: Option<Reminder>,
+    pub reminder: Option<PendingReminder>,
     /// How often a turn was kept from ending for an awaited answer or a chosen sender's mail, since
     /// the person last wrote.
     pub holds: u32,
     /// How often a turn was kept from ending for each other reason, since the person last wrote.
-    pub stops: Stops,
+    pub stops: BlockedStopCounts,
     /// The start time of the latest worker permission prompt that the agent was told about.
     pub stuck_since: Option<Ms>,
     /// When each running background command was first seen, by the harness's id.
@@ -55,9 +55,9 @@ pub struct Shown {
     /// Unused: the daemon counts reminders.
     pub asked: Vec<Ulid>,
     /// The state of the conversation's turn.
-    pub turn: Turn,
+    pub turn: AgentTurnState,
     /// The state of each separate turn that is running for a guarded sender, by person.
-    pub peers: BTreeMap<PersonId, Turn>,
+    pub peers: BTreeMap<PersonId, AgentTurnState>,
     /// Items that were offered to the model. This field and the next four are kept only for library
     /// users: hooks record their offers in the daemon, with `news.ack`.
     pub offered: Vec<Ulid>,
@@ -74,7 +74,7 @@ pub struct Shown {
 /// A reminder that waits for the next prompt.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub struct Reminder {
+pub struct PendingReminder {
     /// The text for the model.
     pub(crate) text: String,
     /// The lines for the window.
@@ -86,7 +86,7 @@ pub struct Reminder {
 /// How often a turn was kept from ending, by reason.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Stops {
+pub struct BlockedStopCounts {
     /// For a parent's messages.
     pub steers: u32,
     /// For news that waited for a guarded turn, or for the person's.
@@ -95,7 +95,7 @@ pub struct Stops {
     pub workers: u32,
 }
 
-impl Shown {
+impl HookState {
     /// Resets the state for a new conversation.
     pub fn begin(&mut self, conversation: &str, now: Ms) {
         *self = Self {
@@ -107,8 +107,8 @@ impl Shown {
 
     /// Records a prompt, and resets the introduction and explanation flags if the model's context
     /// may have lost those texts.
-    pub(crate) fn follow(&mut self, event: &Event, proof: Proof) {
-        if let Moment::Prompt(_) = event.moment {
+    pub(crate) fn follow(&mut self, event: &HookEvent, proof: NewsDeliveryProof) {
+        if let HookEventKind::Prompt(_) = event.moment {
             self.prompt.clone_from(&event.turn);
             self.wakes = if event.moment.is_persons() { 0 } else { self.wakes.wrapping_add(1) };
         }
@@ -116,8 +116,8 @@ impl Shown {
         if is_compacted {
             self.summary.clone_from(&event.summary);
         }
-        self.introduced &= !is_compacted && !matches!(event.moment, Moment::Start { .. });
-        self.explained &= !is_compacted && proof != Proof::Lost;
+        self.introduced &= !is_compacted && !matches!(event.moment, HookEventKind::Start { .. });
+        self.explained &= !is_compacted && proof != NewsDeliveryProof::Lost;
     }
 
     /// Records which background commands run at the end of a turn.
@@ -139,15 +139,15 @@ impl Shown {
     }
 }
 
-/// The file of a session's [`Shown`], locked for this process.
+/// The file of a session's [`HookState`], locked for this process.
 #[derive(Debug)]
-pub struct Held {
+pub struct LockedHookState {
     locked: Locked,
     /// The file's contents.
-    pub shown: Shown,
+    pub shown: HookState,
 }
 
-impl Held {
+impl LockedHookState {
     /// Opens and locks the file, creating it if needed. Returns `None` if another hook of the
     /// session holds the lock.
     #[must_use]
@@ -186,7 +186,7 @@ pub(crate) fn take_wake(path: &Path) -> bool {
     let take = || {
         // Most calls find none, and need no lock.
         look(path).reminder?;
-        let mut held = Held::open_by(path, Instant::now() + Duration::from_secs(1))?;
+        let mut held = LockedHookState::open_by(path, Instant::now() + Duration::from_secs(1))?;
         held.shown.reminder.as_mut().filter(|reminder| !reminder.has_woken)?.has_woken = true;
         held.save().ok()
     };
@@ -195,13 +195,13 @@ pub(crate) fn take_wake(path: &Path) -> bool {
 
 /// Reads a state file without locking it.
 #[must_use]
-pub fn look(path: &Path) -> Shown {
+pub fn look(path: &Path) -> HookState {
     parse(folder::read(path))
 }
 
 /// Parses a state file. A partially written file gives the default state, so entries are shown
 /// again.
-fn parse(text: Option<String>) -> Shown {
+fn parse(text: Option<String>) -> HookState {
     text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
 }
 
@@ -213,15 +213,15 @@ mod tests {
     fn one_hook_has_the_file_and_what_was_cut_off_says_nothing() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.shown");
-        let mut held = Held::open(&path).unwrap();
-        assert!(Held::open(&path).is_none());
+        let mut held = LockedHookState::open(&path).unwrap();
+        assert!(LockedHookState::open(&path).is_none());
         held.shown.begin("conversation", Ms(1));
         held.save().unwrap();
         held.shown.begin("c", Ms(1));
         held.save().unwrap();
         drop(held);
-        assert_eq!(Held::open(&path).unwrap().shown.conversation.as_deref(), Some("c"));
+        assert_eq!(LockedHookState::open(&path).unwrap().shown.conversation.as_deref(), Some("c"));
         std::fs::write(&path, "{\"conversation\":\"c").unwrap();
-        assert_eq!(look(&path), Shown::default());
+        assert_eq!(look(&path), HookState::default());
     }
 }

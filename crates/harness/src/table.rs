@@ -10,14 +10,14 @@ use messaging_ipc::params::activity::{Dialog, MOST_WAIT_SECONDS};
 use messaging_runtime::family::Process;
 use serde_json::{Value, json};
 
-use crate::input::Event;
+use crate::input::HookEvent;
 use crate::note;
-use crate::seat::Found;
-use crate::settings::{Managed, Places, Scope, Target};
+use crate::seat::LoadedSessionFile;
+use crate::settings::{HarnessSettingsFile, ManagedSettingsFile, SetupScope, UserSettingsDirs};
 use crate::tool_input::ToolCall;
-use crate::transcript::EventReader;
-use crate::turn::{SilentEnd, Turn};
-use crate::version::Versions;
+use crate::transcript::HarnessEventParser;
+use crate::turn::{AgentTurnState, UnreportedTurnEnd};
+use crate::version::SupportedHarnessVersions;
 
 macro_rules! harnesses {
     ($($variant:ident => $file:ident,)*) => {
@@ -35,7 +35,7 @@ macro_rules! harnesses {
 
             /// Returns its row of the table.
             #[must_use]
-            pub const fn row(self) -> &'static Row {
+            pub const fn row(self) -> &'static HarnessSpec {
                 match self {
                     $(Self::$variant => &$file::ROW,)*
                     Self::Acp => &acp::ROW,
@@ -91,7 +91,7 @@ impl Harness {
     /// Finds a harness by its name or by its command, in any case.
     #[must_use]
     pub fn parse(name: &str) -> Option<Self> {
-        let is_named = |row: &Row| {
+        let is_named = |row: &HarnessSpec| {
             [row.name, row.command].iter().any(|known| known.eq_ignore_ascii_case(name))
         };
         Self::EVERY.iter().copied().find(|harness| is_named(harness.row()))
@@ -115,7 +115,7 @@ impl Harness {
     /// Whether its hook can stop a tool, and so enforces guarded turns.
     #[must_use]
     pub fn enforces_guard(self) -> bool {
-        self.row().hooks.events.iter().any(|event| event.kind == Kind::BeforeTool)
+        self.row().hooks.events.iter().any(|event| event.kind == HookEventTag::BeforeTool)
     }
 
     /// Whether the harness can run both in a terminal and headless. Only such harnesses support
@@ -125,18 +125,18 @@ impl Harness {
         self.row().worker.is_some()
     }
 
-    /// Returns its names for the events [`Kind::Start`], [`Kind::Prompt`], [`Kind::Tool`] and
-    /// [`Kind::Stop`]. They are empty for a harness without hooks.
+    /// Returns its names for the events [`HookEventTag::Start`], [`HookEventTag::Prompt`], [`HookEventTag::Tool`] and
+    /// [`HookEventTag::Stop`]. They are empty for a harness without hooks.
     #[must_use]
     pub const fn events(self) -> [&'static str; 4] {
         let mut names = [""; 4];
         let mut rest = self.row().hooks.events;
         while let [earlier @ .., event] = rest {
             match event.kind {
-                Kind::Start => names[0] = event.name,
-                Kind::Prompt => names[1] = event.name,
-                Kind::Tool => names[2] = event.name,
-                Kind::Stop => names[3] = event.name,
+                HookEventTag::Start => names[0] = event.name,
+                HookEventTag::Prompt => names[1] = event.name,
+                HookEventTag::Tool => names[2] = event.name,
+                HookEventTag::Stop => names[3] = event.name,
                 _ => {}
             }
             rest = earlier;
@@ -148,7 +148,7 @@ impl Harness {
 /// The facts about one harness.
 #[derive(Debug)]
 #[non_exhaustive]
-pub struct Row {
+pub struct HarnessSpec {
     /// Its name on a command line, and its agents' client kind.
     pub name: &'static str,
     /// The display name.
@@ -156,24 +156,24 @@ pub struct Row {
     /// The command that starts it.
     pub command: &'static str,
     /// Returns the folder of the user's settings.
-    pub folder: fn(&Places) -> PathBuf,
+    pub folder: fn(&UserSettingsDirs) -> PathBuf,
     /// The environment variable that moves that folder.
     pub folder_variable: Option<&'static str>,
     /// Where an administrator's settings are.
-    pub(crate) managed: Option<Managed>,
+    pub(crate) managed: Option<ManagedSettingsFile>,
     /// The versions that we support. An editor's are not checked, because none was tested.
-    pub versions: Option<Versions>,
+    pub versions: Option<SupportedHarnessVersions>,
     /// Lists the files that hold its servers and hooks.
-    pub targets: fn(&Places, &Scope) -> Vec<Target>,
+    pub targets: fn(&UserSettingsDirs, &SetupScope) -> Vec<HarnessSettingsFile>,
     /// The files of a project that make it run a command or change its permissions. A name that
     /// ends with a slash is a folder.
     pub project_settings: &'static [&'static str],
     /// The environment variables that it sets for its agent's commands.
     pub variables: &'static [&'static str],
     /// How it runs hooks.
-    pub hooks: Hooks,
+    pub hooks: HarnessHookSpec,
     /// How mail starts a turn; `None` if nothing can.
-    pub wake: Option<Wake>,
+    pub wake: Option<WakeMethod>,
     /// How it runs as a worker.
     pub worker: Option<WorkerCommand>,
 }
@@ -181,9 +181,9 @@ pub struct Row {
 /// How a harness runs hooks. Each flag marks a difference from the common case.
 #[derive(Debug)]
 #[non_exhaustive]
-pub struct Hooks {
+pub struct HarnessHookSpec {
     /// The events that our hook handles.
-    pub events: &'static [HookEvent],
+    pub events: &'static [HookEventSpec],
     /// Whether the person must trust new hooks in the harness.
     pub needs_trust: bool,
     /// The name under which the window shows our hook, instead of its command.
@@ -191,9 +191,9 @@ pub struct Hooks {
     /// Whether hooks run in Git Bash on Windows, and not in PowerShell.
     pub uses_git_bash: bool,
     /// Corrects an event from the raw input, or drops it.
-    pub(crate) refine: fn(Event, &[u8]) -> Option<Event>,
+    pub(crate) refine: fn(HookEvent, &[u8]) -> Option<HookEvent>,
     /// Builds the output that adds text for the model.
-    pub(crate) context: fn(&Event, &str) -> Value,
+    pub(crate) context: fn(&HookEvent, &str) -> Value,
     /// Whether the window shows an output's `systemMessage`.
     pub(crate) shows_lines: bool,
     /// Builds the output that continues a turn, from a text for the model and lines for the window.
@@ -205,7 +205,7 @@ pub struct Hooks {
     pub allow: Option<fn(&ToolCall, Process) -> Option<Value>>,
     /// What the person must also do before mail can wake an agent, as the end of a sentence.
     pub wake_step: Option<&'static str>,
-    /// Sends an idle harness a prompt, for [`Wake::Server`] or an [`Embedding`].
+    /// Sends an idle harness a prompt, for [`WakeMethod::Server`] or an [`EmbeddedHarnessSupport`].
     pub(crate) start_turn: fn(&str) -> Option<()>,
     /// Builds the output that refuses a tool call, with a reason for the model.
     pub(crate) deny: fn(&str) -> Value,
@@ -222,19 +222,19 @@ pub struct Hooks {
     /// Whether an `ask` in a headless run reaches the person, through our hook for permission prompts.
     pub(crate) asks_without_window: bool,
     /// Returns a question for a call that the harness would run without the person, and must not.
-    pub(crate) question_for: fn(&Event) -> Option<&'static str>,
+    pub(crate) question_for: fn(&HookEvent) -> Option<&'static str>,
     /// When the window shows a permission prompt, relative to a hook that is waiting for the
     /// answer.
     pub(crate) dialog: Dialog,
     /// Checks whether the window is showing a permission prompt, for harnesses that expose this.
-    pub(crate) shows_dialog: Option<fn(&Found) -> Option<bool>>,
+    pub(crate) shows_dialog: Option<fn(&LoadedSessionFile) -> Option<bool>>,
     /// An allowed command may run outside its sandbox, and the prompt does not say so.
     pub(crate) allows_escape: bool,
     /// The maximum number of bytes that reach the model unchanged when a hook continues a turn.
     pub(crate) hold_bytes: usize,
     /// A turn may end although a hook continued it.
     pub(crate) may_ignore_hold: bool,
-    /// A [`Kind::Interrupt`] event follows every stop, so the agent is idle only then. Otherwise that
+    /// A [`HookEventTag::Interrupt`] event follows every stop, so the agent is idle only then. Otherwise that
     /// event would seem to end a turn that mail had just started.
     pub(crate) reports_idle: bool,
     /// One server serves several conversations, each as a session of its own.
@@ -256,24 +256,25 @@ pub struct Hooks {
     /// process.
     pub(crate) is_headless: fn(Process) -> bool,
     /// How an application, such as an editor, drives a process that counts as headless.
-    pub(crate) embedding: Option<Embedding>,
+    pub(crate) embedding: Option<EmbeddedHarnessSupport>,
     /// The start of its name as an MCP client, if it also starts the servers in Claude Code's
     /// `.mcp.json`.
     pub(crate) mcp_client: Option<&'static str>,
     /// Detects that Esc or an error ended the running turn, for harnesses that raise no event for it.
-    pub(crate) silent_end: Option<fn(&Found, &Turn) -> Option<SilentEnd>>,
+    pub(crate) silent_end:
+        Option<fn(&LoadedSessionFile, &AgentTurnState) -> Option<UnreportedTurnEnd>>,
 }
 
 /// What a harness's process can do inside an application.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Embedding {
+pub(crate) struct EmbeddedHarnessSupport {
     /// Checks whether the application is asked about permission prompts while our hook runs.
     pub(crate) asks: fn(Process) -> bool,
-    /// Checks whether our MCP server must wake the agent, with [`Hooks::start_turn`].
+    /// Checks whether our MCP server must wake the agent, with [`HarnessHookSpec::start_turn`].
     pub(crate) has_inbox: fn(Process) -> bool,
 }
 
-impl Hooks {
+impl HarnessHookSpec {
     /// No events, and no differences.
     const NONE: Self = Self {
         events: &[],
@@ -329,11 +330,11 @@ fn ask_before_tool(question: &str) -> Value {
 /// An event that runs our hook.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
-pub struct HookEvent {
+pub struct HookEventSpec {
     /// The harness's name for the event.
     pub name: &'static str,
     /// The event's meaning.
-    pub kind: Kind,
+    pub kind: HookEventTag,
     /// Restricts the hook to some tools or notifications.
     pub matcher: Option<&'static str>,
     /// The hook's time limit, in the harness's unit.
@@ -342,8 +343,8 @@ pub struct HookEvent {
     pub waits: bool,
 }
 
-impl HookEvent {
-    const fn new(name: &'static str, kind: Kind, timeout: u32) -> Self {
+impl HookEventSpec {
+    const fn new(name: &'static str, kind: HookEventTag, timeout: u32) -> Self {
         Self { name, kind, matcher: None, timeout, waits: false }
     }
 
@@ -356,11 +357,11 @@ impl HookEvent {
     }
 }
 
-/// The meaning of an event: the [`Moment`](crate::input::Moment) of the same name, without its details.
+/// The meaning of an event: the [`HookEventKind`](crate::input::HookEventKind) of the same name, without its details.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "each variant is documented at `Moment`")]
-pub enum Kind {
+pub enum HookEventTag {
     Start,
     Prompt,
     Tool,
@@ -377,7 +378,7 @@ pub enum Kind {
 /// How the waiter, the process that wakes an idle agent, is started, and how it starts a turn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Wake {
+pub enum WakeMethod {
     /// A background hook writes the prompt on standard error, and exits with status 2.
     Rewake,
     /// A background process spawned by our hook sends the prompt to Codex. Until the first hook has
@@ -407,28 +408,28 @@ pub struct WorkerCommand {
     /// The arguments before the caller's.
     pub head: &'static [&'static str],
     /// The arguments that make it print JSON events.
-    pub events: Flags,
+    pub events: DefaultHarnessFlags,
     /// Reads one of those events.
-    pub read: EventReader,
+    pub read: HarnessEventParser,
     /// The arguments that allow file edits in a worktree, and nothing else.
-    pub edits: Flags,
+    pub edits: DefaultHarnessFlags,
     /// Returns the arguments that keep the person's own limits in force, and that hide the messaging
     /// home. The error says why the worker cannot be allowed to edit.
-    pub confine: fn(&mut Run<'_>) -> Result<Vec<String>, String>,
+    pub confine: fn(&mut WorkerLaunchContext<'_>) -> Result<Vec<String>, String>,
     /// Whether the model can read the messaging home without asking, even when `confine` hides it.
-    pub exposes_home: fn(&Run<'_>) -> bool,
+    pub exposes_home: fn(&WorkerLaunchContext<'_>) -> bool,
     /// Reads the person's settings that change the run.
-    pub review: fn(&Run<'_>) -> SettingsReview,
+    pub review: fn(&WorkerLaunchContext<'_>) -> HarnessSettingsReview,
     /// An environment variable that a worker in a worktree needs, with its value.
     pub edits_variable: Option<(&'static str, &'static str)>,
     /// What it needs in a worktree beside the checkout.
-    pub beside: beside::Beside,
+    pub beside: beside::SiblingWorktreeRules,
     /// Tells the person whether such a worker can run commands, and how to allow them.
     pub commands: &'static str,
     /// The argument before the id of a conversation to continue.
     pub resume: &'static str,
     /// The option that pre-approves our tools, and how it names each.
-    pub allow: Option<(&'static str, RuleFor)>,
+    pub allow: Option<(&'static str, PermissionRuleFn)>,
     /// The argument that makes the harness speak the Agent Client Protocol.
     pub acp: Option<&'static str>,
     /// The last arguments.
@@ -439,9 +440,9 @@ pub struct WorkerCommand {
 
 /// A worker that is about to start.
 #[derive(Debug)]
-pub struct Run<'a> {
+pub struct WorkerLaunchContext<'a> {
     /// Where the harnesses keep their settings.
-    pub places: &'a Places,
+    pub places: &'a UserSettingsDirs,
     /// Its working folder.
     pub cwd: &'a Path,
     /// The caller's arguments for the harness.
@@ -458,7 +459,7 @@ pub struct Run<'a> {
 
 /// What a harness's own settings mean for a worker.
 #[derive(Debug, Default)]
-pub struct SettingsReview {
+pub struct HarnessSettingsReview {
     /// The arguments to add.
     pub arguments: &'static [&'static str],
     /// Replaces [`WorkerCommand::commands`], and is said even if we allow no edits.
@@ -467,14 +468,14 @@ pub struct SettingsReview {
     pub dropped_variable: Option<(&'static str, &'static str)>,
 }
 
-impl Run<'_> {
+impl WorkerLaunchContext<'_> {
     /// Whether the caller's arguments choose no permissions.
-    fn leaves_permissions(&self, row: &Row) -> bool {
+    fn leaves_permissions(&self, row: &HarnessSpec) -> bool {
         row.worker.as_ref().is_some_and(|worker| worker.edits.apply_to(&self.extra))
     }
 
     /// Lists the rules that match a harness's project settings, if we let the worker edit.
-    fn settings_patterns(&self, row: &Row) -> Vec<String> {
+    fn settings_patterns(&self, row: &HarnessSpec) -> Vec<String> {
         let pattern = |name: &&str| match name.ends_with('/') {
             true => format!("{name}**"),
             false => (*name).to_owned(),
@@ -488,18 +489,18 @@ impl Run<'_> {
 }
 
 /// Returns a harness's permission rule for one of our tools.
-type RuleFor = fn(&str) -> String;
+type PermissionRuleFn = fn(&str) -> String;
 
 /// Arguments that we add, unless the caller sets the same thing.
 #[derive(Debug)]
-pub struct Flags {
+pub struct DefaultHarnessFlags {
     /// The arguments.
     pub add: &'static [&'static str],
     /// The options and setting names that suppress `add` if the caller passes them.
     pub(crate) unless: &'static [&'static str],
 }
 
-impl Flags {
+impl DefaultHarnessFlags {
     /// Whether these flags should be added, because none of the caller's arguments overrides them.
     pub fn apply_to(&self, extra: &[OsString]) -> bool {
         let sets = |argument: &str, name: &str| {

@@ -12,8 +12,8 @@ use messaging_core::peer_text::one_line;
 use messaging_core::secrets;
 use messaging_ipc::shapes::Observed;
 
-use log::{Log, Stream};
-use tail::Tail;
+use log::{WorkerLogWriter, WorkerOutputStream};
+use tail::StreamTailBuffer;
 
 /// The longest event that is read. A longer one holds a large file, and is skipped.
 const EVENT_BYTES: u64 = 8 << 20;
@@ -21,11 +21,11 @@ const EVENT_BYTES: u64 = 8 << 20;
 const OPEN_CALLS: usize = 1_000;
 
 /// Reads one line of a harness's JSON output. An error skips the line.
-pub type EventReader = fn(&[u8], &mut Transcript) -> serde_json::Result<()>;
+pub type HarnessEventParser = fn(&[u8], &mut WorkerTranscript) -> serde_json::Result<()>;
 
 /// How a tool call ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CallEnd {
+pub enum ToolCallOutcome {
     /// It succeeded.
     Done,
     /// It ran, and failed.
@@ -36,13 +36,13 @@ pub enum CallEnd {
 
 /// A worker's output, in bounded memory.
 #[derive(Debug, Default)]
-pub struct Transcript {
+pub struct WorkerTranscript {
     /// A command's standard output, or a model's text.
-    pub output: Tail,
+    pub output: StreamTailBuffer,
     /// Standard error.
-    pub errors: Tail,
+    pub errors: StreamTailBuffer,
     /// The worker's log file.
-    pub log: Log,
+    pub log: WorkerLogWriter,
     /// What its tool calls and git show.
     pub observed: Observed,
     /// Whether the model's last request failed, for a harness that exits with status 0 even then.
@@ -55,7 +55,7 @@ pub struct Transcript {
     calls: BTreeMap<String, String>,
 }
 
-impl Transcript {
+impl WorkerTranscript {
     /// Records the first id of the conversation, unless a harness could take it for an option.
     pub(crate) fn set_conversation(&mut self, id: String) {
         if id.starts_with(char::is_alphanumeric) && id.len() <= 256 {
@@ -72,12 +72,14 @@ impl Transcript {
     /// Appends to the model's answer, for harnesses that do not mark which message is the last.
     pub fn say_more(&mut self, text: &str) {
         // Push it in pieces, because the log and the tail each copy what they are given.
-        text.as_bytes().chunks(65_536).for_each(|piece| self.push(Stream::Output, piece));
+        text.as_bytes()
+            .chunks(65_536)
+            .for_each(|piece| self.push(WorkerOutputStream::Output, piece));
     }
 
     /// Replaces the answer.
     pub fn answer(&mut self, text: &str) {
-        self.output = Tail::default();
+        self.output = StreamTailBuffer::default();
         self.output.push(text.as_bytes());
         self.output.end_line();
     }
@@ -85,13 +87,13 @@ impl Transcript {
     /// Ends the answer's last line, and returns the answer.
     pub fn end_answer(&mut self) -> String {
         self.output.end_line();
-        self.log.end_line(Stream::Output);
+        self.log.end_line(WorkerOutputStream::Output);
         self.output.cleaned(messaging_core::output::RESULT_BYTES).0
     }
 
     /// Records an error of the harness, as if it had been printed on standard error.
     pub fn error(&mut self, message: &str) {
-        self.push(Stream::Errors, format!("{message}\n").as_bytes());
+        self.push(WorkerOutputStream::Errors, format!("{message}\n").as_bytes());
     }
 
     /// Logs a tool call, and tracks it until it ends.
@@ -106,12 +108,12 @@ impl Transcript {
     }
 
     /// Records a call's end. Repeated ends of the same call are ignored.
-    pub fn end_call(&mut self, id: &str, end: CallEnd) {
+    pub fn end_call(&mut self, id: &str, end: ToolCallOutcome) {
         let Some(call) = self.calls.remove(id) else { return };
         let (list, word) = match end {
-            CallEnd::Done => return,
-            CallEnd::Failed => (&mut self.observed.failed, "failed"),
-            CallEnd::Refused => (&mut self.observed.refused, "refused"),
+            ToolCallOutcome::Done => return,
+            ToolCallOutcome::Failed => (&mut self.observed.failed, "failed"),
+            ToolCallOutcome::Refused => (&mut self.observed.refused, "refused"),
         };
         list.push(&call);
         self.log_line(&format!("! {word}: {call}"));
@@ -123,27 +125,31 @@ impl Transcript {
         self.observed.output_tokens = add(self.observed.output_tokens, output);
     }
 
-    fn push(&mut self, stream: Stream, bytes: &[u8]) {
+    fn push(&mut self, stream: WorkerOutputStream, bytes: &[u8]) {
         match stream {
-            Stream::Output => self.output.push(bytes),
-            Stream::Errors => self.errors.push(bytes),
+            WorkerOutputStream::Output => self.output.push(bytes),
+            WorkerOutputStream::Errors => self.errors.push(bytes),
         }
         self.log.push(stream, bytes);
     }
 
     fn log_line(&mut self, text: &str) {
-        self.log.end_line(Stream::Output);
-        self.log.push(Stream::Output, format!("{}\n", text.trim_end()).as_bytes());
+        self.log.end_line(WorkerOutputStream::Output);
+        self.log.push(WorkerOutputStream::Output, format!("{}\n", text.trim_end()).as_bytes());
     }
 }
 
 /// Locks a transcript, also after a panic.
-pub fn lock(transcript: &Mutex<Transcript>) -> MutexGuard<'_, Transcript> {
+pub fn lock(transcript: &Mutex<WorkerTranscript>) -> MutexGuard<'_, WorkerTranscript> {
     transcript.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Reads a stream of plain text to its end.
-pub fn read_text(mut pipe: impl Read, stream: Stream, transcript: &Mutex<Transcript>) {
+pub fn read_text(
+    mut pipe: impl Read,
+    stream: WorkerOutputStream,
+    transcript: &Mutex<WorkerTranscript>,
+) {
     let mut chunk = vec![0; 65_536];
     loop {
         match pipe.read(&mut chunk) {
@@ -156,7 +162,11 @@ pub fn read_text(mut pipe: impl Read, stream: Stream, transcript: &Mutex<Transcr
 
 /// Reads a stream of JSON events to its end. A line that is not a JSON object counts as plain
 /// output.
-pub fn read_events(pipe: impl Read, reader: EventReader, transcript: &Mutex<Transcript>) {
+pub fn read_events(
+    pipe: impl Read,
+    reader: HarnessEventParser,
+    transcript: &Mutex<WorkerTranscript>,
+) {
     let mut pipe = BufReader::new(pipe);
     let mut line = Vec::new();
     while let Ok(read @ 1..) = pipe.by_ref().take(EVENT_BYTES).read_until(b'\n', &mut line) {
@@ -166,7 +176,7 @@ pub fn read_events(pipe: impl Read, reader: EventReader, transcript: &Mutex<Tran
             // Formats change, so skip an unknown event and keep reading.
             let _ = reader(&line, &mut lock(transcript));
         } else {
-            lock(transcript).push(Stream::Output, &line);
+            lock(transcript).push(WorkerOutputStream::Output, &line);
         }
         line.clear();
     }

@@ -12,12 +12,12 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::codex;
-use crate::input::{Event, Harness, Moment};
+use crate::input::{Harness, HookEvent, HookEventKind};
 
 /// The state of a conversation's current turn.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub struct Turn {
+pub struct AgentTurnState {
     /// A turn began and did not end normally.
     open: bool,
     /// That turn was stopped or failed.
@@ -42,7 +42,7 @@ pub struct Turn {
 
 /// An end of a turn for which the harness runs no hook.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum SilentEnd {
+pub(crate) enum UnreportedTurnEnd {
     Interrupted,
     /// The turn failed with this error.
     Failed(String),
@@ -50,7 +50,7 @@ pub(crate) enum SilentEnd {
 
 /// What an event proves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Proof {
+pub(crate) enum NewsDeliveryProof {
     /// Nothing new.
     None,
     /// The model got the offers up to this mark, or all of them for `None`.
@@ -61,17 +61,18 @@ pub(crate) enum Proof {
 
 /// What a hook does at an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Step {
-    pub(crate) proof: Proof,
+pub(crate) struct HookTurnStep {
+    pub(crate) proof: NewsDeliveryProof,
     /// Text printed now reaches the agent's model.
     pub(crate) shows: bool,
     /// The next request contains everything that was offered so far.
     pub(crate) seals: bool,
 }
 
-const SILENT: Step = Step { proof: Proof::None, shows: false, seals: false };
+const SILENT: HookTurnStep =
+    HookTurnStep { proof: NewsDeliveryProof::None, shows: false, seals: false };
 
-impl Turn {
+impl AgentTurnState {
     /// Whether a turn began and did not end normally.
     pub(crate) const fn is_open(&self) -> bool {
         self.open
@@ -93,24 +94,28 @@ impl Turn {
     }
 
     /// Updates the turn for an event, and returns what the hook should do.
-    pub(crate) fn step(&mut self, harness: Harness, event: &Event) -> Step {
+    pub(crate) fn step(&mut self, harness: Harness, event: &HookEvent) -> HookTurnStep {
         let hooks = &harness.row().hooks;
         match &event.moment {
-            Moment::Start { .. } => {
+            HookEventKind::Start { .. } => {
                 self.sealed = None;
-                Step { proof: Proof::Lost, shows: event.takes_text, seals: false }
+                HookTurnStep {
+                    proof: NewsDeliveryProof::Lost,
+                    shows: event.takes_text,
+                    seals: false,
+                }
             }
             // A prompt typed during a turn waits in a queue, and can be withdrawn.
-            Moment::Prompt(_) if event.turn.is_some() && event.turn == self.id => SILENT,
-            Moment::Prompt(_) => {
+            HookEventKind::Prompt(_) if event.turn.is_some() && event.turn == self.id => SILENT,
+            HookEventKind::Prompt(_) => {
                 let proof = if !self.open {
-                    Proof::None
+                    NewsDeliveryProof::None
                 } else if hooks.keeps_interrupted_text && event.turn.is_none() {
                     // Without turn ids an interrupted turn looks like a running one, but the text
                     // of either is sent along with this prompt.
-                    Proof::Sent(None)
+                    NewsDeliveryProof::Sent(None)
                 } else {
-                    Proof::Lost
+                    NewsDeliveryProof::Lost
                 };
                 let path = if hooks.silent_end.is_some() { event.transcript.clone() } else { None };
                 let length = path
@@ -125,43 +130,55 @@ impl Turn {
                     confirmed: self.confirmed,
                     ..Self::default()
                 };
-                Step { proof, shows: event.takes_text, seals: true }
+                HookTurnStep { proof, shows: event.takes_text, seals: true }
             }
-            Moment::SubagentStart => {
-                let proof = if self.subagents == 0 { self.answered(event) } else { Proof::None };
+            HookEventKind::SubagentStart => {
+                let proof = if self.subagents == 0 {
+                    self.answered(event)
+                } else {
+                    NewsDeliveryProof::None
+                };
                 self.subagents = self.subagents.saturating_add(1);
-                Step { proof, ..SILENT }
+                HookTurnStep { proof, ..SILENT }
             }
             // The subagent's start was not reported, so it may have received the offers instead.
-            Moment::SubagentEnd if self.subagents == 0 => {
+            HookEventKind::SubagentEnd if self.subagents == 0 => {
                 self.sealed = None;
-                Step { proof: Proof::Lost, shows: event.takes_text, seals: false }
+                HookTurnStep {
+                    proof: NewsDeliveryProof::Lost,
+                    shows: event.takes_text,
+                    seals: false,
+                }
             }
-            Moment::SubagentEnd => {
+            HookEventKind::SubagentEnd => {
                 self.subagents -= 1;
-                Step { shows: self.subagents == 0 && event.takes_text, ..SILENT }
+                HookTurnStep { shows: self.subagents == 0 && event.takes_text, ..SILENT }
             }
-            Moment::Tool { .. } | Moment::BeforeModel if self.subagents > 0 => SILENT,
-            Moment::Tool { ours } | Moment::Batch { ours } => {
+            HookEventKind::Tool { .. } | HookEventKind::BeforeModel if self.subagents > 0 => SILENT,
+            HookEventKind::Tool { ours } | HookEventKind::Batch { ours } => {
                 self.open = true;
                 self.interrupted = false;
                 self.id = event.turn.clone();
-                let is_batch = matches!(event.moment, Moment::Batch { .. });
-                Step {
+                let is_batch = matches!(event.moment, HookEventKind::Batch { .. });
+                HookTurnStep {
                     proof: self.answered(event),
                     // The results of our own tools already include the news.
                     shows: !ours && event.takes_text,
                     seals: is_batch || hooks.runs_scripts,
                 }
             }
-            Moment::BeforeModel => Step { seals: true, ..SILENT },
-            Moment::Stop { .. } => {
+            HookEventKind::BeforeModel => HookTurnStep { seals: true, ..SILENT },
+            HookEventKind::Stop { .. } => {
                 *self = Self { confirmed: self.confirmed, ..Self::default() };
-                Step { proof: Proof::Sent(None), shows: event.takes_text, seals: true }
+                HookTurnStep {
+                    proof: NewsDeliveryProof::Sent(None),
+                    shows: event.takes_text,
+                    seals: true,
+                }
             }
             // Leave the offers unconfirmed until the next prompt. Retracting them now would wake
             // the agent right after its person stopped it.
-            Moment::Interrupt => {
+            HookEventKind::Interrupt => {
                 self.interrupted = true;
                 self.failed |= event.failure.is_some();
                 self.id = None;
@@ -169,24 +186,24 @@ impl Turn {
                 self.subagents = 0;
                 SILENT
             }
-            Moment::End
-            | Moment::BeforeStop
-            | Moment::BeforeTool { .. }
-            | Moment::Permission { .. } => SILENT,
+            HookEventKind::End
+            | HookEventKind::BeforeStop
+            | HookEventKind::BeforeTool { .. }
+            | HookEventKind::Permission { .. } => SILENT,
         }
     }
 
     /// Returns the proof given by an event that the model caused.
-    fn answered(&mut self, event: &Event) -> Proof {
+    fn answered(&mut self, event: &HookEvent) -> NewsDeliveryProof {
         let is_new_request = |length| {
             event.transcript.as_ref().is_some_and(|path| codex::answered_since(path, length))
         };
         match self.sealed.take() {
             Some(mark) if self.sealed_at.is_none_or(is_new_request) => {
                 self.confirmed = mark;
-                Proof::Sent(Some(mark))
+                NewsDeliveryProof::Sent(Some(mark))
             }
-            _ => Proof::None,
+            _ => NewsDeliveryProof::None,
         }
     }
 
@@ -197,7 +214,7 @@ impl Turn {
 
     /// Records that a stop was held. If the harness may ignore a hold, the turn stays open, so that
     /// a following prompt shows the text again.
-    pub(crate) fn held(&mut self, harness: Harness, event: &Event) {
+    pub(crate) fn held(&mut self, harness: Harness, event: &HookEvent) {
         if harness.row().hooks.may_ignore_hold {
             self.open = true;
             self.id = event.turn.clone();
@@ -205,12 +222,12 @@ impl Turn {
     }
 
     /// Seals the offers up to `mark`.
-    pub(crate) fn seal(&mut self, harness: Harness, event: &Event, mark: u64) {
+    pub(crate) fn seal(&mut self, harness: Harness, event: &HookEvent, mark: u64) {
         // Most events offer nothing new. Sealing nothing then saves the next hook a call to the
         // daemon.
         self.sealed = (mark > self.confirmed).then_some(mark);
         let is_in_script =
-            harness.row().hooks.runs_scripts && matches!(event.moment, Moment::Tool { .. });
+            harness.row().hooks.runs_scripts && matches!(event.moment, HookEventKind::Tool { .. });
         let length = || Some(std::fs::metadata(event.transcript.as_ref()?).ok()?.len());
         self.sealed_at =
             (is_in_script && self.sealed.is_some()).then(|| length().unwrap_or(u64::MAX));
@@ -222,10 +239,14 @@ mod tests {
     use super::*;
 
     /// Runs events, sealing with the event's number, and returns each event's proof.
-    fn proofs(harness: Harness, events: &[(Moment, Option<&str>)]) -> Vec<Proof> {
-        let mut turn = Turn::default();
-        let run = |((moment, id), number): (&(Moment, Option<&str>), u64)| {
-            let event = Event { turn: id.map(Into::into), ..Event::new("c", "x", moment.clone()) };
+    fn proofs(
+        harness: Harness,
+        events: &[(HookEventKind, Option<&str>)],
+    ) -> Vec<NewsDeliveryProof> {
+        let mut turn = AgentTurnState::default();
+        let run = |((moment, id), number): (&(HookEventKind, Option<&str>), u64)| {
+            let event =
+                HookEvent { turn: id.map(Into::into), ..HookEvent::new("c", "x", moment.clone()) };
             let step = turn.step(harness, &event);
             if step.seals {
                 turn.seal(harness, &event, number);
@@ -235,14 +256,14 @@ mod tests {
         events.iter().zip(1..).map(run).collect()
     }
 
-    const TOOL: Moment = Moment::Tool { ours: false };
-    const BATCH: Moment = Moment::Batch { ours: false };
-    const STOP: Moment = Moment::Stop { going_on: false };
-    const PROMPT: Moment = Moment::Prompt(String::new());
-    const NONE: Proof = Proof::None;
+    const TOOL: HookEventKind = HookEventKind::Tool { ours: false };
+    const BATCH: HookEventKind = HookEventKind::Batch { ours: false };
+    const STOP: HookEventKind = HookEventKind::Stop { going_on: false };
+    const PROMPT: HookEventKind = HookEventKind::Prompt(String::new());
+    const NONE: NewsDeliveryProof = NewsDeliveryProof::None;
 
-    fn sent(mark: u64) -> Proof {
-        Proof::Sent(Some(mark))
+    fn sent(mark: u64) -> NewsDeliveryProof {
+        NewsDeliveryProof::Sent(Some(mark))
     }
 
     #[test]
@@ -251,9 +272,10 @@ mod tests {
             [PROMPT, TOOL, TOOL, BATCH, TOOL, TOOL, STOP].map(|moment| (moment, Some("a")));
         assert_eq!(
             proofs(Harness::ClaudeCode, &events),
-            [NONE, sent(1), NONE, NONE, sent(4), NONE, Proof::Sent(None)]
+            [NONE, sent(1), NONE, NONE, sent(4), NONE, NewsDeliveryProof::Sent(None)]
         );
-        let events = [PROMPT, TOOL, TOOL, Moment::BeforeModel, TOOL].map(|moment| (moment, None));
+        let events =
+            [PROMPT, TOOL, TOOL, HookEventKind::BeforeModel, TOOL].map(|moment| (moment, None));
         assert_eq!(proofs(Harness::Gemini, &events), [NONE, sent(1), NONE, NONE, sent(4)]);
         let events = [PROMPT, TOOL, TOOL, TOOL].map(|moment| (moment, Some("a")));
         assert_eq!(proofs(Harness::Codex, &events), [NONE, sent(1), NONE, NONE], "no transcript");
@@ -262,33 +284,39 @@ mod tests {
     #[test]
     fn an_interrupted_turn_loses_its_offers_and_a_queued_prompt_does_not() {
         let events = [(PROMPT, Some("a")), (PROMPT, Some("a")), (PROMPT, Some("b"))];
-        assert_eq!(proofs(Harness::ClaudeCode, &events), [NONE, NONE, Proof::Lost]);
-        let events = [PROMPT, Moment::Interrupt, PROMPT, STOP, PROMPT].map(|moment| (moment, None));
+        assert_eq!(proofs(Harness::ClaudeCode, &events), [NONE, NONE, NewsDeliveryProof::Lost]);
+        let events =
+            [PROMPT, HookEventKind::Interrupt, PROMPT, STOP, PROMPT].map(|moment| (moment, None));
         assert_eq!(
             proofs(Harness::Opencode, &events),
-            [NONE, NONE, Proof::Lost, Proof::Sent(None), NONE]
+            [NONE, NONE, NewsDeliveryProof::Lost, NewsDeliveryProof::Sent(None), NONE]
         );
     }
 
     #[test]
     fn a_hold_that_claude_code_ignores_loses_its_offers() {
-        let event =
-            |moment, id: &str| Event { turn: Some(id.into()), ..Event::new("c", "x", moment) };
-        let mut turn = Turn::default();
+        let event = |moment, id: &str| HookEvent {
+            turn: Some(id.into()),
+            ..HookEvent::new("c", "x", moment)
+        };
+        let mut turn = AgentTurnState::default();
         turn.step(Harness::ClaudeCode, &event(STOP, "a"));
         turn.held(Harness::ClaudeCode, &event(STOP, "a"));
-        assert_eq!(turn.step(Harness::ClaudeCode, &event(PROMPT, "b")).proof, Proof::Lost);
+        assert_eq!(
+            turn.step(Harness::ClaudeCode, &event(PROMPT, "b")).proof,
+            NewsDeliveryProof::Lost
+        );
     }
 
     #[test]
     fn a_subagents_events_prove_nothing() {
-        let start = Moment::SubagentStart;
-        let end = Moment::SubagentEnd;
-        let model = Moment::BeforeModel;
+        let start = HookEventKind::SubagentStart;
+        let end = HookEventKind::SubagentEnd;
+        let model = HookEventKind::BeforeModel;
         let events =
             [PROMPT, TOOL, start, model, TOOL, end.clone(), TOOL].map(|moment| (moment, None));
         assert_eq!(proofs(Harness::Gemini, &events), [NONE, sent(1), NONE, NONE, NONE, NONE, NONE]);
         let events = [PROMPT, TOOL, end].map(|moment| (moment, None));
-        assert_eq!(proofs(Harness::Gemini, &events), [NONE, sent(1), Proof::Lost]);
+        assert_eq!(proofs(Harness::Gemini, &events), [NONE, sent(1), NewsDeliveryProof::Lost]);
     }
 }

@@ -17,26 +17,26 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A version's major, minor and patch numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Version(pub u32, pub u32, pub u32);
+pub struct HarnessVersion(pub u32, pub u32, pub u32);
 
 /// The supported versions of a harness.
 #[derive(Clone, Copy, Debug)]
-pub struct Versions {
+pub struct SupportedHarnessVersions {
     /// The start of the names of its npm packages.
     pub(crate) package: &'static str,
     /// The oldest that is known to accept all that `setup` writes.
-    pub oldest: Version,
+    pub oldest: HarnessVersion,
     /// The one that all tests run.
-    pub tested: Version,
+    pub tested: HarnessVersion,
 }
 
-impl fmt::Display for Version {
+impl fmt::Display for HarnessVersion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}.{}", self.0, self.1, self.2)
     }
 }
 
-impl Version {
+impl HarnessVersion {
     /// Returns the version of the harness on `path`, or `None` if it is absent or does not tell.
     pub async fn installed(harness: Harness, path: &OsStr) -> Option<Self> {
         let versions = harness.row().versions?;
@@ -61,9 +61,9 @@ impl Version {
     }
 }
 
-fn of_package(program: &Path, known: Versions) -> Option<Version> {
+fn of_package(program: &Path, known: SupportedHarnessVersions) -> Option<HarnessVersion> {
     #[derive(Deserialize)]
-    struct Package {
+    struct NpmPackageInfo {
         name: String,
         version: String,
     }
@@ -71,14 +71,14 @@ fn of_package(program: &Path, known: Versions) -> Option<Version> {
     let program = files::real(program).ok()?;
     let manifest =
         program.ancestors().find_map(|folder| fs::read(folder.join("package.json")).ok())?;
-    let package: Package = serde_json::from_slice(&manifest).ok()?;
+    let package: NpmPackageInfo = serde_json::from_slice(&manifest).ok()?;
     if !package.name.starts_with(known.package) {
         return None;
     }
-    Version::find(&package.version, known.tested)
+    HarnessVersion::find(&package.version, known.tested)
 }
 
-async fn of_program(harness: Harness, program: &Path) -> Option<Version> {
+async fn of_program(harness: Harness, program: &Path) -> Option<HarnessVersion> {
     // An empty folder keeps the harness from reading a project's settings, or writing the person's.
     let empty = tempfile::tempdir().ok()?;
     let moved = harness.row().folder_variable.map(|name| (name.into(), empty.path().into()));
@@ -92,7 +92,7 @@ async fn of_program(harness: Harness, program: &Path) -> Option<Version> {
         drains: false,
     };
     let output = invocation.run().await.ok()?;
-    Version::find(&String::from_utf8_lossy(&output), harness.row().versions?.tested)
+    HarnessVersion::find(&String::from_utf8_lossy(&output), harness.row().versions?.tested)
 }
 
 #[cfg(test)]
@@ -108,10 +108,14 @@ mod tests {
             "x64 v2.1.100",
             "node 22.1.0\n2.1.100\n2.4.0 is available",
         ] {
-            assert_eq!(Version::find(text, Version(2, 3, 0)), Some(Version(2, 1, 100)), "{text}");
+            assert_eq!(
+                HarnessVersion::find(text, HarnessVersion(2, 3, 0)),
+                Some(HarnessVersion(2, 1, 100)),
+                "{text}"
+            );
         }
         for text in ["", "dev", "2.1", "codex-cli 0.0.0", "1.2.99999999999"] {
-            assert_eq!(Version::find(text, Version(2, 3, 0)), None, "{text}");
+            assert_eq!(HarnessVersion::find(text, HarnessVersion(2, 3, 0)), None, "{text}");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The waiter: blocks until the daemon says that an idle agent should wake, then starts a turn.
 //! Spec: §11 "Clients"
 //!
-//! [`Wake`] lists the wake methods. The turn's prompt hook then shows the news. The daemon applies
+//! [`WakeMethod`] lists the wake methods. The turn's prompt hook then shows the news. The daemon applies
 //! consent and the wake budget.
 
 use std::io::Write as _;
@@ -19,11 +19,11 @@ use messaging_runtime::files::is_gone;
 use serde_json::json;
 
 use crate::hook::direct;
-use crate::input::{Event, Harness, Moment};
+use crate::input::{Harness, HookEvent, HookEventKind};
 use crate::note::NUDGE;
-use crate::seat::{self, Found};
-use crate::shown::{Held, Shown, look, take_wake};
-use crate::table::Wake;
+use crate::seat::{self, LoadedSessionFile};
+use crate::shown::{HookState, LockedHookState, look, take_wake};
+use crate::table::WakeMethod;
 use crate::{codex, hook};
 
 /// The retry delay while the server or the daemon is unavailable.
@@ -49,21 +49,21 @@ const CALL: Duration = Duration::from_secs(24 * 60 * 60);
 pub fn run(harness: Harness, place: Option<&Place>) -> ExitCode {
     let Some((place, way)) = place.zip(harness.row().wake) else { return ExitCode::SUCCESS };
     let woken = match way {
-        Wake::Queue => codex::waiter::run(place),
-        Wake::Extension { is_forked } => serve_extension(harness, is_forked, place),
-        Wake::Server { .. } => None,
+        WakeMethod::Queue => codex::waiter::run(place),
+        WakeMethod::Extension { is_forked } => serve_extension(harness, is_forked, place),
+        WakeMethod::Server { .. } => None,
         _ => wake_host(harness, way, place),
     };
-    if woken.is_some() && way == Wake::Rewake { ExitCode::from(2) } else { ExitCode::SUCCESS }
+    if woken.is_some() && way == WakeMethod::Rewake { ExitCode::from(2) } else { ExitCode::SUCCESS }
 }
 
 /// Wakes the harness that this process descends from.
-fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
+fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
     let hooks = &harness.row().hooks;
     // A waiter that the model starts from a shell gets no event. It needs none, because that
     // harness has only one conversation per process.
     let event = match way {
-        Wake::Background => None,
+        WakeMethod::Background => None,
         _ => Some(hook::read_event(harness)?),
     };
     if (hooks.is_headless)(Family::mine()?.parent_program()?)
@@ -100,7 +100,7 @@ fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
         }
     };
 
-    if let Some(Event { moment: Moment::Prompt(_), turn, .. }) = &event {
+    if let Some(HookEvent { moment: HookEventKind::Prompt(_), turn, .. }) = &event {
         // Until the prompt's own hook has run, the agent looks idle, and the same mail would wake it again.
         let seat = patient()?;
         let until = Instant::now() + HOOK;
@@ -108,15 +108,15 @@ fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
             std::thread::sleep(Duration::from_millis(20));
         }
     }
-    let peer = wait(place, way == Wake::Plugin, patient)?;
-    if way == Wake::Rewake {
+    let peer = wait(place, way == WakeMethod::Plugin, patient)?;
+    if way == WakeMethod::Rewake {
         pace(&find()?);
     }
 
     match (way, peer) {
-        (Wake::Rewake, _) => writeln!(std::io::stderr(), "{NUDGE}"),
-        (Wake::Plugin, None) => writeln!(std::io::stdout(), "{}", json!({"nudge": NUDGE})),
-        (Wake::Plugin, Some(peer)) => {
+        (WakeMethod::Rewake, _) => writeln!(std::io::stderr(), "{NUDGE}"),
+        (WakeMethod::Plugin, None) => writeln!(std::io::stdout(), "{}", json!({"nudge": NUDGE})),
+        (WakeMethod::Plugin, Some(peer)) => {
             writeln!(std::io::stdout(), "{}", json!({"nudge": NUDGE, "guardedPeer": peer}))
         }
         _ => writeln!(std::io::stdout(), "{NUDGE}"),
@@ -171,22 +171,26 @@ fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<(
 pub(crate) fn serve(
     harness: Harness,
     place: &Place,
-    seat: &Found,
+    seat: &LoadedSessionFile,
     first: Option<String>,
 ) -> Option<()> {
-    let start_turn = |seat: &Found| {
+    let start_turn = |seat: &LoadedSessionFile| {
         let news = first.as_ref().and_then(|id| direct::prompt(harness, place, seat, id, NUDGE));
         let prompt = format!("{NUDGE}\n\n{}", news.unwrap_or_default());
         (harness.row().hooks.start_turn)(prompt.trim_end())
     };
-    repeat(place, || Found::at(&seat.shown), start_turn)
+    repeat(place, || LoadedSessionFile::at(&seat.shown), start_turn)
 }
 
 /// Wakes an agent inside an application, from its MCP server. A waiting hook would delay its exit.
 ///
 /// Only an editor outlives its first turn. An earlier wake could replace a one-shot script's result.
-pub(crate) fn serve_embedded(harness: Harness, place: &Place, seat: &Found) -> Option<()> {
-    let has_answered = |shown: Shown| shown.prompt.is_some() && !shown.turn.is_running();
+pub(crate) fn serve_embedded(
+    harness: Harness,
+    place: &Place,
+    seat: &LoadedSessionFile,
+) -> Option<()> {
+    let has_answered = |shown: HookState| shown.prompt.is_some() && !shown.turn.is_running();
     while !has_answered(look(&seat.shown)) {
         std::thread::sleep(SCRIPT_EXIT);
     }
@@ -198,19 +202,19 @@ pub(crate) fn serve_embedded(harness: Harness, place: &Place, seat: &Found) -> O
 /// Starts a turn each time that the agent should wake, until its seat is gone.
 fn repeat(
     place: &Place,
-    find: impl Fn() -> Option<Found>,
-    start_turn: impl Fn(&Found) -> Option<()>,
+    find: impl Fn() -> Option<LoadedSessionFile>,
+    start_turn: impl Fn(&LoadedSessionFile) -> Option<()>,
 ) -> Option<()> {
     loop {
         wait(place, false, &find)?;
         let seat = find()?;
         // The hook that ends a turn tells the daemon before it saves its state. Wait for its lock,
         // or that turn would pass for the new one.
-        drop(Held::open_by(&seat.shown, Instant::now() + HOOK));
+        drop(LockedHookState::open_by(&seat.shown, Instant::now() + HOOK));
         let before = look(&seat.shown).wakes;
         start_turn(&seat)?;
         // Until a hook has run in that turn, the same mail would wake the agent again.
-        let has_begun = |shown: Shown| shown.wakes != before || shown.turn.is_running();
+        let has_begun = |shown: HookState| shown.wakes != before || shown.turn.is_running();
         while !has_begun(look(&find()?.shown)) {
             std::thread::sleep(TICK);
         }
@@ -220,7 +224,7 @@ fn repeat(
 /// Delays every sixth wake until the agent has been idle for a while. Claude Code refuses the ninth
 /// wake in a row that closely follows the end of a turn. The daemon's wake budget still ends a
 /// loop.
-fn pace(seat: &Found) {
+fn pace(seat: &LoadedSessionFile) {
     let changed = seat.shown.metadata().and_then(|file| file.modified());
     let rested = changed.ok().and_then(|at| at.elapsed().ok());
     if look(&seat.shown).wakes % 6 == 5 {
@@ -230,9 +234,9 @@ fn pace(seat: &Found) {
 
 /// Whether a waiter that starts before any conversation belongs to this seat: the folder matches,
 /// and no conversation has claimed it.
-fn is_unclaimed(seat: &Found, event: &Event) -> bool {
+fn is_unclaimed(seat: &LoadedSessionFile, event: &HookEvent) -> bool {
     let cwd = event.cwd.as_ref().and_then(|cwd| messaging_runtime::files::real(cwd).ok());
-    matches!(event.moment, Moment::Start { .. })
+    matches!(event.moment, HookEventKind::Start { .. })
         && seat.record.cwd == cwd
         && look(&seat.shown).conversation.is_none()
 }
@@ -247,7 +251,7 @@ fn has_parent() -> bool {
 pub(crate) fn wait(
     place: &Place,
     peer_turns: bool,
-    find: impl Fn() -> Option<Found>,
+    find: impl Fn() -> Option<LoadedSessionFile>,
 ) -> Option<Option<PersonId>> {
     loop {
         let seat = find()?;
@@ -268,7 +272,7 @@ pub(crate) fn wait(
 }
 
 /// Ends a seat's waiter. `waking` means that the waiter will start a turn.
-pub(crate) fn dismiss(place: &Place, seat: &Found, waking: bool) {
+pub(crate) fn dismiss(place: &Place, seat: &LoadedSessionFile, waking: bool) {
     let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + Duration::from_secs(1));
     // Ignore errors: if the daemon does not answer, no waiter is waiting on it.
     let _ = daemon.and_then(|mut daemon| {

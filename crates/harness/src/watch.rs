@@ -10,10 +10,10 @@ use messaging_runtime::family::{self, Process};
 
 use crate::codex;
 use crate::hook::direct;
-use crate::seat::{Found, Seat};
-use crate::shown::{Shown, look};
-use crate::table::{Harness, Wake};
-use crate::turn::{SilentEnd, Turn};
+use crate::seat::{LoadedSessionFile, SessionFile};
+use crate::shown::{HookState, look};
+use crate::table::{Harness, WakeMethod};
+use crate::turn::{AgentTurnState, UnreportedTurnEnd};
 
 /// The polling interval.
 const TICK: Duration = Duration::from_millis(400);
@@ -26,17 +26,22 @@ const EAGER_TICKS: u32 = 25;
 /// Watches a server's agent in a thread, if its harness needs that.
 ///
 /// With `wake`, mail starts a turn in a Codex window that has had no prompt, and in a harness
-/// with [`Wake::Server`] or inside an editor. `is_open` is called
+/// with [`WakeMethod::Server`] or inside an editor. `is_open` is called
 /// when the last window closes and when one opens again, because Codex keeps the server running for
 /// minutes without a window.
-pub fn start(place: &Place, seat: &Seat, wake: bool, is_open: impl Fn(bool) + Send + 'static) {
+pub fn start(
+    place: &Place,
+    seat: &SessionFile,
+    wake: bool,
+    is_open: impl Fn(bool) + Send + 'static,
+) {
     let seat = seat.found();
     let place = place.clone();
     if seat.record.is_worker {
         return;
     }
     let Some(harness) = Harness::parse(seat.record.agent.as_str()) else { return };
-    if let Some(Wake::Server { inbox, conversation }) = harness.row().wake
+    if let Some(WakeMethod::Server { inbox, conversation }) = harness.row().wake
         && wake
         && std::env::var_os(inbox).is_some()
     {
@@ -62,7 +67,7 @@ pub fn start(place: &Place, seat: &Seat, wake: bool, is_open: impl Fn(bool) + Se
         let seat = seat.clone();
         std::thread::spawn(move || silent_ends(harness, &place, &seat, wake, silent_end));
     }
-    if harness.row().wake == Some(Wake::Queue)
+    if harness.row().wake == Some(WakeMethod::Queue)
         && seat.host().is_some_and(|host| host.has_argument(&["app-server"]))
     {
         std::thread::spawn(move || windows(harness, &place, &seat, wake, is_open));
@@ -72,15 +77,15 @@ pub fn start(place: &Place, seat: &Seat, wake: bool, is_open: impl Fn(bool) + Se
 fn silent_ends(
     harness: Harness,
     place: &Place,
-    own: &Found,
+    own: &LoadedSessionFile,
     wake: bool,
-    silent_end: fn(&Found, &Turn) -> Option<SilentEnd>,
+    silent_end: fn(&LoadedSessionFile, &AgentTurnState) -> Option<UnreportedTurnEnd>,
 ) -> ! {
     loop {
         let mut is_running = false;
         let shares = harness.row().hooks.shares_server;
         for seat in if shares { own.siblings() } else { vec![own.clone()] } {
-            let Shown { conversation, turn, .. } = look(&seat.shown);
+            let HookState { conversation, turn, .. } = look(&seat.shown);
             if !turn.is_running() {
                 continue;
             }
@@ -91,7 +96,7 @@ fn silent_ends(
             let has_window = turn.transcript().is_some_and(|(path, _)| !codex::is_headless(path));
             direct::end_turn(harness, place, &seat, &conversation, turn, end);
             // Otherwise the stop hook starts this waiter.
-            if wake && has_window && harness.row().wake == Some(Wake::Queue) {
+            if wake && has_window && harness.row().wake == Some(WakeMethod::Queue) {
                 let place = place.clone();
                 std::thread::spawn(move || codex::waiter::wait(&place, &seat.shown));
             }
@@ -100,7 +105,13 @@ fn silent_ends(
     }
 }
 
-fn windows(harness: Harness, place: &Place, seat: &Found, wake: bool, is_open: impl Fn(bool)) {
+fn windows(
+    harness: Harness,
+    place: &Place,
+    seat: &LoadedSessionFile,
+    wake: bool,
+    is_open: impl Fn(bool),
+) {
     let Some(cwd) = &seat.record.cwd else { return };
     let mut windows: Vec<Process> = Vec::new();
     // `None` until a window is seen. An editor's conversations never have one.
@@ -138,7 +149,7 @@ fn windows(harness: Harness, place: &Place, seat: &Found, wake: bool, is_open: i
 }
 
 /// Closes the server's conversations. Returns false while one of them is still busy.
-fn close(place: &Place, seat: &Found) -> bool {
+fn close(place: &Place, seat: &LoadedSessionFile) -> bool {
     let seats = seat.siblings();
     if seats.iter().any(|seat| look(&seat.shown).turn.is_running()) {
         return false;

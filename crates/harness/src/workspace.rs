@@ -10,7 +10,7 @@ use messaging_worktree::git::is_object_id;
 
 /// Where an agent works.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Workspace {
+pub struct AgentWorkspace {
     /// The root of the git worktree, else the working directory.
     pub folder: PathBuf,
     /// The name of the repository's main folder.
@@ -19,11 +19,11 @@ pub struct Workspace {
     pub branch: Option<String>,
 }
 
-impl Workspace {
+impl AgentWorkspace {
     /// Reads git's files at and above `cwd`. It starts no process, because every hook calls it.
     #[must_use]
     pub fn of(cwd: &Path) -> Self {
-        let Some(checkout) = Checkout::containing(cwd) else {
+        let Some(checkout) = GitCheckoutInfo::containing(cwd) else {
             return Self { folder: cwd.to_owned(), repo: None, branch: None };
         };
         let main = match &checkout.main_git_dir {
@@ -51,7 +51,7 @@ impl Workspace {
 
 /// A git worktree, as its files describe it.
 #[derive(Debug)]
-pub(crate) struct Checkout {
+pub(crate) struct GitCheckoutInfo {
     pub(crate) root: PathBuf,
     git_dir: PathBuf,
     /// The main repository's git folder, which only a linked worktree names.
@@ -60,7 +60,7 @@ pub(crate) struct Checkout {
     head: String,
 }
 
-impl Checkout {
+impl GitCheckoutInfo {
     pub(crate) fn containing(path: &Path) -> Option<Self> {
         path.ancestors().find_map(|root| {
             let git_dir = git_dir(root);
@@ -132,15 +132,15 @@ mod tests {
         git(&shop, &["init", "-q", "-b", "trunk"]);
         git(&shop, &["commit", "-q", "--allow-empty", "-m", "x"]);
         git(&shop, &["worktree", "add", "-q", "-b", "fix/login", "../shop-fix"]);
-        let workspace = |folder: &Path, branch: Option<&str>| Workspace {
+        let workspace = |folder: &Path, branch: Option<&str>| AgentWorkspace {
             folder: folder.to_owned(),
             repo: Some("shop".into()),
             branch: branch.map(Into::into),
         };
-        assert_eq!(Workspace::of(&shop.join("src/deep")), workspace(&shop, Some("trunk")));
-        assert_eq!(Workspace::of(&fix), workspace(&fix, Some("fix/login")));
+        assert_eq!(AgentWorkspace::of(&shop.join("src/deep")), workspace(&shop, Some("trunk")));
+        assert_eq!(AgentWorkspace::of(&fix), workspace(&fix, Some("fix/login")));
         git(&fix, &["checkout", "-q", "--detach"]);
-        assert_eq!(Workspace::of(&fix), workspace(&fix, None));
+        assert_eq!(AgentWorkspace::of(&fix), workspace(&fix, None));
     }
 
     #[test]
@@ -154,10 +154,10 @@ mod tests {
             ("/x/日本", None),
             ("/", None),
         ] {
-            let workspace = Workspace { folder: folder.into(), repo: None, branch: None };
+            let workspace = AgentWorkspace { folder: folder.into(), repo: None, branch: None };
             assert_eq!(workspace.name().as_ref().map(SessionName::as_str), name, "{folder}");
         }
-        let long = Workspace { folder: "a".repeat(99).into(), repo: None, branch: None };
+        let long = AgentWorkspace { folder: "a".repeat(99).into(), repo: None, branch: None };
         assert_eq!(long.name().unwrap().as_str().len(), 64);
     }
 }

@@ -7,7 +7,7 @@ use std::rc::{Rc, Weak};
 use messaging_client::Client;
 use messaging_core::ids::SessionName;
 use messaging_core::time::Ms;
-use messaging_harness::seat::worker::WorkerSeat;
+use messaging_harness::seat::worker::WorkerSessionFile;
 use messaging_ipc::call::Call;
 use messaging_runtime::clock::wall;
 use serde::{Deserialize, Serialize};
@@ -90,7 +90,7 @@ pub(crate) struct Live {
     pub(crate) received: Option<(u64, Ms)>,
     /// The presence that was last reported to watchers.
     pub(crate) told: Option<Presence>,
-    pub(crate) seat: Option<WorkerSeat>,
+    pub(crate) seat: Option<WorkerSessionFile>,
 }
 
 impl Live {

@@ -6,8 +6,8 @@ use std::convert::Infallible;
 use std::rc::Rc;
 
 use messaging_client::{Client, Socket};
-use messaging_harness::seat::Record;
-use messaging_harness::seat::worker::WorkerSeat;
+use messaging_harness::seat::SessionFileRecord;
+use messaging_harness::seat::worker::WorkerSessionFile;
 use messaging_ipc::call as ipc;
 use messaging_ipc::event::Event;
 use messaging_ipc::params::inbox::ListItems;
@@ -154,7 +154,7 @@ pub(crate) fn take_seat(broker: &Broker, row: &Endpoint) {
     else {
         return;
     };
-    let record = Record {
+    let record = SessionFileRecord {
         key: row.key.clone(),
         server,
         agent,
@@ -166,7 +166,7 @@ pub(crate) fn take_seat(broker: &Broker, row: &Endpoint) {
         beside: None,
         is_worker: false,
     };
-    let seat = WorkerSeat::take_for(&broker.options.place, host, &record);
+    let seat = WorkerSessionFile::take_for(&broker.options.place, host, &record);
     broker.live(&row.id, |live| live.seat = seat);
 }
 

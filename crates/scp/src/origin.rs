@@ -1,6 +1,6 @@
 //! Checks a client's process keys against the kernel, so that one agent cannot act as another by naming its process.
 
-use messaging_harness::caller::Caller;
+use messaging_harness::caller::ProcessCallerKind;
 use messaging_harness::seat;
 use messaging_runtime::family::{Family, Process};
 
@@ -21,8 +21,8 @@ impl<'a> Origin<'a> {
 
     pub(crate) fn is_person(&self) -> bool {
         matches!(
-            Caller::identify(Some(&self.broker.options.place), self.family.as_ref()),
-            Caller::Person
+            ProcessCallerKind::identify(Some(&self.broker.options.place), self.family.as_ref()),
+            ProcessCallerKind::Person
         )
     }
 

@@ -15,10 +15,10 @@ use std::time::Duration;
 use messaging_client::Place;
 use messaging_harness::approval;
 use messaging_harness::hook::direct;
-use messaging_harness::input::{Event, Harness, Moment};
-use messaging_harness::seat::{Found, worker};
+use messaging_harness::input::{Harness, HookEvent, HookEventKind};
+use messaging_harness::seat::{LoadedSessionFile, worker};
 use messaging_harness::tool_input::ToolCall;
-use messaging_harness::transcript::{Transcript, lock};
+use messaging_harness::transcript::{WorkerTranscript, lock};
 use messaging_runtime::program;
 use serde_json::{Value, json};
 
@@ -35,7 +35,7 @@ const SERVER: &str = "messaging-mcp";
 /// What the agent is to do.
 pub(super) struct Task {
     pub(super) place: Place,
-    pub(super) seat: Found,
+    pub(super) seat: LoadedSessionFile,
     pub(super) prompt: String,
     pub(super) resume: Option<String>,
     /// Whether a permission request waits for the person.
@@ -59,7 +59,7 @@ impl Agent {
         &self,
         task: Task,
         output: impl Read + Send + 'static,
-        transcript: &Mutex<Transcript>,
+        transcript: &Mutex<WorkerTranscript>,
     ) -> Result<(), String> {
         let opening = Opening {
             cwd: task.seat.record.cwd.clone().unwrap_or_default().to_string_lossy().into_owned(),
@@ -126,12 +126,13 @@ struct Keeper<'a> {
 }
 
 impl Keeper<'_> {
-    fn event(&self, moment: Moment) -> Event {
-        let event = Event::new(self.agent.session.get().map_or("", String::as_str), "Acp", moment);
-        Event { cwd: self.task.seat.record.cwd.clone(), ..event }
+    fn event(&self, moment: HookEventKind) -> HookEvent {
+        let event =
+            HookEvent::new(self.agent.session.get().map_or("", String::as_str), "Acp", moment);
+        HookEvent { cwd: self.task.seat.record.cwd.clone(), ..event }
     }
 
-    fn raise(&self, event: Event) -> Option<Value> {
+    fn raise(&self, event: HookEvent) -> Option<Value> {
         direct::raise(Harness::Acp, &self.task.place, &self.task.seat, event)
     }
 }
@@ -145,14 +146,19 @@ impl Host for Keeper<'_> {
         format!("{}\n\n{prompt}", news.as_deref().unwrap_or("Your task:"))
     }
 
-    fn report(&mut self, moment: Moment, call: &ToolCall) {
+    fn report(&mut self, moment: HookEventKind, call: &ToolCall) {
         // Like a subagent's call, this one cannot carry mail.
-        self.raise(Event { call: Some(call.clone()), is_subagents: true, ..self.event(moment) });
+        self.raise(HookEvent {
+            call: Some(call.clone()),
+            is_subagents: true,
+            ..self.event(moment)
+        });
     }
 
     fn may_run(&mut self, call: &ToolCall) -> bool {
-        let event = self.event(Moment::Permission { can_answer: self.task.asks });
-        let output = self.raise(Event { call: Some(call.clone()), ..event }).unwrap_or_default();
+        let event = self.event(HookEventKind::Permission { can_answer: self.task.asks });
+        let output =
+            self.raise(HookEvent { call: Some(call.clone()), ..event }).unwrap_or_default();
         let decision = &output["hookSpecificOutput"]["decision"];
         if decision["behavior"] == "allow" {
             let question = approval::question(&call.input);
@@ -178,8 +184,8 @@ impl Host for Keeper<'_> {
         if !denials.is_empty() {
             return Some(format!("{}\n\n{RESTATE}", denials.join("\n")));
         }
-        let event = self.event(Moment::Stop { going_on: self.is_held });
-        let output = self.raise(Event { answer: Some(answer.to_owned()), ..event })?;
+        let event = self.event(HookEventKind::Stop { going_on: self.is_held });
+        let output = self.raise(HookEvent { answer: Some(answer.to_owned()), ..event })?;
         self.is_held = true;
         Some(format!("{}\n\n{RESTATE}", output.get("reason")?.as_str()?))
     }

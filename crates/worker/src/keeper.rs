@@ -14,8 +14,8 @@ use std::time::{Duration, Instant};
 
 use messaging_core::code::Code;
 use messaging_core::output::{OUTPUT_BYTES, RESULT_BYTES, STDERR_BYTES};
-use messaging_harness::transcript::log::{Log, Stream};
-use messaging_harness::transcript::{self, Transcript, lock};
+use messaging_harness::transcript::log::{WorkerLogWriter, WorkerOutputStream};
+use messaging_harness::transcript::{self, WorkerTranscript, lock};
 use messaging_ipc::latest::call::{WorkerFinish, WorkerReport, WorkerSpawn, WorkerWatch};
 use messaging_ipc::params::worker::{End, Finish, Report, Watch};
 use messaging_ipc::results::worker::Spawned;
@@ -74,7 +74,7 @@ struct Keeper {
     events: Sender<Event>,
     /// Set when a stop is requested or the caller has gone. Either one cancels a worktree's creation.
     is_abandoned: AtomicBool,
-    transcript: Mutex<Transcript>,
+    transcript: Mutex<WorkerTranscript>,
 }
 
 /// Reads a plan, responds with one line, and runs until the result is stored.
@@ -102,7 +102,7 @@ pub(super) fn run() -> ExitCode {
         is_abandoned: AtomicBool::new(false),
         transcript: Mutex::default(),
     });
-    lock(&keeper.transcript).log = Log::create(&plan.daemon.place(), &worker.task);
+    lock(&keeper.transcript).log = WorkerLogWriter::create(&plan.daemon.place(), &worker.task);
 
     keeper.background(Keeper::watch);
     if plan.offered.is_none() && plan.rests_after.is_none() {
@@ -304,12 +304,12 @@ impl Keeper {
                         keeper.events.send(Event::Finished(agent.work(*task, stdout, transcript)));
                 }
                 (Format::Events(reader), _) => transcript::read_events(stdout, reader, transcript),
-                _ => transcript::read_text(stdout, Stream::Output, transcript),
+                _ => transcript::read_text(stdout, WorkerOutputStream::Output, transcript),
             }
             drop(reading);
         });
         self.background(move |keeper| {
-            transcript::read_text(stderr, Stream::Errors, &keeper.transcript);
+            transcript::read_text(stderr, WorkerOutputStream::Errors, &keeper.transcript);
             drop(also_reading);
         });
         agent

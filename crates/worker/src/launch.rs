@@ -7,13 +7,13 @@ use std::process::{Child, Stdio};
 
 use messaging_core::ids::ClientKind;
 use messaging_harness::save;
-use messaging_harness::seat::Record;
-use messaging_harness::seat::worker::{self, WorkerSeat};
-use messaging_harness::settings::Places;
+use messaging_harness::seat::SessionFileRecord;
+use messaging_harness::seat::worker::{self, WorkerSessionFile};
+use messaging_harness::settings::UserSettingsDirs;
 use messaging_harness::setup::hidden_home;
-use messaging_harness::table::beside::Trust;
-use messaging_harness::table::{Harness, Run};
-use messaging_harness::transcript::EventReader;
+use messaging_harness::table::beside::FolderTrustOverride;
+use messaging_harness::table::{Harness, WorkerLaunchContext};
+use messaging_harness::transcript::HarnessEventParser;
 use messaging_ipc::params::worker::Start;
 use messaging_ipc::shapes::{SessionTier, Worker};
 use messaging_runtime::group::Group;
@@ -29,7 +29,7 @@ use super::{GATE, Job, Offered, Plan, Refused, Worktree, acp};
 pub(super) struct Launched {
     pub(super) group: Group,
     pub(super) child: Child,
-    pub(super) seat: WorkerSeat,
+    pub(super) seat: WorkerSessionFile,
     pub(super) format: Format,
     /// A note for the person about what the worker may do.
     pub(super) note: Option<String>,
@@ -40,7 +40,7 @@ pub(super) struct Launched {
 /// What a command prints on its standard output.
 pub(super) enum Format {
     Text,
-    Events(EventReader),
+    Events(HarnessEventParser),
     /// The Agent Client Protocol. The keeper gives the agent this task.
     Acp(Box<acp::Task>),
 }
@@ -73,10 +73,10 @@ pub(super) fn launch(
                 briefing(preset.harness(), &prompt, is_typed, is_titled, worker).as_bytes(),
             )?;
 
-            let places = &Places::of_this_process();
+            let places = &UserSettingsDirs::of_this_process();
             let home = if offered.is_some() { daemon.home.as_deref() } else { None };
             let hidden = home.map(|home| hidden_home::path(home, places));
-            let run = Run {
+            let run = WorkerLaunchContext {
                 places,
                 cwd: cwd.as_ref(),
                 extra,
@@ -104,8 +104,8 @@ pub(super) fn launch(
     let mut argv = invocation.argv.into_iter();
     command.arg(GATE).args(argv.next());
     match trust {
-        Some(Trust::Argument(argument)) => command.arg(argument),
-        Some(Trust::Variable(name, value)) => command.env(name, value),
+        Some(FolderTrustOverride::Argument(argument)) => command.arg(argument),
+        Some(FolderTrustOverride::Variable(name, value)) => command.env(name, value),
         None => &mut command,
     };
     command.args(argv).env("PWD", &cwd).current_dir(cwd);
@@ -156,9 +156,9 @@ pub(super) fn launch(
     Ok(Launched { group, child, seat, format, note: invocation.note, outcome })
 }
 
-fn take_seat(Plan { daemon, spawn, cwd, channels, .. }: &Plan) -> io::Result<WorkerSeat> {
+fn take_seat(Plan { daemon, spawn, cwd, channels, .. }: &Plan) -> io::Result<WorkerSessionFile> {
     let agent = spawn.harness.clone().map_or_else(|| ClientKind::parse("worker"), Ok);
-    let record = Record {
+    let record = SessionFileRecord {
         key: spawn.worker_key.clone(),
         server: worker::this_process(),
         agent: agent.map_err(io::Error::other)?,
@@ -170,7 +170,7 @@ fn take_seat(Plan { daemon, spawn, cwd, channels, .. }: &Plan) -> io::Result<Wor
         beside: None,
         is_worker: true,
     };
-    WorkerSeat::take(&daemon.place(), &record).ok_or_else(|| {
+    WorkerSessionFile::take(&daemon.place(), &record).ok_or_else(|| {
         io::Error::other("its session file cannot be written in the home's `harness` folder")
     })
 }

@@ -9,9 +9,9 @@ use std::path::Path;
 use messaging_core::peer_text::one_line;
 use messaging_harness::approval;
 use messaging_harness::seat::worker::TASK_HEAD;
-use messaging_harness::settings::Places;
-use messaging_harness::table::{Harness, Run};
-use messaging_harness::transcript::EventReader;
+use messaging_harness::settings::UserSettingsDirs;
+use messaging_harness::table::{Harness, WorkerLaunchContext};
+use messaging_harness::transcript::HarnessEventParser;
 use messaging_ipc::shapes::Worker;
 use messaging_worktree::SUBJECT_LABEL;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -95,8 +95,8 @@ impl Preset {
     pub fn exposes_home(self, extra: Vec<OsString>, cwd: &Path, in_worktree: bool) -> bool {
         let Some(command) = &self.harness().row().worker else { return true };
         let edits = in_worktree && command.edits.apply_to(&extra);
-        let places = &Places::of_this_process();
-        (command.exposes_home)(&Run {
+        let places = &UserSettingsDirs::of_this_process();
+        (command.exposes_home)(&WorkerLaunchContext {
             places,
             cwd,
             extra,
@@ -109,7 +109,11 @@ impl Preset {
 
     /// Builds the preset's command line. `run.edits` asks for edits, which the caller's own choice
     /// of permissions replaces.
-    pub(super) fn invocation(self, mut run: Run<'_>, resume: Option<String>) -> Invocation {
+    pub(super) fn invocation(
+        self,
+        mut run: WorkerLaunchContext<'_>,
+        resume: Option<String>,
+    ) -> Invocation {
         let Some(command) = &self.harness().row().worker else { return Invocation::default() };
         let prints_events = command.events.apply_to(&run.extra);
         run.edits &= command.edits.apply_to(&run.extra);
@@ -204,7 +208,7 @@ pub(super) struct Invocation {
     pub(super) dropped_variable: Option<&'static str>,
     /// The parser for the worker's output. `None` for plain text, or a format that the caller
     /// chose.
-    pub(super) reader: Option<EventReader>,
+    pub(super) reader: Option<HarnessEventParser>,
     /// A note for the person about what the worker may do.
     pub(super) note: Option<String>,
 }
@@ -217,8 +221,8 @@ mod tests {
         let extra = extra.split(' ').map(OsString::from).collect();
         let root = tempfile::tempdir().unwrap();
         let cwd = root.path();
-        let places = &Places { user: cwd.to_owned(), ..Places::default() };
-        let run = Run {
+        let places = &UserSettingsDirs { user: cwd.to_owned(), ..UserSettingsDirs::default() };
+        let run = WorkerLaunchContext {
             places,
             cwd,
             extra,

@@ -5,9 +5,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use messaging_client::Place;
-use messaging_harness::settings::{Places, Scope};
+use messaging_harness::settings::{SetupScope, UserSettingsDirs};
 use messaging_harness::table::Harness;
-use messaging_harness::table::beside::{Moved, Trust};
+use messaging_harness::table::beside::{FolderTrustOverride, SiblingWorktreeLaunch};
 use messaging_worktree::{Draft, Worktree, Worktrees};
 
 /// Returns the worktrees of a daemon's workers.
@@ -33,7 +33,7 @@ pub(super) fn harness_files(draft: &Draft, harness: Option<Harness>) -> Vec<Path
         let copies = row.worker.iter().flat_map(|command| command.beside.copies);
         paths.extend(copies.map(|name| folder.join(name)));
 
-        let targets = (row.targets)(&Places::default(), &Scope::Project(folder));
+        let targets = (row.targets)(&UserSettingsDirs::default(), &SetupScope::Project(folder));
         paths.extend(targets.into_iter().map(|target| target.path));
     }
     paths
@@ -44,7 +44,7 @@ pub(super) fn trust(
     worktree: &Worktree,
     harness: Option<Harness>,
     cwd: &Path,
-) -> io::Result<Option<Trust>> {
+) -> io::Result<Option<FolderTrustOverride>> {
     let command = harness.and_then(|harness| harness.row().worker.as_ref());
     let (Some(command), Ok(within)) = (command, cwd.strip_prefix(worktree.path())) else {
         return Ok(None);
@@ -53,8 +53,8 @@ pub(super) fn trust(
         return Ok(None);
     }
 
-    (command.beside.trust)(&Moved {
-        places: &Places::of_this_process(),
+    (command.beside.trust)(&SiblingWorktreeLaunch {
+        places: &UserSettingsDirs::of_this_process(),
         from: worktree.checkout().join(within),
         to: cwd,
         state: worktree.records(),

@@ -8,7 +8,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
-use messaging_harness::collision::Inspector;
+use messaging_harness::collision::EditCollisionInspector;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::activity::ListEdits;
 use serde::Serialize;
@@ -54,7 +54,7 @@ impl AgentsFilesArgs {
         let found = link.call::<call::AgentsFiles>(&ListEdits { agent: self.agent }).await;
         let mut edits =
             found.map_err(|fault| fault.next_if(Code::NotFound, "see `messaging agents`."))?.edits;
-        Inspector::within(Duration::from_secs(10)).retain_uncommitted(&mut edits);
+        EditCollisionInspector::within(Duration::from_secs(10)).retain_uncommitted(&mut edits);
         let files = Vec::from_iter(edits.into_iter().map(|edit| AgentEditedFile {
             agent: edit.agent,
             path: edit.file.path.into_string().into(),

@@ -9,7 +9,7 @@ use messaging_core::code::Code;
 use messaging_core::input;
 use messaging_core::json as wire;
 use messaging_daemon_engine::config::{CONFIG_BYTES, DaemonConfig};
-use messaging_harness::setup::{Refused, Trouble, edit};
+use messaging_harness::setup::{SettingsEditError, SetupError, edit};
 use messaging_runtime::files as disk;
 use serde_json::Value;
 
@@ -100,8 +100,8 @@ impl<'a> ConfigFile<'a> {
         text.map_err(|refused| self.refused(refused))
     }
 
-    fn refused(&self, refused: Refused) -> CliError {
-        let (message, next) = describe(Trouble::Text(self.home.join(NAME), refused));
+    fn refused(&self, refused: SettingsEditError) -> CliError {
+        let (message, next) = describe(SetupError::Text(self.home.join(NAME), refused));
         CliError::new(Code::InvalidState, message).next(next)
     }
 }

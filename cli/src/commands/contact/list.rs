@@ -4,7 +4,7 @@
 use messaging_actions::names::DisplayNames;
 use messaging_actions::needs::AgentDisplayState;
 use messaging_core::peer_text::{FenceKind, PeerText};
-use messaging_harness::caller::Caller;
+use messaging_harness::caller::ProcessCallerKind;
 use messaging_ipc::latest::{AgentView, ListAgents, call};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Ask, DirectoryEntry, Expect, Reach, SessionState};
@@ -38,7 +38,7 @@ impl ContactListArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let mut contacts = link.call::<call::ContactsList>(&Nothing {}).await?;
-        if let Caller::Agent(agent) = context.caller() {
+        if let ProcessCallerKind::Agent(agent) = context.caller() {
             contacts.conversations.retain(|conversation| {
                 conversation.name.as_ref().is_some_and(|name| agent.channels.contains(name))
             });

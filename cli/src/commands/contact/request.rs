@@ -5,8 +5,8 @@ use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
-use messaging_harness::caller::Caller;
-use messaging_harness::seat::Record;
+use messaging_harness::caller::ProcessCallerKind;
+use messaging_harness::seat::SessionFileRecord;
 use messaging_ipc::call::MsgSend;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::msg::{self, ContactWish};
@@ -57,7 +57,7 @@ impl ContactRequestArgs {
             CliError::usage("the text is empty or too long", "write a few sentences.")
         })?;
         let link = context.connect().await?;
-        if let Caller::Agent(agent) = link.caller() {
+        if let ProcessCallerKind::Agent(agent) = link.caller() {
             return suggest(&link, agent, self.email, text.into_string()).await;
         }
         let look = ContactPreview {
@@ -96,7 +96,7 @@ impl ContactRequestArgs {
 /// can follow or dismiss.
 async fn suggest(
     link: &DaemonLink<'_>,
-    agent: &Record,
+    agent: &SessionFileRecord,
     contact: Email,
     text: String,
 ) -> Result<CliOutput, CliError> {

@@ -1,13 +1,13 @@
 //! Checks that an agent's shell can be distinguished from the person's.
 //! Spec: §11, §8.2 "Two sockets"
 
-use messaging_harness::caller::Caller;
+use messaging_harness::caller::ProcessCallerKind;
 
 use super::DoctorCheck;
 
 /// Warns if the process table cannot be read.
-pub(super) fn check(caller: &Caller) -> Option<DoctorCheck> {
-    matches!(caller, Caller::Unknown).then(|| {
+pub(super) fn check(caller: &ProcessCallerKind) -> Option<DoctorCheck> {
+    matches!(caller, ProcessCallerKind::Unknown).then(|| {
         DoctorCheck::warn(
             "ancestry",
             "the process table cannot be read: hooks deliver nothing, and the person's commands need --yes and \

@@ -1,8 +1,11 @@
 //! `messaging doctor --fix`: repeats each setup that this home recorded, and gives no access that is gone.
 //! Spec: §11
 
-use messaging_harness::settings::Scope;
-use messaging_harness::setup::{Action, Change, Installed, Plan, Want, Written};
+use messaging_harness::settings::SetupScope;
+use messaging_harness::setup::{
+    DesiredSetup, HarnessSetupPlan, InstalledHarnessSetup, SetupEditedFiles, SetupFileAction,
+    SetupFileChange,
+};
 use messaging_harness::table::Harness;
 use messaging_runtime::files;
 
@@ -29,20 +32,24 @@ pub(super) async fn run(context: &CliContext) -> Result<bool, CliError> {
                 Ok(None) => {}
                 Ok(Some((plan, want))) => {
                     steps.push(format!("Set up {} again", harness.title()));
-                    let changes =
-                        plan.changes.iter().filter(|change| change.action() != Action::Nothing);
+                    let changes = plan
+                        .changes
+                        .iter()
+                        .filter(|change| change.action() != SetupFileAction::Nothing);
                     let changes = changes.map(|change| {
                         format!("{} {}", word(change.action()), path_of(&change.path))
                     });
                     steps.extend(
                         changes.chain(permissions(&want)).map(|line| format!("    {line}")),
                     );
-                    steps.extend(plan.changes.iter().filter_map(Change::rescued).map(|copy| {
-                        format!(
-                            "    Your own settings are not restored. A copy will be in {}.",
-                            path_of(&copy)
-                        )
-                    }));
+                    steps.extend(plan.changes.iter().filter_map(SetupFileChange::rescued).map(
+                        |copy| {
+                            format!(
+                                "    Your own settings are not restored. A copy will be in {}.",
+                                path_of(&copy)
+                            )
+                        },
+                    ));
                     plans.push(plan);
                 }
                 Err(why) => {
@@ -59,7 +66,7 @@ pub(super) async fn run(context: &CliContext) -> Result<bool, CliError> {
     if !plan::confirm(context, &steps).await? {
         return Ok(false);
     }
-    plans.iter().try_for_each(Plan::apply).map_err(fault)?;
+    plans.iter().try_for_each(HarnessSetupPlan::apply).map_err(fault)?;
     context.note("Done. Restart those harnesses.");
     Ok(true)
 }
@@ -68,12 +75,12 @@ pub(super) async fn run(context: &CliContext) -> Result<bool, CliError> {
 async fn plan(
     context: &CliContext,
     harness: Harness,
-    scope: &Scope,
-) -> Result<Option<(Plan, Want)>, CliError> {
+    scope: &SetupScope,
+) -> Result<Option<(HarnessSetupPlan, DesiredSetup)>, CliError> {
     let places = places(context)?;
     let home = context.home()?;
-    let written = Written::of(harness, scope, &places, &home);
-    let installed = match Installed::read(harness, scope, &places).map_err(fault)? {
+    let written = SetupEditedFiles::of(harness, scope, &places, &home);
+    let installed = match InstalledHarnessSetup::read(harness, scope, &places).map_err(fault)? {
         // Claude Code's plugin provides the tools.
         Some(installed) if installed.has_server && installed.server.is_empty() => return Ok(None),
         None if !written.remain() => return Ok(None),
@@ -87,7 +94,7 @@ async fn plan(
         );
         return Err(CliError::usage(why, "run that with the options that you want."));
     }
-    if let Scope::Project(project) = scope {
+    if let SetupScope::Project(project) = scope {
         let top = files::destination(project);
         let targets = (harness.row().targets)(&places, scope);
         if let Some(link) =
@@ -121,7 +128,7 @@ async fn plan(
         ));
     }
 
-    let plan = Plan::new(harness, scope, &places, &home, Some(&want)).map_err(fault)?;
+    let plan = HarnessSetupPlan::new(harness, scope, &places, &home, Some(&want)).map_err(fault)?;
     Ok((!plan.is_done()).then_some((plan, want)))
 }
 

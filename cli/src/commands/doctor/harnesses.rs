@@ -6,11 +6,11 @@
 
 use std::path::{Path, PathBuf};
 
-use messaging_harness::settings::{Places, Scope};
-use messaging_harness::setup::{Blocked, Installed, Written};
+use messaging_harness::settings::{SetupScope, UserSettingsDirs};
+use messaging_harness::setup::{HooksDisabledReason, InstalledHarnessSetup, SetupEditedFiles};
 use messaging_harness::table::Harness;
-use messaging_harness::table::Wake;
-use messaging_harness::version::Version;
+use messaging_harness::table::WakeMethod;
+use messaging_harness::version::HarnessVersion;
 use messaging_ipc::latest::ListAgents;
 use messaging_ipc::latest::call;
 use messaging_ipc::results::people::{AgentState, AgentView};
@@ -40,7 +40,7 @@ pub(super) async fn all(context: &CliContext, link: Option<&DaemonLink<'_>>) -> 
     for &harness in Harness::EVERY {
         let mut waking = Vec::new();
         for scope in scopes(&here, &places) {
-            let written = Written::of(harness, &scope, &places, &home);
+            let written = SetupEditedFiles::of(harness, &scope, &places, &home);
             let subject = HarnessCheckTarget { harness, scope: &scope, written };
             match subject.read(&places) {
                 Ok(None) => {}
@@ -72,7 +72,7 @@ pub(in crate::commands) fn missing_hooks(
     let places = places(context).ok()?;
     let folder = messaging_runtime::files::real(folder).unwrap_or_default();
     let set_up = scopes(&folder, &places).into_iter().filter_map(|scope| {
-        let installed = Installed::read(harness, &scope, &places)
+        let installed = InstalledHarnessSetup::read(harness, &scope, &places)
             .ok()?
             .filter(|installed| installed.has_hooks)?;
         Some(installed.blocked(harness, &scope, &places, &folder))
@@ -82,7 +82,7 @@ pub(in crate::commands) fn missing_hooks(
             Some(format!("its harness is not set up. Run `messaging setup {}`.", harness.name()))
         }
         Some(None) => None,
-        Some(Some(Blocked::Hooks)) => Some(format!(
+        Some(Some(HooksDisabledReason::Hooks)) => Some(format!(
             "{} skips our hooks until you trust them. Start `{}` once in a terminal.",
             harness.title(),
             harness.row().command
@@ -94,30 +94,34 @@ pub(in crate::commands) fn missing_hooks(
 }
 
 /// Returns the scopes to check: the user, the current folder, and its repository's root.
-pub(super) fn scopes(here: &Path, places: &Places) -> Vec<Scope> {
+pub(super) fn scopes(here: &Path, places: &UserSettingsDirs) -> Vec<SetupScope> {
     let top = here.ancestors().find(|folder| folder.join(".git").exists());
     let folders = std::iter::once(here).chain(top.filter(|top| *top != here));
     // In the user's home folder, the project files are the same as the user files.
     let projects = folders.filter(|folder| *folder != places.user).map(PathBuf::from);
-    std::iter::once(Scope::User).chain(projects.map(Scope::Project)).collect()
+    std::iter::once(SetupScope::User).chain(projects.map(SetupScope::Project)).collect()
 }
 
 /// One harness in one scope.
 struct HarnessCheckTarget<'a> {
     harness: Harness,
-    scope: &'a Scope,
-    written: Written,
+    scope: &'a SetupScope,
+    written: SetupEditedFiles,
 }
 
 impl HarnessCheckTarget<'_> {
     /// Reads the setup. Errors: a file that had our settings is damaged.
-    fn read(&self, places: &Places) -> Result<Option<Installed>, DoctorCheck> {
+    fn read(
+        &self,
+        places: &UserSettingsDirs,
+    ) -> Result<Option<InstalledHarnessSetup>, DoctorCheck> {
         let invalid = |trouble| {
             let (message, next) = describe(trouble);
             DoctorCheck::warn(self.harness.name(), message, next).coded("settings_invalid")
         };
         let emptied = self.written.emptied().map_err(invalid)?;
-        let installed = Installed::read(self.harness, self.scope, places).map_err(invalid)?;
+        let installed =
+            InstalledHarnessSetup::read(self.harness, self.scope, places).map_err(invalid)?;
 
         // `--no-hooks` itself can leave an empty file.
         let is_whole = installed.as_ref().is_some_and(|installed| {
@@ -147,9 +151,9 @@ impl HarnessCheckTarget<'_> {
     fn checks(
         &self,
         context: &CliContext,
-        installed: &Installed,
-        version: Option<Version>,
-        places: &Places,
+        installed: &InstalledHarnessSetup,
+        version: Option<HarnessVersion>,
+        places: &UserSettingsDirs,
         here: &Path,
     ) -> Vec<DoctorCheck> {
         let title = self.harness.title();
@@ -261,28 +265,28 @@ impl HarnessCheckTarget<'_> {
         checks
     }
 
-    fn blocked(&self, blocked: Blocked) -> DoctorCheck {
+    fn blocked(&self, blocked: HooksDisabledReason) -> DoctorCheck {
         let title = self.harness.title();
         match blocked {
-            Blocked::Off(setting, path) => {
+            HooksDisabledReason::Off(setting, path) => {
                 let next = format!("change {setting} in {}.", path_of(&path));
                 self.warn("hooks_off", "hooks are switched off", next)
             }
-            Blocked::ServerOff(setting, path) => {
+            HooksDisabledReason::ServerOff(setting, path) => {
                 let next = format!("change {setting} in {}.", path_of(&path));
                 self.warn("server_off", &format!("{setting} switches the MCP server off"), next)
             }
-            Blocked::Managed(setting, path) => self.warn(
+            HooksDisabledReason::Managed(setting, path) => self.warn(
                 "managed_settings",
                 &format!("{setting} in {} overrides our setup", path_of(&path)),
                 "ask your administrator to allow the hooks, MCP server and permission rules of messaging.",
             ),
-            Blocked::Syntax(line, path) => self.warn(
+            HooksDisabledReason::Syntax(line, path) => self.warn(
                 "settings_invalid",
                 &format!("{title} cannot read line {line} of {}", path_of(&path)),
                 "remove the trailing comma or the comment there.",
             ),
-            Blocked::Hooks => self.warn(
+            HooksDisabledReason::Hooks => self.warn(
                 "hooks_untrusted",
                 &format!("{title} skips the hooks until they are trusted and enabled"),
                 format!(
@@ -290,7 +294,7 @@ impl HarnessCheckTarget<'_> {
                     self.harness.row().command
                 ),
             ),
-            Blocked::Folder(folder) => self.warn(
+            HooksDisabledReason::Folder(folder) => self.warn(
                 "folder_untrusted",
                 &format!("{title} runs no hooks in {}, which it does not trust", path_of(&folder)),
                 format!("start {title} in that folder and trust it."),
@@ -309,30 +313,34 @@ impl HarnessCheckTarget<'_> {
 
     fn place(&self) -> String {
         match self.scope {
-            Scope::User => String::new(),
-            Scope::Project(folder) => format!(" (project {})", path_of(folder)),
+            SetupScope::User => String::new(),
+            SetupScope::Project(folder) => format!(" (project {})", path_of(folder)),
         }
     }
 
     fn command(&self) -> String {
         let command = format!("messaging setup {}", self.harness.name());
         match self.scope {
-            Scope::User => command,
-            Scope::Project(folder) => format!("{command} --project={}", path_of(folder)),
+            SetupScope::User => command,
+            SetupScope::Project(folder) => format!("{command} --project={}", path_of(folder)),
         }
     }
 }
 
 /// For a harness that is set up with `--wake`, checks that each idle agent has a background process
 /// waiting to wake it.
-async fn waiters(link: &DaemonLink<'_>, harness: Harness, scopes: &[Scope]) -> Vec<DoctorCheck> {
+async fn waiters(
+    link: &DaemonLink<'_>,
+    harness: Harness,
+    scopes: &[SetupScope],
+) -> Vec<DoctorCheck> {
     // This call is refused in an agent's shell, so skip the check there.
     let Ok(listed) = link.call::<call::AgentsList>(&ListAgents::ALL).await else {
         return Vec::new();
     };
     let next = match (harness.row().wake, harness.row().hooks.wake_step) {
         (_, Some(step)) => step.to_owned(),
-        (Some(Wake::Background), _) => {
+        (Some(WakeMethod::Background), _) => {
             "send the agent a prompt: only its model can start the command that waits for mail."
                 .to_owned()
         }
@@ -344,8 +352,8 @@ async fn waiters(link: &DaemonLink<'_>, harness: Harness, scopes: &[Scope]) -> V
     let is_covered = |agent: &AgentView| {
         let folder = agent.folder.as_ref().map(|folder| Path::new(folder.as_untrusted()));
         scopes.iter().any(|scope| match scope {
-            Scope::User => true,
-            Scope::Project(top) => folder.is_some_and(|folder| folder.starts_with(top)),
+            SetupScope::User => true,
+            SetupScope::Project(top) => folder.is_some_and(|folder| folder.starts_with(top)),
         })
     };
     let idle = listed.agents.iter().filter(|agent| {

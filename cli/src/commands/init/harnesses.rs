@@ -1,8 +1,10 @@
 //! The harness step of `init`: finds the installed harnesses and sets each up.
 //! Spec: §11
 
-use messaging_harness::settings::{Places, Scope};
-use messaging_harness::setup::{Action, Installed, Plan, Trouble};
+use messaging_harness::settings::{SetupScope, UserSettingsDirs};
+use messaging_harness::setup::{
+    HarnessSetupPlan, InstalledHarnessSetup, SetupError, SetupFileAction,
+};
 use messaging_harness::table::Harness;
 use serde_json::{Value, json};
 
@@ -26,15 +28,15 @@ enum HarnessSetupStatus {
     /// The harness needs no change.
     Done,
     /// The planned changes, with sentences that describe what they allow.
-    Planned(Plan, Vec<String>),
+    Planned(HarnessSetupPlan, Vec<String>),
     /// The harness's files were changed.
     Changed,
     /// The harness was not set up, for this reason.
     Failed(String),
 }
 
-impl From<Trouble> for HarnessSetupStatus {
-    fn from(trouble: Trouble) -> Self {
+impl From<SetupError> for HarnessSetupStatus {
+    fn from(trouble: SetupError) -> Self {
         let (message, next) = describe(trouble);
         Self::Failed(format!("{message}; {next}"))
     }
@@ -75,7 +77,8 @@ impl InitHarnessPlan {
                 false => "add the messaging tools",
             };
             steps.push(format!("Set up {}: {effect}", harness.title()));
-            let changes = plan.changes.iter().filter(|change| change.action() != Action::Nothing);
+            let changes =
+                plan.changes.iter().filter(|change| change.action() != SetupFileAction::Nothing);
             steps.extend(
                 changes.map(|change| {
                     format!("    {} {}", word(change.action()), path_of(&change.path))
@@ -162,9 +165,9 @@ impl InitHarnessPlan {
 fn plan(
     context: &CliContext,
     harness: Harness,
-    places: &Places,
+    places: &UserSettingsDirs,
 ) -> Result<HarnessSetupStatus, CliError> {
-    let present = match Installed::read(harness, &Scope::User, places) {
+    let present = match InstalledHarnessSetup::read(harness, &SetupScope::User, places) {
         // Claude Code's plugin provides the tools; setting it up as well would list each twice.
         Ok(Some(installed)) if installed.has_server && installed.server.is_empty() => {
             return Ok(HarnessSetupStatus::Done);
@@ -173,9 +176,17 @@ fn plan(
         Err(trouble) => return Ok(trouble.into()),
     };
     let want = SetupArgs::recommended(context, harness, &present)?;
-    Ok(match Plan::new(harness, &Scope::User, places, &context.home()?, Some(&want)) {
-        Ok(plan) if plan.is_done() => HarnessSetupStatus::Done,
-        Ok(plan) => HarnessSetupStatus::Planned(plan, permissions(&want)),
-        Err(trouble) => trouble.into(),
-    })
+    Ok(
+        match HarnessSetupPlan::new(
+            harness,
+            &SetupScope::User,
+            places,
+            &context.home()?,
+            Some(&want),
+        ) {
+            Ok(plan) if plan.is_done() => HarnessSetupStatus::Done,
+            Ok(plan) => HarnessSetupStatus::Planned(plan, permissions(&want)),
+            Err(trouble) => trouble.into(),
+        },
+    )
 }

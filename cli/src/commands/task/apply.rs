@@ -4,7 +4,7 @@
 use std::path::{Component, Path};
 
 use messaging_core::peer_text::one_line;
-use messaging_harness::shell::Shell;
+use messaging_harness::shell::HookShell;
 use messaging_ipc::shapes::TaskRecord;
 use messaging_worker::offer::Facts;
 
@@ -22,7 +22,7 @@ pub(super) fn steps(task: &TaskRecord, folder: &Path, saved: &[String]) -> Vec<S
                 ));
             }
             let apply = ["git", "apply", "--3way", &file].map(str::to_owned);
-            steps.push(format!("Next: `{}`", Shell::of(false).line(&apply)));
+            steps.push(format!("Next: `{}`", HookShell::of(false).line(&apply)));
         } else if let Some(path) = facts.path.filter(|path| is_in_repository(path)) {
             steps.push(format!("Copy \"{file}\" to \"{path}\" in the repository."));
         }

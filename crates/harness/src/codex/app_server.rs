@@ -16,7 +16,7 @@ const IO_TIMEOUT: Duration = Duration::from_secs(5);
 const MESSAGES: usize = 1_000;
 
 /// A connection.
-pub(super) struct AppServer {
+pub(super) struct CodexAppServerClient {
     socket: WebSocket<local::Blocking>,
     calls: u64,
 }
@@ -24,29 +24,29 @@ pub(super) struct AppServer {
 /// A conversation that the server has loaded.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Thread {
+pub(super) struct CodexThread {
     /// A UUID of version 7, so a newer thread's is greater.
     pub(super) id: String,
     /// The conversation's first prompt, or empty if there has been none yet.
     pub(super) preview: String,
     cwd: PathBuf,
     thread_source: Option<String>,
-    status: Status,
+    status: CodexThreadStatus,
 }
 
 #[derive(Deserialize)]
-struct Status {
+struct CodexThreadStatus {
     r#type: String,
 }
 
-impl Thread {
+impl CodexThread {
     /// Whether no turn is running in the thread.
     pub(super) fn is_idle(&self) -> bool {
         self.status.r#type != "active"
     }
 }
 
-impl AppServer {
+impl CodexAppServerClient {
     /// Connects to this user's server; `None` if there is none, or it speaks another protocol.
     pub(super) fn connect() -> Option<Self> {
         let named = std::env::var_os("CODEX_HOME").map(PathBuf::from);
@@ -66,14 +66,14 @@ impl AppServer {
 
     /// Lists the person's conversations in a folder, newest first. Skips the internal threads in
     /// which Codex generates titles.
-    pub(super) fn threads(&mut self, folder: &Path) -> Option<Vec<Thread>> {
+    pub(super) fn threads(&mut self, folder: &Path) -> Option<Vec<CodexThread>> {
         #[derive(Deserialize)]
-        struct Loaded {
+        struct CodexLoadedThreads {
             data: Vec<String>,
         }
-        let Loaded { mut data } = self.call("thread/loaded/list", &json!({}))?;
+        let CodexLoadedThreads { mut data } = self.call("thread/loaded/list", &json!({}))?;
         data.sort_by(|a, b| b.cmp(a));
-        let is_here = |thread: &Thread| {
+        let is_here = |thread: &CodexThread| {
             thread.thread_source.as_deref() == Some("user")
                 && messaging_runtime::files::real(&thread.cwd).is_ok_and(|cwd| cwd == folder)
         };
@@ -81,12 +81,13 @@ impl AppServer {
     }
 
     /// Reads one conversation.
-    pub(super) fn thread(&mut self, id: &str) -> Option<Thread> {
+    pub(super) fn thread(&mut self, id: &str) -> Option<CodexThread> {
         #[derive(Deserialize)]
-        struct Read {
-            thread: Thread,
+        struct CodexThreadReadResult {
+            thread: CodexThread,
         }
-        self.call::<Read>("thread/read", &json!({"threadId": id})).map(|read| read.thread)
+        self.call::<CodexThreadReadResult>("thread/read", &json!({"threadId": id}))
+            .map(|read| read.thread)
     }
 
     /// Starts a turn with the conversation's own model, sandbox and approvals.

@@ -12,10 +12,10 @@ use messaging_client::Place;
 use messaging_runtime::family::Process;
 use messaging_runtime::program;
 
-use super::app_server::{AppServer, Thread};
+use super::app_server::{CodexAppServerClient, CodexThread};
 use super::windows;
 use crate::note::NUDGE;
-use crate::seat::Found;
+use crate::seat::LoadedSessionFile;
 use crate::shown::look;
 use crate::wake;
 
@@ -27,7 +27,7 @@ const WIND_DOWN: Duration = Duration::from_secs(3);
 
 /// Spawns a waiter at the end of a turn: a background process that starts the next turn when mail
 /// arrives. If a waiter would be unable to start a turn, dismisses the previous waiter instead.
-pub(crate) fn start(command: &[String], place: &Place, seat: &Found) {
+pub(crate) fn start(command: &[String], place: &Place, seat: &LoadedSessionFile) {
     if look(&seat.shown).turn.is_interrupted() && server(seat).is_none() {
         return wake::dismiss(place, seat, false);
     }
@@ -52,7 +52,7 @@ pub(crate) fn run(place: &Place) -> Option<()> {
 pub(crate) fn wait(place: &Place, path: &Path) -> Option<()> {
     let conversation = look(path).conversation;
     let find = || {
-        let seat = Found::at(path)?;
+        let seat = LoadedSessionFile::at(path)?;
         (conversation.is_none() || look(path).conversation == conversation).then_some(seat)
     };
     let seat = find()?;
@@ -68,21 +68,24 @@ pub(crate) fn wait(place: &Place, path: &Path) -> Option<()> {
 }
 
 /// Whether the shared server has a conversation that could take a turn for this seat.
-pub(crate) fn can_start_turn(seat: &Found) -> bool {
+pub(crate) fn can_start_turn(seat: &LoadedSessionFile) -> bool {
     server(seat).is_some_and(|mut server| shown_thread(&mut server, seat).is_some())
 }
 
-fn open_windows(seat: &Found) -> usize {
+fn open_windows(seat: &LoadedSessionFile) -> usize {
     seat.host().zip(seat.record.cwd.as_ref()).map_or(0, |(host, cwd)| windows(host, cwd))
 }
 
 /// Connects to the shared server, unless the seat's window runs without it.
-fn server(seat: &Found) -> Option<AppServer> {
-    seat.host().filter(|host| !host.reads_terminal()).and_then(|_| AppServer::connect())
+fn server(seat: &LoadedSessionFile) -> Option<CodexAppServerClient> {
+    seat.host().filter(|host| !host.reads_terminal()).and_then(|_| CodexAppServerClient::connect())
 }
 
 /// Finds the conversation that the seat's window shows.
-fn shown_thread(server: &mut AppServer, seat: &Found) -> Option<Thread> {
+fn shown_thread(
+    server: &mut CodexAppServerClient,
+    seat: &LoadedSessionFile,
+) -> Option<CodexThread> {
     let mut threads = server.threads(seat.record.cwd.as_ref()?)?.into_iter();
     match look(&seat.shown).conversation {
         // After `/new`, the only open window shows a newer conversation that no hook has reported
@@ -95,7 +98,7 @@ fn shown_thread(server: &mut AppServer, seat: &Found) -> Option<Thread> {
     }
 }
 
-fn start_turn(seat: &Found) -> Option<()> {
+fn start_turn(seat: &LoadedSessionFile) -> Option<()> {
     let directly = || {
         let mut server = server(seat)?;
         let id = shown_thread(&mut server, seat)?.id;

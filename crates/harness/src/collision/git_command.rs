@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use messaging_ipc::shapes::GitCommand;
 
-use super::shell_line::{Part, Word, split};
+use super::shell_line::{ShellLinePart, ShellWord, split};
 
 /// The longest line that is read, in bytes.
 const MOST_BYTES: usize = 1 << 20;
@@ -17,7 +17,7 @@ const PREFIXES: [&str; 14] = [
 
 /// A git command that can commit or discard uncommitted work.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct GitUse {
+pub(super) struct RiskyGitCommand {
     pub(super) command: GitCommand,
     pub(super) cwd: PathBuf,
     /// The pathspecs. Without any, the command acts on the whole worktree.
@@ -27,7 +27,7 @@ pub(super) struct GitUse {
 }
 
 /// Lists the git commands in a line that runs in `cwd`. Commands that cannot be parsed are skipped.
-pub(super) fn in_line(line: &str, cwd: &Path) -> Vec<GitUse> {
+pub(super) fn in_line(line: &str, cwd: &Path) -> Vec<RiskyGitCommand> {
     let parts = (line.len() <= MOST_BYTES && line.contains("git")).then(|| split(line)).flatten();
     let mut found = Vec::new();
     // `None` after a `cd` to an unknown folder.
@@ -35,12 +35,12 @@ pub(super) fn in_line(line: &str, cwd: &Path) -> Vec<GitUse> {
     let mut outer = Vec::new();
     for part in parts.unwrap_or_default() {
         match part {
-            Part::Open if outer.len() >= 64 => break,
-            Part::Open => outer.push(cwd.clone()),
-            Part::Close => cwd = outer.pop().flatten(),
-            Part::Command(words) => {
+            ShellLinePart::Open if outer.len() >= 64 => break,
+            ShellLinePart::Open => outer.push(cwd.clone()),
+            ShellLinePart::Close => cwd = outer.pop().flatten(),
+            ShellLinePart::Command(words) => {
                 let words: Vec<_> =
-                    words.iter().map(Word::as_deref).skip_while(is_prefix).collect();
+                    words.iter().map(ShellWord::as_deref).skip_while(is_prefix).collect();
                 let Some((Some(program), args)) = words.split_first() else { continue };
                 match (Path::new(program).file_stem().and_then(|stem| stem.to_str()), args) {
                     (Some("cd" | "pushd"), [.., Some(folder)]) => {
@@ -81,7 +81,7 @@ fn enter(cwd: Option<&Path>, folder: &str) -> Option<PathBuf> {
 }
 
 /// Reads git's own options, then its command.
-fn git(mut args: &[Option<&str>], mut cwd: Option<PathBuf>) -> Option<GitUse> {
+fn git(mut args: &[Option<&str>], mut cwd: Option<PathBuf>) -> Option<RiskyGitCommand> {
     loop {
         args = match args {
             [Some("-C"), folder, rest @ ..] => {
@@ -99,12 +99,12 @@ fn git(mut args: &[Option<&str>], mut cwd: Option<PathBuf>) -> Option<GitUse> {
     }
 }
 
-fn command(name: &str, args: &[Option<&str>], cwd: PathBuf) -> Option<GitUse> {
+fn command(name: &str, args: &[Option<&str>], cwd: PathBuf) -> Option<RiskyGitCommand> {
     use GitCommand::{Add, Checkout, Clean, Commit, Reset, Restore, Rm, Stash, Switch};
     let commands = [Add, Checkout, Clean, Commit, Reset, Restore, Rm, Stash, Switch];
     let command = commands.into_iter().find(|command| command.as_str() == name)?;
 
-    let args = Arguments::read(command, args);
+    let args = GitCommandArguments::read(command, args);
     let is_dry =
         args.has(&["--dry-run"]) || (matches!(command, Add | Clean | Rm) && args.has(&["-n"]));
     if is_dry || args.has(&["-h", "--help", "--pathspec-from-file"]) {
@@ -145,12 +145,12 @@ fn command(name: &str, args: &[Option<&str>], cwd: PathBuf) -> Option<GitUse> {
     };
 
     let paths = paths.into_iter().map(|path| path.map(str::to_owned)).collect::<Option<_>>()?;
-    Some(GitUse { command, cwd, paths, is_staged_only })
+    Some(RiskyGitCommand { command, cwd, paths, is_staged_only })
 }
 
 /// A command's arguments, without the values of its options.
 #[derive(Default)]
-struct Arguments<'a> {
+struct GitCommandArguments<'a> {
     /// Each option by itself: `-am` is `-a` and `-m`.
     options: Vec<String>,
     /// The other words before `--`.
@@ -159,7 +159,7 @@ struct Arguments<'a> {
     paths: Vec<Option<&'a str>>,
 }
 
-impl<'a> Arguments<'a> {
+impl<'a> GitCommandArguments<'a> {
     fn read(command: GitCommand, words: &[Option<&'a str>]) -> Self {
         let with_value: &[&str] = match command {
             GitCommand::Commit => &[

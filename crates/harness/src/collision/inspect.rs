@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 
 use messaging_ipc::shapes::{Edit, GitCommand};
 
-use super::git_command::GitUse;
-use super::{Intent, resolve};
-use crate::workspace::Checkout;
+use super::git_command::RiskyGitCommand;
+use super::{IntendedFileChange, resolve};
+use crate::workspace::GitCheckoutInfo;
 use messaging_worktree::git::Git;
 use messaging_worktree::git::is_object_id;
 
@@ -23,30 +23,30 @@ const PATHS_AT_ONCE: usize = 200;
 
 /// A file in a commit.
 #[derive(PartialEq)]
-struct Blob {
+struct CommittedBlob {
     id: String,
     bytes: u64,
 }
 
-type Tree = BTreeMap<String, Blob>;
+type CommittedBlobsByPath = BTreeMap<String, CommittedBlob>;
 
 /// One inspection, with one deadline. Its methods return `None` when git fails or times out.
 #[derive(Debug)]
-pub struct Inspector {
+pub struct EditCollisionInspector {
     deadline: Instant,
     heads: BTreeMap<PathBuf, Option<String>>,
 }
 
 /// The status of the edits that a call may collide with.
 #[derive(Debug, Default)]
-pub(crate) struct Verdict {
+pub(crate) struct EditCollisionStatus {
     /// The IDs of the edits that the call collides with.
     pub(crate) met: Vec<u64>,
     /// The IDs of the edits that were committed or undone.
     pub(crate) ended: Vec<u64>,
 }
 
-impl Inspector {
+impl EditCollisionInspector {
     /// Starts an inspection that gives up after a second.
     #[must_use]
     pub fn start() -> Self {
@@ -72,9 +72,13 @@ impl Inspector {
     }
 
     /// Determines which of the edits a call really collides with.
-    pub(crate) fn judge(&mut self, intent: &Intent, edits: &[Edit]) -> Option<Verdict> {
+    pub(crate) fn judge(
+        &mut self,
+        intent: &IntendedFileChange,
+        edits: &[Edit],
+    ) -> Option<EditCollisionStatus> {
         let own = Path::new(intent.change.worktree.as_str());
-        let mut verdict = Verdict::default();
+        let mut verdict = EditCollisionStatus::default();
         for (worktree, mut there) in by_worktree(edits.iter()) {
             if worktree != own {
                 verdict.met.extend(self.diverged(own, worktree, &there).unwrap_or_default());
@@ -84,7 +88,7 @@ impl Inspector {
                 there = self.covered(git, own, there)?;
                 there = self.reached(git, own, there)?;
             }
-            let Verdict { met, ended } = self.sort(own, &there)?;
+            let EditCollisionStatus { met, ended } = self.sort(own, &there)?;
             verdict.met.extend(met);
             verdict.ended = ended;
         }
@@ -94,7 +98,7 @@ impl Inspector {
     /// Returns the commit that a worktree has checked out.
     pub(super) fn head(&mut self, worktree: &Path) -> Option<String> {
         if !self.heads.contains_key(worktree) {
-            let id = Checkout::containing(worktree)?.loose_head().or_else(|| {
+            let id = GitCheckoutInfo::containing(worktree)?.loose_head().or_else(|| {
                 self.lines(worktree, &["rev-parse", "--quiet", "--verify", "HEAD"], &[])?.pop()
             });
             self.heads.insert(worktree.to_owned(), id);
@@ -105,7 +109,7 @@ impl Inspector {
     /// Keeps the edits that a git command's paths cover.
     fn covered<'e>(
         &self,
-        git: &GitUse,
+        git: &RiskyGitCommand,
         root: &Path,
         mut edits: Vec<&'e Edit>,
     ) -> Option<Vec<&'e Edit>> {
@@ -137,7 +141,7 @@ impl Inspector {
     /// staged files for a plain commit.
     fn reached<'e>(
         &mut self,
-        git: &GitUse,
+        git: &RiskyGitCommand,
         root: &Path,
         mut edits: Vec<&'e Edit>,
     ) -> Option<Vec<&'e Edit>> {
@@ -169,12 +173,12 @@ impl Inspector {
 
     /// Splits one worktree's edits into live and ended. An edit has ended if its file is ignored,
     /// matches `HEAD`, or has been changed by a commit since.
-    fn sort(&mut self, worktree: &Path, edits: &[&Edit]) -> Option<Verdict> {
+    fn sort(&mut self, worktree: &Path, edits: &[&Edit]) -> Option<EditCollisionStatus> {
         let head = self.head(worktree);
         let tree = self.tree(worktree, head.as_deref(), edits)?;
         let changed = self.changed(worktree, &tree, edits)?;
         let mut trees = BTreeMap::new();
-        let mut verdict = Verdict::default();
+        let mut verdict = EditCollisionStatus::default();
         for edit in edits {
             let path = edit.file.path.as_str();
             let then = edit.file.head.as_ref().map(|id| id.as_str());
@@ -204,8 +208,13 @@ impl Inspector {
     }
 
     /// Reads the edits' files in a commit. Before the first commit there are none.
-    fn tree(&self, worktree: &Path, commit: Option<&str>, edits: &[&Edit]) -> Option<Tree> {
-        let Some(commit) = commit else { return Some(Tree::new()) };
+    fn tree(
+        &self,
+        worktree: &Path,
+        commit: Option<&str>,
+        edits: &[&Edit],
+    ) -> Option<CommittedBlobsByPath> {
+        let Some(commit) = commit else { return Some(CommittedBlobsByPath::new()) };
         is_object_id(commit).then_some(())?;
         let paths = Vec::from_iter(edits.iter().map(|edit| edit.file.path.as_str()));
         let entry = |line: &String| {
@@ -213,7 +222,7 @@ impl Inspector {
             let mut facts = facts.split_whitespace().skip(2);
             Some((
                 path.to_owned(),
-                Blob { id: facts.next()?.to_owned(), bytes: facts.next()?.parse().ok()? },
+                CommittedBlob { id: facts.next()?.to_owned(), bytes: facts.next()?.parse().ok()? },
             ))
         };
         let command = ["--literal-pathspecs", "ls-tree", "-z", "--long", commit, "--"];
@@ -224,7 +233,7 @@ impl Inspector {
     fn changed<'e>(
         &self,
         worktree: &Path,
-        tree: &Tree,
+        tree: &CommittedBlobsByPath,
         edits: &[&'e Edit],
     ) -> Option<BTreeSet<&'e str>> {
         let mut changed = BTreeSet::new();

@@ -8,13 +8,13 @@ use std::str::Chars;
 const MOST_DEPTH: u8 = 16;
 
 /// A word without its quotes; `None` if only a shell could know its value.
-pub(super) type Word = Option<String>;
+pub(super) type ShellWord = Option<String>;
 
 /// A part of a line.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Part {
+pub(super) enum ShellLinePart {
     /// A command's words, without its redirections.
-    Command(Vec<Word>),
+    Command(Vec<ShellWord>),
     /// The start of a subshell.
     Open,
     /// The end of a subshell.
@@ -22,19 +22,19 @@ pub(super) enum Part {
 }
 
 /// Splits a line. Returns `None` if a quote or a substitution is not closed.
-pub(super) fn split(line: &str) -> Option<Vec<Part>> {
-    Lexer { chars: line.chars().peekable(), depth: 0 }.parts()
+pub(super) fn split(line: &str) -> Option<Vec<ShellLinePart>> {
+    ShellLexer { chars: line.chars().peekable(), depth: 0 }.parts()
 }
 
-struct Lexer<'a> {
+struct ShellLexer<'a> {
     chars: Peekable<Chars<'a>>,
     /// How many substitutions are open.
     depth: u8,
 }
 
-impl Lexer<'_> {
+impl ShellLexer<'_> {
     /// Reads to the end of the line, or of the open substitution.
-    fn parts(&mut self) -> Option<Vec<Part>> {
+    fn parts(&mut self) -> Option<Vec<ShellLinePart>> {
         let mut parts = Vec::new();
         let mut words = Vec::new();
         let mut delimiters = Vec::new();
@@ -48,7 +48,7 @@ impl Lexer<'_> {
                 end @ (None | Some('\n' | ';' | '&' | '|' | '(' | ')')) => {
                     self.chars.next();
                     if !words.is_empty() {
-                        parts.push(Part::Command(std::mem::take(&mut words)));
+                        parts.push(ShellLinePart::Command(std::mem::take(&mut words)));
                     }
                     match end {
                         None => return (self.depth == 0).then_some(parts),
@@ -57,12 +57,12 @@ impl Lexer<'_> {
                             .for_each(|delimiter: String| self.skip_document(&delimiter)),
                         Some('(') => {
                             subshells += 1;
-                            parts.push(Part::Open);
+                            parts.push(ShellLinePart::Open);
                         }
                         Some(')') if subshells == 0 => return (self.depth > 0).then_some(parts),
                         Some(')') => {
                             subshells -= 1;
-                            parts.push(Part::Close);
+                            parts.push(ShellLinePart::Close);
                         }
                         Some(_) => {}
                     }
@@ -109,7 +109,7 @@ impl Lexer<'_> {
         }
     }
 
-    fn word(&mut self) -> Option<Word> {
+    fn word(&mut self) -> Option<ShellWord> {
         let mut text = String::new();
         let mut is_known = true;
         let mut is_quoted = false;

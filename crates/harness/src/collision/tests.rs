@@ -13,11 +13,11 @@ use super::*;
 use crate::table::Harness;
 use crate::testing::{ATTACK, harmless};
 
-const HOOKS: &Hooks = &Harness::ClaudeCode.row().hooks;
+const HOOKS: &HarnessHookSpec = &Harness::ClaudeCode.row().hooks;
 
 /// Writes each command of a line as `command folder paths…`.
 fn read(line: &str) -> String {
-    let show = |git: GitUse| {
+    let show = |git: RiskyGitCommand| {
         format!("{} {} {}", git.command.as_str(), git.cwd.display(), git.paths.join(" "))
     };
     let found = git_command::in_line(line, Path::new("/r")).into_iter().map(show);
@@ -80,13 +80,13 @@ fn harmless_commands_and_lines_that_are_not_understood_are_left_alone() {
     }
 }
 
-struct Repository {
+struct CollisionRepoFixture {
     _folder: tempfile::TempDir,
     root: PathBuf,
     edits: Vec<Edit>,
 }
 
-impl Repository {
+impl CollisionRepoFixture {
     /// Creates a repository whose first commit has `a` and `src/b`.
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
@@ -123,7 +123,7 @@ impl Repository {
         edits.retain(
             |edit| !matches!(&intent.change.action, Action::Edit { path } if *path != edit.file.path),
         );
-        let met = Inspector::within(std::time::Duration::from_secs(60))
+        let met = EditCollisionInspector::within(std::time::Duration::from_secs(60))
             .judge(&intent, &edits)
             .unwrap()
             .met;
@@ -145,7 +145,7 @@ fn call(tool: &str, input: Value) -> ToolCall {
 
 #[test]
 fn an_edit_counts_until_it_is_undone_or_a_commit_changes_its_file() {
-    let mut repository = Repository::new();
+    let mut repository = CollisionRepoFixture::new();
     for path in ["a", "src/b", "new", "log"] {
         repository.edit(path, "2\n");
     }
@@ -159,7 +159,7 @@ fn an_edit_counts_until_it_is_undone_or_a_commit_changes_its_file() {
 
 #[test]
 fn an_edit_before_the_first_commit_counts_until_that_commit() {
-    let mut repository = Repository::new();
+    let mut repository = CollisionRepoFixture::new();
     repository.sh("rm -rf .git && git init -q");
     repository.edit("a", "2\n");
     assert_eq!(repository.running("git add -A"), ["a"]);
@@ -169,7 +169,7 @@ fn an_edit_before_the_first_commit_counts_until_that_commit() {
 
 #[test]
 fn a_git_command_meets_only_the_files_that_its_paths_cover() {
-    let mut repository = Repository::new();
+    let mut repository = CollisionRepoFixture::new();
     repository.edit("a", "2\n");
     repository.edit("src/b", "2\n");
     assert_eq!(repository.running("git commit"), [""; 0]);
@@ -193,7 +193,7 @@ fn a_git_command_meets_only_the_files_that_its_paths_cover() {
 
 #[test]
 fn a_file_is_known_through_any_link_and_under_any_name() {
-    let mut repository = Repository::new();
+    let mut repository = CollisionRepoFixture::new();
     repository.sh("ln -s src/b link && ln -s shop ../alias");
     repository.edit("link", "2\n");
     assert_eq!(repository.meets("Edit", json!({"file_path": "../alias/src/./b"})), ["src/b"]);
@@ -212,7 +212,7 @@ fn a_file_is_known_through_any_link_and_under_any_name() {
 
 #[test]
 fn in_another_worktree_an_edit_counts_while_it_differs_from_the_merge_base() {
-    let mut repository = Repository::new();
+    let mut repository = CollisionRepoFixture::new();
     repository.sh("git worktree add -qb fix ../fix");
     repository.edit("../fix/a", "2\n");
     repository.sh("git -C ../fix commit -qam fix");
@@ -223,7 +223,7 @@ fn in_another_worktree_an_edit_counts_while_it_differs_from_the_merge_base() {
 
 #[test]
 fn no_setting_of_the_repository_starts_a_program_or_takes_the_index_lock() {
-    let mut repository = Repository::new();
+    let mut repository = CollisionRepoFixture::new();
     repository.edit("a", "2\n");
     repository.edit("new", "2\n");
     repository.sh("echo '* filter=x diff=x' >.git/info/attributes && cp .git/index ../index
@@ -237,7 +237,7 @@ fn no_setting_of_the_repository_starts_a_program_or_takes_the_index_lock() {
 
 #[test]
 fn a_file_name_cannot_speak_to_the_model() {
-    let mut repository = Repository::new();
+    let mut repository = CollisionRepoFixture::new();
     repository.edit("a", "2\n");
     let mut edit = repository.edits.remove(0);
     edit.file.path = Str::new(format!("x\n{ATTACK}")).unwrap();

@@ -8,7 +8,7 @@ use messaging_core::random::Random;
 use messaging_core::time::Ms;
 use messaging_ipc::shapes::{Action, Collision};
 
-use crate::workspace::Checkout;
+use crate::workspace::GitCheckoutInfo;
 
 /// Writes the reason for refusing a call.
 pub(crate) fn refusal(collisions: &[Collision], now: Ms, rng: &mut impl Random) -> String {
@@ -54,10 +54,10 @@ pub(crate) fn line(collision: &Collision, now: Ms, rng: &mut impl Random) -> Str
 
     let age = age(now.0.saturating_sub(newest.at.0));
     if newest.file.worktree != change.worktree {
-        let checkout = Checkout::containing(Path::new(newest.file.worktree.as_str()));
+        let checkout = GitCheckoutInfo::containing(Path::new(newest.file.worktree.as_str()));
         let branch = checkout
             .as_ref()
-            .and_then(Checkout::branch)
+            .and_then(GitCheckoutInfo::branch)
             .map(|branch| format!(" on branch {}", name(one_line(branch, 200))));
         let branch = branch.unwrap_or_default();
         return format!(

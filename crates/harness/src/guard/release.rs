@@ -11,44 +11,44 @@ use messaging_ipc::methods::Method;
 use messaging_ipc::scalars::{List, SessionKey};
 use serde_json::Value;
 
-use super::state::{Guard, GuardFiles, HookedSession};
+use super::state::{ConversationGuard, GuardFiles, HookedSession};
 
 /// Why a call gets no answer.
 #[derive(Debug)]
-pub struct Withheld {
+pub struct WithheldTextError {
     /// The code of §13.
     pub code: Code,
     /// The cause, for the model.
     pub message: &'static str,
 }
 
-const DAMAGED: Withheld = Withheld {
+const DAMAGED: WithheldTextError = WithheldTextError {
     code: Code::GuardedTurn,
     message: "this turn's guard cannot be read or written; your person's next prompt ends it",
 };
-const UNKNOWN: Withheld = Withheld {
+const UNKNOWN: WithheldTextError = WithheldTextError {
     code: Code::DaemonUnavailable,
     message: "the daemon did not say who wrote this, so it is withheld",
 };
-const OWN_WORK_FIRST: Withheld = Withheld {
+const OWN_WORK_FIRST: WithheldTextError = WithheldTextError {
     code: Code::Forbidden,
     message: "a guarded sender's text is withheld during your own work. If it needs an answer, you get it when you end your turn",
 };
 
 /// A session whose hooks enforce guards.
 #[derive(Debug)]
-pub struct TextGate {
+pub struct GuardedTextFilter {
     files: GuardFiles,
     key: SessionKey,
     session: HookedSession,
-    guard: Option<Guard>,
+    guard: Option<ConversationGuard>,
 }
 
-impl TextGate {
+impl GuardedTextFilter {
     /// Returns `None` for a session without hooks, in which a guard is only advice.
     ///
     /// Errors: a file is damaged.
-    pub fn of(place: &Place, key: &SessionKey) -> Result<Option<Self>, Withheld> {
+    pub fn of(place: &Place, key: &SessionKey) -> Result<Option<Self>, WithheldTextError> {
         let open = |files: GuardFiles| -> io::Result<_> {
             let Some(session) = files.session(key)? else { return Ok(None) };
             let guard = files.guard(&session.conversation)?;
@@ -70,7 +70,7 @@ impl TextGate {
         &self,
         daemon: &Client,
         ids: Vec<Ulid>,
-    ) -> Result<Option<GuardedSender>, Withheld> {
+    ) -> Result<Option<GuardedSender>, WithheldTextError> {
         let Some(mail) = self.needing_guard(daemon, ids).await?.into_iter().next() else {
             return Ok(None);
         };
@@ -78,7 +78,7 @@ impl TextGate {
             return Err(OWN_WORK_FIRST);
         }
 
-        let guard = Guard::new(mail.sender, self.session.folder.as_deref(), Vec::new());
+        let guard = ConversationGuard::new(mail.sender, self.session.folder.as_deref(), Vec::new());
         self.files.start(&self.session.conversation, &guard).or(Err(DAMAGED))?;
         Ok(Some(guard.sender))
     }
@@ -91,7 +91,7 @@ impl TextGate {
         daemon: &Client,
         method: Method,
         result: &mut Value,
-    ) -> Result<(), Withheld> {
+    ) -> Result<(), WithheldTextError> {
         let mut rows = rows(method, result);
         let guarded =
             self.needing_guard(daemon, rows.iter().filter_map(|row| id_of(row)).collect()).await?;
@@ -104,7 +104,7 @@ impl TextGate {
         &self,
         daemon: &Client,
         ids: Vec<Ulid>,
-    ) -> Result<Vec<GuardedMail>, Withheld> {
+    ) -> Result<Vec<GuardedMail>, WithheldTextError> {
         if self.guard.is_some() || ids.is_empty() {
             return Ok(Vec::new());
         }

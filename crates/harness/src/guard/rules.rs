@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::shell_rules;
 use crate::approval::{self, TOOLS};
 use crate::tool_input::{ToolCall, without_dots};
-use crate::workspace::Checkout;
+use crate::workspace::GitCheckoutInfo;
 
 /// What the harnesses put before the names of our tools. Another home's server has another name.
 const OUR_PREFIXES: [&str; 5] =
@@ -37,7 +37,7 @@ const BACKGROUND_MEMBERS: &str = "detach is_background run_in_background";
 
 /// Why a call may not simply run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Refusal {
+pub(crate) enum GuardRefusalReason {
     /// A recursive search, a glob or `cd`, for which git has a free command.
     Search,
     /// It could start a later turn, which would pass for the person's.
@@ -47,7 +47,7 @@ pub(crate) enum Refusal {
 
 /// What a call reads, relative to its folder.
 #[derive(Debug, Default)]
-pub(super) struct Reads {
+pub(super) struct ToolCallReadPaths {
     /// The files whose content it reads. Git must track them.
     pub(super) files: Vec<String>,
     /// The paths that must only exist in the worktree.
@@ -62,7 +62,7 @@ pub(crate) fn judge(
     folder_member: Option<&str>,
     cwd: Option<&Path>,
     worktree: Option<&Path>,
-) -> Result<(), Refusal> {
+) -> Result<(), GuardRefusalReason> {
     let tool = call.tool.as_str();
     let is_ours = OUR_PREFIXES
         .iter()
@@ -72,17 +72,21 @@ pub(crate) fn judge(
         return Ok(());
     }
     if is_among(tool, SEARCH_TOOLS) {
-        return Err(Refusal::Search);
+        return Err(GuardRefusalReason::Search);
     }
     if ![READ_TOOLS, LIST_TOOLS, SHELL_TOOLS].iter().any(|names| is_among(tool, names)) {
         let is_built_in = !is_ours && !tool.starts_with("mcp_");
         let starts_turn = tool.ends_with("messaging_spawn")
             || (is_built_in && TURN_STARTERS.iter().any(|part| tool.to_lowercase().contains(part)));
-        return Err(if starts_turn { Refusal::StartsTurn } else { Refusal::NeedsApproval });
+        return Err(if starts_turn {
+            GuardRefusalReason::StartsTurn
+        } else {
+            GuardRefusalReason::NeedsApproval
+        });
     }
 
     let (paths, line) = read_input(&call.input)?;
-    let cwd = cwd.ok_or(Refusal::NeedsApproval)?;
+    let cwd = cwd.ok_or(GuardRefusalReason::NeedsApproval)?;
     // The harness ignores any other path, so we would check the wrong folder.
     let names_only_folder = paths.len()
         == usize::from(folder_member.is_some_and(|name| call.input.get(name).is_some()));
@@ -91,17 +95,17 @@ pub(crate) fn judge(
             (paths.first(), shell_rules::reads(line)?)
         }
         (None, [_, ..]) if is_among(tool, READ_TOOLS) => {
-            (None, Reads { files: paths.clone(), ..Reads::default() })
+            (None, ToolCallReadPaths { files: paths.clone(), ..ToolCallReadPaths::default() })
         }
         (None, _) if is_among(tool, LIST_TOOLS) => {
-            (None, Reads { places: paths.clone(), ..Reads::default() })
+            (None, ToolCallReadPaths { places: paths.clone(), ..ToolCallReadPaths::default() })
         }
-        _ => return Err(Refusal::NeedsApproval),
+        _ => return Err(GuardRefusalReason::NeedsApproval),
     };
     check(
         &reads,
         &folder.map_or_else(|| cwd.to_owned(), |folder| cwd.join(folder)),
-        worktree.ok_or(Refusal::NeedsApproval)?,
+        worktree.ok_or(GuardRefusalReason::NeedsApproval)?,
     )
 }
 
@@ -110,14 +114,14 @@ fn is_among(name: &str, names: &str) -> bool {
 }
 
 /// Returns the paths and the shell line of an input. Errors: it has any other member.
-fn read_input(input: &Value) -> Result<(Vec<String>, Option<&str>), Refusal> {
-    let members = input.as_object().ok_or(Refusal::NeedsApproval)?;
+fn read_input(input: &Value) -> Result<(Vec<String>, Option<&str>), GuardRefusalReason> {
+    let members = input.as_object().ok_or(GuardRefusalReason::NeedsApproval)?;
     let is_background = |(name, value): (&String, &Value)| {
         (is_among(name, BACKGROUND_MEMBERS) && !value.is_null() && *value != false)
             || (name == "mode" && *value != "sync")
     };
     if members.iter().any(is_background) {
-        return Err(Refusal::StartsTurn);
+        return Err(GuardRefusalReason::StartsTurn);
     }
 
     let mut paths = Vec::new();
@@ -136,34 +140,39 @@ fn read_input(input: &Value) -> Result<(Vec<String>, Option<&str>), Refusal> {
             _ if is_among(name, HARMLESS_MEMBERS)
                 || is_among(name, BACKGROUND_MEMBERS)
                 || name == "mode" => {}
-            _ => return Err(Refusal::NeedsApproval),
+            _ => return Err(GuardRefusalReason::NeedsApproval),
         }
     }
     Ok((paths, line))
 }
 
-fn check(reads: &Reads, folder: &Path, worktree: &Path) -> Result<(), Refusal> {
+fn check(
+    reads: &ToolCallReadPaths,
+    folder: &Path,
+    worktree: &Path,
+) -> Result<(), GuardRefusalReason> {
     let inside = |name: &str| {
         let written = folder.join(name);
         let real = files::real(&written).ok()?;
         // The system resolves `..` after a link, but a harness may remove it first.
         let is_unambiguous = files::real(without_dots(&written)).is_ok_and(|other| other == real);
-        let is_own = Checkout::containing(&real).is_some_and(|checkout| checkout.root == worktree);
+        let is_own =
+            GitCheckoutInfo::containing(&real).is_some_and(|checkout| checkout.root == worktree);
         (is_unambiguous && is_own).then_some(real)
     };
-    let resolve = |name: &str| inside(name).ok_or(Refusal::NeedsApproval);
+    let resolve = |name: &str| inside(name).ok_or(GuardRefusalReason::NeedsApproval);
     resolve(".")?;
     reads.places.iter().try_for_each(|name| resolve(name).map(drop))?;
 
     let files =
         reads.files.iter().map(|name| resolve(name)).collect::<Result<BTreeSet<PathBuf>, _>>()?;
     if files.iter().any(|file| file.is_dir()) {
-        return Err(Refusal::Search);
+        return Err(GuardRefusalReason::Search);
     }
     if files.is_empty() || are_tracked(&files, worktree) {
         Ok(())
     } else {
-        Err(Refusal::NeedsApproval)
+        Err(GuardRefusalReason::NeedsApproval)
     }
 }
 

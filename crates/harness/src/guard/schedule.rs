@@ -6,7 +6,7 @@ use messaging_ipc::results::news::NewsEntry;
 
 /// When news is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Occasion {
+pub(crate) enum NewsDeliveryPoint {
     /// The turn goes on with the work that it has.
     MidTurn,
     /// A wake, or the end of a turn: the work may change sides.
@@ -27,7 +27,7 @@ pub(crate) enum GuardChange {
 
 /// Who is behind an entry.
 #[derive(Clone, Copy)]
-enum Side<'a> {
+enum NewsOrigin<'a> {
     /// The person's own side, or a trusted person.
     Own,
     /// The daemon, whose notes any turn may see.
@@ -45,7 +45,11 @@ pub(crate) struct NewsSchedule<'a> {
 
 impl<'a> NewsSchedule<'a> {
     /// Keeps the entries that are shown now. The others stay news.
-    pub(crate) fn select(self, entries: &mut Vec<NewsEntry>, occasion: Occasion) -> GuardChange {
+    pub(crate) fn select(
+        self,
+        entries: &mut Vec<NewsEntry>,
+        occasion: NewsDeliveryPoint,
+    ) -> GuardChange {
         let change = self.change(entries, occasion);
         let active = match &change {
             GuardChange::Keep => self.active,
@@ -60,44 +64,48 @@ impl<'a> NewsSchedule<'a> {
     pub(crate) fn is_deferred(self, entry: &NewsEntry) -> bool {
         !self.shows(entry)
             && match self.side(entry) {
-                Side::Own => true,
-                Side::Guarded(mail) => mail.may_wake,
-                Side::Daemon | Side::Channel => false,
+                NewsOrigin::Own => true,
+                NewsOrigin::Guarded(mail) => mail.may_wake,
+                NewsOrigin::Daemon | NewsOrigin::Channel => false,
             }
     }
 
-    fn change(self, entries: &[NewsEntry], occasion: Occasion) -> GuardChange {
-        let keeps_guard = occasion == Occasion::Reminder && self.active.is_some();
+    fn change(self, entries: &[NewsEntry], occasion: NewsDeliveryPoint) -> GuardChange {
+        let keeps_guard = occasion == NewsDeliveryPoint::Reminder && self.active.is_some();
         let mut is_own_work = false;
         let mut waking = Vec::new();
         for entry in entries {
             match self.side(entry) {
-                Side::Guarded(mail) if keeps_guard => waking.push(&mail.sender),
+                NewsOrigin::Guarded(mail) if keeps_guard => waking.push(&mail.sender),
                 _ if keeps_guard => {}
-                Side::Own => is_own_work = true,
-                Side::Guarded(mail) if mail.exemption == Some(GuardExemption::Act) => {
+                NewsOrigin::Own => is_own_work = true,
+                NewsOrigin::Guarded(mail) if mail.exemption == Some(GuardExemption::Act) => {
                     if Some(&mail.sender) == self.active {
                         return GuardChange::End;
                     }
                     is_own_work = true;
                 }
                 // An answer ends no guard, because a guarded person wrote it.
-                Side::Guarded(mail) if mail.exemption.is_some() && self.active.is_none() => {
+                NewsOrigin::Guarded(mail) if mail.exemption.is_some() && self.active.is_none() => {
                     is_own_work = true
                 }
-                Side::Guarded(mail)
-                    if mail.may_wake || matches!(occasion, Occasion::Hold | Occasion::Reminder) =>
+                NewsOrigin::Guarded(mail)
+                    if mail.may_wake
+                        || matches!(
+                            occasion,
+                            NewsDeliveryPoint::Hold | NewsDeliveryPoint::Reminder
+                        ) =>
                 {
                     waking.push(&mail.sender)
                 }
-                Side::Guarded(_) | Side::Daemon | Side::Channel => {}
+                NewsOrigin::Guarded(_) | NewsOrigin::Daemon | NewsOrigin::Channel => {}
             }
         }
 
         match waking.first() {
-            _ if occasion == Occasion::MidTurn => GuardChange::Keep,
+            _ if occasion == NewsDeliveryPoint::MidTurn => GuardChange::Keep,
             // The turn finishes its sender's work first.
-            _ if (keeps_guard || occasion == Occasion::Hold)
+            _ if (keeps_guard || occasion == NewsDeliveryPoint::Hold)
                 && waking.iter().any(|sender| Some(*sender) == self.active) =>
             {
                 GuardChange::Keep
@@ -112,23 +120,25 @@ impl<'a> NewsSchedule<'a> {
 
     fn shows(self, entry: &NewsEntry) -> bool {
         match (self.side(entry), self.active) {
-            (Side::Guarded(mail), None) => mail.exemption.is_some() || !mail.may_wake,
-            (Side::Daemon, _) | (_, None) => true,
-            (Side::Guarded(mail), Some(active)) => mail.sender == *active,
-            (Side::Own, Some(_)) => matches!(entry, NewsEntry::Item { from_terminal: true, .. }),
-            (Side::Channel, Some(_)) => false,
+            (NewsOrigin::Guarded(mail), None) => mail.exemption.is_some() || !mail.may_wake,
+            (NewsOrigin::Daemon, _) | (_, None) => true,
+            (NewsOrigin::Guarded(mail), Some(active)) => mail.sender == *active,
+            (NewsOrigin::Own, Some(_)) => {
+                matches!(entry, NewsEntry::Item { from_terminal: true, .. })
+            }
+            (NewsOrigin::Channel, Some(_)) => false,
         }
     }
 
-    fn side(self, entry: &NewsEntry) -> Side<'a> {
+    fn side(self, entry: &NewsEntry) -> NewsOrigin<'a> {
         match entry {
-            NewsEntry::Undelivered { .. } => Side::Daemon,
-            NewsEntry::Line { .. } => Side::Channel,
+            NewsEntry::Undelivered { .. } => NewsOrigin::Daemon,
+            NewsEntry::Line { .. } => NewsOrigin::Channel,
             NewsEntry::Item { .. } | NewsEntry::Task { .. } => self
                 .guarded
                 .iter()
                 .find(|mail| mail.id == entry.id())
-                .map_or(Side::Own, Side::Guarded),
+                .map_or(NewsOrigin::Own, NewsOrigin::Guarded),
         }
     }
 }

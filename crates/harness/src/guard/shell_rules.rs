@@ -1,11 +1,11 @@
 //! Finds the files that a shell line reads, if it does nothing else.
 //! Spec: §11 "Guarded turns"
 
-use super::rules::{Reads, Refusal};
-use super::strict_line::{self, NotPlain, PlainCommand};
+use super::rules::{GuardRefusalReason, ToolCallReadPaths};
+use super::strict_line::{self, PlainShellCommand, ShellLineNotPlainError};
 
 /// The options that a command may have.
-struct AllowedOptions {
+struct AllowedShellOptions {
     /// The letters that take no value.
     switches: &'static str,
     /// The letters that take a number.
@@ -14,16 +14,16 @@ struct AllowedOptions {
     long: &'static str,
 }
 
-const NO_OPTIONS: AllowedOptions = AllowedOptions { switches: "", counts: "", long: "" };
+const NO_OPTIONS: AllowedShellOptions = AllowedShellOptions { switches: "", counts: "", long: "" };
 const LONG_SEARCH: &str = "--line-number --ignore-case --fixed-strings --word-regexp --count --files-with-matches --invert-match --color=never";
-const HEAD: AllowedOptions = AllowedOptions { counts: "nc", ..NO_OPTIONS };
-const GREP: AllowedOptions =
-    AllowedOptions { switches: "EFHIchilnovwx", counts: "ABCm", long: LONG_SEARCH };
-const RIPGREP: AllowedOptions = AllowedOptions { switches: "FHNScilnovwx", ..GREP };
-const GIT_GREP: AllowedOptions = AllowedOptions { switches: "EFHIPWchilnopvw", ..GREP };
-const GIT_STATUS: AllowedOptions =
-    AllowedOptions { switches: "bs", counts: "", long: "--branch --porcelain --short" };
-const GIT_LOG: AllowedOptions = AllowedOptions {
+const HEAD: AllowedShellOptions = AllowedShellOptions { counts: "nc", ..NO_OPTIONS };
+const GREP: AllowedShellOptions =
+    AllowedShellOptions { switches: "EFHIchilnovwx", counts: "ABCm", long: LONG_SEARCH };
+const RIPGREP: AllowedShellOptions = AllowedShellOptions { switches: "FHNScilnovwx", ..GREP };
+const GIT_GREP: AllowedShellOptions = AllowedShellOptions { switches: "EFHIPWchilnopvw", ..GREP };
+const GIT_STATUS: AllowedShellOptions =
+    AllowedShellOptions { switches: "bs", counts: "", long: "--branch --porcelain --short" };
+const GIT_LOG: AllowedShellOptions = AllowedShellOptions {
     switches: "i",
     counts: "n",
     long: "--author= --date= --decorate --follow --format= --graph --grep= --max-count= --name-only --name-status --no-merges --oneline \
@@ -32,54 +32,57 @@ const GIT_LOG: AllowedOptions = AllowedOptions {
 
 /// A command's operands.
 #[derive(Default)]
-struct Operands<'a> {
+struct ShellOperands<'a> {
     before_dashes: Vec<&'a str>,
     after_dashes: Vec<&'a str>,
     /// Whether `-e` gave the pattern.
     has_pattern: bool,
 }
 
-impl<'a> Operands<'a> {
+impl<'a> ShellOperands<'a> {
     fn all(self) -> Vec<&'a str> {
         [self.before_dashes, self.after_dashes].concat()
     }
 
-    fn without_pattern(mut self) -> Result<Self, Refusal> {
+    fn without_pattern(mut self) -> Result<Self, GuardRefusalReason> {
         if !self.has_pattern {
             let first = if self.before_dashes.is_empty() {
                 &mut self.after_dashes
             } else {
                 &mut self.before_dashes
             };
-            first.first().ok_or(Refusal::NeedsApproval)?;
+            first.first().ok_or(GuardRefusalReason::NeedsApproval)?;
             first.remove(0);
         }
         Ok(self)
     }
 }
 
-pub(super) fn reads(line: &str) -> Result<Reads, Refusal> {
+pub(super) fn reads(line: &str) -> Result<ToolCallReadPaths, GuardRefusalReason> {
     let commands = strict_line::split(line).map_err(|why| match why {
-        NotPlain::Glob => Refusal::Search,
-        NotPlain::Background => Refusal::StartsTurn,
-        NotPlain::Other => Refusal::NeedsApproval,
+        ShellLineNotPlainError::Glob => GuardRefusalReason::Search,
+        ShellLineNotPlainError::Background => GuardRefusalReason::StartsTurn,
+        ShellLineNotPlainError::Other => GuardRefusalReason::NeedsApproval,
     })?;
 
-    let mut reads = Reads::default();
+    let mut reads = ToolCallReadPaths::default();
     for command in &commands {
         add_command(command, &mut reads)?;
     }
     Ok(reads)
 }
 
-fn add_command(command: &PlainCommand, reads: &mut Reads) -> Result<(), Refusal> {
+fn add_command(
+    command: &PlainShellCommand,
+    reads: &mut ToolCallReadPaths,
+) -> Result<(), GuardRefusalReason> {
     let words = Vec::from_iter(command.words.iter().map(String::as_str));
-    let switches = |switches| AllowedOptions { switches, ..NO_OPTIONS };
+    let switches = |switches| AllowedShellOptions { switches, ..NO_OPTIONS };
     let files = match words[..] {
         ["pwd"] | ["echo", ..] => return Ok(()),
-        ["cd" | "pushd" | "find" | "fd" | "tree", ..] => return Err(Refusal::Search),
+        ["cd" | "pushd" | "find" | "fd" | "tree", ..] => return Err(GuardRefusalReason::Search),
         ["grep" | "ls", ref rest @ ..] if is_recursive(rest, words.first() == Some(&"grep")) => {
-            return Err(Refusal::Search);
+            return Err(GuardRefusalReason::Search);
         }
         ["ls", ref rest @ ..] => {
             reads.places.extend(
@@ -101,29 +104,31 @@ fn add_command(command: &PlainCommand, reads: &mut Reads) -> Result<(), Refusal>
         ["rg", ref rest @ ..]
             if rest.iter().any(|word| ["--files", "-g", "--glob"].contains(word)) =>
         {
-            return Err(Refusal::Search);
+            return Err(GuardRefusalReason::Search);
         }
         ["rg", ref rest @ ..] => match operands(rest, &RIPGREP)?.without_pattern()?.all() {
-            files if files.is_empty() && !command.is_piped => return Err(Refusal::Search),
+            files if files.is_empty() && !command.is_piped => {
+                return Err(GuardRefusalReason::Search);
+            }
             files => files,
         },
-        _ => return Err(Refusal::NeedsApproval),
+        _ => return Err(GuardRefusalReason::NeedsApproval),
     };
 
     if files.is_empty() && !command.is_piped {
-        return Err(Refusal::NeedsApproval);
+        return Err(GuardRefusalReason::NeedsApproval);
     }
     reads.files.extend(files.into_iter().map(str::to_owned));
     Ok(())
 }
 
-fn add_git(words: &[&str], reads: &mut Reads) -> Result<(), Refusal> {
+fn add_git(words: &[&str], reads: &mut ToolCallReadPaths) -> Result<(), GuardRefusalReason> {
     match words {
         ["grep", rest @ ..] => {
             let found = operands(rest, &GIT_GREP)?;
             // Git skips a `--` before the pattern, and reads revisions after it.
             if !found.has_pattern && found.before_dashes.is_empty() {
-                return Err(Refusal::NeedsApproval);
+                return Err(GuardRefusalReason::NeedsApproval);
             }
             // An operand that is no path would be a revision, such as a stash with untracked files.
             reads
@@ -136,7 +141,7 @@ fn add_git(words: &[&str], reads: &mut Reads) -> Result<(), Refusal> {
         ["log", rest @ ..] if !rest.iter().any(|word| word.contains('%') && word.contains('G')) => {
             drop(operands(rest, &GIT_LOG)?)
         }
-        _ => return Err(Refusal::NeedsApproval),
+        _ => return Err(GuardRefusalReason::NeedsApproval),
     }
     Ok(())
 }
@@ -161,8 +166,11 @@ fn is_number(text: &str) -> bool {
 }
 
 /// Errors: an option is not allowed.
-fn operands<'a>(words: &[&'a str], allowed: &AllowedOptions) -> Result<Operands<'a>, Refusal> {
-    let mut found = Operands::default();
+fn operands<'a>(
+    words: &[&'a str],
+    allowed: &AllowedShellOptions,
+) -> Result<ShellOperands<'a>, GuardRefusalReason> {
+    let mut found = ShellOperands::default();
     let mut words = words.iter().copied();
     while let Some(word) = words.next() {
         let is_allowed = match word.strip_prefix('-') {
@@ -196,7 +204,7 @@ fn operands<'a>(words: &[&'a str], allowed: &AllowedOptions) -> Result<Operands<
             }
         };
         if !is_allowed {
-            return Err(Refusal::NeedsApproval);
+            return Err(GuardRefusalReason::NeedsApproval);
         }
     }
     Ok(found)

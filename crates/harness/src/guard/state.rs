@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::folder;
 use crate::seat::short_hash;
-use crate::workspace::Checkout;
+use crate::workspace::GitCheckoutInfo;
 
 /// How long a file stays after its last change.
 const KEPT: Duration = Duration::from_secs(30 * 24 * 60 * 60);
@@ -24,7 +24,7 @@ const KEPT: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// A conversation's guard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Guard {
+pub struct ConversationGuard {
     /// Whose mail the agent may read and answer.
     pub sender: GuardedSender,
     /// The git worktree whose tracked files it may read.
@@ -33,13 +33,14 @@ pub struct Guard {
     pub(crate) exempt_subagents: Vec<String>,
 }
 
-impl Guard {
+impl ConversationGuard {
     pub(crate) fn new(
         sender: GuardedSender,
         folder: Option<&Path>,
         exempt_subagents: Vec<String>,
     ) -> Self {
-        let checkout = folder.and_then(|folder| Checkout::containing(&files::real(folder).ok()?));
+        let checkout =
+            folder.and_then(|folder| GitCheckoutInfo::containing(&files::real(folder).ok()?));
         Self { sender, worktree: checkout.map(|checkout| checkout.root), exempt_subagents }
     }
 }
@@ -64,11 +65,11 @@ impl GuardFiles {
     }
 
     /// Errors: the conversation has a guard, and its file is damaged.
-    pub(crate) fn guard(&self, conversation: &str) -> io::Result<Option<Guard>> {
+    pub(crate) fn guard(&self, conversation: &str) -> io::Result<Option<ConversationGuard>> {
         read(&self.path(conversation, "guard")?)
     }
 
-    pub(crate) fn start(&self, conversation: &str, guard: &Guard) -> io::Result<()> {
+    pub(crate) fn start(&self, conversation: &str, guard: &ConversationGuard) -> io::Result<()> {
         self.write(&self.path(conversation, "guard")?, guard)
     }
 

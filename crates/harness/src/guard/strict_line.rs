@@ -6,7 +6,7 @@ use std::str::Chars;
 
 /// A command without its quotes.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct PlainCommand {
+pub(super) struct PlainShellCommand {
     pub(super) words: Vec<String>,
     /// Whether it reads the previous command's output.
     pub(super) is_piped: bool,
@@ -14,7 +14,7 @@ pub(super) struct PlainCommand {
 
 /// Why a line is not plain.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum NotPlain {
+pub(super) enum ShellLineNotPlainError {
     Glob,
     Background,
     /// A redirection, a substitution, an expansion, a subshell, or anything else that is not known.
@@ -22,19 +22,19 @@ pub(super) enum NotPlain {
 }
 
 /// Splits a line at `|`, `&&` and `;`.
-pub(super) fn split(line: &str) -> Result<Vec<PlainCommand>, NotPlain> {
+pub(super) fn split(line: &str) -> Result<Vec<PlainShellCommand>, ShellLineNotPlainError> {
     let mut letters = line.trim_matches([' ', '\n']).chars().peekable();
     let mut commands = Vec::new();
-    let mut current = PlainCommand::default();
+    let mut current = PlainShellCommand::default();
     while let Some(&next) = letters.peek() {
         match next {
             ' ' => drop(letters.next()),
             '|' | '&' | ';' => {
                 letters.next();
                 if next == '&' && letters.next() != Some('&') {
-                    return Err(NotPlain::Background);
+                    return Err(ShellLineNotPlainError::Background);
                 }
-                let following = PlainCommand { words: Vec::new(), is_piped: next == '|' };
+                let following = PlainShellCommand { words: Vec::new(), is_piped: next == '|' };
                 commands.push(std::mem::replace(&mut current, following));
             }
             _ => current.words.push(word(&mut letters)?),
@@ -43,23 +43,23 @@ pub(super) fn split(line: &str) -> Result<Vec<PlainCommand>, NotPlain> {
 
     commands.push(current);
     if commands.iter().any(|command| command.words.is_empty()) {
-        Err(NotPlain::Other)
+        Err(ShellLineNotPlainError::Other)
     } else {
         Ok(commands)
     }
 }
 
-fn word(letters: &mut Peekable<Chars<'_>>) -> Result<String, NotPlain> {
+fn word(letters: &mut Peekable<Chars<'_>>) -> Result<String, ShellLineNotPlainError> {
     let mut text = String::new();
     while let Some(letter) = letters.next_if(|letter| !" |&;".contains(*letter)) {
         match letter {
             '\'' | '"' => quoted(letters, letter, &mut text)?,
-            '*' | '?' | '[' => return Err(NotPlain::Glob),
+            '*' | '?' | '[' => return Err(ShellLineNotPlainError::Glob),
             // zsh replaces `=name` with a program's path.
-            '=' | '~' | '%' if text.is_empty() => return Err(NotPlain::Other),
-            '~' if text.ends_with([':', '=']) => return Err(NotPlain::Other),
+            '=' | '~' | '%' if text.is_empty() => return Err(ShellLineNotPlainError::Other),
+            '~' if text.ends_with([':', '=']) => return Err(ShellLineNotPlainError::Other),
             _ if letter.is_alphanumeric() || "_-./,:=+@%~".contains(letter) => text.push(letter),
-            _ => return Err(NotPlain::Other),
+            _ => return Err(ShellLineNotPlainError::Other),
         }
     }
     Ok(text)
@@ -69,16 +69,16 @@ fn quoted(
     letters: &mut Peekable<Chars<'_>>,
     quote: char,
     text: &mut String,
-) -> Result<(), NotPlain> {
+) -> Result<(), ShellLineNotPlainError> {
     loop {
-        let letter = letters.next().ok_or(NotPlain::Other)?;
+        let letter = letters.next().ok_or(ShellLineNotPlainError::Other)?;
         let is_escape =
             letter == '\\' && letters.peek().is_some_and(|next| [quote, '\\'].contains(next));
         if letter == quote {
             return Ok(());
         }
         if is_escape || letter.is_control() || (quote == '"' && "$`!".contains(letter)) {
-            return Err(NotPlain::Other);
+            return Err(ShellLineNotPlainError::Other);
         }
         text.push(letter);
     }

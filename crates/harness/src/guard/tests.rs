@@ -7,15 +7,15 @@ use messaging_ipc::scalars::Str;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::rules::{Refusal, judge};
+use super::rules::{GuardRefusalReason, judge};
 use crate::tool_input::ToolCall;
 
-struct Repository {
+struct GuardRepoFixture {
     root: PathBuf,
     _folder: TempDir,
 }
 
-impl Repository {
+impl GuardRepoFixture {
     /// Tracks `a`, `src/b c` and links to `.env` and out of the worktree.
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
@@ -27,7 +27,7 @@ impl Repository {
         Self { root: folder.path().canonicalize().unwrap().join("shop"), _folder: folder }
     }
 
-    fn judge_in(&self, cwd: &Path, tool: &str, input: Value) -> Result<(), Refusal> {
+    fn judge_in(&self, cwd: &Path, tool: &str, input: Value) -> Result<(), GuardRefusalReason> {
         judge(
             &ToolCall { tool: Str::new(tool).unwrap(), input },
             Some("workdir"),
@@ -37,7 +37,7 @@ impl Repository {
     }
 
     #[track_caller]
-    fn assert_lines(&self, lines: &str, expected: Result<(), Refusal>) {
+    fn assert_lines(&self, lines: &str, expected: Result<(), GuardRefusalReason>) {
         for line in lines.lines().map(str::trim) {
             assert_eq!(
                 self.judge_in(&self.root, "Bash", json!({"command": line})),
@@ -50,7 +50,7 @@ impl Repository {
 
 #[test]
 fn commands_that_read_tracked_files_are_free() {
-    Repository::new().assert_lines(
+    GuardRepoFixture::new().assert_lines(
         r#"cat a 'src/b c' alias
         head -n 20 a; tail -5 ./a && wc -l src/../a
         nl -ba a | sed -n '10,20p' | grep -in -A3 "tax\|rate"
@@ -66,7 +66,7 @@ fn commands_that_read_tracked_files_are_free() {
 
 #[test]
 fn commands_that_write_run_or_read_anything_else_need_approval() {
-    Repository::new().assert_lines(
+    GuardRepoFixture::new().assert_lines(
         r#"cat .env
         cat a secret
         cat away/../a
@@ -120,28 +120,28 @@ fn commands_that_write_run_or_read_anything_else_need_approval() {
         git -C .. status
         git status -v
         git show HEAD:a"#,
-        Err(Refusal::NeedsApproval),
+        Err(GuardRefusalReason::NeedsApproval),
     );
 }
 
 #[test]
 fn a_second_line_or_a_tab_needs_approval() {
-    let repository = Repository::new();
+    let repository = GuardRepoFixture::new();
 
     for line in ["cat a\nid", "cat\ta", "cat a\rid", "echo '\n'"] {
         let verdict = repository.judge_in(&repository.root, "Bash", json!({"command": line}));
-        assert_eq!(verdict, Err(Refusal::NeedsApproval), "{line:?}");
+        assert_eq!(verdict, Err(GuardRefusalReason::NeedsApproval), "{line:?}");
     }
 }
 
 #[test]
 fn searches_globs_and_cd_are_denied() {
-    Repository::new().assert_lines("grep -rn x .\nrg x\nrg x src\nrg --files\ncat .e*\ncat .en?\nls -R\ncd src && cat a\nfind .", Err(Refusal::Search));
+    GuardRepoFixture::new().assert_lines("grep -rn x .\nrg x\nrg x src\nrg --files\ncat .e*\ncat .en?\nls -R\ncd src && cat a\nfind .", Err(GuardRefusalReason::Search));
 }
 
 #[test]
 fn tools_are_judged_by_their_name_and_every_member() {
-    let repository = Repository::new();
+    let repository = GuardRepoFixture::new();
 
     for (tool, input, expected) in [
         ("Read", json!({"file_path": repository.root.join("a"), "limit": 5}), Ok(())),
@@ -151,34 +151,54 @@ fn tools_are_judged_by_their_name_and_every_member() {
         ("mcp__messaging__messaging_send", json!({"text": "hi"}), Ok(())),
         ("messaging-messaging_task_update", json!({}), Ok(())),
         ("ToolSearch", json!({}), Ok(())),
-        ("Read", json!({"file_path": "secret"}), Err(Refusal::NeedsApproval)),
-        ("Read", json!({"file_path": "a", "path": ".env"}), Err(Refusal::NeedsApproval)),
-        ("Read", json!({"file_path": "a", "other": ".env"}), Err(Refusal::NeedsApproval)),
-        ("Read", Value::Null, Err(Refusal::NeedsApproval)),
-        ("bash", json!({"command": "cat a", "workdir": "../outside"}), Err(Refusal::NeedsApproval)),
-        ("bash", json!({"command": "git grep x", "workdir": "inner"}), Err(Refusal::NeedsApproval)),
+        ("Read", json!({"file_path": "secret"}), Err(GuardRefusalReason::NeedsApproval)),
+        ("Read", json!({"file_path": "a", "path": ".env"}), Err(GuardRefusalReason::NeedsApproval)),
+        (
+            "Read",
+            json!({"file_path": "a", "other": ".env"}),
+            Err(GuardRefusalReason::NeedsApproval),
+        ),
+        ("Read", Value::Null, Err(GuardRefusalReason::NeedsApproval)),
+        (
+            "bash",
+            json!({"command": "cat a", "workdir": "../outside"}),
+            Err(GuardRefusalReason::NeedsApproval),
+        ),
+        (
+            "bash",
+            json!({"command": "git grep x", "workdir": "inner"}),
+            Err(GuardRefusalReason::NeedsApproval),
+        ),
         (
             "Bash",
             json!({"command": "cat a", "dangerouslyDisableSandbox": true}),
-            Err(Refusal::NeedsApproval),
+            Err(GuardRefusalReason::NeedsApproval),
         ),
-        ("bash", json!({"command": "cat 'b c'", "path": "src"}), Err(Refusal::NeedsApproval)),
-        ("PowerShell", json!({"command": "cat a"}), Err(Refusal::NeedsApproval)),
-        ("Write", json!({"file_path": "a"}), Err(Refusal::NeedsApproval)),
-        ("mcp__other__messaging_send", json!({}), Err(Refusal::NeedsApproval)),
+        (
+            "bash",
+            json!({"command": "cat 'b c'", "path": "src"}),
+            Err(GuardRefusalReason::NeedsApproval),
+        ),
+        ("PowerShell", json!({"command": "cat a"}), Err(GuardRefusalReason::NeedsApproval)),
+        ("Write", json!({"file_path": "a"}), Err(GuardRefusalReason::NeedsApproval)),
+        ("mcp__other__messaging_send", json!({}), Err(GuardRefusalReason::NeedsApproval)),
         (
             "mcp__messaging__messaging_send",
             json!({"files": [{"path": "a"}]}),
-            Err(Refusal::NeedsApproval),
+            Err(GuardRefusalReason::NeedsApproval),
         ),
-        ("Grep", json!({"pattern": "x"}), Err(Refusal::Search)),
-        ("Bash", json!({"command": "cat a", "run_in_background": true}), Err(Refusal::StartsTurn)),
-        ("Bash", json!({"command": "cat a &"}), Err(Refusal::StartsTurn)),
-        ("Bash", json!({"command": "cat a |& id"}), Err(Refusal::StartsTurn)),
-        ("Agent", json!({}), Err(Refusal::StartsTurn)),
-        ("CronCreate", json!({}), Err(Refusal::StartsTurn)),
-        ("create_goal", json!({}), Err(Refusal::StartsTurn)),
-        ("mcp__messaging__messaging_spawn", json!({}), Err(Refusal::StartsTurn)),
+        ("Grep", json!({"pattern": "x"}), Err(GuardRefusalReason::Search)),
+        (
+            "Bash",
+            json!({"command": "cat a", "run_in_background": true}),
+            Err(GuardRefusalReason::StartsTurn),
+        ),
+        ("Bash", json!({"command": "cat a &"}), Err(GuardRefusalReason::StartsTurn)),
+        ("Bash", json!({"command": "cat a |& id"}), Err(GuardRefusalReason::StartsTurn)),
+        ("Agent", json!({}), Err(GuardRefusalReason::StartsTurn)),
+        ("CronCreate", json!({}), Err(GuardRefusalReason::StartsTurn)),
+        ("create_goal", json!({}), Err(GuardRefusalReason::StartsTurn)),
+        ("mcp__messaging__messaging_spawn", json!({}), Err(GuardRefusalReason::StartsTurn)),
     ] {
         assert_eq!(
             repository.judge_in(&repository.root, tool, input.clone()),
@@ -190,8 +210,11 @@ fn tools_are_judged_by_their_name_and_every_member() {
 
 #[test]
 fn no_read_is_free_outside_git() {
-    let repository = Repository::new();
+    let repository = GuardRepoFixture::new();
     let call = ToolCall { tool: Str::new("Read").unwrap(), input: json!({"file_path": "a"}) };
 
-    assert_eq!(judge(&call, None, Some(&repository.root), None), Err(Refusal::NeedsApproval));
+    assert_eq!(
+        judge(&call, None, Some(&repository.root), None),
+        Err(GuardRefusalReason::NeedsApproval)
+    );
 }

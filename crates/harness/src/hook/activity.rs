@@ -24,12 +24,12 @@ use messaging_runtime::{clock, family, files};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::session::Session;
-use super::{CALLS, DENIED, Hook};
-use crate::collision::{self, Inspector, Intent, text};
-use crate::input::Moment;
-use crate::seat::{Found, worker};
-use crate::shown::Shown;
+use super::session::HookDaemonSession;
+use super::{CALLS, DENIED, HookHandler};
+use crate::collision::{self, EditCollisionInspector, IntendedFileChange, text};
+use crate::input::HookEventKind;
+use crate::seat::{LoadedSessionFile, worker};
+use crate::shown::HookState;
 use crate::table::claude_code;
 use crate::tool_input::ToolCall;
 
@@ -49,7 +49,7 @@ const PLAN_CHANGED: &str = "The plan's file changed after your person was shown 
 /// The answer to a permission prompt, as a harness reads it.
 #[derive(Serialize)]
 #[serde(tag = "behavior", rename_all = "lowercase")]
-pub(super) enum Verdict {
+pub(super) enum HookPermissionDecision {
     Allow {
         #[serde(rename = "updatedInput", skip_serializing_if = "Option::is_none")]
         input: Option<Value>,
@@ -59,9 +59,9 @@ pub(super) enum Verdict {
     },
 }
 
-impl Hook<'_> {
+impl HookHandler<'_> {
     /// Reports a tool event on a connection of its own, without registering the session.
-    pub(super) fn report_alone(&self, seat: &Found) -> Option<()> {
+    pub(super) fn report_alone(&self, seat: &LoadedSessionFile) -> Option<()> {
         let event = self.activity(seat, &[])?;
         let report = ReportActivity { key: seat.record.key.clone(), event, take_collisions: false };
         self.connect_briefly()?.call::<ActivityReport>(&report).ok().map(drop)
@@ -70,8 +70,8 @@ impl Hook<'_> {
     /// Reports the event, and keeps the collisions that the daemon returns for the next note.
     pub(super) fn report(
         &self,
-        session: &mut Session<'_>,
-        shown: &mut Shown,
+        session: &mut HookDaemonSession<'_>,
+        shown: &mut HookState,
         rng: &mut impl Random,
     ) -> Option<()> {
         let event = self.activity(session.seat, &[])?;
@@ -86,7 +86,11 @@ impl Hook<'_> {
 
     /// Reports a tool that is about to run, and returns a refusal if it would overwrite another
     /// agent's work. Returns `None` after any failure.
-    pub(super) fn check_tool(&self, seat: &Found, rng: &mut impl Random) -> Option<String> {
+    pub(super) fn check_tool(
+        &self,
+        seat: &LoadedSessionFile,
+        rng: &mut impl Random,
+    ) -> Option<String> {
         let hooks = &self.harness.row().hooks;
         let call = self.event.call.as_ref()?;
         let intents = self
@@ -104,7 +108,7 @@ impl Hook<'_> {
         let mut daemon = self.connect_briefly()?;
         let overlaps = daemon.call::<ActivityReport>(&report).ok()?.overlaps;
 
-        let mut inspector = Inspector::start();
+        let mut inspector = EditCollisionInspector::start();
         let mut confirmed = Vec::new();
         let mut ended = Vec::new();
         for intent in &intents {
@@ -134,11 +138,17 @@ impl Hook<'_> {
     }
 
     /// Describes the event, if it changes what the agent is doing.
-    fn activity(&self, seat: &Found, intents: &[Intent]) -> Option<ActivityEvent> {
+    fn activity(
+        &self,
+        seat: &LoadedSessionFile,
+        intents: &[IntendedFileChange],
+    ) -> Option<ActivityEvent> {
         Some(match (&self.event.moment, &self.event.call) {
             _ if self.event.peer.is_some() => return None,
             (
-                Moment::BeforeTool { .. } | Moment::Permission { .. } | Moment::SubagentStart,
+                HookEventKind::BeforeTool { .. }
+                | HookEventKind::Permission { .. }
+                | HookEventKind::SubagentStart,
                 Some(call),
             ) => ActivityEvent::ToolStart {
                 tool: call.tool.clone(),
@@ -146,7 +156,7 @@ impl Hook<'_> {
                 digest: call.digest()?,
                 changes: List::first(intents.iter().map(|intent| intent.change.clone()).collect()),
             },
-            (Moment::Tool { .. } | Moment::SubagentEnd, Some(call)) => {
+            (HookEventKind::Tool { .. } | HookEventKind::SubagentEnd, Some(call)) => {
                 let cwd = if self.event.has_failed { None } else { self.event.cwd.as_ref() };
                 let edited = cwd.map(|cwd| collision::edited(&self.harness.row().hooks, call, cwd));
                 ActivityEvent::ToolEnd {
@@ -154,16 +164,18 @@ impl Hook<'_> {
                     edited: List::first(edited.unwrap_or_default()),
                 }
             }
-            (Moment::Start { .. } | Moment::Prompt(_), _) => {
+            (HookEventKind::Start { .. } | HookEventKind::Prompt(_), _) => {
                 ActivityEvent::Turn { pane: self.pane(seat) }
             }
-            (Moment::Stop { .. } | Moment::Interrupt, _) => ActivityEvent::Turn { pane: None },
+            (HookEventKind::Stop { .. } | HookEventKind::Interrupt, _) => {
+                ActivityEvent::Turn { pane: None }
+            }
             _ => return None,
         })
     }
 
     /// Finds the tmux pane of the agent's window.
-    fn pane(&self, seat: &Found) -> Option<TmuxPane> {
+    fn pane(&self, seat: &LoadedSessionFile) -> Option<TmuxPane> {
         if seat.record.is_worker {
             return None;
         }
@@ -192,7 +204,7 @@ impl Hook<'_> {
     }
 
     /// Whether the person has no window in which they could answer a prompt, or send one.
-    pub(super) fn has_no_window(&self, seat: &Found) -> bool {
+    pub(super) fn has_no_window(&self, seat: &LoadedSessionFile) -> bool {
         let embedding = self.harness.row().hooks.embedding;
         let application_asks = !seat.record.is_worker
             && embedding.is_some_and(|embedding| seat.host().is_some_and(embedding.asks));
@@ -200,7 +212,11 @@ impl Hook<'_> {
             || self.event.transcript.as_deref().is_some_and(crate::codex::is_headless)
     }
 
-    fn approval_request(&self, seat: &Found, call: &ToolCall) -> Option<latest::AskApproval> {
+    fn approval_request(
+        &self,
+        seat: &LoadedSessionFile,
+        call: &ToolCall,
+    ) -> Option<latest::AskApproval> {
         let folder = self.event.cwd.as_deref().map(files::destination).unwrap_or_default();
         let real_paths = real_paths(call, &folder);
         let is_whole = real_paths.is_some() && is_showable(&call.input);
@@ -221,7 +237,11 @@ impl Hook<'_> {
     }
 
     /// Has the daemon list the sender's request again, with the call that the guard denied.
-    pub(super) fn report_denial(&self, seat: &Found, sender: &GuardedSender) -> Option<()> {
+    pub(super) fn report_denial(
+        &self,
+        seat: &LoadedSessionFile,
+        sender: &GuardedSender,
+    ) -> Option<()> {
         let mut ask = self.approval_request(seat, self.event.call.as_ref()?)?;
         ask.denied_for = Some(sender.clone());
         self.connect_briefly()?.call::<ApprovalAsk>(&ask).ok().map(drop)
@@ -229,7 +249,11 @@ impl Hook<'_> {
 
     /// Registers a permission prompt with the daemon, and returns the person's answer. Returns
     /// `None` after any failure.
-    pub(super) fn ask_person(&self, seat: &Found, can_answer: bool) -> Option<Verdict> {
+    pub(super) fn ask_person(
+        &self,
+        seat: &LoadedSessionFile,
+        can_answer: bool,
+    ) -> Option<HookPermissionDecision> {
         let hooks = &self.harness.row().hooks;
         let call = self.event.call.as_ref()?;
         let is_headless = self.has_no_window(seat);
@@ -264,17 +288,19 @@ impl Hook<'_> {
         }
         let latest::Decision { released, answers, .. } = self.decision(&ask)?;
         match released {
-            Decision::Allow if self.event.names_call => Some(Verdict::Allow { input: None }),
+            Decision::Allow if self.event.names_call => {
+                Some(HookPermissionDecision::Allow { input: None })
+            }
             Decision::Allow if claude_code::has_plan_changed(call) => {
-                Some(Verdict::Deny { message: PLAN_CHANGED.to_owned() })
+                Some(HookPermissionDecision::Deny { message: PLAN_CHANGED.to_owned() })
             }
-            Decision::Allow => {
-                Some(Verdict::Allow { input: Some(claude_code::answered_input(call, answers)?) })
-            }
+            Decision::Allow => Some(HookPermissionDecision::Allow {
+                input: Some(claude_code::answered_input(call, answers)?),
+            }),
             Decision::Deny { reason } => {
                 let reason =
                     reason.map(|reason| format!(" Their reason: {reason}")).unwrap_or_default();
-                Some(Verdict::Deny { message: format!("{DENIED}{reason}") })
+                Some(HookPermissionDecision::Deny { message: format!("{DENIED}{reason}") })
             }
             Decision::None => None,
         }

@@ -3,14 +3,18 @@
 
 use messaging_client::Place;
 
-use crate::input::{Event, Harness, Moment};
-use crate::seat::{self, Found, conversations};
+use crate::input::{Harness, HookEvent, HookEventKind};
+use crate::seat::{self, LoadedSessionFile, conversations};
 use crate::shown::look;
-use crate::table::Wake;
+use crate::table::WakeMethod;
 
 /// Finds an event's seat: that of an MCP server started by the same harness, or of the worker that
 /// is an ancestor of this process.
-pub(super) fn find(harness: Harness, place: &Place, event: &Event) -> Option<Found> {
+pub(super) fn find(
+    harness: Harness,
+    place: &Place,
+    event: &HookEvent,
+) -> Option<LoadedSessionFile> {
     let mut servers = seat::around(place);
     servers.retain(|seat| !seat.is_keepers());
     if servers.is_empty() && event.failure.is_some() {
@@ -31,7 +35,11 @@ pub(super) fn find(harness: Harness, place: &Place, event: &Event) -> Option<Fou
 
 /// Chooses an event's seat from those whose servers this harness runs. Returns `None` if it is
 /// ambiguous.
-pub(super) fn choose(harness: Harness, mut seats: Vec<Found>, event: &Event) -> Option<Found> {
+pub(super) fn choose(
+    harness: Harness,
+    mut seats: Vec<LoadedSessionFile>,
+    event: &HookEvent,
+) -> Option<LoadedSessionFile> {
     if let Some(at) = seats.iter().position(|seat| seat.is_of(&event.conversation)) {
         return Some(seats.swap_remove(at));
     }
@@ -41,7 +49,7 @@ pub(super) fn choose(harness: Harness, mut seats: Vec<Found>, event: &Event) -> 
     let (mut free, mut taken): (Vec<_>, Vec<_>) =
         seats.into_iter().partition(|seat| look(&seat.shown).conversation.is_none());
     let begins = match event.moment {
-        Moment::Start { afresh } => Some(afresh),
+        HookEventKind::Start { afresh } => Some(afresh),
         _ => None,
     };
     match (free.len(), taken.len(), begins) {
@@ -58,14 +66,21 @@ pub(super) fn choose(harness: Harness, mut seats: Vec<Found>, event: &Event) -> 
 }
 
 /// Claims a seat for a new conversation, at the server that runs in its folder.
-fn claim(harness: Harness, mut servers: Vec<Found>, event: &Event) -> Option<Found> {
-    if matches!(event.moment, Moment::Stop { .. } | Moment::Interrupt | Moment::End) {
+fn claim(
+    harness: Harness,
+    mut servers: Vec<LoadedSessionFile>,
+    event: &HookEvent,
+) -> Option<LoadedSessionFile> {
+    if matches!(
+        event.moment,
+        HookEventKind::Stop { .. } | HookEventKind::Interrupt | HookEventKind::End
+    ) {
         return None;
     }
     servers.retain(|seat| seat.record.beside.is_none());
     // A Codex process that serves a single window has only one MCP server, so use it whichever
     // folder the settings make it run in.
-    let is_alone = harness.row().wake == Some(Wake::Queue)
+    let is_alone = harness.row().wake == Some(WakeMethod::Queue)
         && servers.len() == 1
         && servers.first()?.host().is_some_and(|host| !host.has_argument(&["app-server"]));
     if !is_alone && let Some(cwd) = &event.cwd {

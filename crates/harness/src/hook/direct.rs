@@ -13,28 +13,33 @@ use messaging_ipc::shapes::SessionState;
 use messaging_runtime::entropy::SystemRandom;
 use serde_json::Value;
 
-use super::stop::Wait;
-use super::{CALLS, Hook, Options, state_of};
-use crate::input::{Event, Harness, Moment};
-use crate::seat::{Found, conversations};
+use super::stop::StopHookWait;
+use super::{CALLS, HookHandler, HookOptions, state_of};
+use crate::input::{Harness, HookEvent, HookEventKind};
+use crate::seat::{LoadedSessionFile, conversations};
 use crate::shown::look;
-use crate::turn::{SilentEnd, Turn};
+use crate::turn::{AgentTurnState, UnreportedTurnEnd};
 
 /// How long the end of a turn waits for the agent's workers.
 const STOP_WAIT: Duration = Duration::from_secs(600);
 
 /// Handles an event as a hook that `messaging setup` installed would, and returns its output.
-pub fn raise(harness: Harness, place: &Place, seat: &Found, event: Event) -> Option<Value> {
+pub fn raise(
+    harness: Harness,
+    place: &Place,
+    seat: &LoadedSessionFile,
+    event: HookEvent,
+) -> Option<Value> {
     // A keeper leaves the ticket for a file itself, once the person has approved the call.
-    let options = Options {
+    let options = HookOptions {
         pointers: true,
         allow_files: true,
         wait_workers: STOP_WAIT,
-        ..Options::default()
+        ..HookOptions::default()
     };
     let mut output = None;
     let mut print = |document: &Value| output.replace(document.clone()).is_none();
-    let hook = Hook { harness, place, options: &options, event };
+    let hook = HookHandler { harness, place, options: &options, event };
     hook.act(|| Some(seat.clone()), &mut print, &mut SystemRandom);
     output
 }
@@ -44,12 +49,13 @@ pub fn raise(harness: Harness, place: &Place, seat: &Found, event: Event) -> Opt
 pub fn prompt(
     harness: Harness,
     place: &Place,
-    seat: &Found,
+    seat: &LoadedSessionFile,
     conversation: &str,
     prompt: &str,
 ) -> Option<String> {
-    let event = Event::new(conversation, "UserPromptSubmit", Moment::Prompt(prompt.to_owned()));
-    let output = raise(harness, place, seat, Event { names_conversation: false, ..event })?;
+    let event =
+        HookEvent::new(conversation, "UserPromptSubmit", HookEventKind::Prompt(prompt.to_owned()));
+    let output = raise(harness, place, seat, HookEvent { names_conversation: false, ..event })?;
     Some(output.pointer("/hookSpecificOutput/additionalContext")?.as_str()?.to_owned())
 }
 
@@ -58,30 +64,33 @@ pub fn prompt(
 pub(crate) fn end_turn(
     harness: Harness,
     place: &Place,
-    seat: &Found,
+    seat: &LoadedSessionFile,
     conversation: &str,
-    since: Turn,
-    end: SilentEnd,
+    since: AgentTurnState,
+    end: UnreportedTurnEnd,
 ) {
     let failure = match end {
-        SilentEnd::Interrupted => None,
-        SilentEnd::Failed(error) => Some(error),
+        UnreportedTurnEnd::Interrupted => None,
+        UnreportedTurnEnd::Failed(error) => Some(error),
     };
-    let event = Event { failure, ..Event::new(conversation, "Interrupt", Moment::Interrupt) };
-    let hook = Hook { harness, place, options: &Options::default(), event };
+    let event = HookEvent {
+        failure,
+        ..HookEvent::new(conversation, "Interrupt", HookEventKind::Interrupt)
+    };
+    let hook = HookHandler { harness, place, options: &HookOptions::default(), event };
     let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + CALLS);
-    let wait = Wait { until: Instant::now(), since: Some(since) };
+    let wait = StopHookWait { until: Instant::now(), since: Some(since) };
     hook.speak(daemon.ok(), seat, &wait, &mut |_| false, &mut SystemRandom);
 }
 
 /// Frees the seat of a shared server's closed conversation, and notifies the daemon.
-pub(crate) fn close(daemon: Option<Blocking>, seat: &Found) {
+pub(crate) fn close(daemon: Option<Blocking>, seat: &LoadedSessionFile) {
     // A daemon that misses this keeps the session until its server ends.
     let _ = daemon.and_then(|daemon| unregister(daemon, seat));
     conversations::release(seat);
 }
 
-fn unregister(mut daemon: Blocking, seat: &Found) -> Option<()> {
+fn unregister(mut daemon: Blocking, seat: &LoadedSessionFile) -> Option<()> {
     daemon.set_deadline(Instant::now() + CALLS);
     let register = Register { hooks: Some(false), ..seat.record.registration(SessionState::Idle)? };
     daemon.call::<SessionRegister>(&register).ok()?;
@@ -93,7 +102,7 @@ fn unregister(mut daemon: Blocking, seat: &Found) -> Option<()> {
 }
 
 /// Returns the name that the daemon gave a seat's session.
-pub(crate) fn name(place: &Place, seat: &Found) -> Option<SessionName> {
+pub(crate) fn name(place: &Place, seat: &LoadedSessionFile) -> Option<SessionName> {
     let mut daemon = Blocking::connect(place, Socket::Agent, Instant::now() + CALLS).ok()?;
     let register = seat.record.registration(state_of(look(&seat.shown).turn.is_running()))?;
     Some(daemon.call::<SessionRegister>(&register).ok()?.name)

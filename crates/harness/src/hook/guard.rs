@@ -8,13 +8,13 @@ use messaging_ipc::latest::GuardedMail;
 use messaging_ipc::results::news::NewsEntry;
 use serde_json::Value;
 
-use super::Hook;
-use crate::guard::rules::{self, Refusal};
-use crate::guard::schedule::{GuardChange, NewsSchedule, Occasion};
-use crate::guard::state::{Guard, GuardFiles, HookedSession};
-use crate::input::Moment;
-use crate::seat::Found;
-use crate::shown::Shown;
+use super::HookHandler;
+use crate::guard::rules::{self, GuardRefusalReason};
+use crate::guard::schedule::{GuardChange, NewsDeliveryPoint, NewsSchedule};
+use crate::guard::state::{ConversationGuard, GuardFiles, HookedSession};
+use crate::input::HookEventKind;
+use crate::seat::LoadedSessionFile;
+use crate::shown::HookState;
 
 /// What the model is told if the hook fails during a guard.
 pub(super) const FAILED: &str = "Messaging could not check this call in a guarded turn, so it did not run. Your person's next prompt ends the guard.";
@@ -28,7 +28,7 @@ pub(super) struct AdmittedNews {
     pub(super) needs_pointers: bool,
 }
 
-impl Hook<'_> {
+impl HookHandler<'_> {
     /// Returns the guards' folder, unless the harness cannot stop a tool, or confines this turn itself.
     fn guard_files(&self) -> Option<GuardFiles> {
         (self.harness.enforces_guard() && self.event.peer.is_none())
@@ -37,16 +37,20 @@ impl Hook<'_> {
     }
 
     pub(super) fn is_before_tool(&self) -> bool {
-        matches!(self.event.moment, Moment::BeforeTool { .. } | Moment::SubagentStart)
+        matches!(self.event.moment, HookEventKind::BeforeTool { .. } | HookEventKind::SubagentStart)
     }
 
     /// Errors: the conversation is guarded, and the file is damaged.
-    pub(super) fn guard(&self) -> io::Result<Option<Guard>> {
+    pub(super) fn guard(&self) -> io::Result<Option<ConversationGuard>> {
         self.guard_files().map_or(Ok(None), |files| files.guard(&self.event.conversation))
     }
 
     /// Tells the session's tools which conversation to guard, and returns it. A subagent may have another id.
-    pub(super) fn record_session(&self, seat: &Found, conversation: &str) -> io::Result<String> {
+    pub(super) fn record_session(
+        &self,
+        seat: &LoadedSessionFile,
+        conversation: &str,
+    ) -> io::Result<String> {
         let Some(files) = self.guard_files() else { return Ok(conversation.to_owned()) };
         if let Ok(Some(known)) = files.session(&seat.record.key)
             && (known.conversation == conversation || self.event.is_subagents)
@@ -63,7 +67,7 @@ impl Hook<'_> {
     }
 
     /// Returns the output that stops the call, or asks the person about it.
-    pub(super) fn enforce_guard(&self, seat: Option<&Found>) -> Option<Value> {
+    pub(super) fn enforce_guard(&self, seat: Option<&LoadedSessionFile>) -> Option<Value> {
         let hooks = &self.harness.row().hooks;
         let files = self.guard_files()?;
         let own = &self.event.conversation;
@@ -89,13 +93,13 @@ impl Hook<'_> {
         )
         .err()?
         {
-            Refusal::Search => {
+            GuardRefusalReason::Search => {
                 "Find files with `git ls-files` or `git grep`, without cd or unquoted globs, and then read them by name."
             }
-            Refusal::StartsTurn => {
+            GuardRefusalReason::StartsTurn => {
                 "Subagents, background commands, schedules and goals are not available."
             }
-            Refusal::NeedsApproval => {
+            GuardRefusalReason::NeedsApproval => {
                 let can_ask =
                     seat.is_some_and(|seat| hooks.asks_without_window || !self.has_no_window(seat));
                 if can_ask && let Some(ask) = hooks.ask {
@@ -128,11 +132,11 @@ impl Hook<'_> {
     /// Returns `None` if nothing may be shown.
     pub(super) fn admit(
         &self,
-        seat: &Found,
-        shown: &Shown,
+        seat: &LoadedSessionFile,
+        shown: &HookState,
         entries: &mut Vec<NewsEntry>,
         guarded: &[GuardedMail],
-        occasion: Occasion,
+        occasion: NewsDeliveryPoint,
     ) -> Option<AdmittedNews> {
         let Some(files) = self.guard_files() else { return Some(AdmittedNews::default()) };
         let conversation = shown.conversation.as_ref()?;
@@ -144,7 +148,11 @@ impl Hook<'_> {
             GuardChange::End => active = files.end(conversation).map(|()| None).ok()?,
             GuardChange::Start(sender) => {
                 let folder = seat.record.cwd.as_deref().or(self.event.cwd.as_deref());
-                let guard = Guard::new(sender, folder, shown.background.keys().cloned().collect());
+                let guard = ConversationGuard::new(
+                    sender,
+                    folder,
+                    shown.background.keys().cloned().collect(),
+                );
                 files.start(conversation, &guard).ok()?;
                 active = Some(guard.sender);
             }

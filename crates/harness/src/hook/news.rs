@@ -10,32 +10,32 @@ use messaging_ipc::results::news::{self, NewsEntry};
 use messaging_ipc::scalars::Count;
 
 use super::guard::AdmittedNews;
-use super::{Hook, Print, Session};
-use crate::guard::schedule::Occasion;
-use crate::input::Moment;
-use crate::note::{self, Budget, Note, Style, long, reminder};
-use crate::seat::Found;
-use crate::shown::Shown;
-use crate::table::Wake;
+use super::{HookDaemonSession, HookHandler, HookPrintFn};
+use crate::guard::schedule::NewsDeliveryPoint;
+use crate::input::HookEventKind;
+use crate::note::{self, HookNote, HookNoteLimits, HookNoteStyle, long, reminder};
+use crate::seat::LoadedSessionFile;
+use crate::shown::HookState;
+use crate::table::WakeMethod;
 
 /// The maximum number of news entries fetched.
 const LOOK: u64 = 100;
 
 /// What one note shows.
-pub(super) struct NoteContent<'a> {
+pub(super) struct HookNoteContent<'a> {
     pub(super) entries: &'a [NewsEntry],
     /// The number of unseen items, shown or not.
     pub(super) waits: u64,
-    pub(super) budget: Budget,
+    pub(super) budget: HookNoteLimits,
     pub(super) admitted: AdmittedNews,
 }
 
-impl Hook<'_> {
-    pub(super) fn list(&self, session: &mut Session<'_>) -> Option<NewsPage> {
+impl HookHandler<'_> {
+    pub(super) fn list(&self, session: &mut HookDaemonSession<'_>) -> Option<NewsPage> {
         let list = ListNews {
             key: session.key(),
             limit: Count::clamped(LOOK),
-            peer_turns: self.waiter(Wake::Plugin).is_some(),
+            peer_turns: self.waiter(WakeMethod::Plugin).is_some(),
             peer: self.event.peer.clone(),
             at_stop: false,
         };
@@ -46,25 +46,26 @@ impl Hook<'_> {
     /// the model. Returns the position in the news that covers those entries.
     pub(super) fn show(
         &self,
-        session: &mut Session<'_>,
-        shown: &mut Shown,
+        session: &mut HookDaemonSession<'_>,
+        shown: &mut HookState,
         page: NewsPage,
-        print: Print<'_>,
+        print: HookPrintFn<'_>,
         rng: &mut impl Random,
     ) -> Option<u64> {
         let event = &self.event;
         let news::NewsPage { mut entries, items, mark, has_waiter, .. } = page.released;
-        let is_wake = matches!(&event.moment, Moment::Prompt(prompt) if note::is_bare_wake(prompt));
+        let is_wake =
+            matches!(&event.moment, HookEventKind::Prompt(prompt) if note::is_bare_wake(prompt));
         let occasion = if is_wake && shown.reminder.is_none() {
-            Occasion::Boundary
+            NewsDeliveryPoint::Boundary
         } else {
-            Occasion::MidTurn
+            NewsDeliveryPoint::MidTurn
         };
         let count = |entries: &[NewsEntry]| {
             entries.iter().filter(|entry| matches!(entry, NewsEntry::Item { .. })).count()
         };
         let listed = count(&entries);
-        if matches!(event.moment, Moment::Start { .. }) {
+        if matches!(event.moment, HookEventKind::Start { .. }) {
             entries.clear();
         }
         let admitted = self.admit(session.seat, shown, &mut entries, &page.guarded, occasion)?;
@@ -78,13 +79,13 @@ impl Hook<'_> {
         match &event.moment {
             // This text would be appended to the prompt, where the harness reads the `@word` in an
             // address as a file to attach. The prompt hook introduces the agent instead.
-            Moment::Start { .. }
+            HookEventKind::Start { .. }
                 if self.harness.row().hooks.start_joins_prompt
                     && self.is_unattended(session.seat) =>
             {
                 return Some(mark);
             }
-            Moment::Start { .. } => {
+            HookEventKind::Start { .. } => {
                 shown.introduced = true;
                 texts.push(
                     note::introduction(address.as_ref(), unread)
@@ -99,7 +100,7 @@ impl Hook<'_> {
             _ => {}
         }
 
-        if let Moment::Prompt(prompt) = &event.moment {
+        if let HookEventKind::Prompt(prompt) = &event.moment {
             // `messaging-mcp --push` has put these items in front of the model already.
             let is_pushed = |entry: &mut NewsEntry| {
                 matches!(entry, NewsEntry::Item { item, .. } if prompt.contains(item.id.as_str()))
@@ -129,7 +130,7 @@ impl Hook<'_> {
             .compose(
                 session,
                 shown,
-                NoteContent { entries: &entries, waits, budget, admitted },
+                HookNoteContent { entries: &entries, waits, budget, admitted },
                 rng,
             )
             .unwrap_or_default();
@@ -150,11 +151,11 @@ impl Hook<'_> {
     /// fence that delimits untrusted text.
     pub(super) fn compose(
         &self,
-        session: &mut Session<'_>,
-        shown: &mut Shown,
-        NoteContent { entries, waits, budget, admitted }: NoteContent<'_>,
+        session: &mut HookDaemonSession<'_>,
+        shown: &mut HookState,
+        HookNoteContent { entries, waits, budget, admitted }: HookNoteContent<'_>,
         rng: &mut impl Random,
-    ) -> Option<Note> {
+    ) -> Option<HookNote> {
         entries.first()?;
         let bodies = session.bodies(entries.iter().take(budget.items));
         let is_explained = shown.explained;
@@ -162,7 +163,7 @@ impl Hook<'_> {
         // A turn run for a peer has its own context, which may show a guarded sender's text but
         // must not learn the conversation's key.
         let is_own = self.event.peer.is_none();
-        let style = Style {
+        let style = HookNoteStyle {
             pointers: (self.options.pointers && is_own) || admitted.needs_pointers,
             budget,
             alone: long::BYTES,
@@ -175,14 +176,14 @@ impl Hook<'_> {
 
     /// Returns text that asks the model to start the waiter, for harnesses in which only the model
     /// can start it.
-    fn waiter_request(&self, seat: &Found) -> Option<String> {
-        let command = self.waiter(Wake::Background)?;
+    fn waiter_request(&self, seat: &LoadedSessionFile) -> Option<String> {
+        let command = self.waiter(WakeMethod::Background)?;
         (seat.host().is_some() && !self.is_unattended(seat))
-            .then(|| note::start_waiter(&crate::shell::Shell::of(false).line(command)))
+            .then(|| note::start_waiter(&crate::shell::HookShell::of(false).line(command)))
     }
 }
 
 /// Returns the key that marks the person's own words in this conversation.
-fn key<'s>(shown: &'s mut Shown, rng: &mut impl Random) -> &'s str {
+fn key<'s>(shown: &'s mut HookState, rng: &mut impl Random) -> &'s str {
     shown.key.get_or_insert_with(|| b64::encode(&random::bytes::<4>(rng)))
 }

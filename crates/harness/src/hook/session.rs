@@ -13,20 +13,24 @@ use messaging_ipc::results::news::NewsEntry;
 use messaging_ipc::results::session::Registered;
 use messaging_ipc::scalars::SessionKey;
 
-use crate::note::Note;
-use crate::note::long::{self, Bodies, Body};
-use crate::seat::Found;
+use crate::note::HookNote;
+use crate::note::long::{self, FullInboxMessage, FullMessagesById};
+use crate::seat::LoadedSessionFile;
 
 /// A daemon connection and the session that a hook acts as.
-pub(super) struct Session<'a> {
+pub(super) struct HookDaemonSession<'a> {
     pub(super) daemon: Blocking,
-    pub(super) seat: &'a Found,
+    pub(super) seat: &'a LoadedSessionFile,
     pub(super) registered: Registered,
 }
 
-impl<'a> Session<'a> {
+impl<'a> HookDaemonSession<'a> {
     /// Registers as the seat's session.
-    pub(super) fn open(mut daemon: Blocking, seat: &'a Found, register: &Register) -> Option<Self> {
+    pub(super) fn open(
+        mut daemon: Blocking,
+        seat: &'a LoadedSessionFile,
+        register: &Register,
+    ) -> Option<Self> {
         let registered = daemon.call::<SessionRegister>(register).ok()?;
         Some(Self { daemon, seat, registered })
     }
@@ -36,8 +40,11 @@ impl<'a> Session<'a> {
     }
 
     /// Fetches the messages of the entries that are shown in full.
-    pub(super) fn bodies<'e>(&mut self, entries: impl Iterator<Item = &'e NewsEntry>) -> Bodies {
-        let mut bodies = Bodies::new();
+    pub(super) fn bodies<'e>(
+        &mut self,
+        entries: impl Iterator<Item = &'e NewsEntry>,
+    ) -> FullMessagesById {
+        let mut bodies = FullMessagesById::new();
         let mut bytes = 0;
         for entry in entries {
             // If the text cannot be fetched, the item's preview is shown.
@@ -51,28 +58,38 @@ impl<'a> Session<'a> {
         bodies
     }
 
-    fn body(&mut self, entry: &NewsEntry) -> Option<Body> {
+    fn body(&mut self, entry: &NewsEntry) -> Option<FullInboxMessage> {
         if let NewsEntry::Task { worker: Some(_), .. } = entry {
             let get = GetObserved { key: self.key(), task: entry.id() };
             let observed = self.daemon.call::<WorkerObserved>(&get).ok()?;
-            return Some(Body { text: observed.describe(5), typed_in: None, approved: None });
+            return Some(FullInboxMessage {
+                text: observed.describe(5),
+                typed_in: None,
+                approved: None,
+            });
         }
         let is_guarded = long::may_be_approved(entry);
         (is_guarded || long::needs_body(entry)).then_some(())?;
         let get = GetItem { key: self.key(), id: entry.id(), message: true };
         let message = self.daemon.call::<InboxGet>(&get).ok()?.message?;
         Some(match is_guarded {
-            true => {
-                Body { text: String::new(), typed_in: None, approved: Some(message.approved()?) }
-            }
-            false => Body { text: message.text(), typed_in: message.typed_in(), approved: None },
+            true => FullInboxMessage {
+                text: String::new(),
+                typed_in: None,
+                approved: Some(message.approved()?),
+            },
+            false => FullInboxMessage {
+                text: message.text(),
+                typed_in: message.typed_in(),
+                approved: None,
+            },
         })
     }
 
     /// Tells the daemon that the entries of a printed note, and those in `also`, were offered to
     /// the model. Returns the position in the news that covers them.
-    pub(super) fn offer(&mut self, note: Note, also: Vec<Ulid>, mark: u64) -> Option<u64> {
-        let Note { whole, pointers, mut ids, .. } = note;
+    pub(super) fn offer(&mut self, note: HookNote, also: Vec<Ulid>, mark: u64) -> Option<u64> {
+        let HookNote { whole, pointers, mut ids, .. } = note;
         ids.extend(also);
         let Ok(ids) = List::new(ids) else { return Some(mark) };
         let read = List::new(whole).ok();

@@ -2,7 +2,7 @@
 //! Spec: §11 "Workers"
 //!
 //! A stop is held, which keeps the turn going, for the first reason that applies: see
-//! [`Hook::verdict`]. The wait for workers runs without the lock on the session's state. The
+//! [`HookHandler::verdict`]. The wait for workers runs without the lock on the session's state. The
 //! session stays busy meanwhile, so that the background waiter does not wake it.
 
 use std::time::{Duration, Instant};
@@ -27,16 +27,16 @@ use messaging_ipc::results::worker::WorkerNews;
 use messaging_ipc::scalars::{Count, List, Str};
 use messaging_ipc::shapes::{ActivityState, InboxItem, SessionState, TaskRole};
 
-use super::news::NoteContent;
-use super::{CALLS, Hook, Print, Session};
-use crate::guard::schedule::Occasion;
-use crate::input::Moment;
+use super::news::HookNoteContent;
+use super::{CALLS, HookDaemonSession, HookHandler, HookPrintFn};
+use crate::guard::schedule::NewsDeliveryPoint;
+use crate::input::HookEventKind;
 use crate::note::long;
-use crate::note::{Budget, Note, reminder};
-use crate::seat::Found;
-use crate::shown::{Reminder, Shown, look};
-use crate::table::Wake;
-use crate::turn::Turn;
+use crate::note::{HookNote, HookNoteLimits, reminder};
+use crate::seat::LoadedSessionFile;
+use crate::shown::{HookState, PendingReminder, look};
+use crate::table::WakeMethod;
+use crate::turn::AgentTurnState;
 use crate::wake::{self, RETRY};
 
 /// The maximum number of held stops for each reason, until the person writes again.
@@ -58,25 +58,25 @@ const REJOIN: Duration = Duration::from_millis(2_500);
 pub(super) const SLACK: Duration = Duration::from_secs(5);
 
 /// What a hook does after it has looked at the news.
-pub(super) enum Ending {
+pub(super) enum HookNextStep {
     /// Exit.
     Done,
     /// Let the turn end, and have the background waiter start a new turn that shows a reminder.
     Wakes,
     /// Wait for workers, for as long as the conversation's turn state still equals this one.
-    Waits(Turn),
+    Waits(AgentTurnState),
 }
 
 /// A stop's wait for workers.
-pub(super) struct Wait {
+pub(super) struct StopHookWait {
     pub(super) until: Instant,
     /// The turn state when the wait began, or `None` before it begins.
-    pub(super) since: Option<Turn>,
+    pub(super) since: Option<AgentTurnState>,
 }
 
-impl Wait {
+impl StopHookWait {
     /// Whether a later event has moved the conversation on.
-    pub(super) fn is_overtaken(&self, shown: &Shown) -> bool {
+    pub(super) fn is_overtaken(&self, shown: &HookState) -> bool {
         self.since.as_ref().is_some_and(|turn| *turn != shown.turn)
     }
 
@@ -86,7 +86,7 @@ impl Wait {
 }
 
 /// What happens to a stop.
-enum Verdict {
+enum StopHookDecision {
     Steers(Vec<NewsEntry>),
     Answers(Vec<NewsEntry>),
     Workers(Vec<NewsEntry>),
@@ -100,31 +100,33 @@ enum Verdict {
     Pass,
 }
 
-impl Hook<'_> {
+impl HookHandler<'_> {
     /// Finds the first reason to hold the stop. This does not count the hold, except that the
     /// daemon counts a reminder.
     fn verdict(
         &self,
-        session: &mut Session<'_>,
-        shown: &Shown,
+        session: &mut HookDaemonSession<'_>,
+        shown: &HookState,
         page: &NewsPage,
-        wait: &Wait,
-    ) -> Verdict {
+        wait: &StopHookWait,
+    ) -> StopHookDecision {
         if self.event.peer.is_some() {
-            return self.end_turn(session, shown).map_or(Verdict::Pass, Verdict::Remind);
+            return self
+                .end_turn(session, shown)
+                .map_or(StopHookDecision::Pass, StopHookDecision::Remind);
         }
         if let Some(steers) =
             select(shown.stops.steers < STEERS, &page.released.entries, long::is_steer)
         {
-            return Verdict::Steers(steers);
+            return StopHookDecision::Steers(steers);
         }
 
-        let is_first = self.event.moment == Moment::Stop { going_on: false };
+        let is_first = self.event.moment == HookEventKind::Stop { going_on: false };
         let may_answer = self.options.hold_stop && is_first && shown.holds < ANSWERS;
         if let Some(answers) =
             select(may_answer, &page.released.entries, |entry| self.holds(session, entry))
         {
-            return Verdict::Answers(answers);
+            return StopHookDecision::Answers(answers);
         }
 
         let may_wait = !self.options.wait_workers.is_zero()
@@ -138,34 +140,34 @@ impl Hook<'_> {
                 || (waits && matches!(entry, NewsEntry::Item { from_terminal: true, .. }))
         };
         if let Some(news) = select(may_wait, &page.released.entries, ends_wait) {
-            return Verdict::Workers(news);
+            return StopHookDecision::Workers(news);
         }
         if let Some((names, since)) = waits.then(|| session.stuck_workers(shown)).flatten() {
-            return Verdict::Stuck(names, since);
+            return StopHookDecision::Stuck(names, since);
         }
 
         let may_show_deferred = shown.stops.deferred < DEFERRED
             && !page.released.has_waiter
             && !self.continues_by_wake(session.seat, page);
         match self.end_turn(session, shown) {
-            Some(items) => Verdict::Remind(items),
-            None if waits => Verdict::Wait,
+            Some(items) => StopHookDecision::Remind(items),
+            None if waits => StopHookDecision::Wait,
             None if may_show_deferred
                 && self.has_deferred(&page.released.entries, &page.guarded) =>
             {
-                Verdict::Deferred(page.released.entries.clone())
+                StopHookDecision::Deferred(page.released.entries.clone())
             }
-            None => Verdict::Pass,
+            None => StopHookDecision::Pass,
         }
     }
 
     /// Whether a reminder or a worker's result starts a new turn instead of holding the stop. Codex
     /// displays a held stop as blocked, and Claude Code refuses to wake after eight held stops in a
     /// row.
-    fn continues_by_wake(&self, seat: &Found, page: &NewsPage) -> bool {
+    fn continues_by_wake(&self, seat: &LoadedSessionFile, page: &NewsPage) -> bool {
         let waits_during_turns = matches!(
             self.harness.row().wake,
-            Some(Wake::Rewake | Wake::Extension { .. } | Wake::Server { .. })
+            Some(WakeMethod::Rewake | WakeMethod::Extension { .. } | WakeMethod::Server { .. })
         );
         self.queue_waiter(seat).is_some()
             || (waits_during_turns && self.options.waiter.is_some() && page.released.has_waiter)
@@ -174,8 +176,8 @@ impl Hook<'_> {
     /// Reports the end of the turn, and returns what the model should be reminded of, if anything.
     pub(super) fn end_turn(
         &self,
-        session: &mut Session<'_>,
-        shown: &Shown,
+        session: &mut HookDaemonSession<'_>,
+        shown: &HookState,
     ) -> Option<Vec<InboxItem>> {
         let mut end = EndTurn::new(session.key());
         // Redact before truncating, because a truncated credential would not be recognised.
@@ -184,9 +186,9 @@ impl Hook<'_> {
         end.error =
             self.event.failure.as_deref().and_then(|failure| Str::cut(&secrets::redact(failure)));
         end.background_since = shown.background.values().max().copied();
-        end.peer_turns = self.waiter(Wake::Plugin).is_some();
+        end.peer_turns = self.waiter(WakeMethod::Plugin).is_some();
         end.peer.clone_from(&self.event.peer);
-        end.dry_run = self.event.moment == Moment::BeforeStop;
+        end.dry_run = self.event.moment == HookEventKind::BeforeStop;
         let ended = session.daemon.call::<NewsEndTurn>(&end).ok()?;
         Some(ended.remind).filter(|items| !items.is_empty())
     }
@@ -195,44 +197,44 @@ impl Hook<'_> {
     /// with no text.
     pub(super) fn foretell(
         &self,
-        session: &mut Session<'_>,
-        shown: &Shown,
-        wait: &Wait,
-        print: Print<'_>,
-    ) -> Option<Ending> {
+        session: &mut HookDaemonSession<'_>,
+        shown: &HookState,
+        wait: &StopHookWait,
+        print: HookPrintFn<'_>,
+    ) -> Option<HookNextStep> {
         let page = self.list(session)?;
-        if !matches!(self.verdict(session, shown, &page, wait), Verdict::Pass) {
+        if !matches!(self.verdict(session, shown, &page, wait), StopHookDecision::Pass) {
             print(&self.harness.hold(""));
         }
-        Some(Ending::Done)
+        Some(HookNextStep::Done)
     }
 
     /// Holds a stop, lets it pass, or decides to wait.
     pub(super) fn at_stop(
         &self,
-        session: &mut Session<'_>,
-        shown: &mut Shown,
+        session: &mut HookDaemonSession<'_>,
+        shown: &mut HookState,
         page: NewsPage,
-        wait: &Wait,
-        print: Print<'_>,
+        wait: &StopHookWait,
+        print: HookPrintFn<'_>,
         rng: &mut impl Random,
-    ) -> Option<Ending> {
+    ) -> Option<HookNextStep> {
         let verdict = self.verdict(session, shown, &page, wait);
-        if matches!(verdict, Verdict::Wait) {
+        if matches!(verdict, StopHookDecision::Wait) {
             shown.turn.wait();
-            return Some(Ending::Waits(shown.turn.clone()));
+            return Some(HookNextStep::Waits(shown.turn.clone()));
         }
 
-        let wakes = matches!(verdict, Verdict::Remind(_))
+        let wakes = matches!(verdict, StopHookDecision::Remind(_))
             && self.continues_by_wake(session.seat, &page)
             && !self.harness.row().hooks.reports_idle;
         let mut note = self.words(session, shown, verdict, &page, rng);
-        if wakes && let Some(Note { text, lines, .. }) = note.take() {
-            shown.reminder = Some(Reminder { text, lines, has_woken: false });
+        if wakes && let Some(HookNote { text, lines, .. }) = note.take() {
+            shown.reminder = Some(PendingReminder { text, lines, has_woken: false });
         }
 
         let hold =
-            |note: &Note| (self.harness.row().hooks.hold)(&note.text, &note.lines.join("\n"));
+            |note: &HookNote| (self.harness.row().hooks.hold)(&note.text, &note.lines.join("\n"));
         // Print first, so that a hook that dies in between shows the same entries again.
         let mark = match note.filter(|note| print(&hold(note))) {
             Some(note) => {
@@ -257,36 +259,39 @@ impl Hook<'_> {
         };
 
         self.turn(shown).seal(self.harness, &self.event, mark);
-        Some(if wakes { Ending::Wakes } else { Ending::Done })
+        Some(if wakes { HookNextStep::Wakes } else { HookNextStep::Done })
     }
 
     /// Writes the text that holds a stop, and counts the hold.
     fn words(
         &self,
-        session: &mut Session<'_>,
-        shown: &mut Shown,
-        verdict: Verdict,
+        session: &mut HookDaemonSession<'_>,
+        shown: &mut HookState,
+        verdict: StopHookDecision,
         page: &NewsPage,
         rng: &mut impl Random,
-    ) -> Option<Note> {
-        let large = Budget { items: ITEMS, bytes: self.harness.row().hooks.hold_bytes };
-        let is_deferred = matches!(verdict, Verdict::Deferred(_));
+    ) -> Option<HookNote> {
+        let large = HookNoteLimits { items: ITEMS, bytes: self.harness.row().hooks.hold_bytes };
+        let is_deferred = matches!(verdict, StopHookDecision::Deferred(_));
         let (mut entries, count, budget) = match verdict {
-            Verdict::Steers(entries) => (entries, &mut shown.stops.steers, large),
-            Verdict::Workers(entries) => (entries, &mut shown.stops.workers, large),
-            Verdict::Answers(entries) => (entries, &mut shown.holds, self.options.budget),
-            Verdict::Deferred(entries) => (entries, &mut shown.stops.deferred, self.options.budget),
-            Verdict::Stuck(names, since) => {
+            StopHookDecision::Steers(entries) => (entries, &mut shown.stops.steers, large),
+            StopHookDecision::Workers(entries) => (entries, &mut shown.stops.workers, large),
+            StopHookDecision::Answers(entries) => (entries, &mut shown.holds, self.options.budget),
+            StopHookDecision::Deferred(entries) => {
+                (entries, &mut shown.stops.deferred, self.options.budget)
+            }
+            StopHookDecision::Stuck(names, since) => {
                 shown.stops.workers += 1;
                 shown.stuck_since = Some(since);
                 return Some(reminder::stuck(&names));
             }
-            Verdict::Remind(items) => return self.remind(session, shown, items),
-            Verdict::Wait | Verdict::Pass => return None,
+            StopHookDecision::Remind(items) => return self.remind(session, shown, items),
+            StopHookDecision::Wait | StopHookDecision::Pass => return None,
         };
         *count += 1;
 
-        let occasion = if is_deferred { Occasion::Boundary } else { Occasion::Hold };
+        let occasion =
+            if is_deferred { NewsDeliveryPoint::Boundary } else { NewsDeliveryPoint::Hold };
         let admitted = self.admit(session.seat, shown, &mut entries, &page.guarded, occasion)?;
         let waits = if page.guarded.is_empty() && admitted.notice.is_none() {
             page.released.items
@@ -296,7 +301,7 @@ impl Hook<'_> {
         self.compose(
             session,
             shown,
-            NoteContent { entries: &entries, waits, budget, admitted },
+            HookNoteContent { entries: &entries, waits, budget, admitted },
             rng,
         )
     }
@@ -304,15 +309,15 @@ impl Hook<'_> {
     /// Writes a reminder of one side's items. A guarded sender's starts the guard.
     fn remind(
         &self,
-        session: &mut Session<'_>,
-        shown: &Shown,
+        session: &mut HookDaemonSession<'_>,
+        shown: &HookState,
         mut items: Vec<InboxItem>,
-    ) -> Option<Note> {
+    ) -> Option<HookNote> {
         let guarded = session.classify(&items)?;
         let entry = |item: &InboxItem| NewsEntry::Item { item: item.clone(), from_terminal: false };
         let mut entries = items.iter().map(entry).collect();
         let admitted =
-            self.admit(session.seat, shown, &mut entries, &guarded, Occasion::Reminder)?;
+            self.admit(session.seat, shown, &mut entries, &guarded, NewsDeliveryPoint::Reminder)?;
 
         items.retain(|item| entries.iter().any(|entry| entry.id() == item.id));
         (!items.is_empty()).then(|| reminder::write(&items).followed_by(admitted.notice))
@@ -322,19 +327,19 @@ impl Hook<'_> {
     /// reason other than a new prompt.
     pub(super) fn wait_for_workers(
         &self,
-        seat: &Found,
-        wait: &Wait,
-        print: Print<'_>,
+        seat: &LoadedSessionFile,
+        wait: &StopHookWait,
+        print: HookPrintFn<'_>,
         rng: &mut impl Random,
     ) {
         let mut session = None;
         while self.block(&mut session, seat, wait) {
             let daemon = Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS);
             match self.speak(daemon.ok(), seat, wait, print, rng) {
-                Some(Ending::Done | Ending::Wakes) => return,
+                Some(HookNextStep::Done | HookNextStep::Wakes) => return,
                 None if wait.left().is_zero() => return,
                 // The agent's own `workers wait` consumed the news, or the daemon disconnected.
-                Some(Ending::Waits(_)) | None => std::thread::sleep(RETRY),
+                Some(HookNextStep::Waits(_)) | None => std::thread::sleep(RETRY),
             }
         }
         // Record the end of the turn, unless a later event has already changed the turn state.
@@ -343,12 +348,21 @@ impl Hook<'_> {
 
     /// Blocks until there is news, no worker is left or the wait times out, surviving daemon
     /// restarts. Returns false when the stop no longer matters.
-    fn block<'s>(&self, session: &mut Option<Session<'s>>, seat: &'s Found, wait: &Wait) -> bool {
+    fn block<'s>(
+        &self,
+        session: &mut Option<HookDaemonSession<'s>>,
+        seat: &'s LoadedSessionFile,
+        wait: &StopHookWait,
+    ) -> bool {
         let mut answered = Instant::now();
         let mut rejoined = Instant::now();
         let connect = || {
             let daemon = Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS);
-            Session::open(daemon.ok()?, seat, &self.registration(seat, SessionState::Busy)?)
+            HookDaemonSession::open(
+                daemon.ok()?,
+                seat,
+                &self.registration(seat, SessionState::Busy)?,
+            )
         };
         // Skip the check for a worker: its hook is ended along with its other processes, and may be
         // unable to see the keeper process.
@@ -393,7 +407,7 @@ impl Hook<'_> {
 
     /// Whether an entry is a reason not to stop: the answer that a task of this session waits for,
     /// or mail from a sender whom the person chose.
-    fn holds(&self, session: &mut Session<'_>, entry: &NewsEntry) -> bool {
+    fn holds(&self, session: &mut HookDaemonSession<'_>, entry: &NewsEntry) -> bool {
         let NewsEntry::Item { item, .. } = entry else { return false };
         if self.options.hold_from.iter().any(|sender| sender.wrote(item)) {
             return true;
@@ -406,14 +420,14 @@ impl Hook<'_> {
     }
 }
 
-impl Session<'_> {
+impl HookDaemonSession<'_> {
     fn classify(&mut self, items: &[InboxItem]) -> Option<Vec<GuardedMail>> {
         let ids = List::new(items.iter().map(|item| item.id).collect()).ok()?;
         Some(self.daemon.call::<NewsList>(&ListNews::classifying(self.key(), ids)).ok()?.guarded)
     }
 
     /// Lists the workers that have begun to wait for approval since the agent was last told, and the latest such time.
-    fn stuck_workers(&mut self, shown: &Shown) -> Option<(Vec<SessionName>, Ms)> {
+    fn stuck_workers(&mut self, shown: &HookState) -> Option<(Vec<SessionName>, Ms)> {
         let mut all =
             self.daemon.call::<ActivityList>(&KeyOnly { key: self.key() }).ok()?.activities;
         all.retain(|_, activity| {

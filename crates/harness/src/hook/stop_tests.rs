@@ -5,11 +5,11 @@
 use messaging_core::peer_text::AFTER_STEER;
 
 use super::*;
-use crate::shown::Held;
+use crate::shown::LockedHookState;
 
 /// The scripted daemon's state.
 #[derive(Default)]
-struct State {
+struct StopTestDaemonState {
     entries: Vec<Value>,
     unanswered: Vec<Value>,
     body: String,
@@ -21,8 +21,8 @@ struct State {
     shown: PathBuf,
 }
 
-fn start() -> (Scene, Arc<Mutex<State>>) {
-    let state: Arc<Mutex<State>> = Arc::default();
+fn start() -> (HookFixture, Arc<Mutex<StopTestDaemonState>>) {
+    let state: Arc<Mutex<StopTestDaemonState>> = Arc::default();
     let shared = Arc::clone(&state);
     let daemon = FakeDaemon::start(move |method, params| {
         let state = &mut *shared.lock().unwrap();
@@ -47,7 +47,10 @@ fn start() -> (Scene, Arc<Mutex<State>>) {
             "worker.awaitNews" if state.script.is_empty() => outcome("no_workers"),
             "worker.awaitNews" if params["waitMs"] == 0 => outcome("timeout"),
             "worker.awaitNews" => {
-                assert!(Held::open(&state.shown).is_some(), "the wait holds the seat's lock");
+                assert!(
+                    LockedHookState::open(&state.shown).is_some(),
+                    "the wait holds the seat's lock"
+                );
                 assert!(crate::shown::look(&state.shown).turn.is_running());
                 let (step, entry) = state.script.pop().unwrap();
                 state.entries.extend(entry);
@@ -56,7 +59,7 @@ fn start() -> (Scene, Arc<Mutex<State>>) {
             _ => json!({"ok": true}),
         })
     });
-    let mut scene = Scene::of(daemon, Arc::default());
+    let mut scene = HookFixture::of(daemon, Arc::default());
     state.lock().unwrap().shown = scene.shown();
     scene.prompt();
     (scene, state)
@@ -95,10 +98,10 @@ fn hand_back(n: usize, output: &str) -> Value {
     }})
 }
 
-impl Scene {
+impl HookFixture {
     /// Runs the stop hook for a turn that a hook has already kept going.
     fn stop_again(&mut self) -> Option<String> {
-        self.text(Moment::Stop { going_on: true })
+        self.text(HookEventKind::Stop { going_on: true })
     }
 
     /// The values of one parameter, in all calls of a method.
@@ -147,7 +150,7 @@ fn each_reason_holds_a_stop_in_its_order_and_within_its_limit_until_the_person_w
         loop {
             state.lock().unwrap().entries = vec![steer(1), hand_back(2, "done")];
             let Some(text) = scene.stop_again() else { break };
-            assert!(!text.contains("preview") && !Moment::Prompt(text.clone()).is_persons());
+            assert!(!text.contains("preview") && !HookEventKind::Prompt(text.clone()).is_persons());
             reasons.extend((0..3).filter(|at| text.contains(words[*at])));
         }
         assert_eq!(reasons, (0..3).flat_map(|at| vec![at; expected[at]]).collect::<Vec<_>>());
@@ -171,7 +174,9 @@ fn with_a_waiter_a_reminder_wakes_once_and_is_shown_with_that_prompt() {
     state.lock().unwrap().unanswered = vec![asking(3, false)];
     assert_eq!((scene.stop(), scene.calls("news.dismiss")), (None, 1));
     assert_eq!([(); 2].map(|()| crate::shown::take_wake(&scene.shown())), [true, false]);
-    assert!(scene.text(Moment::Prompt(note::NUDGE.into())).unwrap().contains(id(3).as_str()));
+    assert!(
+        scene.text(HookEventKind::Prompt(note::NUDGE.into())).unwrap().contains(id(3).as_str())
+    );
     assert_eq!(scene.prompt(), None);
 }
 
@@ -203,7 +208,7 @@ fn a_new_summary_has_the_fence_explained_again() {
         let input = json!({"session_id": "c", "hook_event_name": "BeforeModel", "llm_request": {"messages": [{"content": summary}]}});
         Harness::Gemini.read(input.to_string().as_bytes()).unwrap()
     };
-    let mut shown = crate::shown::Shown::default();
+    let mut shown = crate::shown::HookState::default();
     let first = "<state_snapshot>a</state_snapshot>";
     for (summary, is_kept) in [
         ("hello", true),
@@ -212,7 +217,7 @@ fn a_new_summary_has_the_fence_explained_again() {
         ("<state_snapshot>b</state_snapshot>", false),
     ] {
         shown.explained = true;
-        shown.follow(&read(summary), Proof::None);
+        shown.follow(&read(summary), NewsDeliveryProof::None);
         assert_eq!(shown.explained, is_kept, "{summary}");
     }
 }
@@ -264,11 +269,11 @@ fn a_wait_ends_silently_at_a_prompt_and_when_no_worker_is_left() {
 #[test]
 fn asking_about_a_stop_changes_nothing() {
     let (mut scene, state) = start();
-    assert_eq!(scene.text(Moment::BeforeStop), None);
+    assert_eq!(scene.text(HookEventKind::BeforeStop), None);
     state.lock().unwrap().entries = vec![steer(1)];
     let before = crate::shown::look(&scene.shown());
     let acks = scene.calls("news.ack");
-    assert_eq!(scene.text(Moment::BeforeStop).unwrap(), "");
+    assert_eq!(scene.text(HookEventKind::BeforeStop).unwrap(), "");
     assert_eq!((crate::shown::look(&scene.shown()), scene.calls("news.ack")), (before, acks));
 }
 
@@ -277,6 +282,6 @@ fn prompts_are_posted_only_while_peek_is_on() {
     let (mut scene, state) = start();
     state.lock().unwrap().peek = true;
     scene.prompt();
-    scene.text(Moment::Prompt(note::NUDGE.into()));
+    scene.text(HookEventKind::Prompt(note::NUDGE.into()));
     assert_eq!(scene.sent("session.turn", "text"), ["go on"]);
 }

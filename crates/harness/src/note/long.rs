@@ -25,10 +25,10 @@ const UNREAD: usize = 10;
 
 /// The full messages of inbox items, and the reports of what each worker was observed to do, by
 /// item or task ID.
-pub(crate) type Bodies = BTreeMap<Ulid, Body>;
+pub(crate) type FullMessagesById = BTreeMap<Ulid, FullInboxMessage>;
 
 /// The whole message of an inbox item.
-pub(crate) struct Body {
+pub(crate) struct FullInboxMessage {
     /// The message text, which is untrusted.
     pub(crate) text: String,
     /// Where the agent's person typed it, if they did.
@@ -72,16 +72,16 @@ pub(crate) fn is_from_worker(entry: &NewsEntry) -> bool {
 }
 
 /// An entry with more text than a preview holds.
-pub(super) enum Long<'a> {
-    Mail { item: &'a InboxItem, body: &'a Body, key: Option<&'a str> },
+pub(super) enum LongNewsEntry<'a> {
+    Mail { item: &'a InboxItem, body: &'a FullInboxMessage, key: Option<&'a str> },
     Status { task: &'a TaskListItem, text: String },
     HandBack { task: &'a TaskListItem, result: &'a WorkerResult, observed: &'a str },
 }
 
-impl<'a> Long<'a> {
+impl<'a> LongNewsEntry<'a> {
     pub(super) fn of(
         entry: &'a NewsEntry,
-        bodies: &'a Bodies,
+        bodies: &'a FullMessagesById,
         key: Option<&'a str>,
     ) -> Option<Self> {
         match entry {
@@ -159,7 +159,7 @@ fn start(text: &str, most: usize) -> &str {
 
 fn mail(
     item: &InboxItem,
-    body: &Body,
+    body: &FullInboxMessage,
     key: Option<&str>,
     most: usize,
     rng: &mut (impl Random + ?Sized),

@@ -4,14 +4,14 @@
 use messaging_core::ids::SessionName;
 use messaging_ipc::shapes::{InboxItem, InboxStage};
 
-use super::{Note, address, class_of, window};
+use super::{HookNote, address, class_of, window};
 
 /// The first line of a reminder, which some harnesses send as a prompt.
 pub(crate) const HEAD: &str = "Messaging: a reminder.";
 
 /// Names each item, and the tool that answers it.
-pub(crate) fn write(items: &[InboxItem]) -> Note {
-    let mut note = Note { text: HEAD.to_owned(), ..Note::default() };
+pub(crate) fn write(items: &[InboxItem]) -> HookNote {
+    let mut note = HookNote { text: HEAD.to_owned(), ..HookNote::default() };
     for item in items {
         let from = address(&item.from);
         note.text += &match item.task_id {
@@ -35,15 +35,15 @@ pub(crate) fn write(items: &[InboxItem]) -> Note {
 }
 
 /// Tells an agent that its workers wait for the person.
-pub(crate) fn stuck(workers: &[SessionName]) -> Note {
+pub(crate) fn stuck(workers: &[SessionName]) -> HookNote {
     let names = Vec::from_iter(workers.iter().map(SessionName::as_str)).join(", ");
     let text = format!(
         "{HEAD} Your worker {names} is waiting for your person's approval of a tool call. Only they can answer, with \
          `messaging request list` or `messaging ui`. Tell them, and end your turn to keep waiting."
     );
-    Note {
+    HookNote {
         text,
         lines: vec![format!("Worker {names} is waiting for your approval")],
-        ..Note::default()
+        ..HookNote::default()
     }
 }

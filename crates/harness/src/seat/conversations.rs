@@ -11,31 +11,34 @@ use std::time::{Duration, Instant};
 use messaging_runtime::entropy::SystemRandom;
 
 use super::{
-    Found, Record, SEATS, Seat, fresh_key, is_free, lock, names, parse_name, path_of, remove,
+    LoadedSessionFile, SEATS, SessionFile, SessionFileRecord, fresh_key, is_free, lock, names,
+    parse_name, path_of, remove,
 };
 use crate::codex;
 use crate::input::Harness;
-use crate::shown::{Held, Shown, look};
+use crate::shown::{HookState, LockedHookState, look};
 
 /// How long to wait for a hook that is still running for the seat's previous conversation.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(200);
 
-impl Seat {
+impl SessionFile {
     /// Returns the seat of one of this server's conversations, creating it if needed.
     #[must_use]
-    pub fn of_conversation(&self, conversation: &str) -> Option<Record> {
-        claim(&Found::at(&self.path)?, conversation).map(|found| found.record)
+    pub fn of_conversation(&self, conversation: &str) -> Option<SessionFileRecord> {
+        claim(&LoadedSessionFile::at(&self.path)?, conversation).map(|found| found.record)
     }
 
     /// Returns the seats of this server's additional conversations.
     #[must_use]
-    pub fn further(&self) -> Vec<Record> {
-        let seats = Found::at(&self.path).and_then(|first| of_server(&first)).unwrap_or_default();
+    pub fn further(&self) -> Vec<SessionFileRecord> {
+        let seats = LoadedSessionFile::at(&self.path)
+            .and_then(|first| of_server(&first))
+            .unwrap_or_default();
         seats.into_iter().skip(1).map(|found| found.record).collect()
     }
 }
 
-impl Found {
+impl LoadedSessionFile {
     /// Lists all seats of this seat's server.
     pub(crate) fn siblings(&self) -> Vec<Self> {
         of_server(self).unwrap_or_default()
@@ -43,23 +46,23 @@ impl Found {
 }
 
 /// Returns all seats of the server whose own seat is `first`, starting with that one.
-fn of_server(first: &Found) -> Option<Vec<Found>> {
+fn of_server(first: &LoadedSessionFile) -> Option<Vec<LoadedSessionFile>> {
     let path = first.shown.with_extension("seat");
     let folder = path.parent()?;
     let name = parse_name(path.file_name()?.to_str()?)?;
     let of_host = names(folder, name.scope).into_iter().filter(|(host, _)| *host == name.host);
-    let mut seats: Vec<Found> =
-        of_host.filter_map(|(_, file)| Found::at(&folder.join(file))).collect();
+    let mut seats: Vec<LoadedSessionFile> =
+        of_host.filter_map(|(_, file)| LoadedSessionFile::at(&folder.join(file))).collect();
     seats.retain(|seat| seat.record.server == first.record.server);
     seats.sort_by_key(|seat| seat.record.beside.is_some());
     Some(seats)
 }
 
 /// Returns a conversation's seat at the server whose own seat is `first`, creating it if needed.
-pub(crate) fn claim(first: &Found, conversation: &str) -> Option<Found> {
+pub(crate) fn claim(first: &LoadedSessionFile, conversation: &str) -> Option<LoadedSessionFile> {
     let _lock = lock(first.shown.parent()?)?;
     let mut seats = of_server(first)?;
-    let shown: Vec<Shown> = seats.iter().map(|seat| look(&seat.shown)).collect();
+    let shown: Vec<HookState> = seats.iter().map(|seat| look(&seat.shown)).collect();
     let with = |wanted| shown.iter().position(|shown| shown.conversation.as_deref() == wanted);
     if let Some(at) = with(Some(conversation)) {
         return Some(seats.swap_remove(at));
@@ -80,14 +83,14 @@ pub(crate) fn claim(first: &Found, conversation: &str) -> Option<Found> {
     Some(seat)
 }
 
-fn has_one_window(seat: &Found) -> bool {
+fn has_one_window(seat: &LoadedSessionFile) -> bool {
     // A worker has no window, though the person may have one in the same folder.
     let is_codex = seat.record.agent.as_str() == Harness::Codex.name() && !seat.record.is_worker;
     let place = seat.host().zip(seat.record.cwd.as_deref());
     is_codex && place.is_some_and(|(host, cwd)| codex::windows(host, cwd) == 1)
 }
 
-fn add(first: &Found) -> Option<Found> {
+fn add(first: &LoadedSessionFile) -> Option<LoadedSessionFile> {
     let path = first.shown.with_extension("seat");
     let folder = path.parent()?;
     let name = parse_name(path.file_name()?.to_str()?)?;
@@ -95,20 +98,21 @@ fn add(first: &Found) -> Option<Found> {
     let path = paths.find(|path| is_free(path))?;
     let beside = Some(first.record.key.clone());
     let key = fresh_key(&mut SystemRandom)?;
-    let record = Record { key, beside, is_worker: false, ..first.record.clone() };
+    let record = SessionFileRecord { key, beside, is_worker: false, ..first.record.clone() };
     record.write(&path)?;
-    Some(Found { record, shown: path.with_extension("shown") })
+    Some(LoadedSessionFile { record, shown: path.with_extension("shown") })
 }
 
 pub(super) fn bind(shown: &Path, conversation: Option<&str>) -> Option<()> {
-    let mut held = Held::open_by(shown, Instant::now() + LOCK_TIMEOUT)?;
-    held.shown = Shown { conversation: conversation.map(str::to_owned), ..Shown::default() };
+    let mut held = LockedHookState::open_by(shown, Instant::now() + LOCK_TIMEOUT)?;
+    held.shown =
+        HookState { conversation: conversation.map(str::to_owned), ..HookState::default() };
     held.save().ok()
 }
 
 /// Frees the seat of a closed conversation. The server's own seat is kept for the next
 /// conversation.
-pub(crate) fn release(seat: &Found) {
+pub(crate) fn release(seat: &LoadedSessionFile) {
     match seat.record.beside {
         Some(_) => remove(&seat.shown),
         // If this fails, the next conversation gets a further seat.

@@ -5,9 +5,9 @@ use messaging_client::testing::private_home;
 use std::process::{Child, Command, Stdio};
 
 /// A process that lives until it is dropped.
-struct Living(Child);
+struct TestProcessGuard(Child);
 
-impl Living {
+impl TestProcessGuard {
     fn new() -> Self {
         Self(
             Command::new(if cfg!(windows) { "cmd" } else { "cat" })
@@ -23,7 +23,7 @@ impl Living {
     }
 }
 
-impl Drop for Living {
+impl Drop for TestProcessGuard {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
@@ -34,8 +34,8 @@ fn key(n: u8) -> SessionKey {
     SessionKey::parse(&b64::encode(&[n; KEY_BYTES])).unwrap()
 }
 
-fn wish(n: u8, name: &str) -> Wish {
-    Wish {
+fn wish(n: u8, name: &str) -> SessionFileOptions {
+    SessionFileOptions {
         key: key(n),
         agent: ClientKind::parse("mcp").unwrap(),
         name: SessionName::parse(name).unwrap(),
@@ -45,14 +45,14 @@ fn wish(n: u8, name: &str) -> Wish {
     }
 }
 
-struct Scene {
+struct SessionFileFixture {
     home: tempfile::TempDir,
-    host: Living,
+    host: TestProcessGuard,
 }
 
-impl Scene {
+impl SessionFileFixture {
     fn new() -> Self {
-        Self { home: private_home(), host: Living::new() }
+        Self { home: private_home(), host: TestProcessGuard::new() }
     }
 
     fn place(&self) -> Place {
@@ -68,12 +68,12 @@ impl Scene {
         Family { me, ancestors }
     }
 
-    fn take(&self, server: &Living, wish: Wish) -> Seat {
+    fn take(&self, server: &TestProcessGuard, wish: SessionFileOptions) -> SessionFile {
         let family = Self::family(server.process(), self.host.process());
-        Seat::take_in(&self.folder(), &self.place(), &family, wish).unwrap()
+        SessionFile::take_in(&self.folder(), &self.place(), &family, wish).unwrap()
     }
 
-    fn seats(&self, host: &Living) -> Vec<Found> {
+    fn seats(&self, host: &TestProcessGuard) -> Vec<LoadedSessionFile> {
         let family = Self::family(host.process(), host.process());
         around_in(&self.folder(), &self.place(), &family)
     }
@@ -81,8 +81,8 @@ impl Scene {
 
 #[test]
 fn a_server_finds_its_own_seat_and_a_hook_of_its_host_finds_it_too() {
-    let scene = Scene::new();
-    let server = Living::new();
+    let scene = SessionFileFixture::new();
+    let server = TestProcessGuard::new();
     assert!(scene.seats(&scene.host).is_empty());
     let mut seat = scene.take(&server, wish(1, "mcp"));
     assert_eq!(seat.key(), &key(1));
@@ -92,18 +92,18 @@ fn a_server_finds_its_own_seat_and_a_hook_of_its_host_finds_it_too() {
     let found = scene.seats(&scene.host);
     assert_eq!(found.len(), 1);
     assert_eq!((&found[0].record.key, found[0].record.tier), (&key(1), SessionTier::Push));
-    assert!(scene.seats(&Living::new()).is_empty(), "another host in the same folder");
+    assert!(scene.seats(&TestProcessGuard::new()).is_empty(), "another host in the same folder");
 }
 
 #[test]
 fn the_agents_shell_is_known_through_the_programs_between() {
-    let scene = Scene::new();
-    let server = Living::new();
-    let make = Living::new();
-    let shell = Living::new();
+    let scene = SessionFileFixture::new();
+    let server = TestProcessGuard::new();
+    let make = TestProcessGuard::new();
+    let shell = TestProcessGuard::new();
     scene.take(&server, wish(1, "mcp"));
-    let above = |ancestors: &[&Living]| {
-        let named = |living: &&Living| (living.process(), "x".to_owned());
+    let above = |ancestors: &[&TestProcessGuard]| {
+        let named = |living: &&TestProcessGuard| (living.process(), "x".to_owned());
         let family =
             Family { me: shell.process(), ancestors: ancestors.iter().map(named).collect() };
         let found = above_in(&scene.folder(), &scene.place(), &family, &[]);
@@ -111,7 +111,7 @@ fn the_agents_shell_is_known_through_the_programs_between() {
     };
     assert_eq!(above(&[&make, &scene.host]), [key(1)]);
     assert_eq!(above(&[&make]), []);
-    let second = Living::new();
+    let second = TestProcessGuard::new();
     scene.take(&second, wish(2, "mcp"));
     assert_eq!(above(&[&make, &scene.host]).len(), 2);
     drop((server, second));
@@ -120,9 +120,9 @@ fn the_agents_shell_is_known_through_the_programs_between() {
 
 #[test]
 fn a_server_beside_another_has_its_own_seat_and_one_that_follows_takes_the_left_one() {
-    let scene = Scene::new();
-    let first = Living::new();
-    let second = Living::new();
+    let scene = SessionFileFixture::new();
+    let first = TestProcessGuard::new();
+    let second = TestProcessGuard::new();
     assert_eq!(scene.take(&first, wish(1, "mcp")).key(), &key(1));
     assert_eq!(scene.take(&second, wish(2, "mcp")).key(), &key(2));
     assert_eq!(scene.seats(&scene.host).len(), 2);
@@ -130,26 +130,26 @@ fn a_server_beside_another_has_its_own_seat_and_one_that_follows_takes_the_left_
     std::fs::write(&shown, "{}").unwrap();
     drop(first);
     assert_eq!(scene.seats(&scene.host).len(), 1);
-    let third = Living::new();
+    let third = TestProcessGuard::new();
     assert_eq!(scene.take(&third, wish(3, "mcp")).key(), &key(1));
     assert!(!shown.exists(), "what was shown to another conversation is not taken over");
     drop(third);
     // Under another name it is another session.
-    assert_eq!(scene.take(&Living::new(), wish(4, "other")).key(), &key(4));
+    assert_eq!(scene.take(&TestProcessGuard::new(), wish(4, "other")).key(), &key(4));
 }
 
 #[test]
 fn a_server_in_another_folder_does_not_take_a_left_seats_key() {
-    let scene = Scene::new();
-    scene.take(&Living::new(), wish(1, "mcp"));
-    let elsewhere = Wish { cwd: Some("/bank".into()), ..wish(2, "mcp") };
-    assert_eq!(scene.take(&Living::new(), elsewhere).key(), &key(2));
+    let scene = SessionFileFixture::new();
+    scene.take(&TestProcessGuard::new(), wish(1, "mcp"));
+    let elsewhere = SessionFileOptions { cwd: Some("/bank".into()), ..wish(2, "mcp") };
+    assert_eq!(scene.take(&TestProcessGuard::new(), elsewhere).key(), &key(2));
 }
 
 #[test]
 fn each_conversation_of_a_shared_server_has_a_seat_that_its_shell_finds() {
-    let scene = Scene::new();
-    let server = Living::new();
+    let scene = SessionFileFixture::new();
+    let server = TestProcessGuard::new();
     let seat = scene.take(&server, wish(1, "mcp"));
     let of = |conversation| seat.of_conversation(conversation).unwrap();
     let a = of("a");
@@ -160,7 +160,7 @@ fn each_conversation_of_a_shared_server_has_a_seat_that_its_shell_finds() {
     assert_eq!((of("a"), of("b")), (a.clone(), b.clone()));
     assert_eq!(seat.further(), std::slice::from_ref(&b));
     assert_eq!(scene.take(&server, wish(2, "mcp")).key(), &key(1), "after replacing itself");
-    let family = Scene::family(server.process(), scene.host.process());
+    let family = SessionFileFixture::family(server.process(), scene.host.process());
     let shell = |id: &str| above_in(&scene.folder(), &scene.place(), &family, &[id.into()]);
     assert_eq!(shell("b"), [b]);
     assert_eq!(shell("unknown").len(), 2);
@@ -172,20 +172,23 @@ fn each_conversation_of_a_shared_server_has_a_seat_that_its_shell_finds() {
 }
 
 /// A worker's keeper process and its seat.
-struct Worker {
-    keeper: Living,
-    _seat: worker::WorkerSeat,
+struct WorkerSessionFixture {
+    keeper: TestProcessGuard,
+    _seat: worker::WorkerSessionFile,
 }
 
-impl Worker {
-    fn new(scene: &Scene) -> Self {
-        let keeper = Living::new();
+impl WorkerSessionFixture {
+    fn new(scene: &SessionFileFixture) -> Self {
+        let keeper = TestProcessGuard::new();
         let record = scene.take(&keeper, wish(9, "tests")).record;
-        let seat = worker::WorkerSeat::take(&scene.place(), &Record { is_worker: true, ..record });
+        let seat = worker::WorkerSessionFile::take(
+            &scene.place(),
+            &SessionFileRecord { is_worker: true, ..record },
+        );
         Self { keeper, _seat: seat.unwrap() }
     }
 
-    fn family(&self, me: &Living, between: &[&Living]) -> Family {
+    fn family(&self, me: &TestProcessGuard, between: &[&TestProcessGuard]) -> Family {
         let all = between.iter().copied().chain([&self.keeper]);
         Family {
             me: me.process(),
@@ -197,15 +200,16 @@ impl Worker {
 #[test]
 #[cfg(unix)]
 fn the_first_harness_below_a_keeper_joins_the_worker_and_a_further_one_does_not() {
-    let scene = Scene::new();
-    let worker = Worker::new(&scene);
-    let take = |server, between: &[&Living], n| {
+    let scene = SessionFileFixture::new();
+    let worker = WorkerSessionFixture::new(&scene);
+    let take = |server, between: &[&TestProcessGuard], n| {
         let family = worker.family(server, between);
-        let seat = Seat::take_in(&scene.folder(), &scene.place(), &family, wish(n, "mcp"));
+        let seat = SessionFile::take_in(&scene.folder(), &scene.place(), &family, wish(n, "mcp"));
         let record = seat.unwrap().record;
         (record.key, record.is_worker)
     };
-    let [first, second, nested, one, two, three, four, five] = [(); 8].map(|()| Living::new());
+    let [first, second, nested, one, two, three, four, five] =
+        [(); 8].map(|()| TestProcessGuard::new());
     assert_eq!(take(&one, &[&first], 1), (key(9), true));
     assert_eq!(take(&one, &[&first], 1), (key(9), true), "after replacing itself");
     assert_eq!(take(&two, &[&second], 2), (key(2), false));
@@ -215,12 +219,16 @@ fn the_first_harness_below_a_keeper_joins_the_worker_and_a_further_one_does_not(
     end(&four);
     end(&first);
     assert_eq!(take(&two, &[&second], 2), (key(2), false), "after replacing itself");
-    assert_eq!(take(&five, &[&Living::new()], 5), (key(9), true), "the script's next harness");
+    assert_eq!(
+        take(&five, &[&TestProcessGuard::new()], 5),
+        (key(9), true),
+        "the script's next harness"
+    );
 }
 
 /// Ends a process that is still borrowed.
 #[cfg(unix)]
-fn end(living: &Living) {
+fn end(living: &TestProcessGuard) {
     let pid = rustix::process::Pid::from_child(&living.0);
     rustix::process::kill_process(pid, rustix::process::Signal::KILL).unwrap();
     let options = rustix::process::WaitIdOptions::EXITED | rustix::process::WaitIdOptions::NOWAIT;
@@ -229,10 +237,10 @@ fn end(living: &Living) {
 
 #[test]
 fn a_hook_below_a_keeper_is_the_workers_unless_a_further_harness_runs_it() {
-    let scene = Scene::new();
-    let worker = Worker::new(&scene);
-    let [me, harness, nested, server] = [(); 4].map(|()| Living::new());
-    let hook = |between: &[&Living]| {
+    let scene = SessionFileFixture::new();
+    let worker = WorkerSessionFixture::new(&scene);
+    let [me, harness, nested, server] = [(); 4].map(|()| TestProcessGuard::new());
+    let hook = |between: &[&TestProcessGuard]| {
         let family = worker.family(&me, between);
         worker::of_hook_in(&scene.folder(), &scene.place(), &family).map(|seat| seat.shown)
     };
@@ -240,28 +248,28 @@ fn a_hook_below_a_keeper_is_the_workers_unless_a_further_harness_runs_it() {
     assert!(shown.is_some());
     assert_eq!(hook(&[&harness]), shown, "before its server has started");
     let family = worker.family(&server, &[&harness]);
-    Seat::take_in(&scene.folder(), &scene.place(), &family, wish(1, "mcp")).unwrap();
+    SessionFile::take_in(&scene.folder(), &scene.place(), &family, wish(1, "mcp")).unwrap();
     assert_eq!((hook(&[]), hook(&[&harness])), (shown.clone(), shown));
     assert_eq!((hook(&[&nested, &harness]), hook(&[&nested])), (None, None));
 }
 
 #[test]
 fn a_script_that_starts_a_server_below_its_keeper_is_one_agent() {
-    let scene = Scene::new();
-    let worker = Worker::new(&scene);
-    let server = Living::new();
+    let scene = SessionFileFixture::new();
+    let worker = WorkerSessionFixture::new(&scene);
+    let server = TestProcessGuard::new();
     let family = worker.family(&server, &[]);
-    Seat::take_in(&scene.folder(), &scene.place(), &family, wish(1, "mcp")).unwrap();
+    SessionFile::take_in(&scene.folder(), &scene.place(), &family, wish(1, "mcp")).unwrap();
     let above = above_in(&scene.folder(), &scene.place(), &family, &[]);
     assert_eq!(above.iter().map(|seat| seat.key.clone()).collect::<Vec<_>>(), [key(9)]);
 }
 
 #[test]
 fn the_seats_of_a_host_that_is_gone_are_removed() {
-    let mut scene = Scene::new();
-    let server = Living::new();
+    let mut scene = SessionFileFixture::new();
+    let server = TestProcessGuard::new();
     scene.take(&server, wish(1, "mcp"));
-    scene.host = Living::new();
+    scene.host = TestProcessGuard::new();
     scene.take(&server, wish(2, "mcp"));
     let files = std::fs::read_dir(scene.folder()).unwrap();
     let seats = files
@@ -273,8 +281,8 @@ fn the_seats_of_a_host_that_is_gone_are_removed() {
 #[cfg(unix)]
 fn a_file_that_is_not_ours_is_passed_and_seats_are_private() {
     use std::os::unix::fs::MetadataExt as _;
-    let scene = Scene::new();
-    let server = Living::new();
+    let scene = SessionFileFixture::new();
+    let server = TestProcessGuard::new();
     scene.take(&server, wish(1, "mcp"));
     let path = scene.seats(&scene.host)[0].shown.with_extension("seat");
     assert_eq!(std::fs::metadata(&path).unwrap().mode() & 0o777, 0o600);
@@ -285,15 +293,15 @@ fn a_file_that_is_not_ours_is_passed_and_seats_are_private() {
 
 #[test]
 fn debug_shows_no_key() {
-    let scene = Scene::new();
-    let seat = scene.take(&Living::new(), wish(1, "mcp"));
+    let scene = SessionFileFixture::new();
+    let seat = scene.take(&TestProcessGuard::new(), wish(1, "mcp"));
     assert!(!format!("{seat:?}").contains(seat.key().as_str()));
 }
 
 #[test]
 fn of_many_that_come_at_once_each_gets_a_seat() {
-    let scene = Scene::new();
-    let servers: Vec<Living> = (0..8).map(|_| Living::new()).collect();
+    let scene = SessionFileFixture::new();
+    let servers: Vec<TestProcessGuard> = (0..8).map(|_| TestProcessGuard::new()).collect();
     std::thread::scope(|scope| {
         for (server, n) in servers.iter().zip(1..) {
             let scene = &scene;

@@ -9,7 +9,9 @@ use messaging_client::Place;
 use messaging_core::ids::{ChannelName, SessionName};
 use messaging_runtime::family::{Family, Process};
 
-use super::{Found, Record, folder, names, nearest, path_of, read, remove, scope};
+use super::{
+    LoadedSessionFile, SessionFileRecord, folder, names, nearest, path_of, read, remove, scope,
+};
 
 /// The environment variable that gives the worker's name to all descendants of its keeper.
 pub const VARIABLE: &str = "MESSAGING_WORKER";
@@ -22,13 +24,13 @@ pub const PERSONS_COMMAND: &str = "MESSAGING_WORKER_PLAIN";
 
 /// The files of a worker's seat. Dropping it removes them.
 #[derive(Debug)]
-pub struct WorkerSeat(Vec<PathBuf>);
+pub struct WorkerSessionFile(Vec<PathBuf>);
 
-impl WorkerSeat {
+impl WorkerSessionFile {
     /// Writes the seat with this process as its host, and a copy under the worker's name for
     /// programs that cannot see their ancestors. `None` if no folder is private.
     #[must_use]
-    pub fn take(place: &Place, record: &Record) -> Option<Self> {
+    pub fn take(place: &Place, record: &SessionFileRecord) -> Option<Self> {
         let folder = folder::of(place).filter(|folder| folder::prepare(folder))?;
         crate::caller::record_host(record.server);
         let mut paths = vec![named_path(&folder, &record.name)];
@@ -39,14 +41,14 @@ impl WorkerSeat {
     }
 
     /// Returns the seat that [`Self::take`] wrote under the worker's name.
-    pub fn found(&self) -> Option<Found> {
+    pub fn found(&self) -> Option<LoadedSessionFile> {
         let path = self.0.first()?;
-        Some(Found { record: read(path)?, shown: path.with_extension("shown") })
+        Some(LoadedSessionFile { record: read(path)?, shown: path.with_extension("shown") })
     }
 
     /// Writes a seat whose host is another process. `None` if no folder is private, or the host has no free seat.
     #[must_use]
-    pub fn take_for(place: &Place, host: Process, record: &Record) -> Option<Self> {
+    pub fn take_for(place: &Place, host: Process, record: &SessionFileRecord) -> Option<Self> {
         let folder = folder::of(place).filter(|folder| folder::prepare(folder))?;
         let scope = scope(place)?;
         crate::caller::record_host(host);
@@ -58,14 +60,14 @@ impl WorkerSeat {
     }
 }
 
-impl Drop for WorkerSeat {
+impl Drop for WorkerSessionFile {
     fn drop(&mut self) {
         self.0.iter().for_each(|path| remove(path));
     }
 }
 
 /// Whether a keeper's record is of a worker that it drives through the Agent Client Protocol.
-pub(crate) fn speaks_acp(record: &Record) -> bool {
+pub(crate) fn speaks_acp(record: &SessionFileRecord) -> bool {
     record.is_worker && record.agent.as_str() == Harness::Acp.name()
 }
 
@@ -75,29 +77,29 @@ fn named_path(folder: &Path, name: &SessionName) -> PathBuf {
 
 /// Finds the seat that [`VARIABLE`] names.
 #[must_use]
-pub fn named(place: &Place) -> Option<Found> {
+pub fn named(place: &Place) -> Option<LoadedSessionFile> {
     let name = SessionName::parse(&std::env::var(VARIABLE).ok()?).ok()?;
     by_name(&folder::of(place).filter(|folder| folder::is_usable(folder))?, &name)
 }
 
-fn by_name(folder: &Path, name: &SessionName) -> Option<Found> {
+fn by_name(folder: &Path, name: &SessionName) -> Option<LoadedSessionFile> {
     let path = named_path(folder, name);
-    Some(Found { record: read(&path)?, shown: path.with_extension("shown") })
+    Some(LoadedSessionFile { record: read(&path)?, shown: path.with_extension("shown") })
 }
 
 /// Finds the seat that [`VARIABLE`] names, if the keeper is hidden from the process table. If the
 /// keeper is visible, only process ancestry is used, because a shared service may have inherited
 /// the variable.
 #[must_use]
-pub fn hidden(place: &Place) -> Option<Found> {
+pub fn hidden(place: &Place) -> Option<LoadedSessionFile> {
     named(place).filter(|seat| !seat.record.server.lives())
 }
 
 /// Returns the nearest worker among a process's ancestors, unless another harness has already
 /// joined that worker's session.
-pub(super) fn vacant(folder: &Path, place: &Place, family: &Family) -> Option<Record> {
+pub(super) fn vacant(folder: &Path, place: &Place, family: &Family) -> Option<SessionFileRecord> {
     let seats = scope(place).map(|scope| names(folder, &scope)).unwrap_or_default();
-    let workers: Vec<(Process, Record)> = seats
+    let workers: Vec<(Process, SessionFileRecord)> = seats
         .into_iter()
         .filter_map(|(host, name)| Some((host, read(&folder.join(name))?)))
         .filter(|(_, record)| record.is_worker)
@@ -109,7 +111,7 @@ pub(super) fn vacant(folder: &Path, place: &Place, family: &Family) -> Option<Re
         Some((_, record)) => record.clone(),
         None => hidden(place)?.record,
     };
-    let has_joined = |(host, record): &(Process, Record)| {
+    let has_joined = |(host, record): &(Process, SessionFileRecord)| {
         // A harness still counts as joined while it restarts its server.
         let is_other = *host != worker.server && Some(*host) != family.parent_program();
         // An ACP agent may run two servers: the keeper's, and the one from its own settings.
@@ -134,14 +136,18 @@ pub fn channels(place: &Place) -> Vec<ChannelName> {
 
 /// Finds the worker that this hook process acts for. All hooks of one worker get the same seat, so
 /// they share their state whether or not a server has started.
-pub(crate) fn of_hook(place: &Place) -> Option<Found> {
+pub(crate) fn of_hook(place: &Place) -> Option<LoadedSessionFile> {
     match Family::mine() {
         Some(family) => of_hook_in(&folder::of(place)?, place, &family),
         None => named(place),
     }
 }
 
-pub(super) fn of_hook_in(folder: &Path, place: &Place, family: &Family) -> Option<Found> {
+pub(super) fn of_hook_in(
+    folder: &Path,
+    place: &Place,
+    family: &Family,
+) -> Option<LoadedSessionFile> {
     let seats = nearest(folder, place, family.parent_program());
     let worker = match seats.is_empty() {
         true => vacant(folder, place, family)?,

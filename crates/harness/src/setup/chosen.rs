@@ -6,19 +6,19 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::files::{self, Kept};
-use super::form::Want;
-use super::installed::Installed;
-use super::plan::Trouble;
+use super::files::{self, SettingsBackup};
+use super::form::DesiredSetup;
+use super::installed::InstalledHarnessSetup;
+use super::plan::SetupError;
 use super::trust::{get, text_of};
 use super::{edit, hidden_home, toml};
-use crate::settings::{Form, Places, Scope, Target};
+use crate::settings::{HarnessSettingsFile, SettingsFileFormat, SetupScope, UserSettingsDirs};
 use crate::table::Harness;
 
 /// The options of a setup.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub struct Chosen {
+pub struct RecordedSetupOptions {
     /// The MCP server's program and arguments, which hold the other options.
     pub server: Vec<String>,
     /// `--no-hooks`.
@@ -33,8 +33,8 @@ pub struct Chosen {
     pub wake: bool,
 }
 
-impl From<&Want> for Chosen {
-    fn from(want: &Want) -> Self {
+impl From<&DesiredSetup> for RecordedSetupOptions {
+    fn from(want: &DesiredSetup) -> Self {
         Self {
             server: want.server.clone(),
             no_hooks: want.hook.is_none(),
@@ -46,8 +46,8 @@ impl From<&Want> for Chosen {
     }
 }
 
-impl From<&Installed> for Chosen {
-    fn from(installed: &Installed) -> Self {
+impl From<&InstalledHarnessSetup> for RecordedSetupOptions {
+    fn from(installed: &InstalledHarnessSetup) -> Self {
         Self {
             server: installed.server.clone(),
             no_hooks: false,
@@ -61,16 +61,25 @@ impl From<&Installed> for Chosen {
 
 /// The files of one harness and scope that this home's `setup` has changed.
 #[derive(Debug)]
-pub struct Written(Vec<(Target, Kept)>);
+pub struct SetupEditedFiles(Vec<(HarnessSettingsFile, SettingsBackup)>);
 
-impl Written {
+impl SetupEditedFiles {
     /// Finds them.
     #[must_use]
-    pub fn of(harness: Harness, scope: &Scope, places: &Places, home: &Path) -> Self {
-        let changed = Kept::paths(home);
+    pub fn of(
+        harness: Harness,
+        scope: &SetupScope,
+        places: &UserSettingsDirs,
+        home: &Path,
+    ) -> Self {
+        let changed = SettingsBackup::paths(home);
         let targets = (harness.row().targets)(places, scope).into_iter();
         let targets = targets.filter(|target| changed.contains(&target.path));
-        Self(targets.map(|target| (target.clone(), Kept::of(home, &target.path))).collect())
+        Self(
+            targets
+                .map(|target| (target.clone(), SettingsBackup::of(home, &target.path)))
+                .collect(),
+        )
     }
 
     /// Whether the folder of any is still there. Otherwise the harness or the project was removed.
@@ -81,35 +90,43 @@ impl Written {
 
     /// Returns the options of the last setup. An earlier version recorded none, so its files must tell.
     #[must_use]
-    pub fn chosen(&self, installed: &Installed) -> Chosen {
-        let found = Chosen::from(installed);
+    pub fn chosen(&self, installed: &InstalledHarnessSetup) -> RecordedSetupOptions {
+        let found = RecordedSetupOptions::from(installed);
         let Some(recorded) = self.0.iter().find_map(|(_, kept)| kept.chosen()) else {
             let mut added = self.0.iter().flat_map(|(_, kept)| kept.added());
-            return Chosen {
+            return RecordedSetupOptions {
                 allow: found.allow || added.any(|rule| rule.ends_with("messaging_send")),
                 ..found
             };
         };
         // The person may have edited the server's arguments since.
-        if found.server.is_empty() { recorded } else { Chosen { server: found.server, ..recorded } }
+        if found.server.is_empty() {
+            recorded
+        } else {
+            RecordedSetupOptions { server: found.server, ..recorded }
+        }
     }
 
     /// Whether this home has recorded enough to repeat the setup. A project's files may be a stranger's.
     #[must_use]
-    pub fn can_repair(&self, scope: &Scope) -> bool {
-        self.0.iter().any(|(_, kept)| *scope == Scope::User || kept.chosen().is_some())
+    pub fn can_repair(&self, scope: &SetupScope) -> bool {
+        self.0.iter().any(|(_, kept)| *scope == SetupScope::User || kept.chosen().is_some())
     }
 
     /// Returns the options for a repair. Access to files or to a shell stays only if the record and the files both give it.
     #[must_use]
-    pub fn chosen_for_repair(&self, installed: &Installed, scope: &Scope) -> Chosen {
+    pub fn chosen_for_repair(
+        &self,
+        installed: &InstalledHarnessSetup,
+        scope: &SetupScope,
+    ) -> RecordedSetupOptions {
         const ALLOW_FILES: &str = "--allow-files";
         let mut chosen = self.chosen(installed);
         if let Some(recorded) = self.0.iter().find_map(|(_, kept)| kept.chosen()) {
             let allows_files = [&recorded.server, &installed.server]
                 .iter()
                 .all(|words| words.iter().any(|word| word == ALLOW_FILES));
-            if *scope != Scope::User {
+            if *scope != SetupScope::User {
                 chosen.server = recorded.server;
             }
             chosen.server.retain(|word| allows_files || word != ALLOW_FILES);
@@ -127,8 +144,8 @@ impl Written {
                 .into_iter()
                 .filter(|rule| rule.contains("_messaging_") || rule.starts_with("messaging_"));
             tools.any(|tool| match form {
-                Form::Codex => toml::asks_for(&text, &tool),
-                Form::Gemini => !lists(&text, &["tools", "allowed"], &tool),
+                SettingsFileFormat::Codex => toml::asks_for(&text, &tool),
+                SettingsFileFormat::Gemini => !lists(&text, &["tools", "allowed"], &tool),
                 _ => tool.starts_with("mcp_") && !lists(&text, &["permissions", "allow"], &tool),
             })
         })
@@ -138,7 +155,7 @@ impl Written {
     #[must_use]
     pub fn shows_home(&self) -> bool {
         self.intact().any(|(form, text, kept)| {
-            if form == Form::Codex {
+            if form == SettingsFileFormat::Codex {
                 return kept.chosen().is_some_and(|chosen| chosen.hide_home)
                     && !hidden_home::is_in(&text);
             }
@@ -148,7 +165,7 @@ impl Written {
     }
 
     /// Reads the files that still have some of our settings.
-    fn intact(&self) -> impl Iterator<Item = (Form, String, &Kept)> {
+    fn intact(&self) -> impl Iterator<Item = (SettingsFileFormat, String, &SettingsBackup)> {
         let all = self.0.iter().map(|(target, kept)| (target.form, text_of(&target.path), kept));
         all.filter(|(_, text, _)| text.contains("messaging"))
     }
@@ -156,11 +173,11 @@ impl Written {
     /// Returns a file that has been emptied, with its backup if there is one.
     ///
     /// Errors: a file cannot be read or parsed.
-    pub fn emptied(&self) -> Result<Option<(PathBuf, Option<PathBuf>)>, Trouble> {
-        for (Target { path, form }, kept) in &self.0 {
-            let read = files::read(path).map_err(|error| Trouble::File(path.clone(), error))?;
+    pub fn emptied(&self) -> Result<Option<(PathBuf, Option<PathBuf>)>, SetupError> {
+        for (HarnessSettingsFile { path, form }, kept) in &self.0 {
+            let read = files::read(path).map_err(|error| SetupError::File(path.clone(), error))?;
             let Some(text) = read else { continue };
-            if files::is_blank(&text) && *form != Form::Opencode {
+            if files::is_blank(&text) && *form != SettingsFileFormat::Opencode {
                 return Ok(Some((
                     path.clone(),
                     Some(kept.backup()).filter(|backup| backup.exists()),
@@ -168,11 +185,11 @@ impl Written {
             }
 
             let parsed = match form {
-                Form::Generated(_) => Ok(()),
-                Form::Codex => toml::server(&text).map(drop),
+                SettingsFileFormat::Generated(_) => Ok(()),
+                SettingsFileFormat::Codex => toml::server(&text).map(drop),
                 _ => edit::get(&text, &["hooks"]).map(drop),
             };
-            parsed.map_err(|refused| Trouble::Text(path.clone(), refused))?;
+            parsed.map_err(|refused| SetupError::Text(path.clone(), refused))?;
         }
         Ok(None)
     }

@@ -6,11 +6,11 @@
 
 use serde_json::Value;
 
-use super::jsonc::{self, Container, Item, Node};
+use super::jsonc::{self, JsoncContainer, JsoncItem, JsoncNode};
 
 /// The reason why a file cannot be edited.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Refused {
+pub enum SettingsEditError {
     /// The file is not valid JSON at this line and column.
     Malformed(usize, usize),
     /// The value at this path has a different type than the harness expects.
@@ -32,7 +32,7 @@ pub enum Refused {
 }
 
 /// Returns the value at `path`, or `None` if there is none.
-pub fn get(text: &str, path: &[&str]) -> Result<Option<Value>, Refused> {
+pub fn get(text: &str, path: &[&str]) -> Result<Option<Value>, SettingsEditError> {
     let root = read(text)?;
     let Some(mut node) = root.as_ref() else { return Ok(None) };
     for depth in 0..path.len() {
@@ -46,9 +46,9 @@ pub fn get(text: &str, path: &[&str]) -> Result<Option<Value>, Refused> {
 }
 
 /// Sets the value at `path`, creating parent objects as needed.
-pub fn set(text: &str, path: &[&str], value: &Value) -> Result<String, Refused> {
+pub fn set(text: &str, path: &[&str], value: &Value) -> Result<String, SettingsEditError> {
     let Some(root) = read(text)? else {
-        let style = Style::of(text);
+        let style = JsonFormattingStyle::of(text);
         let mut out = text.to_owned();
         if !out.is_empty() && !out.ends_with('\n') {
             out += style.newline;
@@ -57,7 +57,7 @@ pub fn set(text: &str, path: &[&str], value: &Value) -> Result<String, Refused> 
         out += style.newline;
         return checked(out, path, Some(value));
     };
-    let style = Style::of(text);
+    let style = JsonFormattingStyle::of(text);
     let mut node = &root;
     for depth in 0..path.len() {
         match member(node, path, depth)? {
@@ -80,7 +80,7 @@ pub fn set(text: &str, path: &[&str], value: &Value) -> Result<String, Refused> 
 }
 
 /// Appends an item to the array at `path`, creating the array if needed.
-pub fn push(text: &str, path: &[&str], value: &Value) -> Result<String, Refused> {
+pub fn push(text: &str, path: &[&str], value: &Value) -> Result<String, SettingsEditError> {
     let Some(mut wanted) = get(text, path)? else {
         return set(text, path, &Value::Array(vec![value.clone()]));
     };
@@ -91,12 +91,12 @@ pub fn push(text: &str, path: &[&str], value: &Value) -> Result<String, Refused>
     let Some((node, array)) = node.and_then(|node| Some((node, node.container()?))) else {
         return Err(kind(path, ""));
     };
-    let out = Style::of(text).add(text, node, array, None, value);
+    let out = JsonFormattingStyle::of(text).add(text, node, array, None, value);
     checked(out, path, Some(&wanted))
 }
 
 /// Removes the value at `path`, and every parent object that is left without members or comments.
-pub fn remove(text: &str, path: &[&str]) -> Result<String, Refused> {
+pub fn remove(text: &str, path: &[&str]) -> Result<String, SettingsEditError> {
     let Some((last, above)) = path.split_last() else { return Ok(text.to_owned()) };
     if get(text, path)?.is_none() {
         return Ok(text.to_owned());
@@ -113,7 +113,7 @@ pub fn remove(text: &str, path: &[&str]) -> Result<String, Refused> {
 }
 
 /// Removes an item from the array at `path`, and any containers that are left empty.
-pub fn remove_item(text: &str, path: &[&str], index: usize) -> Result<String, Refused> {
+pub fn remove_item(text: &str, path: &[&str], index: usize) -> Result<String, SettingsEditError> {
     let root = read(text)?;
     let found = walk(root.as_ref(), path).and_then(|node| Some((node, node.container()?)));
     let Some((node, array)) = found.filter(|(_, array)| index < array.items.len()) else {
@@ -128,7 +128,7 @@ pub fn remove_item(text: &str, path: &[&str], index: usize) -> Result<String, Re
 }
 
 /// Removes the container at `path` if it is completely empty, and then its parents likewise.
-fn tidied(text: String, path: &[&str]) -> Result<String, Refused> {
+fn tidied(text: String, path: &[&str]) -> Result<String, SettingsEditError> {
     let root = read(&text)?;
     let bare = walk(root.as_ref(), path).is_some_and(|node| {
         node.container().is_some_and(|container| {
@@ -138,35 +138,41 @@ fn tidied(text: String, path: &[&str]) -> Result<String, Refused> {
     if bare && !path.is_empty() { remove(&text, path) } else { Ok(text) }
 }
 
-fn read(text: &str) -> Result<Option<Node>, Refused> {
+fn read(text: &str) -> Result<Option<JsoncNode>, SettingsEditError> {
     jsonc::parse(text).map_err(|malformed| {
         let before = text.get(..malformed.at).unwrap_or(text);
         let line = before.matches('\n').count() + 1;
         let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
-        Refused::Malformed(line, column)
+        SettingsEditError::Malformed(line, column)
     })
 }
 
-fn kind(path: &[&str], key: &str) -> Refused {
+fn kind(path: &[&str], key: &str) -> SettingsEditError {
     let all: Vec<&str> = path.iter().copied().chain((!key.is_empty()).then_some(key)).collect();
-    Refused::Kind(all.join("."))
+    SettingsEditError::Kind(all.join("."))
 }
 
 /// Returns the item of `node` that `path[depth]` names: by key in an object, or by index in an
 /// array.
-fn member<'a>(node: &'a Node, path: &[&str], depth: usize) -> Result<Option<&'a Item>, Refused> {
+fn member<'a>(
+    node: &'a JsoncNode,
+    path: &[&str],
+    depth: usize,
+) -> Result<Option<&'a JsoncItem>, SettingsEditError> {
     let (Some(object), Some(key)) = (node.container(), path.get(depth)) else { return Ok(None) };
     if !object.object {
         return Ok(key.parse().ok().and_then(|at: usize| object.items.get(at)));
     }
     let mut named = object.items.iter().filter(|item| item.key == *key);
     match (named.next(), named.next()) {
-        (Some(_), Some(_)) => Err(Refused::Twice(path.get(..=depth).unwrap_or_default().join("."))),
+        (Some(_), Some(_)) => {
+            Err(SettingsEditError::Twice(path.get(..=depth).unwrap_or_default().join(".")))
+        }
         (first, _) => Ok(first),
     }
 }
 
-fn walk<'a>(root: Option<&'a Node>, path: &[&str]) -> Option<&'a Node> {
+fn walk<'a>(root: Option<&'a JsoncNode>, path: &[&str]) -> Option<&'a JsoncNode> {
     path.iter().enumerate().try_fold(root?, |node, (depth, _)| {
         member(node, path, depth).ok().flatten().map(|item| &item.value)
     })
@@ -179,7 +185,11 @@ fn nested(path: &[&str], value: &Value) -> Value {
 }
 
 /// Returns `text` if its value at `path` is `wanted`.
-fn checked(text: String, path: &[&str], wanted: Option<&Value>) -> Result<String, Refused> {
+fn checked(
+    text: String,
+    path: &[&str],
+    wanted: Option<&Value>,
+) -> Result<String, SettingsEditError> {
     if get(&text, path)?.as_ref() == wanted { Ok(text) } else { Err(kind(path, "")) }
 }
 
@@ -197,7 +207,7 @@ fn apply(text: &str, mut edits: Vec<(std::ops::Range<usize>, String)>) -> String
 }
 
 /// Returns the text without one item and its leftover comma. Comments are kept.
-fn without(text: &str, node: &Node, container: &Container, at: usize) -> String {
+fn without(text: &str, node: &JsoncNode, container: &JsoncContainer, at: usize) -> String {
     let Some(item) = container.items.get(at) else { return text.to_owned() };
     let end = item.comma.map_or(item.span.end, |comma| comma + 1);
     let alone = container.items.len() == 1
@@ -254,12 +264,12 @@ fn indent_at(text: &str, at: usize) -> String {
 }
 
 /// A file's line ending and indentation.
-struct Style {
+struct JsonFormattingStyle {
     newline: &'static str,
     unit: String,
 }
 
-impl Style {
+impl JsonFormattingStyle {
     fn of(text: &str) -> Self {
         let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
         let first = text.lines().map(|line| {
@@ -304,8 +314,8 @@ impl Style {
     fn add(
         &self,
         text: &str,
-        node: &Node,
-        container: &Container,
+        node: &JsoncNode,
+        container: &JsoncContainer,
         key: Option<&str>,
         value: &Value,
     ) -> String {
@@ -330,7 +340,7 @@ impl Style {
 
         let trailing = last.comma.is_some();
         let spread = inside.contains('\n');
-        let own_line = |item: &&Item| {
+        let own_line = |item: &&JsoncItem| {
             let gap = text.get(item.lead..item.span.start).unwrap_or_default();
             gap.contains('\n')
         };

@@ -68,20 +68,23 @@ fn a_list_gains_and_loses_one_item() {
     assert_eq!(remove_item(text, &at, 0).unwrap(), "{}");
     let made = push("{}", &at, &json!(1)).unwrap();
     assert_eq!(remove_item(&made, &at, 0).unwrap(), "{}");
-    assert_eq!(push("{\"hooks\": 1}", &at, &json!(1)), Err(Refused::Kind("hooks".into())));
+    assert_eq!(
+        push("{\"hooks\": 1}", &at, &json!(1)),
+        Err(SettingsEditError::Kind("hooks".into()))
+    );
 }
 
 #[test]
 fn what_is_no_json_or_in_the_way_is_refused() {
-    assert_eq!(set("{\n  \"a\": 1,,\n}", &AT, &json!(1)), Err(Refused::Malformed(2, 10)));
-    assert_eq!(set("[]", &AT, &json!(1)), Err(Refused::Kind(String::new())));
+    assert_eq!(set("{\n  \"a\": 1,,\n}", &AT, &json!(1)), Err(SettingsEditError::Malformed(2, 10)));
+    assert_eq!(set("[]", &AT, &json!(1)), Err(SettingsEditError::Kind(String::new())));
     assert_eq!(
         set("{\"mcpServers\": []}", &AT, &json!(1)),
-        Err(Refused::Kind("mcpServers".into()))
+        Err(SettingsEditError::Kind("mcpServers".into()))
     );
-    assert_eq!(get("{\"mcpServers\": []}", &AT), Err(Refused::Kind("mcpServers".into())));
+    assert_eq!(get("{\"mcpServers\": []}", &AT), Err(SettingsEditError::Kind("mcpServers".into())));
     let twice = "{\"mcpServers\": {}, \"mcpServers\": {}}";
-    assert_eq!(set(twice, &AT, &json!(1)), Err(Refused::Twice("mcpServers".into())));
+    assert_eq!(set(twice, &AT, &json!(1)), Err(SettingsEditError::Twice("mcpServers".into())));
     assert_eq!(remove("{\"mcpServers\": {}}", &AT).unwrap(), "{\"mcpServers\": {}}");
 }
 

@@ -16,15 +16,15 @@ use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use tempfile::Builder;
 
-use super::chosen::Chosen;
-use super::options::Added;
+use super::chosen::RecordedSetupOptions;
+use super::options::AddedSettingNames;
 
 /// The maximum size of a settings file to edit, in bytes.
 const LARGEST: u64 = 64 * 1024 * 1024;
 
 /// Why a file could not be read or written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Problem {
+pub enum SettingsFileError {
     /// The file is not a regular file, is too large, or cannot be read.
     Unreadable,
     /// The file is not text.
@@ -40,26 +40,26 @@ pub enum Problem {
 }
 
 /// Reads a file's text, or returns `None` if it does not exist.
-pub(crate) fn read(path: &Path) -> Result<Option<String>, Problem> {
+pub(crate) fn read(path: &Path) -> Result<Option<String>, SettingsFileError> {
     let mut bytes = Vec::new();
     match fs::metadata(path) {
         Ok(found) if found.is_file() && found.len() <= LARGEST => {}
-        Ok(_) => return Err(Problem::Unreadable),
+        Ok(_) => return Err(SettingsFileError::Unreadable),
         Err(error) if error.kind() == ErrorKind::NotFound => {
             // Creating a file here would replace the person's symbolic link.
             let link = fs::symlink_metadata(path).is_ok();
-            return if link { Err(Problem::Dangling) } else { Ok(None) };
+            return if link { Err(SettingsFileError::Dangling) } else { Ok(None) };
         }
-        Err(_) => return Err(Problem::Unreadable),
+        Err(_) => return Err(SettingsFileError::Unreadable),
     }
-    let file = fs::File::open(path).map_err(|_| Problem::Unreadable)?;
-    file.take(LARGEST).read_to_end(&mut bytes).map_err(|_| Problem::Unreadable)?;
+    let file = fs::File::open(path).map_err(|_| SettingsFileError::Unreadable)?;
+    file.take(LARGEST).read_to_end(&mut bytes).map_err(|_| SettingsFileError::Unreadable)?;
     // UTF-16 without a byte-order mark is valid UTF-8 with zero bytes.
     String::from_utf8(bytes)
         .ok()
         .filter(|text| !text.contains('\0'))
         .map(Some)
-        .ok_or(Problem::NotText)
+        .ok_or(SettingsFileError::NotText)
 }
 
 /// Whether a text holds no settings.
@@ -78,45 +78,45 @@ pub(crate) fn replace(
     path: &Path,
     before: Option<&str>,
     after: Option<&str>,
-) -> Result<Vec<PathBuf>, Problem> {
+) -> Result<Vec<PathBuf>, SettingsFileError> {
     if read(path)?.as_deref() != before {
-        return Err(Problem::Changed);
+        return Err(SettingsFileError::Changed);
     }
     // Write to a symbolic link's target, so that the link is kept.
     let real = disk::real(path).unwrap_or_else(|_| path.to_path_buf());
     let Some(after) = after else {
-        fs::remove_file(&real).map_err(|_| Problem::Unwritable)?;
+        fs::remove_file(&real).map_err(|_| SettingsFileError::Unwritable)?;
         return Ok(Vec::new());
     };
-    let folder = real.parent().ok_or(Problem::Unwritable)?;
+    let folder = real.parent().ok_or(SettingsFileError::Unwritable)?;
     let mut made = Vec::new();
     let missing = folder.ancestors().take_while(|folder| !folder.exists());
     made.extend(missing.map(Path::to_path_buf));
-    fs::create_dir_all(folder).map_err(|_| Problem::Unwritable)?;
+    fs::create_dir_all(folder).map_err(|_| SettingsFileError::Unwritable)?;
     let kept = fs::metadata(&real).ok().map(|found| found.permissions());
     let mut builder = Builder::new();
     // On systems without file modes, the new file inherits its folder's access list.
     access::permissions(0o666).map(|usual| builder.permissions(kept.clone().unwrap_or(usual)));
-    let mut file = builder.tempfile_in(folder).map_err(|_| Problem::Unwritable)?;
+    let mut file = builder.tempfile_in(folder).map_err(|_| SettingsFileError::Unwritable)?;
     let written = file.write_all(after.as_bytes()).and_then(|()| {
         // Restore the permission bits that the umask removed.
         kept.map_or(Ok(()), |kept| file.as_file().set_permissions(kept))?;
         file.as_file().sync_all()
     });
-    written.map_err(|_| Problem::Unwritable)?;
-    disk::persist(file, &real).map_err(|_| Problem::Unwritable)?;
+    written.map_err(|_| SettingsFileError::Unwritable)?;
+    disk::persist(file, &real).map_err(|_| SettingsFileError::Unwritable)?;
     Ok(made)
 }
 
 /// The backup and undo data of one edited file.
 #[derive(Clone, Debug)]
-pub struct Kept {
+pub struct SettingsBackup {
     folder: PathBuf,
 }
 
 /// A file's state before setup first edited it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Former {
+pub(crate) struct OriginalSettingsFile {
     /// The original text, or `None` if the file did not exist.
     pub(crate) text: Option<String>,
     /// The folders that were created for the file, innermost first.
@@ -125,7 +125,7 @@ pub(crate) struct Former {
 
 /// The content of `undo.json`.
 #[derive(Deserialize)]
-struct Undo {
+struct SetupUndoRecord {
     #[serde(default)]
     path: PathBuf,
     existed: bool,
@@ -135,13 +135,13 @@ struct Undo {
     made: Vec<PathBuf>,
 }
 
-impl Undo {
+impl SetupUndoRecord {
     fn read(folder: &Path) -> Option<Self> {
         serde_json::from_str(&read(&folder.join("undo.json")).ok()??).ok()
     }
 }
 
-impl Kept {
+impl SettingsBackup {
     /// Returns the home's backup record for a file.
     pub(crate) fn of(home: &Path, path: &Path) -> Self {
         let mut name = String::new();
@@ -170,25 +170,25 @@ impl Kept {
     }
 
     /// Returns the file's original state, if `now` is still the text that setup wrote.
-    pub(crate) fn former(&self, now: &str) -> Option<Former> {
-        let undo = Undo::read(&self.folder).filter(|undo| undo.sha256 == sha256(now))?;
+    pub(crate) fn former(&self, now: &str) -> Option<OriginalSettingsFile> {
+        let undo = SetupUndoRecord::read(&self.folder).filter(|undo| undo.sha256 == sha256(now))?;
         let text = match undo.existed {
             true => Some(read(&self.folder.join("undo")).ok()??),
             false => None,
         };
-        Some(Former { text, made: undo.made })
+        Some(OriginalSettingsFile { text, made: undo.made })
     }
 
     /// Returns the folders that were made for a file, if setup created the file.
     pub(crate) fn created(&self) -> Option<Vec<PathBuf>> {
-        let undo = Undo::read(&self.folder)?;
+        let undo = SetupUndoRecord::read(&self.folder)?;
         (!undo.existed).then_some(undo.made)
     }
 
     /// Lists the files that setup has changed and not restored.
     pub fn paths(home: &Path) -> Vec<PathBuf> {
         let folders = fs::read_dir(home.join("setup")).into_iter().flatten().flatten();
-        folders.filter_map(|folder| Some(Undo::read(&folder.path())?.path)).collect()
+        folders.filter_map(|folder| Some(SetupUndoRecord::read(&folder.path())?.path)).collect()
     }
 
     /// Saves the file's current text and its original state, before it changes to `after`.
@@ -196,13 +196,13 @@ impl Kept {
         &self,
         path: &Path,
         now: Option<&str>,
-        former: &Former,
+        former: &OriginalSettingsFile,
         after: &str,
-    ) -> Result<(), Problem> {
-        disk::create_private_folders(&self.folder).map_err(|_| Problem::Unwritable)?;
+    ) -> Result<(), SettingsFileError> {
+        disk::create_private_folders(&self.folder).map_err(|_| SettingsFileError::Unwritable)?;
         // The backup may be the last copy of the person's settings, so no later one replaces it.
         if self.has_lost(now) {
-            fs::rename(self.backup(), self.rescued()).map_err(|_| Problem::Unwritable)?;
+            fs::rename(self.backup(), self.rescued()).map_err(|_| SettingsFileError::Unwritable)?;
         }
         if let Some(now) = now {
             private(&self.backup(), now)?;
@@ -216,22 +216,22 @@ impl Kept {
     }
 
     /// Returns the optional settings that setup added to the file.
-    pub(crate) fn added(&self) -> Added {
+    pub(crate) fn added(&self) -> AddedSettingNames {
         let text = read(&self.folder.join("added.json")).ok().flatten();
         text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
     }
 
     /// Records the optional settings that setup added to the file. Call it after `keep`.
-    pub(crate) fn keep_added(&self, added: &Added) -> Result<(), Problem> {
+    pub(crate) fn keep_added(&self, added: &AddedSettingNames) -> Result<(), SettingsFileError> {
         private(&self.folder.join("added.json"), &format!("{}\n", json!(added)))
     }
 
-    pub(super) fn chosen(&self) -> Option<Chosen> {
+    pub(super) fn chosen(&self) -> Option<RecordedSetupOptions> {
         serde_json::from_str(&read(&self.folder.join("chosen.json")).ok()??).ok()
     }
 
     /// Records the options of the setup, if it has ever changed this file.
-    pub(super) fn keep_chosen(&self, chosen: &Chosen) {
+    pub(super) fn keep_chosen(&self, chosen: &RecordedSetupOptions) {
         // Without the record, the options are read from the harness's files.
         let _ = private(&self.folder.join("chosen.json"), &format!("{}\n", json!(chosen)));
     }
@@ -251,6 +251,6 @@ pub fn sha256(text: &str) -> String {
     Sha256::digest(text.as_bytes()).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn private(path: &Path, text: &str) -> Result<(), Problem> {
-    disk::replace(path, text.as_bytes()).map_err(|_| Problem::Unwritable)
+fn private(path: &Path, text: &str) -> Result<(), SettingsFileError> {
+    disk::replace(path, text.as_bytes()).map_err(|_| SettingsFileError::Unwritable)
 }

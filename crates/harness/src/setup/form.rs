@@ -4,20 +4,22 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::settings::{Form, Generated, Places, Scope, Shape};
-use crate::shell::Shell;
+use crate::settings::{
+    GeneratedSetupFile, McpServerEntryFormat, SettingsFileFormat, SetupScope, UserSettingsDirs,
+};
+use crate::shell::HookShell;
 use crate::table::Harness;
 use serde_json::{Value, json};
 
-use super::edit::{self, Refused};
+use super::edit::{self, SettingsEditError};
 use super::generated;
-use super::options::{self, Added};
+use super::options::{self, AddedSettingNames};
 use super::{hidden_home, hooks, toml};
 
 /// The options of `messaging setup` that a harness's files can carry.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
-pub struct Abilities {
+pub struct SupportedSetupOptions {
     /// Whether a plugin provides both the tools and the hooks.
     pub is_all_plugin: bool,
     /// Whether it has a rule for `--allow-shell`.
@@ -28,24 +30,26 @@ pub struct Abilities {
     pub always_hides_home: bool,
 }
 
-impl Abilities {
+impl SupportedSetupOptions {
     /// Reads them from the formats of the harness's files.
     #[must_use]
-    pub fn of(harness: Harness, places: &Places) -> Self {
-        let targets = (harness.row().targets)(places, &Scope::User);
+    pub fn of(harness: Harness, places: &UserSettingsDirs) -> Self {
+        let targets = (harness.row().targets)(places, &SetupScope::User);
         let has = |form| targets.iter().any(|target| target.form == form);
         Self {
-            is_all_plugin: targets.iter().all(|target| matches!(target.form, Form::Generated(_))),
-            can_allow_shell: has(Form::Generated(Generated::CodexRule)),
-            can_hide_home: has(Form::Codex),
-            always_hides_home: has(Form::Claude),
+            is_all_plugin: targets
+                .iter()
+                .all(|target| matches!(target.form, SettingsFileFormat::Generated(_))),
+            can_allow_shell: has(SettingsFileFormat::Generated(GeneratedSetupFile::CodexRule)),
+            can_hide_home: has(SettingsFileFormat::Codex),
+            always_hides_home: has(SettingsFileFormat::Claude),
         }
     }
 }
 
 /// The desired setup.
 #[derive(Clone, Debug)]
-pub struct Want {
+pub struct DesiredSetup {
     /// The `messaging` program.
     pub program: String,
     /// The server's program and its arguments.
@@ -65,10 +69,10 @@ pub struct Want {
     /// Whether mail wakes an idle agent.
     pub wake: bool,
     /// The shell that runs the hook.
-    pub shell: Shell,
+    pub shell: HookShell,
 }
 
-impl Want {
+impl DesiredSetup {
     /// Returns a setup with only the server.
     #[cfg(test)]
     pub(super) fn bare() -> Self {
@@ -82,7 +86,7 @@ impl Want {
             has_default_sandbox: false,
             is_project: false,
             wake: false,
-            shell: Shell::Posix,
+            shell: HookShell::Posix,
         }
     }
 
@@ -108,32 +112,39 @@ impl Want {
 /// The server's name in every file.
 pub(super) const NAME: &str = "messaging";
 /// The format of servers in a file that also has hooks.
-const SERVERS: Form = Form::Servers { under: "mcpServers", shape: Shape::Plain };
+const SERVERS: SettingsFileFormat =
+    SettingsFileFormat::Servers { under: "mcpServers", shape: McpServerEntryFormat::Plain };
 /// The format of servers in OpenCode's file.
-const OPENCODE: Form = Form::Servers { under: "mcp", shape: Shape::Listed };
+const OPENCODE: SettingsFileFormat =
+    SettingsFileFormat::Servers { under: "mcp", shape: McpServerEntryFormat::Listed };
 
 /// The edit operations for one file format.
-pub(super) trait Edit {
+pub(super) trait SettingsFormatEditor {
     /// Returns the file with the wanted settings, and updates the record of `added` settings.
     fn set(
         self,
         text: &str,
         harness: Harness,
-        want: &Want,
-        added: &mut Added,
-    ) -> Result<String, Refused>;
+        want: &DesiredSetup,
+        added: &mut AddedSettingNames,
+    ) -> Result<String, SettingsEditError>;
 
     /// Returns our server's program and arguments, if the file has it.
-    fn server(self, text: &str) -> Result<Option<Vec<String>>, Refused>;
+    fn server(self, text: &str) -> Result<Option<Vec<String>>, SettingsEditError>;
 
     /// Whether the file lets one of our tools that can use files run without a permission prompt.
     fn approves(self, text: &str) -> bool;
 
     /// Returns the file without any of our settings.
-    fn remove(self, text: &str, harness: Harness, added: &Added) -> Result<String, Refused>;
+    fn remove(
+        self,
+        text: &str,
+        harness: Harness,
+        added: &AddedSettingNames,
+    ) -> Result<String, SettingsEditError>;
 }
 
-impl Edit for Form {
+impl SettingsFormatEditor for SettingsFileFormat {
     fn approves(self, text: &str) -> bool {
         let lists = |at: &[&str], prefix: &str| {
             let rules = edit::get(text, at).ok().flatten().unwrap_or_default();
@@ -158,9 +169,9 @@ impl Edit for Form {
         self,
         text: &str,
         harness: Harness,
-        want: &Want,
-        added: &mut Added,
-    ) -> Result<String, Refused> {
+        want: &DesiredSetup,
+        added: &mut AddedSettingNames,
+    ) -> Result<String, SettingsEditError> {
         match self {
             Self::Servers { under, shape } => set_server(text, under, shape, &want.server),
             Self::Hooks => hooks::set(text, harness, Some(want)),
@@ -184,13 +195,13 @@ impl Edit for Form {
             Self::Opencode => OPENCODE.set(text, harness, want, added),
             Self::Generated(kind) => match generated::text(kind, want) {
                 Some(wanted) if text.is_empty() || generated::is_ours(kind, text) => Ok(wanted),
-                Some(_) => Err(Refused::Foreign),
+                Some(_) => Err(SettingsEditError::Foreign),
                 None => self.remove(text, harness, added),
             },
         }
     }
 
-    fn server(self, text: &str) -> Result<Option<Vec<String>>, Refused> {
+    fn server(self, text: &str) -> Result<Option<Vec<String>>, SettingsEditError> {
         match self {
             Self::Servers { under, .. } => {
                 Ok(edit::get(text, &[under, NAME])?.filter(is_our_server).map(|entry| {
@@ -208,7 +219,12 @@ impl Edit for Form {
         }
     }
 
-    fn remove(self, text: &str, harness: Harness, added: &Added) -> Result<String, Refused> {
+    fn remove(
+        self,
+        text: &str,
+        harness: Harness,
+        added: &AddedSettingNames,
+    ) -> Result<String, SettingsEditError> {
         match self {
             Self::Servers { under, .. } => match edit::get(text, &[under, NAME])? {
                 Some(there) if is_our_server(&there) => edit::remove(text, &[under, NAME]),
@@ -241,13 +257,13 @@ impl Edit for Form {
 }
 
 /// Refuses a file of servers that lists them at its top level, and not below `under`.
-pub(super) fn check_nesting(text: &str, under: &str) -> Result<(), Refused> {
+pub(super) fn check_nesting(text: &str, under: &str) -> Result<(), SettingsEditError> {
     let root = edit::get(text, &[])?.unwrap_or_default();
     let is_server =
         |entry: &Value| entry.get("command").or(entry.get("url")).is_some_and(Value::is_string);
     match root.as_object() {
         Some(all) if !all.is_empty() && all.values().all(is_server) => {
-            Err(Refused::Bare(under.to_owned()))
+            Err(SettingsEditError::Bare(under.to_owned()))
         }
         _ => Ok(()),
     }
@@ -267,21 +283,28 @@ fn is_our_server(entry: &Value) -> bool {
     }
 }
 
-fn set_server(text: &str, under: &str, shape: Shape, server: &[String]) -> Result<String, Refused> {
+fn set_server(
+    text: &str,
+    under: &str,
+    shape: McpServerEntryFormat,
+    server: &[String],
+) -> Result<String, SettingsEditError> {
     let (command, args) = match server.split_first() {
         Some((command, args)) => (command, args),
         None => return Ok(text.to_owned()),
     };
     let wanted = match shape {
-        Shape::Plain => json!({"command": command, "args": args}),
-        Shape::Typed => json!({"type": "stdio", "command": command, "args": args}),
-        Shape::Listed => json!({"type": "local", "command": server, "enabled": true}),
+        McpServerEntryFormat::Plain => json!({"command": command, "args": args}),
+        McpServerEntryFormat::Typed => json!({"type": "stdio", "command": command, "args": args}),
+        McpServerEntryFormat::Listed => {
+            json!({"type": "local", "command": server, "enabled": true})
+        }
     };
     let Some(there) = edit::get(text, &[under, NAME])? else {
         return edit::set(text, &[under, NAME], &wanted);
     };
     if !is_our_server(&there) {
-        return Err(Refused::Taken(format!("{under}.{NAME}")));
+        return Err(SettingsEditError::Taken(format!("{under}.{NAME}")));
     }
     // Keep any other members that the person added to the entry.
     let mut text = text.to_owned();

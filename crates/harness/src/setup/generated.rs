@@ -4,19 +4,19 @@
 
 use std::path::Path;
 
-use crate::settings::Generated;
+use crate::settings::GeneratedSetupFile;
 use serde_json::{Value, json};
 
-use super::form::Want;
+use super::form::DesiredSetup;
 use super::options;
 
 /// Returns the file's text, or `None` if the options do not need the file.
-pub(super) fn text(kind: Generated, want: &Want) -> Option<String> {
+pub(super) fn text(kind: GeneratedSetupFile, want: &DesiredSetup) -> Option<String> {
     match kind {
-        Generated::CodexRule => want.allow_shell.then(|| codex_rule(&want.program)),
-        Generated::GeminiPolicy => gemini_policy(want),
-        Generated::Waker(_) if !want.wake => None,
-        Generated::Plugin(source) | Generated::Waker(source) => want.hook.as_ref().map(|hook| {
+        GeneratedSetupFile::CodexRule => want.allow_shell.then(|| codex_rule(&want.program)),
+        GeneratedSetupFile::GeminiPolicy => gemini_policy(want),
+        GeneratedSetupFile::Waker(_) if !want.wake => None,
+        GeneratedSetupFile::Plugin(source) | GeneratedSetupFile::Waker(source) => want.hook.as_ref().map(|hook| {
             let options =
                 json!({"server": want.server, "hook": hook, "allow": want.allow, "wake": want.wake});
             plugin(source, &options)
@@ -25,10 +25,10 @@ pub(super) fn text(kind: Generated, want: &Want) -> Option<String> {
 }
 
 /// Whether a file's text is ours, from this version or an older one.
-pub(super) fn is_ours(kind: Generated, text: &str) -> bool {
+pub(super) fn is_ours(kind: GeneratedSetupFile, text: &str) -> bool {
     let mark = match kind {
-        Generated::CodexRule | Generated::GeminiPolicy => MARK,
-        Generated::Plugin(source) | Generated::Waker(source) => {
+        GeneratedSetupFile::CodexRule | GeneratedSetupFile::GeminiPolicy => MARK,
+        GeneratedSetupFile::Plugin(source) | GeneratedSetupFile::Waker(source) => {
             source.lines().next().unwrap_or(MARK)
         }
     };
@@ -59,7 +59,7 @@ fn codex_rule(program: &str) -> String {
     )
 }
 
-fn gemini_policy(want: &Want) -> Option<String> {
+fn gemini_policy(want: &DesiredSetup) -> Option<String> {
     let approved = options::approvals(Some(want)).filter(|(_, on)| *on);
     let rule = |(tool, _)| {
         format!(

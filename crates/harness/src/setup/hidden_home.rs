@@ -11,11 +11,11 @@ use messaging_runtime::files;
 use serde_json::{Value, json};
 use toml_edit::{DocumentMut, Item, TableLike};
 
-use super::edit::{self, Refused};
-use super::form::Want;
-use super::options::Added;
+use super::edit::{self, SettingsEditError};
+use super::form::DesiredSetup;
+use super::options::AddedSettingNames;
 use super::toml::table;
-use crate::settings::{Form, Places, Scope};
+use crate::settings::{SettingsFileFormat, SetupScope, UserSettingsDirs};
 use crate::table::Harness;
 
 const KEYS: &str = "identity.json";
@@ -27,7 +27,7 @@ const ADDED: &str = " # messaging setup --hide-home; this overrides sandbox_mode
 
 /// Returns the path to deny: the home, or only its key file if the person works in that folder.
 #[must_use]
-pub fn path(home: &Path, places: &Places) -> PathBuf {
+pub fn path(home: &Path, places: &UserSettingsDirs) -> PathBuf {
     let is_shared =
         resolved(&places.user).starts_with(resolved(home)) || home.join(".git").exists();
     if is_shared { home.join(KEYS) } else { home.to_owned() }
@@ -64,8 +64,8 @@ pub(crate) fn claude_rules(path: &Path) -> Vec<String> {
 pub(super) fn claude_deny(
     text: &str,
     hidden: Option<&Path>,
-    added: &mut Added,
-) -> Result<String, Refused> {
+    added: &mut AddedSettingNames,
+) -> Result<String, SettingsEditError> {
     const AT: &[&str] = &["permissions", "deny"];
     let position = |text: &str, rule: &str| {
         let rules = edit::get(text, AT)?;
@@ -92,9 +92,10 @@ pub(super) fn claude_deny(
 
 /// Whether the user's own Codex settings, or an administrator's, say anything about the sandbox.
 #[must_use]
-pub fn has_codex_sandbox_settings(places: &Places) -> bool {
-    let targets = (Harness::Codex.row().targets)(places, &Scope::User).into_iter();
-    let user = targets.filter(|target| target.form == Form::Codex).map(|target| target.path);
+pub fn has_codex_sandbox_settings(places: &UserSettingsDirs) -> bool {
+    let targets = (Harness::Codex.row().targets)(places, &SetupScope::User).into_iter();
+    let user =
+        targets.filter(|target| target.form == SettingsFileFormat::Codex).map(|target| target.path);
     let texts = user.chain(["/etc/codex/config.toml".into()]).flat_map(std::fs::read_to_string);
     texts.flat_map(|text| text.parse()).any(|doc| has_sandbox_settings(&doc))
 }
@@ -105,19 +106,22 @@ fn has_sandbox_settings(doc: &DocumentMut) -> bool {
 
 /// Denies Codex the home, or undoes that.
 ///
-/// Errors: [`Refused::Widens`] if no profile is known to match the person's settings.
-pub(super) fn codex_deny(doc: &mut DocumentMut, want: &Want) -> Result<(), Refused> {
+/// Errors: [`SettingsEditError::Widens`] if no profile is known to match the person's settings.
+pub(super) fn codex_deny(
+    doc: &mut DocumentMut,
+    want: &DesiredSetup,
+) -> Result<(), SettingsEditError> {
     codex_remove(doc);
     let Some(hidden) = &want.hidden else { return Ok(()) };
     let text = |key| doc.get(key).and_then(Item::as_str).map(str::to_owned);
     let chosen = text(DEFAULT);
     let base = match (chosen.as_deref(), text("sandbox_mode").as_deref()) {
-        (Some(":danger-full-access"), _) => return Err(Refused::Widens),
+        (Some(":danger-full-access"), _) => return Err(SettingsEditError::Widens),
         (Some(name), _) => name,
         (None, Some("read-only")) => ":read-only",
         // A project's file loads only in a trusted folder, where this is the default.
         _ if want.has_default_sandbox && !has_sandbox_settings(doc) => ":workspace",
-        _ => return Err(Refused::Widens),
+        _ => return Err(SettingsEditError::Widens),
     };
 
     let profiles = table(doc.as_table_mut(), "permissions", true)?;
@@ -126,7 +130,7 @@ pub(super) fn codex_deny(doc: &mut DocumentMut, want: &Want) -> Result<(), Refus
         !profile.is_table() || profile.get("filesystem").is_some_and(Item::is_inline_table)
     });
     if !is_own && profiles.contains_key(PROFILE) {
-        return Err(Refused::ByHand(format!("permissions.{PROFILE}.filesystem")));
+        return Err(SettingsEditError::ByHand(format!("permissions.{PROFILE}.filesystem")));
     }
     let profile = table(profiles, if is_own { base } else { PROFILE }, false)?;
     if !is_own {
@@ -137,7 +141,7 @@ pub(super) fn codex_deny(doc: &mut DocumentMut, want: &Want) -> Result<(), Refus
     if paths.get(&path).and_then(Item::as_str) != Some("deny") {
         // A comment cannot be in an inline table, and the person's own entry must stay.
         if is_inline || paths.contains_key(&path) {
-            return Err(Refused::ByHand(format!("permissions.{base}.filesystem")));
+            return Err(SettingsEditError::ByHand(format!("permissions.{base}.filesystem")));
         }
         paths.insert(&path, marked("deny", MARK));
     }
@@ -206,9 +210,17 @@ mod tests {
     use super::*;
     use crate::setup::toml;
 
-    fn set(text: &str, hides: bool, has_default_sandbox: bool) -> Result<String, Refused> {
+    fn set(
+        text: &str,
+        hides: bool,
+        has_default_sandbox: bool,
+    ) -> Result<String, SettingsEditError> {
         let hidden = hides.then(|| "/h/.messaging".into());
-        toml::set(text, &Want { hidden, has_default_sandbox, ..Want::bare() }, &mut Added::new())
+        toml::set(
+            text,
+            &DesiredSetup { hidden, has_default_sandbox, ..DesiredSetup::bare() },
+            &mut AddedSettingNames::new(),
+        )
     }
 
     #[test]
@@ -229,7 +241,7 @@ mod tests {
             (&with_paths, false, Some(":workspace")),
         ] {
             let Some(base) = base else {
-                assert_eq!(set(text, true, is_default), Err(Refused::Widens), "{text}");
+                assert_eq!(set(text, true, is_default), Err(SettingsEditError::Widens), "{text}");
                 continue;
             };
             let made = set(text, true, is_default).unwrap();
@@ -248,7 +260,7 @@ mod tests {
     fn claudes_rules_cover_each_name_of_the_home_and_never_the_persons_own_files() {
         let root = tempfile::tempdir().unwrap();
         let user = files::real(root.path()).unwrap();
-        let places = Places { user: user.clone(), ..Places::default() };
+        let places = UserSettingsDirs { user: user.clone(), ..UserSettingsDirs::default() };
         std::fs::create_dir_all(user.join("repo/.git")).unwrap();
         std::os::unix::fs::symlink("repo", user.join("link")).unwrap();
         let rules = |home: &str| {
@@ -267,7 +279,7 @@ mod tests {
         let hidden = Path::new("/h");
         let by_hand = json!({"permissions": {"deny": claude_rules(hidden)}}).to_string();
         for text in [r#"{"permissions": {"deny": ["Read(.env)"]}}"#, &by_hand] {
-            let mut added = Added::new();
+            let mut added = AddedSettingNames::new();
             let made = claude_deny(text, Some(hidden), &mut added).unwrap();
             assert_eq!(made.matches("/h/**").count(), by_hand.matches("/h/**").count());
             assert_eq!(claude_deny(&made, None, &mut added).unwrap(), text);

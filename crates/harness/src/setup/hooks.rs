@@ -2,16 +2,16 @@
 //!
 //! Spec: §11
 
-use crate::shell::Shell;
-use crate::table::{Harness, HookEvent, Kind};
+use crate::shell::HookShell;
+use crate::table::{Harness, HookEventSpec, HookEventTag};
 use serde_json::{Value, json};
 
-use super::edit::{self, Refused};
-use super::form::{Want, is_ours};
+use super::edit::{self, SettingsEditError};
+use super::form::{DesiredSetup, is_ours};
 
 /// One of our hooks in a file.
 #[derive(Clone, Debug)]
-pub(super) struct Found {
+pub(super) struct InstalledHookEntry {
     /// The index of the hook's group in the event's list.
     pub(super) group: usize,
     /// The hook's index in that group.
@@ -28,13 +28,21 @@ pub(super) struct Found {
 
 /// Returns the file with our hooks replaced by exactly the wanted ones. With `None`, all our hooks
 /// are removed.
-pub(super) fn set(text: &str, harness: Harness, want: Option<&Want>) -> Result<String, Refused> {
+pub(super) fn set(
+    text: &str,
+    harness: Harness,
+    want: Option<&DesiredSetup>,
+) -> Result<String, SettingsEditError> {
     set_as(text, harness, want, true)
 }
 
 /// Writes the wanted hooks into a file whose format has a `version` field and does not group its
 /// hooks.
-pub(super) fn set_ungrouped(text: &str, harness: Harness, want: &Want) -> Result<String, Refused> {
+pub(super) fn set_ungrouped(
+    text: &str,
+    harness: Harness,
+    want: &DesiredSetup,
+) -> Result<String, SettingsEditError> {
     let text = match edit::get(text, &["version"])? {
         None if want.hook.is_some() => &edit::set(text, &["version"], &json!(1))?,
         _ => text,
@@ -45,9 +53,9 @@ pub(super) fn set_ungrouped(text: &str, harness: Harness, want: &Want) -> Result
 fn set_as(
     text: &str,
     harness: Harness,
-    want: Option<&Want>,
+    want: Option<&DesiredSetup>,
     grouped: bool,
-) -> Result<String, Refused> {
+) -> Result<String, SettingsEditError> {
     let mut text = text.to_owned();
     for event in harness.row().hooks.events {
         let at = ["hooks", event.name];
@@ -88,7 +96,11 @@ fn set_as(
 }
 
 /// Lists our hooks on an event.
-pub(super) fn find(text: &str, harness: Harness, event: &HookEvent) -> Result<Vec<Found>, Refused> {
+pub(super) fn find(
+    text: &str,
+    harness: Harness,
+    event: &HookEventSpec,
+) -> Result<Vec<InstalledHookEntry>, SettingsEditError> {
     let groups = edit::get(text, &["hooks", event.name])?;
     let mark = format!(" hook {}", harness.name());
     let mut all = Vec::new();
@@ -101,9 +113,9 @@ pub(super) fn find(text: &str, harness: Harness, event: &HookEvent) -> Result<Ve
         for (hook, entry) in entries.iter().enumerate() {
             let command = entry.get("command").and_then(Value::as_str).unwrap_or_default();
             let Some((program, _)) = command.split_once(&mark) else { continue };
-            let program = Shell::program(program);
+            let program = HookShell::program(program);
             if is_ours(&program) {
-                all.push(Found {
+                all.push(InstalledHookEntry {
                     group,
                     hook,
                     alone: entries.len() == 1,
@@ -118,8 +130,13 @@ pub(super) fn find(text: &str, harness: Harness, event: &HookEvent) -> Result<Ve
     Ok(all)
 }
 
-fn entries(harness: Harness, event: &HookEvent, want: &Want, grouped: bool) -> Vec<Value> {
-    let wait = if event.kind == Kind::Stop { WAIT_WORKERS } else { &[] };
+fn entries(
+    harness: Harness,
+    event: &HookEventSpec,
+    want: &DesiredSetup,
+    grouped: bool,
+) -> Vec<Value> {
+    let wait = if event.kind == HookEventTag::Stop { WAIT_WORKERS } else { &[] };
     let mut hook = want.hook_command(wait).map(|command| match grouped {
         true => json!({"type": "command", "command": command, "timeout": event.timeout}),
         false => json!({"command": command, "timeout": event.timeout}),

@@ -4,16 +4,16 @@
 
 use std::path::PathBuf;
 
-use crate::settings::{Form, Generated, Places, Scope};
-use crate::shell::Shell;
-use crate::table::{Harness, Kind};
+use crate::settings::{GeneratedSetupFile, SettingsFileFormat, SetupScope, UserSettingsDirs};
+use crate::shell::HookShell;
+use crate::table::{Harness, HookEventTag};
 use serde_json::Value;
 
-use super::edit::{self, Refused};
-use super::form::Edit as _;
+use super::edit::{self, SettingsEditError};
+use super::form::SettingsFormatEditor as _;
 use super::generated;
-use super::hooks::{self, Found};
-use super::plan::Trouble;
+use super::hooks::{self, InstalledHookEntry};
+use super::plan::SetupError;
 use super::{files, hidden_home, options};
 
 /// The permission by which a plugin asks about files. An older plugin without it never asks.
@@ -26,7 +26,7 @@ pub(super) fn decides_files(server: &[String]) -> bool {
 
 /// Our settings in one harness's files, for one scope.
 #[derive(Clone, Debug, Default)]
-pub struct Installed {
+pub struct InstalledHarnessSetup {
     /// Our programs, as the files name them.
     pub programs: Vec<String>,
     /// Whether the harness has our tools.
@@ -55,14 +55,18 @@ pub struct Installed {
     /// The file with the hooks.
     pub(super) hooks_file: PathBuf,
     /// The hooks, each with its event.
-    pub(super) hooks: Vec<(&'static str, Found)>,
+    pub(super) hooks: Vec<(&'static str, InstalledHookEntry)>,
 }
 
-impl Installed {
+impl InstalledHarnessSetup {
     /// Reads a harness's files. Returns `None` if they contain none of our settings.
     ///
     /// Errors: a file that mentions us cannot be parsed.
-    pub fn read(harness: Harness, scope: &Scope, places: &Places) -> Result<Option<Self>, Trouble> {
+    pub fn read(
+        harness: Harness,
+        scope: &SetupScope,
+        places: &UserSettingsDirs,
+    ) -> Result<Option<Self>, SetupError> {
         let mut installed = Self::default();
         let mut lacks_wake_file = false;
         let mut is_approved = false;
@@ -70,8 +74,12 @@ impl Installed {
         for target in (harness.row().targets)(places, scope) {
             let text = files::read(&target.path).ok().flatten().unwrap_or_default();
             lacks_wake_file |= match target.form {
-                Form::Generated(Generated::GeminiPolicy) => !text.contains("run_shell_command"),
-                Form::Generated(kind @ Generated::Waker(_)) => !generated::is_ours(kind, &text),
+                SettingsFileFormat::Generated(GeneratedSetupFile::GeminiPolicy) => {
+                    !text.contains("run_shell_command")
+                }
+                SettingsFileFormat::Generated(kind @ GeneratedSetupFile::Waker(_)) => {
+                    !generated::is_ours(kind, &text)
+                }
                 _ => false,
             };
             if !text.contains("messaging") {
@@ -85,17 +93,17 @@ impl Installed {
                 && hidden_home::has_codex_sandbox_settings(places);
             if matches!(
                 target.form,
-                Form::Hooks
-                    | Form::UngroupedHooks
-                    | Form::Claude
-                    | Form::ClaudeWithServers
-                    | Form::Gemini
+                SettingsFileFormat::Hooks
+                    | SettingsFileFormat::UngroupedHooks
+                    | SettingsFileFormat::Claude
+                    | SettingsFileFormat::ClaudeWithServers
+                    | SettingsFileFormat::Gemini
             ) {
                 installed.hooks_file.clone_from(&target.path);
             }
 
             let added = installed.add(harness, target.form, &text);
-            added.map_err(|refused| Trouble::Text(target.path, refused))?;
+            added.map_err(|refused| SetupError::Text(target.path, refused))?;
         }
 
         installed.lacks_wake_setting =
@@ -109,7 +117,12 @@ impl Installed {
         Ok((installed.has_server || installed.has_hooks).then_some(installed))
     }
 
-    fn add(&mut self, harness: Harness, form: Form, text: &str) -> Result<(), Refused> {
+    fn add(
+        &mut self,
+        harness: Harness,
+        form: SettingsFileFormat,
+        text: &str,
+    ) -> Result<(), SettingsEditError> {
         if let Some(server) = form.server(text)? {
             self.has_server = true;
             self.is_outdated |= !server.iter().any(|word| word == "--compact");
@@ -117,10 +130,10 @@ impl Installed {
             self.server = server;
         }
         match form {
-            Form::Hooks | Form::UngroupedHooks | Form::ClaudeWithServers => {
-                self.add_hooks(harness, text)?
-            }
-            Form::Claude => {
+            SettingsFileFormat::Hooks
+            | SettingsFileFormat::UngroupedHooks
+            | SettingsFileFormat::ClaudeWithServers => self.add_hooks(harness, text)?,
+            SettingsFileFormat::Claude => {
                 self.add_hooks(harness, text)?;
                 let plugin = edit::get(text, &["enabledPlugins", "messaging@messaging"])?;
                 if plugin == Some(Value::Bool(true)) {
@@ -130,7 +143,7 @@ impl Installed {
                     self.programs.extend(["messaging", "messaging-mcp"].map(str::to_owned));
                 }
             }
-            Form::Gemini => {
+            SettingsFileFormat::Gemini => {
                 self.add_hooks(harness, text)?;
                 let is_trusted = edit::get(text, options::GEMINI_TRUST)? == Some(Value::Bool(true));
                 self.is_unsafe |=
@@ -139,7 +152,9 @@ impl Installed {
                     self.lacks_wake_setting |= edit::get(text, path)? != Some(value);
                 }
             }
-            Form::Generated(kind @ Generated::Plugin(source)) if generated::is_ours(kind, text) => {
+            SettingsFileFormat::Generated(kind @ GeneratedSetupFile::Plugin(source))
+                if generated::is_ours(kind, text) =>
+            {
                 let options = generated::plugin_options(text).unwrap_or_default();
                 self.has_server = true;
                 self.has_hooks = true;
@@ -152,11 +167,13 @@ impl Installed {
                 let programs = ["/server/0", "/hook/0"].map(|at| options.pointer(at)?.as_str());
                 self.programs.extend(programs.into_iter().flatten().map(str::to_owned));
             }
-            Form::Generated(kind @ Generated::CodexRule) if generated::is_ours(kind, text) => {
+            SettingsFileFormat::Generated(kind @ GeneratedSetupFile::CodexRule)
+                if generated::is_ours(kind, text) =>
+            {
                 self.allows_shell = text.contains(generated::ALLOW_SHELL);
                 self.is_unsafe |= !self.allows_shell;
             }
-            Form::Generated(Generated::GeminiPolicy) => {
+            SettingsFileFormat::Generated(GeneratedSetupFile::GeminiPolicy) => {
                 self.allows = text.contains("messaging_send")
             }
             _ => {}
@@ -164,20 +181,22 @@ impl Installed {
         Ok(())
     }
 
-    fn add_hooks(&mut self, harness: Harness, text: &str) -> Result<(), Refused> {
-        let has = |hook: &Found, option: &str| hook.command.split(' ').any(|word| word == option);
+    fn add_hooks(&mut self, harness: Harness, text: &str) -> Result<(), SettingsEditError> {
+        let has = |hook: &InstalledHookEntry, option: &str| {
+            hook.command.split(' ').any(|word| word == option)
+        };
         let mut lacks_event = false;
         for event in harness.row().hooks.events {
             let found = hooks::find(text, harness, event)?;
             lacks_event |=
                 !found.iter().any(|hook| has(hook, "--pointers") && !has(hook, "--wait"));
-            lacks_event |=
-                event.kind == Kind::Stop && !found.iter().any(|hook| has(hook, "--wait-workers"));
+            lacks_event |= event.kind == HookEventTag::Stop
+                && !found.iter().any(|hook| has(hook, "--wait-workers"));
             lacks_event |= event.matcher.is_some()
                 && !found.iter().any(|hook| hook.matcher.as_deref() == event.matcher);
             self.lacks_wake_setting |= event.waits && !found.iter().any(|hook| has(hook, "--wait"));
             self.is_outdated |=
-                found.iter().any(|hook| Shell::after_guard(&hook.command).is_none());
+                found.iter().any(|hook| HookShell::after_guard(&hook.command).is_none());
             self.allows |= found.iter().any(|hook| has(hook, "--allow"));
             self.wakes |= found.iter().any(|hook| has(hook, "--wake"));
             self.programs.extend(found.iter().map(|hook| hook.program.clone()));

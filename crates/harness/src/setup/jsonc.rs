@@ -11,36 +11,36 @@ use serde_json::{Map, Value};
 
 /// A syntax error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Malformed {
+pub(crate) struct JsoncSyntaxError {
     /// The byte offset of the error.
     pub(crate) at: usize,
 }
 
 /// A value and its position.
 #[derive(Clone, Debug)]
-pub(crate) struct Node {
+pub(crate) struct JsoncNode {
     /// The value's byte range.
     pub(crate) span: Range<usize>,
     /// The value's type and content.
-    pub(crate) kind: Kind,
+    pub(crate) kind: JsoncNodeKind,
 }
 
 /// The kinds of value.
 #[derive(Clone, Debug)]
-pub(crate) enum Kind {
+pub(crate) enum JsoncNodeKind {
     /// An object or an array, with its items.
-    Container(Container),
+    Container(JsoncContainer),
     /// Any other value.
     Scalar(Value),
 }
 
 /// An object or an array.
 #[derive(Clone, Debug)]
-pub(crate) struct Container {
+pub(crate) struct JsoncContainer {
     /// Whether this is an object rather than an array.
     pub(crate) object: bool,
     /// Its items, in order.
-    pub(crate) items: Vec<Item>,
+    pub(crate) items: Vec<JsoncItem>,
     /// The offset after the last content that is not white space: an item, a comma, a comment or
     /// the opening bracket.
     pub(crate) filled: usize,
@@ -50,7 +50,7 @@ pub(crate) struct Container {
 
 /// One item of a container.
 #[derive(Clone, Debug)]
-pub(crate) struct Item {
+pub(crate) struct JsoncItem {
     /// The offset after the last content before the item that is not white space.
     pub(crate) lead: usize,
     /// Whether that content is a line comment.
@@ -60,7 +60,7 @@ pub(crate) struct Item {
     /// Its key; empty in an array.
     pub(crate) key: String,
     /// Its value.
-    pub(crate) value: Node,
+    pub(crate) value: JsoncNode,
     /// The offset of the comma after the item.
     pub(crate) comma: Option<usize>,
 }
@@ -71,8 +71,8 @@ const DEPTH: usize = 128;
 /// Parses a file. Returns `None` if it contains only white space and comments.
 ///
 /// Errors: the offset of a syntax error.
-pub(crate) fn parse(text: &str) -> Result<Option<Node>, Malformed> {
-    let mut reader = Reader { text, at: 0, filled: 0, in_line_comment: false };
+pub(crate) fn parse(text: &str) -> Result<Option<JsoncNode>, JsoncSyntaxError> {
+    let mut reader = JsoncParser { text, at: 0, filled: 0, in_line_comment: false };
     if text.starts_with('\u{feff}') {
         reader.at = '\u{feff}'.len_utf8();
     }
@@ -88,16 +88,16 @@ pub(crate) fn parse(text: &str) -> Result<Option<Node>, Malformed> {
     Ok(Some(node))
 }
 
-impl Node {
+impl JsoncNode {
     /// Returns the value without spans. For a duplicate key the last one wins, as in the harnesses.
     pub(crate) fn value(&self) -> Value {
         match &self.kind {
-            Kind::Scalar(value) => value.clone(),
-            Kind::Container(Container { object: true, items, .. }) => {
+            JsoncNodeKind::Scalar(value) => value.clone(),
+            JsoncNodeKind::Container(JsoncContainer { object: true, items, .. }) => {
                 let members = items.iter().map(|item| (item.key.clone(), item.value.value()));
                 Value::Object(members.collect::<Map<_, _>>())
             }
-            Kind::Container(Container { items, .. }) => {
+            JsoncNodeKind::Container(JsoncContainer { items, .. }) => {
                 Value::Array(items.iter().map(|item| item.value.value()).collect())
             }
         }
@@ -110,20 +110,20 @@ impl Node {
     }
 
     /// Returns the container, if the node is one.
-    pub(crate) fn container(&self) -> Option<&Container> {
+    pub(crate) fn container(&self) -> Option<&JsoncContainer> {
         match &self.kind {
-            Kind::Container(container) => Some(container),
-            Kind::Scalar(_) => None,
+            JsoncNodeKind::Container(container) => Some(container),
+            JsoncNodeKind::Scalar(_) => None,
         }
     }
 
     /// Returns the container, if the node is an object.
-    pub(crate) fn object(&self) -> Option<&Container> {
+    pub(crate) fn object(&self) -> Option<&JsoncContainer> {
         self.container().filter(|container| container.object)
     }
 }
 
-struct Reader<'a> {
+struct JsoncParser<'a> {
     text: &'a str,
     at: usize,
     /// The offset after the last content that was not white space.
@@ -131,9 +131,9 @@ struct Reader<'a> {
     in_line_comment: bool,
 }
 
-impl Reader<'_> {
-    fn malformed(&self) -> Malformed {
-        Malformed { at: self.at }
+impl JsoncParser<'_> {
+    fn malformed(&self) -> JsoncSyntaxError {
+        JsoncSyntaxError { at: self.at }
     }
 
     fn rest(&self) -> &str {
@@ -151,7 +151,7 @@ impl Reader<'_> {
         self.in_line_comment = false;
     }
 
-    fn trivia(&mut self) -> Result<(), Malformed> {
+    fn trivia(&mut self) -> Result<(), JsoncSyntaxError> {
         loop {
             let rest = self.rest();
             let blank = rest.len() - rest.trim_start_matches([' ', '\t', '\r', '\n']).len();
@@ -172,11 +172,11 @@ impl Reader<'_> {
         }
     }
 
-    fn value(&mut self, depth: usize) -> Result<Node, Malformed> {
+    fn value(&mut self, depth: usize) -> Result<JsoncNode, JsoncSyntaxError> {
         let start = self.at;
         let kind = match self.next() {
-            Some(b'{' | b'[') if depth < DEPTH => Kind::Container(self.container(depth)?),
-            Some(b'"') => Kind::Scalar(Value::String(self.string()?)),
+            Some(b'{' | b'[') if depth < DEPTH => JsoncNodeKind::Container(self.container(depth)?),
+            Some(b'"') => JsoncNodeKind::Scalar(Value::String(self.string()?)),
             Some(_) => {
                 let rest = self.rest();
                 let plain = |b: u8| b.is_ascii_alphanumeric() || b"+-.".contains(&b);
@@ -184,14 +184,14 @@ impl Reader<'_> {
                 let scalar = rest.get(..length).unwrap_or_default();
                 let scalar = serde_json::from_str(scalar).map_err(|_| self.malformed())?;
                 self.pass(length);
-                Kind::Scalar(scalar)
+                JsoncNodeKind::Scalar(scalar)
             }
             None => return Err(self.malformed()),
         };
-        Ok(Node { span: start..self.at, kind })
+        Ok(JsoncNode { span: start..self.at, kind })
     }
 
-    fn string(&mut self) -> Result<String, Malformed> {
+    fn string(&mut self) -> Result<String, JsoncSyntaxError> {
         let rest = self.rest();
         let mut escaped = true;
         let mut end = None;
@@ -213,12 +213,12 @@ impl Reader<'_> {
         Ok(text)
     }
 
-    fn container(&mut self, depth: usize) -> Result<Container, Malformed> {
+    fn container(&mut self, depth: usize) -> Result<JsoncContainer, JsoncSyntaxError> {
         let object = self.next() == Some(b'{');
         let close = if object { b'}' } else { b']' };
         self.pass(1);
 
-        let mut items: Vec<Item> = Vec::new();
+        let mut items: Vec<JsoncItem> = Vec::new();
         loop {
             self.trivia()?;
             if self.next() == Some(close) {
@@ -255,13 +255,13 @@ impl Reader<'_> {
             if comma.is_some() {
                 self.pass(1);
             }
-            items.push(Item { lead, after_line_comment, span, key, value, comma });
+            items.push(JsoncItem { lead, after_line_comment, span, key, value, comma });
         }
 
         let filled = self.filled;
         let ends_in_line_comment = self.in_line_comment;
         self.pass(1);
-        Ok(Container { object, items, filled, ends_in_line_comment })
+        Ok(JsoncContainer { object, items, filled, ends_in_line_comment })
     }
 }
 
@@ -293,7 +293,7 @@ mod tests {
             ("/* open", 0),
             ("{a: 1}", 1),
         ] {
-            assert_eq!(parse(bad).map(|_| ()).unwrap_err(), Malformed { at }, "{bad}");
+            assert_eq!(parse(bad).map(|_| ()).unwrap_err(), JsoncSyntaxError { at }, "{bad}");
         }
         assert!(parse(&"[".repeat(100_000)).is_err());
     }

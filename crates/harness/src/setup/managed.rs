@@ -11,32 +11,37 @@ use serde_json::Value;
 use toml_edit::{DocumentMut, Item};
 
 use super::form::NAME;
-use super::installed::Installed;
-use super::trust::{Blocked, get, server_switch, text_of};
-use crate::settings::{Form, Places};
+use super::installed::InstalledHarnessSetup;
+use super::trust::{HooksDisabledReason, get, server_switch, text_of};
+use crate::settings::{SettingsFileFormat, UserSettingsDirs};
 use crate::table::Harness;
 
-impl Installed {
+impl InstalledHarnessSetup {
     /// Returns the first managed setting that is in our way. `form` is that of the user's settings.
-    pub(super) fn managed(&self, harness: Harness, form: Form, places: &Places) -> Option<Blocked> {
+    pub(super) fn managed(
+        &self,
+        harness: Harness,
+        form: SettingsFileFormat,
+        places: &UserSettingsDirs,
+    ) -> Option<HooksDisabledReason> {
         let main = harness.row().managed?.path(places);
         let servers = main.with_file_name("managed-mcp.json");
         if get(&text_of(&servers), &["mcpServers"])
             .as_object()
             .is_some_and(|listed| !listed.contains_key(NAME))
         {
-            return Some(Blocked::Managed("mcpServers", servers));
+            return Some(HooksDisabledReason::Managed("mcpServers", servers));
         }
 
         with_drop_ins(&main).into_iter().find_map(|path| {
             let text = text_of(&path);
             let own = match form {
-                Form::Codex => codex(&text),
+                SettingsFileFormat::Codex => codex(&text),
                 _ => self.claude(&text),
             };
             let setting =
                 own.or_else(|| self.switched_off(form, &text)).or_else(|| server_switch(&text));
-            Some(Blocked::Managed(setting?, path))
+            Some(HooksDisabledReason::Managed(setting?, path))
         })
     }
 

@@ -10,21 +10,21 @@ use std::collections::BTreeSet;
 use crate::approval::{TOOLS, WORKER_TOOLS};
 use serde_json::{Value, json};
 
-use super::edit::{self, Refused};
-use super::form::Want;
+use super::edit::{self, SettingsEditError};
+use super::form::DesiredSetup;
 
 /// The names of the optional settings that setup added to one file.
-pub(crate) type Added = BTreeSet<String>;
+pub(crate) type AddedSettingNames = BTreeSet<String>;
 
 /// The prefixes that Claude Code and Gemini CLI add to our tool names.
 pub(super) const CLAUDE: &str = "mcp__messaging__";
 pub(super) const GEMINI: &str = "mcp_messaging_";
 
 /// Lists each tool that setup can approve, and whether `want` approves it.
-pub(super) fn approvals(want: Option<&Want>) -> impl Iterator<Item = (&'static str, bool)> {
+pub(super) fn approvals(want: Option<&DesiredSetup>) -> impl Iterator<Item = (&'static str, bool)> {
     let want = want.filter(|want| want.allow);
     let on = want.is_some();
-    let workers = want.is_some_and(Want::has_workers);
+    let workers = want.is_some_and(DesiredSetup::has_workers);
     TOOLS.map(|tool| (tool, on)).into_iter().chain(WORKER_TOOLS.map(|tool| (tool, workers)))
 }
 
@@ -36,16 +36,20 @@ pub(super) fn rules(prefix: &str) -> impl Iterator<Item = String> {
 /// Adds our tools to Claude Code's `permissions.allow`, or removes the ones that setup added.
 pub(super) fn claude_allow(
     text: &str,
-    want: Option<&Want>,
-    added: &mut Added,
-) -> Result<String, Refused> {
+    want: Option<&DesiredSetup>,
+    added: &mut AddedSettingNames,
+) -> Result<String, SettingsEditError> {
     list_tools(text, &["permissions", "allow"], CLAUDE, want, added)
 }
 
 /// Approves our tools in a project's settings file, because Gemini CLI ignores a project's policy
 /// files. Also removes the `trust` setting that older versions wrote, because with it no hook can
 /// make Gemini CLI ask for permission.
-pub(super) fn gemini_allow(text: &str, want: &Want, added: &mut Added) -> Result<String, Refused> {
+pub(super) fn gemini_allow(
+    text: &str,
+    want: &DesiredSetup,
+    added: &mut AddedSettingNames,
+) -> Result<String, SettingsEditError> {
     let text = switch(text, GEMINI_TRUST, &json!(true), false, added)?;
     gemini_tools(&text, Some(want).filter(|want| want.is_project), added)
 }
@@ -56,9 +60,9 @@ pub(super) const GEMINI_TRUST: &[&str] = &["mcpServers", "messaging", "trust"];
 /// Adds our tools to Gemini CLI's `tools.allowed`, or removes the ones that setup added.
 pub(super) fn gemini_tools(
     text: &str,
-    want: Option<&Want>,
-    added: &mut Added,
-) -> Result<String, Refused> {
+    want: Option<&DesiredSetup>,
+    added: &mut AddedSettingNames,
+) -> Result<String, SettingsEditError> {
     list_tools(text, &["tools", "allowed"], GEMINI, want, added)
 }
 
@@ -66,9 +70,9 @@ fn list_tools(
     text: &str,
     at: &[&str],
     prefix: &str,
-    want: Option<&Want>,
-    added: &mut Added,
-) -> Result<String, Refused> {
+    want: Option<&DesiredSetup>,
+    added: &mut AddedSettingNames,
+) -> Result<String, SettingsEditError> {
     let mut text = text.to_owned();
     for (tool, on) in approvals(want) {
         let rule = format!("{prefix}{tool}");
@@ -90,7 +94,11 @@ fn list_tools(
 }
 
 /// Configures Gemini CLI to start a turn when a background command ends, or undoes that setting.
-pub(super) fn gemini_wake(text: &str, on: bool, added: &mut Added) -> Result<String, Refused> {
+pub(super) fn gemini_wake(
+    text: &str,
+    on: bool,
+    added: &mut AddedSettingNames,
+) -> Result<String, SettingsEditError> {
     let mut text = text.to_owned();
     for (path, value) in gemini_wake_settings() {
         text = switch(&text, path, &value, on, added)?;
@@ -112,10 +120,10 @@ fn switch(
     path: &[&str],
     value: &Value,
     on: bool,
-    added: &mut Added,
-) -> Result<String, Refused> {
+    added: &mut AddedSettingNames,
+) -> Result<String, SettingsEditError> {
     let name = path.join(".");
-    let is_set = || Ok::<_, Refused>(edit::get(text, path)?.as_ref() == Some(value));
+    let is_set = || Ok::<_, SettingsEditError>(edit::get(text, path)?.as_ref() == Some(value));
     if on && !is_set()? {
         added.insert(name);
         edit::set(text, path, value)

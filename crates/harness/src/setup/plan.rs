@@ -4,15 +4,15 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::settings::{Form, Places, Scope};
+use crate::settings::{SettingsFileFormat, SetupScope, UserSettingsDirs};
 use crate::table::Harness;
 
 use super::diff::diff;
-use super::edit::Refused;
-use super::files::{self, Former, Kept, Problem};
-use super::form::{Edit as _, Want, check_nesting};
-use super::installed::{Installed, decides_files};
-use super::options::Added;
+use super::edit::SettingsEditError;
+use super::files::{self, OriginalSettingsFile, SettingsBackup, SettingsFileError};
+use super::form::{DesiredSetup, SettingsFormatEditor as _, check_nesting};
+use super::installed::{InstalledHarnessSetup, decides_files};
+use super::options::AddedSettingNames;
 use super::toml;
 
 /// How often a plan is applied to files that another program keeps changing.
@@ -20,16 +20,16 @@ const ATTEMPTS: usize = 8;
 
 /// The reason why nothing was changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Trouble {
+pub enum SetupError {
     /// The file cannot be read or written.
-    File(PathBuf, Problem),
+    File(PathBuf, SettingsFileError),
     /// The file's content cannot be edited.
-    Text(PathBuf, Refused),
+    Text(PathBuf, SettingsEditError),
 }
 
 /// The action planned for a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Action {
+pub enum SetupFileAction {
     /// The file needs no change.
     Nothing,
     /// The file is created.
@@ -42,95 +42,102 @@ pub enum Action {
 
 /// The planned change to one file.
 #[derive(Clone, Debug)]
-pub struct Change {
+pub struct SetupFileChange {
     /// The file.
     pub path: PathBuf,
     now: Option<String>,
     after: Option<String>,
-    former: Former,
-    kept: Kept,
-    added: Added,
+    former: OriginalSettingsFile,
+    kept: SettingsBackup,
+    added: AddedSettingNames,
     /// Whether the change removes our settings.
     removing: bool,
 }
 
 /// The planned changes to all files of a harness.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct HarnessSetupPlan {
     /// The files, in the order in which they are written.
-    pub changes: Vec<Change>,
+    pub changes: Vec<SetupFileChange>,
     /// Whether the harness's own settings switch hooks off.
     pub hooks_off: bool,
-    goal: Box<Goal>,
+    goal: Box<SetupPlanInputs>,
 }
 
 /// What a plan was made for, so that it can be made again.
 #[derive(Clone, Debug)]
-struct Goal {
+struct SetupPlanInputs {
     harness: Harness,
-    scope: Scope,
-    places: Places,
+    scope: SetupScope,
+    places: UserSettingsDirs,
     home: PathBuf,
-    want: Option<Want>,
+    want: Option<DesiredSetup>,
 }
 
-impl Plan {
+impl HarnessSetupPlan {
     /// Plans writing `want`, or removing all our settings for `None`. The backups are stored in
     /// `home`.
     ///
     /// Errors: a file cannot be parsed. Nothing was changed.
     pub fn new(
         harness: Harness,
-        scope: &Scope,
-        places: &Places,
+        scope: &SetupScope,
+        places: &UserSettingsDirs,
         home: &Path,
-        want: Option<&Want>,
-    ) -> Result<Self, Trouble> {
+        want: Option<&DesiredSetup>,
+    ) -> Result<Self, SetupError> {
         let mut changes = Vec::new();
         let mut hooks_off = false;
         let mut is_approved = false;
 
         for target in (harness.row().targets)(places, scope) {
             let path = target.path;
-            let now = files::read(&path).map_err(|problem| Trouble::File(path.clone(), problem))?;
-            let kept = Kept::of(home, &path);
+            let now =
+                files::read(&path).map_err(|problem| SetupError::File(path.clone(), problem))?;
+            let kept = SettingsBackup::of(home, &path);
             let text = now.as_deref().unwrap_or_default();
-            let refused = |refused| Trouble::Text(path.clone(), refused);
+            let refused = |refused| SetupError::Text(path.clone(), refused);
             let mut added = kept.added();
 
             // No empty file is created, and a generated file that is no longer wanted is deleted.
-            let stays = now.is_some() && !matches!(target.form, Form::Generated(_));
+            let stays = now.is_some() && !matches!(target.form, SettingsFileFormat::Generated(_));
             let file = |text: String| (stays || !text.is_empty()).then_some(text);
             let clean = file(target.form.remove(text, harness, &added).map_err(refused)?);
             let former = now.as_deref().and_then(|now| kept.former(now));
-            let mut former = former.unwrap_or_else(|| Former { text: clean, made: Vec::new() });
-            if target.form == Form::Codex
+            let mut former =
+                former.unwrap_or_else(|| OriginalSettingsFile { text: clean, made: Vec::new() });
+            if target.form == SettingsFileFormat::Codex
                 && let Some(text) = &mut former.text
             {
-                let installed =
-                    Installed::read(harness, scope, places).ok().flatten().unwrap_or_default();
+                let installed = InstalledHarnessSetup::read(harness, scope, places)
+                    .ok()
+                    .flatten()
+                    .unwrap_or_default();
                 *text = toml::remove_hooks(text, &installed.trust_keys(), &added);
             }
             // Delete a file that setup created, if the harness has added nothing to it.
             if former.text.as_ref().is_some_and(|text| files::is_blank(text))
                 && let Some(made) = kept.created()
             {
-                former = Former { text: None, made };
+                former = OriginalSettingsFile { text: None, made };
             }
 
             let after = match want {
                 None => former.text.clone(),
                 Some(want) => {
-                    if let Form::Servers { under: under @ "mcpServers", .. } = target.form {
+                    if let SettingsFileFormat::Servers { under: under @ "mcpServers", .. } =
+                        target.form
+                    {
                         check_nesting(text, under).map_err(refused)?;
                     }
-                    hooks_off |= target.form == Form::Codex && toml::hooks_are_off(text);
+                    hooks_off |=
+                        target.form == SettingsFileFormat::Codex && toml::hooks_are_off(text);
                     file(target.form.set(text, harness, want, &mut added).map_err(refused)?)
                 }
             };
             is_approved |= after.as_ref().is_some_and(|text| target.form.approves(text));
             let removing = want.is_none() || after.is_none();
-            changes.push(Change { path, now, after, former, kept, added, removing });
+            changes.push(SetupFileChange { path, now, after, former, kept, added, removing });
         }
 
         // The person's own rules approve our tools as `--allow` would, so files need the same guard.
@@ -140,7 +147,7 @@ impl Plan {
             return Self::new(harness, scope, places, home, Some(&guarded));
         }
 
-        let goal = Goal {
+        let goal = SetupPlanInputs {
             harness,
             scope: scope.clone(),
             places: places.clone(),
@@ -152,16 +159,16 @@ impl Plan {
 
     /// Whether there is nothing to do.
     pub fn is_done(&self) -> bool {
-        self.changes.iter().all(|change| change.action() == Action::Nothing)
+        self.changes.iter().all(|change| change.action() == SetupFileAction::Nothing)
     }
 
     /// Makes every change, or none. A file that has changed since the plan gets the same edit on its
     /// new text, because a running harness rewrites its own settings at any time.
-    pub fn apply(&self) -> Result<(), Trouble> {
-        let Goal { harness, scope, places, home, want } = &*self.goal;
+    pub fn apply(&self) -> Result<(), SetupError> {
+        let SetupPlanInputs { harness, scope, places, home, want } = &*self.goal;
         let mut applied = self.apply_once();
         for _ in 1..ATTEMPTS {
-            if !matches!(applied, Err(Trouble::File(_, Problem::Changed))) {
+            if !matches!(applied, Err(SetupError::File(_, SettingsFileError::Changed))) {
                 break;
             }
             applied = Self::new(*harness, scope, places, home, want.as_ref())?.apply_once();
@@ -169,11 +176,12 @@ impl Plan {
         applied
     }
 
-    fn apply_once(&self) -> Result<(), Trouble> {
-        let mut done: Vec<&Change> = Vec::new();
-        let changes = || self.changes.iter().filter(|change| change.action() != Action::Nothing);
+    fn apply_once(&self) -> Result<(), SetupError> {
+        let mut done: Vec<&SetupFileChange> = Vec::new();
+        let changes =
+            || self.changes.iter().filter(|change| change.action() != SetupFileAction::Nothing);
         if let Some(change) = changes().find(|change| files::is_locked(&change.path)) {
-            return Err(Trouble::File(change.path.clone(), Problem::Locked));
+            return Err(SetupError::File(change.path.clone(), SettingsFileError::Locked));
         }
         for change in changes() {
             if let Err(problem) = change.apply() {
@@ -183,7 +191,7 @@ impl Plan {
                     // Ignore errors: a file that someone else changed meanwhile is not rolled back.
                     let _ = files::replace(&earlier.path, is, was);
                 }
-                return Err(Trouble::File(change.path.clone(), problem));
+                return Err(SetupError::File(change.path.clone(), problem));
             }
             done.push(change);
         }
@@ -204,14 +212,14 @@ impl Plan {
     }
 }
 
-impl Change {
+impl SetupFileChange {
     /// Returns the action planned for the file.
-    pub fn action(&self) -> Action {
+    pub fn action(&self) -> SetupFileAction {
         match (&self.now, &self.after) {
-            (now, after) if now == after => Action::Nothing,
-            (None, _) => Action::Create,
-            (_, None) => Action::Delete,
-            _ => Action::Edit,
+            (now, after) if now == after => SetupFileAction::Nothing,
+            (None, _) => SetupFileAction::Create,
+            (_, None) => SetupFileAction::Delete,
+            _ => SetupFileAction::Edit,
         }
     }
 
@@ -230,7 +238,7 @@ impl Change {
         self.kept.has_lost(self.now.as_deref()).then(|| self.kept.rescued())
     }
 
-    fn apply(&self) -> Result<(), Problem> {
+    fn apply(&self) -> Result<(), SettingsFileError> {
         let now = self.now.as_deref();
         let after = self.after.as_deref();
         if self.removing {
@@ -244,7 +252,7 @@ impl Change {
         let made = files::replace(&self.path, now, after)?;
         self.kept.keep_added(&self.added)?;
         if !made.is_empty() {
-            let former = Former { made, ..self.former.clone() };
+            let former = OriginalSettingsFile { made, ..self.former.clone() };
             self.kept.keep(&self.path, now, &former, text)?;
         }
         Ok(())

@@ -6,41 +6,47 @@ use super::*;
 #[cfg(unix)]
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 
-use crate::shell::Shell;
+use crate::shell::HookShell;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-struct Machine {
+struct SetupPlanFixture {
     folder: TempDir,
-    places: Places,
+    places: UserSettingsDirs,
 }
 
-impl Machine {
+impl SetupPlanFixture {
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let user = folder.path().join("user");
         let config = user.join(".config");
-        let places = Places { user, config, ..Places::default() };
+        let places = UserSettingsDirs { user, config, ..UserSettingsDirs::default() };
         Self { folder, places }
     }
 
-    fn plan(&self, harness: Harness, scope: &Scope, want: Option<&Want>) -> Result<Plan, Trouble> {
-        Plan::new(harness, scope, &self.places, &self.folder.path().join("home"), want)
+    fn plan(
+        &self,
+        harness: Harness,
+        scope: &SetupScope,
+        want: Option<&DesiredSetup>,
+    ) -> Result<HarnessSetupPlan, SetupError> {
+        HarnessSetupPlan::new(harness, scope, &self.places, &self.folder.path().join("home"), want)
     }
 
     fn targets(&self, harness: Harness) -> Vec<PathBuf> {
-        let targets = (harness.row().targets)(&self.places, &Scope::User);
-        let edited =
-            targets.into_iter().filter(|target| !matches!(target.form, Form::Generated(_)));
+        let targets = (harness.row().targets)(&self.places, &SetupScope::User);
+        let edited = targets
+            .into_iter()
+            .filter(|target| !matches!(target.form, SettingsFileFormat::Generated(_)));
         edited.map(|target| target.path).collect()
     }
 
-    fn set_up(&self, harness: Harness, want: &Want) {
-        self.plan(harness, &Scope::User, Some(want)).unwrap().apply().unwrap();
+    fn set_up(&self, harness: Harness, want: &DesiredSetup) {
+        self.plan(harness, &SetupScope::User, Some(want)).unwrap().apply().unwrap();
     }
 
     /// Returns the text of each of the harness's files.
-    fn texts(&self, harness: Harness, scope: &Scope) -> Vec<Option<String>> {
+    fn texts(&self, harness: Harness, scope: &SetupScope) -> Vec<Option<String>> {
         let targets = (harness.row().targets)(&self.places, scope);
         targets.iter().map(|target| fs::read_to_string(&target.path).ok()).collect()
     }
@@ -51,14 +57,14 @@ impl Machine {
     }
 }
 
-fn want(harness: Harness) -> Want {
+fn want(harness: Harness) -> DesiredSetup {
     let hook = ["/usr/bin/messaging", "hook", harness.name()].map(str::to_owned);
-    Want { hook: harness.has_hooks().then(|| hook.to_vec()), ..Want::bare() }
+    DesiredSetup { hook: harness.has_hooks().then(|| hook.to_vec()), ..DesiredSetup::bare() }
 }
 
 /// Returns a setup with `--allow` and `--wake`, where the harness supports them.
-fn want_all(harness: Harness) -> Want {
-    Want {
+fn want_all(harness: Harness) -> DesiredSetup {
+    DesiredSetup {
         allow: harness.runs_unattended(),
         allow_shell: true,
         wake: harness.runs_unattended(),
@@ -76,8 +82,8 @@ fn fixture(path: &Path) -> String {
     }
 }
 
-fn there_and_back(machine: &Machine, harness: Harness, scope: &Scope) {
-    let files = |machine: &Machine| machine.texts(harness, scope);
+fn there_and_back(machine: &SetupPlanFixture, harness: Harness, scope: &SetupScope) {
+    let files = |machine: &SetupPlanFixture| machine.texts(harness, scope);
     let before = files(machine);
     let wanted = want_all(harness);
     let plan = machine.plan(harness, scope, Some(&wanted)).unwrap();
@@ -90,8 +96,10 @@ fn there_and_back(machine: &Machine, harness: Harness, scope: &Scope) {
     assert!(written.all(|text| text.as_ref().unwrap().contains("messaging")));
     assert!(machine.plan(harness, scope, Some(&wanted)).unwrap().is_done(), "once is enough");
     // Change the settings, then remove them.
-    let other =
-        Want { server: vec!["/opt/messaging-mcp".into(), "--name".into(), "x".into()], ..wanted };
+    let other = DesiredSetup {
+        server: vec!["/opt/messaging-mcp".into(), "--name".into(), "x".into()],
+        ..wanted
+    };
     machine.plan(harness, scope, Some(&other)).unwrap().apply().unwrap();
     assert_ne!(files(machine), after);
     machine.plan(harness, scope, None).unwrap().apply().unwrap();
@@ -102,12 +110,12 @@ fn there_and_back(machine: &Machine, harness: Harness, scope: &Scope) {
 #[test]
 fn a_fresh_machine_gets_files_and_loses_them_again() {
     for &harness in Harness::EVERY {
-        let machine = Machine::new();
-        there_and_back(&machine, harness, &Scope::User);
+        let machine = SetupPlanFixture::new();
+        there_and_back(&machine, harness, &SetupScope::User);
         assert!(!machine.places.user.exists(), "{harness:?}: the folders that were made are gone");
         let project = machine.folder.path().join("project");
         fs::create_dir(&project).unwrap();
-        there_and_back(&machine, harness, &Scope::Project(project.clone()));
+        there_and_back(&machine, harness, &SetupScope::Project(project.clone()));
         assert_eq!(fs::read_dir(&project).unwrap().count(), 0);
     }
 }
@@ -115,11 +123,11 @@ fn a_fresh_machine_gets_files_and_loses_them_again() {
 #[test]
 fn files_with_comments_keep_every_line_and_come_back_byte_for_byte() {
     for &harness in Harness::EVERY {
-        let machine = Machine::new();
+        let machine = SetupPlanFixture::new();
         for path in machine.targets(harness) {
             machine.write(&path, &fixture(&path));
         }
-        machine.plan(harness, &Scope::User, Some(&want(harness))).unwrap().apply().unwrap();
+        machine.plan(harness, &SetupScope::User, Some(&want(harness))).unwrap().apply().unwrap();
         for path in machine.targets(harness) {
             let text = fs::read_to_string(&path).unwrap();
             for kept in
@@ -132,15 +140,15 @@ fn files_with_comments_keep_every_line_and_come_back_byte_for_byte() {
                 );
             }
         }
-        machine.plan(harness, &Scope::User, None).unwrap().apply().unwrap();
-        there_and_back(&machine, harness, &Scope::User);
+        machine.plan(harness, &SetupScope::User, None).unwrap().apply().unwrap();
+        there_and_back(&machine, harness, &SetupScope::User);
     }
 }
 
 #[test]
 fn what_a_person_changed_since_then_stays_when_ours_is_taken_out() {
     for &harness in Harness::EVERY {
-        let machine = Machine::new();
+        let machine = SetupPlanFixture::new();
         for path in machine.targets(harness) {
             machine.write(&path, &fixture(&path));
         }
@@ -154,7 +162,7 @@ fn what_a_person_changed_since_then_stays_when_ours_is_taken_out() {
             let text = fs::read_to_string(&path).unwrap();
             fs::write(&path, comment.to_owned() + &text).unwrap();
         }
-        machine.plan(harness, &Scope::User, None).unwrap().apply().unwrap();
+        machine.plan(harness, &SetupScope::User, None).unwrap().apply().unwrap();
         for path in machine.targets(harness) {
             let text = fs::read_to_string(&path).unwrap();
             assert!(text.contains("later") && !text.contains("messaging"), "{harness:?}: {text}");
@@ -167,16 +175,16 @@ fn what_a_person_changed_since_then_stays_when_ours_is_taken_out() {
 #[test]
 fn a_file_that_is_malformed_is_named_and_no_file_is_touched() {
     for &harness in Harness::EVERY {
-        let machine = Machine::new();
+        let machine = SetupPlanFixture::new();
         let targets = machine.targets(harness);
         let Some(last) = targets.last() else {
             assert_eq!(harness, Harness::Pi, "only pi has no file but a generated one");
             continue;
         };
         machine.write(last, "{ \"a\": \n");
-        let trouble = machine.plan(harness, &Scope::User, Some(&want(harness))).unwrap_err();
+        let trouble = machine.plan(harness, &SetupScope::User, Some(&want(harness))).unwrap_err();
         assert!(
-            matches!(&trouble, Trouble::Text(path, Refused::Malformed(..)) if path == last),
+            matches!(&trouble, SetupError::Text(path, SettingsEditError::Malformed(..)) if path == last),
             "{trouble:?}"
         );
         assert_eq!(fs::read_to_string(last).unwrap(), "{ \"a\": \n");
@@ -184,18 +192,18 @@ fn a_file_that_is_malformed_is_named_and_no_file_is_touched() {
             assert!(!other.exists());
         }
         fs::write(last, b"\xff\xfe").unwrap();
-        let trouble = machine.plan(harness, &Scope::User, None).unwrap_err();
-        assert_eq!(trouble, Trouble::File(last.clone(), Problem::NotText));
+        let trouble = machine.plan(harness, &SetupScope::User, None).unwrap_err();
+        assert_eq!(trouble, SetupError::File(last.clone(), SettingsFileError::NotText));
     }
 }
 
 #[test]
 fn servers_at_the_top_level_of_a_file_are_not_hidden() {
     for harness in [Harness::Copilot, Harness::ClaudeCode, Harness::Cursor] {
-        let machine = Machine::new();
+        let machine = SetupPlanFixture::new();
         machine.write(&machine.targets(harness)[0], r#"{"other": {"command": "true"}}"#);
-        let trouble = machine.plan(harness, &Scope::User, Some(&want(harness))).unwrap_err();
-        assert!(matches!(trouble, Trouble::Text(_, Refused::Bare(_))), "{trouble:?}");
+        let trouble = machine.plan(harness, &SetupScope::User, Some(&want(harness))).unwrap_err();
+        assert!(matches!(trouble, SetupError::Text(_, SettingsEditError::Bare(_))), "{trouble:?}");
     }
 }
 
@@ -205,11 +213,11 @@ fn json_of(path: &Path) -> Value {
 
 #[test]
 fn each_harness_finds_the_server_in_its_own_form() {
-    let machine = Machine::new();
+    let machine = SetupPlanFixture::new();
     for &harness in Harness::EVERY {
         machine.set_up(harness, &want(harness));
     }
-    machine.set_up(Harness::Opencode, &Want { hook: None, ..want(Harness::Opencode) });
+    machine.set_up(Harness::Opencode, &DesiredSetup { hook: None, ..want(Harness::Opencode) });
 
     let user = |path: &str| json_of(&machine.places.user.join(path));
     let plain = json!({"command": "/usr/bin/messaging-mcp", "args": []});
@@ -255,13 +263,13 @@ fn each_harness_finds_the_server_in_its_own_form() {
 #[test]
 fn an_option_that_is_left_out_is_taken_out() {
     for harness in Harness::EVERY.iter().copied().filter(|harness| harness.runs_unattended()) {
-        let machine = Machine::new();
+        let machine = SetupPlanFixture::new();
         machine.set_up(harness, &want(harness));
-        let plain = machine.texts(harness, &Scope::User);
+        let plain = machine.texts(harness, &SetupScope::User);
         machine.set_up(harness, &want_all(harness));
-        assert_ne!(machine.texts(harness, &Scope::User), plain);
+        assert_ne!(machine.texts(harness, &SetupScope::User), plain);
         machine.set_up(harness, &want(harness));
-        assert_eq!(machine.texts(harness, &Scope::User), plain);
+        assert_eq!(machine.texts(harness, &SetupScope::User), plain);
     }
 }
 
@@ -276,7 +284,7 @@ fn settings_that_a_user_wrote_outlive_the_options() {
         (Harness::Codex, ".codex/config.toml", codex, codex, "messaging_send"),
         (Harness::ClaudeCode, ".claude/settings.json", claude, "messaging_read", "messaging_send"),
     ] {
-        let machine = Machine::new();
+        let machine = SetupPlanFixture::new();
         let path = machine.places.user.join(file);
         machine.write(&path, text);
         machine.set_up(harness, &want_all(harness));
@@ -294,14 +302,14 @@ fn allow_never_approves_spawning() {
         harness.runs_unattended() && ![Harness::Copilot, Harness::Pi].contains(harness)
     };
     for harness in Harness::EVERY.iter().copied().filter(has_rules) {
-        let machine = Machine::new();
+        let machine = SetupPlanFixture::new();
         let mut workers = want_all(harness);
         // An earlier run may have approved the whole server.
         machine.set_up(harness, &workers);
-        let before = machine.texts(harness, &Scope::User);
+        let before = machine.texts(harness, &SetupScope::User);
         workers.server.push("--workers".into());
         machine.set_up(harness, &workers);
-        let all: String = machine.texts(harness, &Scope::User).into_iter().flatten().collect();
+        let all: String = machine.texts(harness, &SetupScope::User).into_iter().flatten().collect();
         assert!(all.contains("--workers") && all.contains("messaging_workers"), "{all}");
         if harness == Harness::Opencode {
             assert!(all.contains(r#"ASKED = ["messaging_spawn""#));
@@ -311,7 +319,7 @@ fn allow_never_approves_spawning() {
             }
         }
         machine.set_up(harness, &want_all(harness));
-        let after = machine.texts(harness, &Scope::User);
+        let after = machine.texts(harness, &SetupScope::User);
         let has_tool = |texts: &[Option<String>]| {
             texts.iter().flatten().any(|text| text.contains("messaging_workers"))
         };
@@ -327,7 +335,7 @@ fn only_the_stop_hook_waits_for_workers() {
         (Harness::Gemini, ".gemini/settings.json", "AfterAgent", 630_000),
         (Harness::Cursor, ".cursor/hooks.json", "stop", 630),
     ] {
-        let machine = Machine::new();
+        let machine = SetupPlanFixture::new();
         machine.set_up(harness, &want_all(harness));
         let hooks = json_of(&machine.places.user.join(file))["hooks"].take();
         assert_eq!(hooks.to_string().matches("--wait-workers").count(), 1);
@@ -339,7 +347,7 @@ fn only_the_stop_hook_waits_for_workers() {
 
 #[test]
 fn claude_code_gets_a_waiter_at_its_start_and_with_each_prompt() {
-    let machine = Machine::new();
+    let machine = SetupPlanFixture::new();
     machine.set_up(Harness::ClaudeCode, &want_all(Harness::ClaudeCode));
     let hooks = json_of(&machine.places.user.join(".claude/settings.json"))["hooks"].take();
     let command =
@@ -354,19 +362,19 @@ fn claude_code_gets_a_waiter_at_its_start_and_with_each_prompt() {
 
 #[test]
 fn a_file_with_our_name_that_setup_did_not_write_is_left_alone() {
-    let machine = Machine::new();
+    let machine = SetupPlanFixture::new();
     let path = machine.places.user.join(".codex/rules/messaging.rules");
     machine.write(&path, "# mine\n");
-    let trouble = machine.plan(Harness::Codex, &Scope::User, Some(&want_all(Harness::Codex)));
-    assert_eq!(trouble.unwrap_err(), Trouble::Text(path.clone(), Refused::Foreign));
+    let trouble = machine.plan(Harness::Codex, &SetupScope::User, Some(&want_all(Harness::Codex)));
+    assert_eq!(trouble.unwrap_err(), SetupError::Text(path.clone(), SettingsEditError::Foreign));
     machine.set_up(Harness::Codex, &want(Harness::Codex));
-    machine.plan(Harness::Codex, &Scope::User, None).unwrap().apply().unwrap();
+    machine.plan(Harness::Codex, &SetupScope::User, None).unwrap().apply().unwrap();
     assert_eq!(fs::read_to_string(&path).unwrap(), "# mine\n");
 }
 
 #[test]
 fn the_variables_of_harnesses_name_their_folders() {
-    let mut machine = Machine::new();
+    let mut machine = SetupPlanFixture::new();
     let at = machine.folder.path().join("elsewhere");
     machine.places.moved.insert("CLAUDE_CONFIG_DIR", at.join("claude"));
     machine.places.moved.insert("CODEX_HOME", at.join("codex"));
@@ -383,7 +391,7 @@ fn the_variables_of_harnesses_name_their_folders() {
 
 #[test]
 fn an_opencode_file_with_comments_is_the_one_that_is_edited() {
-    let machine = Machine::new();
+    let machine = SetupPlanFixture::new();
     let commented = machine.places.config.join("opencode/opencode.jsonc");
     machine.write(&commented, "{} // mine\n");
     assert_eq!(machine.targets(Harness::Opencode), [commented]);
@@ -391,36 +399,36 @@ fn an_opencode_file_with_comments_is_the_one_that_is_edited() {
 
 #[test]
 fn a_server_of_that_name_that_is_anothers_is_left_alone() {
-    let machine = Machine::new();
+    let machine = SetupPlanFixture::new();
     let path = machine.places.user.join(".cursor/mcp.json");
     let theirs = "{\"mcpServers\": {\"messaging\": {\"command\": \"slack-mcp\"}}}";
     machine.write(&path, theirs);
-    let trouble = machine.plan(Harness::Cursor, &Scope::User, Some(&want(Harness::Cursor)));
-    assert!(matches!(trouble, Err(Trouble::Text(_, Refused::Taken(_)))));
-    assert!(machine.plan(Harness::Cursor, &Scope::User, None).unwrap().is_done());
+    let trouble = machine.plan(Harness::Cursor, &SetupScope::User, Some(&want(Harness::Cursor)));
+    assert!(matches!(trouble, Err(SetupError::Text(_, SettingsEditError::Taken(_)))));
+    assert!(machine.plan(Harness::Cursor, &SetupScope::User, None).unwrap().is_done());
     assert_eq!(fs::read_to_string(&path).unwrap(), theirs);
 }
 
 #[test]
 fn what_a_person_added_to_our_entry_stays() {
-    let machine = Machine::new();
+    let machine = SetupPlanFixture::new();
     let path = machine.places.config.join("opencode/opencode.json");
     machine.write(&path, "{\"mcp\": {\"messaging\": {\"type\": \"local\", \"command\": [\"messaging-mcp\"], \"enabled\": false, \"timeout\": 9}}}");
-    machine.set_up(Harness::Opencode, &Want { hook: None, ..want(Harness::Opencode) });
+    machine.set_up(Harness::Opencode, &DesiredSetup { hook: None, ..want(Harness::Opencode) });
     let entry = json!({"type": "local", "command": ["/usr/bin/messaging-mcp"], "enabled": false, "timeout": 9});
     assert_eq!(json_of(&path)["mcp"]["messaging"], entry);
 }
 
 #[test]
 fn hooks_of_others_in_one_group_with_ours_stay() {
-    let machine = Machine::new();
+    let machine = SetupPlanFixture::new();
     let path = machine.places.user.join(".claude/settings.json");
     let group = json!({"matcher": "Bash", "hooks": [
         {"type": "command", "command": "'/my tools/messaging' hook claude-code"}, {"type": "command", "command": "say hook claude-code"}
     ]});
     machine.write(&path, &json!({"hooks": {"Stop": [group]}}).to_string());
     machine
-        .plan(Harness::ClaudeCode, &Scope::User, Some(&want(Harness::ClaudeCode)))
+        .plan(Harness::ClaudeCode, &SetupScope::User, Some(&want(Harness::ClaudeCode)))
         .unwrap()
         .apply()
         .unwrap();
@@ -430,22 +438,23 @@ fn hooks_of_others_in_one_group_with_ours_stay() {
         stop[1]["hooks"][0]["command"],
         "[ -x /usr/bin/messaging ] || exit 0; exec /usr/bin/messaging hook claude-code --wait-workers 600"
     );
-    let none = Want { hook: None, ..want(Harness::ClaudeCode) };
-    machine.plan(Harness::ClaudeCode, &Scope::User, Some(&none)).unwrap().apply().unwrap();
+    let none = DesiredSetup { hook: None, ..want(Harness::ClaudeCode) };
+    machine.plan(Harness::ClaudeCode, &SetupScope::User, Some(&none)).unwrap().apply().unwrap();
     assert!(!fs::read_to_string(&path).unwrap().contains("bin/messaging hook"));
 }
 
 #[test]
 #[cfg(unix)]
 fn links_and_modes_are_kept_and_what_is_kept_is_private() {
-    let machine = Machine::new();
+    let machine = SetupPlanFixture::new();
     let real = machine.folder.path().join("dotfiles.json");
     machine.write(&real, "{}\n");
     fs::set_permissions(&real, fs::Permissions::from_mode(0o640)).unwrap();
     let path = machine.places.user.join(".cursor/mcp.json");
     fs::create_dir_all(path.parent().unwrap()).unwrap();
     symlink(&real, &path).unwrap();
-    let plan = machine.plan(Harness::Cursor, &Scope::User, Some(&want(Harness::Cursor))).unwrap();
+    let plan =
+        machine.plan(Harness::Cursor, &SetupScope::User, Some(&want(Harness::Cursor))).unwrap();
     let backup = plan.changes[0].backup().unwrap();
     plan.apply().unwrap();
     assert!(fs::symlink_metadata(&path).unwrap().is_symlink());
@@ -459,18 +468,18 @@ fn links_and_modes_are_kept_and_what_is_kept_is_private() {
 #[test]
 #[cfg(unix)]
 fn a_link_that_leads_nowhere_and_a_read_only_file_are_left_alone() {
-    let machine = Machine::new();
+    let machine = SetupPlanFixture::new();
     let path = machine.places.user.join(".cursor/mcp.json");
     fs::create_dir_all(path.parent().unwrap()).unwrap();
     symlink(machine.folder.path().join("gone.json"), &path).unwrap();
     let wanted = want(Harness::Cursor);
-    let trouble = machine.plan(Harness::Cursor, &Scope::User, Some(&wanted)).unwrap_err();
-    assert_eq!(trouble, Trouble::File(path.clone(), Problem::Dangling));
+    let trouble = machine.plan(Harness::Cursor, &SetupScope::User, Some(&wanted)).unwrap_err();
+    assert_eq!(trouble, SetupError::File(path.clone(), SettingsFileError::Dangling));
     fs::remove_file(&path).unwrap();
     machine.write(&path, "{}");
     fs::set_permissions(&path, fs::Permissions::from_mode(0o444)).unwrap();
-    let plan = machine.plan(Harness::Cursor, &Scope::User, Some(&wanted)).unwrap();
-    assert_eq!(plan.apply(), Err(Trouble::File(path.clone(), Problem::Locked)));
+    let plan = machine.plan(Harness::Cursor, &SetupScope::User, Some(&wanted)).unwrap();
+    assert_eq!(plan.apply(), Err(SetupError::File(path.clone(), SettingsFileError::Locked)));
     assert_eq!(fs::read_to_string(&path).unwrap(), "{}");
 }
 
@@ -478,15 +487,15 @@ fn a_link_that_leads_nowhere_and_a_read_only_file_are_left_alone() {
 fn what_a_harness_writes_while_the_person_is_asked_is_kept_by_setup_and_by_its_removal() {
     let harness = Harness::ClaudeCode;
     for at in 0..2 {
-        let machine = Machine::new();
+        let machine = SetupPlanFixture::new();
         let file = &machine.targets(harness)[at];
-        let plan = machine.plan(harness, &Scope::User, Some(&want(harness))).unwrap();
+        let plan = machine.plan(harness, &SetupScope::User, Some(&want(harness))).unwrap();
         machine.write(file, "{\"mine\": 1}");
         plan.apply().unwrap();
         assert_eq!(json_of(file)["mine"], 1);
-        assert!(machine.plan(harness, &Scope::User, Some(&want(harness))).unwrap().is_done());
+        assert!(machine.plan(harness, &SetupScope::User, Some(&want(harness))).unwrap().is_done());
 
-        let removal = machine.plan(harness, &Scope::User, None).unwrap();
+        let removal = machine.plan(harness, &SetupScope::User, None).unwrap();
         machine.write(file, &fs::read_to_string(file).unwrap().replace("mine", "later"));
         removal.apply().unwrap();
         assert_eq!(json_of(file), serde_json::json!({"later": 1}));
@@ -500,15 +509,15 @@ fn the_plugin_for_claude_code_says_what_setup_writes() {
             Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/claude-code-plugin"));
         json_of(&folder.join(file))
     };
-    let machine = Machine::new();
+    let machine = SetupPlanFixture::new();
     let words = |line: &str| line.split(' ').map(str::to_owned).collect();
-    let shared = Want {
+    let shared = DesiredSetup {
         server: words("messaging-mcp --agent claude-code --compact"),
         hook: Some(words("messaging hook claude-code --pointers")),
         ..want(Harness::ClaudeCode)
     };
     let project = machine.folder.path().join("project");
-    let scope = Scope::Project(project.clone());
+    let scope = SetupScope::Project(project.clone());
     machine.plan(Harness::ClaudeCode, &scope, Some(&shared)).unwrap().apply().unwrap();
     assert_eq!(plugin(".mcp.json"), json_of(&project.join(".mcp.json")));
     assert_eq!(
@@ -520,21 +529,22 @@ fn the_plugin_for_claude_code_says_what_setup_writes() {
 
 #[test]
 fn windows_gets_its_folders_and_a_hook_that_powershell_runs() {
-    let mut machine = Machine::new();
+    let mut machine = SetupPlanFixture::new();
     let roaming = machine.folder.path().join("Roaming");
     machine.places.roaming = Some(roaming.clone());
     assert_eq!(machine.targets(Harness::Vscode), [roaming.join("Code/User/mcp.json")]);
     assert_eq!(machine.targets(Harness::Zed), [roaming.join("Zed/settings.json")]);
 
     let hook = [r"C:\O'Neil tools\messaging.exe", "hook", "gemini"].map(str::to_owned).to_vec();
-    let want = Want { hook: Some(hook), shell: Shell::PowerShell, ..want(Harness::Gemini) };
+    let want =
+        DesiredSetup { hook: Some(hook), shell: HookShell::PowerShell, ..want(Harness::Gemini) };
     let text = || fs::read_to_string(&machine.targets(Harness::Gemini)[0]);
     for _ in 0..2 {
         machine.set_up(Harness::Gemini, &want);
         let command = r#""trap { exit 0 }; & 'C:/O''Neil tools/messaging.exe' hook gemini"#;
         assert_eq!(text().unwrap().matches(command).count(), 7);
     }
-    machine.plan(Harness::Gemini, &Scope::User, None).unwrap().apply().unwrap();
+    machine.plan(Harness::Gemini, &SetupScope::User, None).unwrap().apply().unwrap();
     assert!(text().is_err());
 }
 
@@ -542,7 +552,7 @@ fn windows_gets_its_folders_and_a_hook_that_powershell_runs() {
 fn removal_restores_the_bytes_of_every_harness_whatever_the_line_ends() {
     for &harness in Harness::EVERY {
         for [first, last] in [["\r\n", "\n"], ["\n", "\r\n"], ["\n", ""], ["\r\n", ""]] {
-            let machine = Machine::new();
+            let machine = SetupPlanFixture::new();
             for path in machine.targets(harness) {
                 let text = match path.extension().is_some_and(|extension| extension == "toml") {
                     true => format!("a = 1{first}b = 2{last}"),
@@ -550,12 +560,12 @@ fn removal_restores_the_bytes_of_every_harness_whatever_the_line_ends() {
                 };
                 machine.write(&path, &text);
             }
-            let before = machine.texts(harness, &Scope::User);
+            let before = machine.texts(harness, &SetupScope::User);
 
             machine.set_up(harness, &want(harness));
             machine.set_up(harness, &want_all(harness));
-            machine.plan(harness, &Scope::User, None).unwrap().apply().unwrap();
-            assert_eq!(machine.texts(harness, &Scope::User), before, "{harness:?}");
+            machine.plan(harness, &SetupScope::User, None).unwrap().apply().unwrap();
+            assert_eq!(machine.texts(harness, &SetupScope::User), before, "{harness:?}");
         }
     }
 }

@@ -4,10 +4,10 @@
 
 use toml_edit::{Array, DocumentMut, InlineTable, Item, Table, TableLike, value};
 
-use super::edit::Refused;
-use super::form::{Want, is_ours};
+use super::edit::SettingsEditError;
+use super::form::{DesiredSetup, is_ours};
 use super::hidden_home;
-use super::options::{Added, approvals};
+use super::options::{AddedSettingNames, approvals};
 
 const SERVERS: &str = "mcp_servers";
 const NAME: &str = "messaging";
@@ -28,12 +28,16 @@ const FEATURE: &str = "features.hooks";
 
 /// Returns the file with our server added. If hooks are wanted, enables them unless they are
 /// explicitly disabled.
-pub(crate) fn set(text: &str, want: &Want, added: &mut Added) -> Result<String, Refused> {
+pub(crate) fn set(
+    text: &str,
+    want: &DesiredSetup,
+    added: &mut AddedSettingNames,
+) -> Result<String, SettingsEditError> {
     let mut doc = read(text)?;
     let (command, args) = want.server.split_first().ok_or_else(|| wrong_type(NAME))?;
     let servers = table(doc.as_table_mut(), SERVERS, true)?;
     if servers.get(NAME).is_some_and(|there| !is_our_server(there)) {
-        return Err(Refused::Taken(format!("{SERVERS}.{NAME}")));
+        return Err(SettingsEditError::Taken(format!("{SERVERS}.{NAME}")));
     }
     let entry = table(servers, NAME, false)?;
     put(entry, "command", &|item| item.as_str() == Some(command), value(command));
@@ -62,7 +66,7 @@ pub(crate) fn set(text: &str, want: &Want, added: &mut Added) -> Result<String, 
 }
 
 /// Returns our server's program and arguments, if the file has it.
-pub(super) fn server(text: &str) -> Result<Option<Vec<String>>, Refused> {
+pub(super) fn server(text: &str) -> Result<Option<Vec<String>>, SettingsEditError> {
     let doc = parse(text)?;
     let entry = doc.get(SERVERS).and_then(|servers| servers.get(NAME));
     Ok(entry.filter(|entry| is_our_server(entry)).map(|entry| {
@@ -102,7 +106,7 @@ fn is_our_server(entry: &Item) -> bool {
 }
 
 /// Adds the missing variables to the server's `env_vars`.
-fn pass_variables(server: &mut dyn TableLike) -> Result<(), Refused> {
+fn pass_variables(server: &mut dyn TableLike) -> Result<(), SettingsEditError> {
     let list = server.entry("env_vars").or_insert(value(Array::new()));
     let list = list.as_array_mut().ok_or_else(|| wrong_type("env_vars"))?;
     for variable in VARIABLES {
@@ -121,7 +125,11 @@ fn pass_variables(server: &mut dyn TableLike) -> Result<(), Refused> {
 }
 
 /// Approves each of our tools, or removes the approvals that setup added.
-fn approve(server: &mut dyn TableLike, want: &Want, added: &mut Added) -> Result<(), Refused> {
+fn approve(
+    server: &mut dyn TableLike,
+    want: &DesiredSetup,
+    added: &mut AddedSettingNames,
+) -> Result<(), SettingsEditError> {
     if !want.allow && added.iter().all(|name| name == FEATURE) {
         return Ok(());
     }
@@ -156,7 +164,7 @@ pub(crate) fn hooks_are_off(text: &str) -> bool {
 }
 
 /// Returns the file without our server. The feature flag stays, because other hooks may need it.
-pub(crate) fn remove(text: &str) -> Result<String, Refused> {
+pub(crate) fn remove(text: &str) -> Result<String, SettingsEditError> {
     let mut doc = read(text)?;
     let Some(servers) = doc.get_mut(SERVERS).and_then(Item::as_table_like_mut) else {
         return Ok(text.to_owned());
@@ -174,7 +182,7 @@ pub(crate) fn remove(text: &str) -> Result<String, Refused> {
 
 /// Removes the entries in which Codex records its trust in these hooks. Also removes the hooks
 /// feature flag, if setup added it and no other hook is trusted.
-pub(super) fn remove_hooks(text: &str, keys: &[String], added: &Added) -> String {
+pub(super) fn remove_hooks(text: &str, keys: &[String], added: &AddedSettingNames) -> String {
     let Ok(mut doc) = read(text) else { return text.to_owned() };
     let before = doc.to_string();
 
@@ -204,20 +212,24 @@ pub(super) fn remove_hooks(text: &str, keys: &[String], added: &Added) -> String
     if doc.to_string() == before { text.to_owned() } else { print(&doc, text) }
 }
 
-fn parse(text: &str) -> Result<DocumentMut, Refused> {
+fn parse(text: &str) -> Result<DocumentMut, SettingsEditError> {
     text.parse().map_err(|error: toml_edit::TomlError| {
         let at = error.span().map_or(0, |span| span.start);
         let before = text.get(..at).unwrap_or_default();
         let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
-        Refused::Malformed(before.matches('\n').count() + 1, column)
+        SettingsEditError::Malformed(before.matches('\n').count() + 1, column)
     })
 }
 
 /// Parses a file that is to be edited. Refuses the file if printing it back unedited would change
 /// more than its line endings.
-fn read(text: &str) -> Result<DocumentMut, Refused> {
+fn read(text: &str) -> Result<DocumentMut, SettingsEditError> {
     let doc = parse(text)?;
-    if print(&doc, text).lines().eq(text.lines()) { Ok(doc) } else { Err(Refused::Unfaithful) }
+    if print(&doc, text).lines().eq(text.lines()) {
+        Ok(doc)
+    } else {
+        Err(SettingsEditError::Unfaithful)
+    }
 }
 
 /// Prints a document with the byte order mark and line endings of the `original`, which the parser drops.
@@ -232,8 +244,8 @@ fn print(doc: &DocumentMut, original: &str) -> String {
     text
 }
 
-fn wrong_type(key: &str) -> Refused {
-    Refused::Kind(key.to_owned())
+fn wrong_type(key: &str) -> SettingsEditError {
+    SettingsEditError::Kind(key.to_owned())
 }
 
 /// Returns the table `name`, creating it if needed. An implicit table has no header of its own.
@@ -241,7 +253,7 @@ pub(super) fn table<'a>(
     within: &'a mut dyn TableLike,
     name: &str,
     implicit: bool,
-) -> Result<&'a mut dyn TableLike, Refused> {
+) -> Result<&'a mut dyn TableLike, SettingsEditError> {
     if within.get(name).is_none() {
         let mut made = Table::new();
         made.set_implicit(implicit);
@@ -275,9 +287,13 @@ mod tests {
         words.iter().map(|word| (*word).to_owned()).collect()
     }
 
-    fn set(text: &str, server: &[String], hooks: bool) -> Result<String, Refused> {
-        let want = Want { server: server.to_vec(), hook: hooks.then(Vec::new), ..Want::bare() };
-        super::set(text, &want, &mut Added::new())
+    fn set(text: &str, server: &[String], hooks: bool) -> Result<String, SettingsEditError> {
+        let want = DesiredSetup {
+            server: server.to_vec(),
+            hook: hooks.then(Vec::new),
+            ..DesiredSetup::bare()
+        };
+        super::set(text, &want, &mut AddedSettingNames::new())
     }
 
     const ENV: &str = "env_vars = [\"MESSAGING_HOME\", \"MESSAGING_RUN\", \"MESSAGING_DAEMON_UID\", \"MESSAGING_SESSION_NAME\", \"MESSAGING_SESSION_TICKET\", \"MESSAGING_WORKER\", \"CODEX_HOME\"]\n";
@@ -348,10 +364,13 @@ mod tests {
 
     #[test]
     fn what_is_no_toml_or_anothers_is_refused() {
-        assert_eq!(set("a = \n", &server(&["m"]), false), Err(Refused::Malformed(1, 5)));
+        assert_eq!(set("a = \n", &server(&["m"]), false), Err(SettingsEditError::Malformed(1, 5)));
         let theirs = "[mcp_servers.messaging]\ncommand = \"slack-mcp\"\n";
-        assert!(matches!(set(theirs, &server(&["m"]), false), Err(Refused::Taken(_))));
+        assert!(matches!(set(theirs, &server(&["m"]), false), Err(SettingsEditError::Taken(_))));
         assert_eq!(remove(theirs).unwrap(), theirs);
-        assert!(matches!(set("mcp_servers = 1\n", &server(&["m"]), false), Err(Refused::Kind(_))));
+        assert!(matches!(
+            set("mcp_servers = 1\n", &server(&["m"]), false),
+            Err(SettingsEditError::Kind(_))
+        ));
     }
 }

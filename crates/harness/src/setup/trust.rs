@@ -4,19 +4,19 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::settings::{Form, Places, Scope, Target};
+use crate::settings::{HarnessSettingsFile, SettingsFileFormat, SetupScope, UserSettingsDirs};
 use crate::table::Harness;
 use serde_json::{Value, json};
 use toml_edit::{DocumentMut, Item};
 
 use super::form::NAME;
-use super::hooks::Found;
-use super::installed::Installed;
+use super::hooks::InstalledHookEntry;
+use super::installed::InstalledHarnessSetup;
 use super::{edit, files, jsonc, toml};
 
 /// The reason why hooks do not run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Blocked {
+pub enum HooksDisabledReason {
     /// This setting in this file disables the hooks.
     Off(&'static str, PathBuf),
     /// This setting in this file disables the server, without which the hooks do nothing.
@@ -31,70 +31,78 @@ pub enum Blocked {
     Folder(PathBuf),
 }
 
-impl Installed {
+impl InstalledHarnessSetup {
     /// Returns the first reason why the hooks would not run in `folder`.
     pub fn blocked(
         &self,
         harness: Harness,
-        scope: &Scope,
-        places: &Places,
+        scope: &SetupScope,
+        places: &UserSettingsDirs,
         folder: &Path,
-    ) -> Option<Blocked> {
+    ) -> Option<HooksDisabledReason> {
         let general = (harness.row().folder)(places).join("settings.json");
         if let Some(setting) = server_switch(&text_of(&general)) {
-            return Some(Blocked::ServerOff(setting, general));
+            return Some(HooksDisabledReason::ServerOff(setting, general));
         }
-        if let Some(setting) = self.switched_off(Form::Hooks, &text_of(&general)) {
-            return Some(Blocked::Off(setting, general));
+        if let Some(setting) = self.switched_off(SettingsFileFormat::Hooks, &text_of(&general)) {
+            return Some(HooksDisabledReason::Off(setting, general));
         }
 
-        let settings = |scope: &Scope| {
+        let settings = |scope: &SetupScope| {
             let mut targets = (harness.row().targets)(places, scope).into_iter();
             let main = targets.find(|target| {
                 matches!(
                     target.form,
-                    Form::Claude | Form::ClaudeWithServers | Form::Codex | Form::Gemini
+                    SettingsFileFormat::Claude
+                        | SettingsFileFormat::ClaudeWithServers
+                        | SettingsFileFormat::Codex
+                        | SettingsFileFormat::Gemini
                 )
             })?;
             Some((text_of(&main.path), main))
         };
-        let (user, Target { path: user_path, form }) = settings(&Scope::User)?;
-        let (_, Target { path: project_path, .. }) = settings(&Scope::Project(folder.to_owned()))?;
+        let (user, HarnessSettingsFile { path: user_path, form }) = settings(&SetupScope::User)?;
+        let (_, HarnessSettingsFile { path: project_path, .. }) =
+            settings(&SetupScope::Project(folder.to_owned()))?;
         if let Some(managed) = self.managed(harness, form, places) {
             return Some(managed);
         }
 
         let mut paths = vec![project_path.clone(), user_path.clone()];
-        if form == Form::Claude {
+        if form == SettingsFileFormat::Claude {
             paths.push(project_path.with_extension("local.json"));
         }
         paths.extend((harness.row().targets)(places, scope).into_iter().map(|target| target.path));
         for path in paths {
             let text = &text_of(&path);
             if let Some(line) = rejected_line(form, text) {
-                return Some(Blocked::Syntax(line, path));
+                return Some(HooksDisabledReason::Syntax(line, path));
             }
             if let Some(setting) = server_switch(text) {
-                return Some(Blocked::ServerOff(setting, path));
+                return Some(HooksDisabledReason::ServerOff(setting, path));
             }
             if let Some(setting) = self.switched_off(form, text) {
-                return Some(Blocked::Off(setting, path));
+                return Some(HooksDisabledReason::Off(setting, path));
             }
         }
         match form {
-            Form::Codex => self.codex(&user.parse().ok()?, scope),
-            Form::Gemini => {
+            SettingsFileFormat::Codex => self.codex(&user.parse().ok()?, scope),
+            SettingsFileFormat::Gemini => {
                 let checks = get(&user, &["security", "folderTrust", "enabled"]) != json!(false);
                 let rules = get(&text_of(&user_path.with_file_name("trustedFolders.json")), &[]);
                 (checks && !gemini_trusts(&rules, folder))
-                    .then(|| Blocked::Folder(folder.to_owned()))
+                    .then(|| HooksDisabledReason::Folder(folder.to_owned()))
             }
             _ => None,
         }
     }
 
-    pub(super) fn switched_off(&self, form: Form, text: &str) -> Option<&'static str> {
-        if form == Form::Codex {
+    pub(super) fn switched_off(
+        &self,
+        form: SettingsFileFormat,
+        text: &str,
+    ) -> Option<&'static str> {
+        if form == SettingsFileFormat::Codex {
             return toml::hooks_are_off(text).then_some("features.hooks");
         }
         let disabled = get(text, &["hooksConfig", "disabled"]);
@@ -116,16 +124,16 @@ impl Installed {
 
     /// Checks Codex's trust. Codex keeps all trust in the user's `config.toml`, even for a
     /// project's hooks.
-    fn codex(&self, config: &DocumentMut, scope: &Scope) -> Option<Blocked> {
+    fn codex(&self, config: &DocumentMut, scope: &SetupScope) -> Option<HooksDisabledReason> {
         let at = |path: &[&str]| path.iter().try_fold(config.as_item(), |item, key| item.get(key));
-        if let Scope::Project(folder) = scope {
+        if let SetupScope::Project(folder) = scope {
             let level =
                 |folder: &Path| at(&["projects", folder.to_str()?, "trust_level"])?.as_str();
             if folder.ancestors().find_map(level) != Some("trusted") {
-                return Some(Blocked::Folder(folder.clone()));
+                return Some(HooksDisabledReason::Folder(folder.clone()));
             }
         }
-        let is_trusted = |(event, hook): &(&str, Found)| {
+        let is_trusted = |(event, hook): &(&str, InstalledHookEntry)| {
             self.keys_of(event, hook).iter().any(|key| {
                 let state = |name| at(&["hooks", "state", key, name]);
                 state("enabled").and_then(Item::as_bool) != Some(false)
@@ -133,7 +141,7 @@ impl Installed {
                         == Some(&codex_hash(&snake_case(event), hook))
             })
         };
-        (!self.hooks.iter().all(is_trusted)).then_some(Blocked::Hooks)
+        (!self.hooks.iter().all(is_trusted)).then_some(HooksDisabledReason::Hooks)
     }
 
     /// Lists the keys under which Codex may have recorded its trust in our hooks.
@@ -141,7 +149,7 @@ impl Installed {
         self.hooks.iter().flat_map(|(event, hook)| self.keys_of(event, hook)).collect()
     }
 
-    fn keys_of(&self, event: &str, hook: &Found) -> [String; 2] {
+    fn keys_of(&self, event: &str, hook: &InstalledHookEntry) -> [String; 2] {
         [self.hooks_file.clone(), real(&self.hooks_file)].map(|file| {
             format!("{}:{}:{}:{}", file.display(), snake_case(event), hook.group, hook.hook)
         })
@@ -149,10 +157,10 @@ impl Installed {
 }
 
 /// Returns a line that we can parse and the harness cannot. Only Claude Code rejects comments.
-fn rejected_line(form: Form, text: &str) -> Option<usize> {
+fn rejected_line(form: SettingsFileFormat, text: &str) -> Option<usize> {
     let Some(at) = jsonc::parse(text).ok()??.trailing_comma() else {
         let error = serde_json::from_str::<Value>(text.trim_start_matches('\u{feff}')).err()?;
-        return (form == Form::Claude).then(|| error.line());
+        return (form == SettingsFileFormat::Claude).then(|| error.line());
     };
     Some(text.get(..=at)?.lines().count())
 }
@@ -177,7 +185,7 @@ pub(super) fn server_switch(text: &str) -> Option<&'static str> {
 
 /// Computes Codex's trust hash of a hook: the event, the matcher and the hook with its defaults, as
 /// sorted JSON.
-fn codex_hash(event: &str, hook: &Found) -> String {
+fn codex_hash(event: &str, hook: &InstalledHookEntry) -> String {
     let mut entry = hook.entry.as_object().cloned().unwrap_or_default();
     entry.entry("async").or_insert(json!(false));
     entry.entry("timeout").or_insert(json!(600));

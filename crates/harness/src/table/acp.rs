@@ -1,9 +1,9 @@
 //! Any agent of the Agent Client Protocol. Its keeper raises the events itself.
 //! Spec: §11 "Workers"
 
-use super::{Hooks, Row};
+use super::{HarnessHookSpec, HarnessSpec};
 
-pub(super) const ROW: Row = Row {
+pub(super) const ROW: HarnessSpec = HarnessSpec {
     name: "acp",
     title: "An ACP agent",
     command: "",
@@ -14,7 +14,7 @@ pub(super) const ROW: Row = Row {
     targets: |_, _| Vec::new(),
     project_settings: &[],
     variables: &[],
-    hooks: Hooks::NONE,
+    hooks: HarnessHookSpec::NONE,
     wake: None,
     worker: None,
 };

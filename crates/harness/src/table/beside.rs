@@ -10,27 +10,27 @@ use std::{fs, io};
 use messaging_runtime::files;
 use serde_json::{Map, Value};
 
-use crate::settings::Places;
+use crate::settings::UserSettingsDirs;
 use crate::setup::jsonc;
 
 /// What a harness would lose outside the checkout.
 #[derive(Debug)]
-pub struct Beside {
+pub struct SiblingWorktreeRules {
     /// The untracked files that it reads from the folders above its own.
     pub copies: &'static [&'static str],
     /// Passes on what the harness's own file says about the checkout, if it says anything.
-    pub trust: fn(&Moved<'_>) -> io::Result<Option<Trust>>,
+    pub trust: fn(&SiblingWorktreeLaunch<'_>) -> io::Result<Option<FolderTrustOverride>>,
 }
 
-impl Beside {
+impl SiblingWorktreeRules {
     pub(super) const SAME: Self = Self { copies: &[], trust: |_| Ok(None) };
 }
 
 /// A worker that is about to start beside the checkout.
 #[derive(Debug)]
-pub struct Moved<'a> {
+pub struct SiblingWorktreeLaunch<'a> {
     /// Where the harnesses keep their settings.
-    pub places: &'a Places,
+    pub places: &'a UserSettingsDirs,
     /// The folder in the checkout that matches the worker's.
     pub from: PathBuf,
     /// The worker's folder.
@@ -41,7 +41,7 @@ pub struct Moved<'a> {
 
 /// How a harness is told whether to trust its folder.
 #[derive(Debug)]
-pub enum Trust {
+pub enum FolderTrustOverride {
     /// An argument before the caller's, which can override it.
     Argument(&'static str),
     /// An environment variable.

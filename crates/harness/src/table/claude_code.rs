@@ -15,18 +15,21 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
-use super::beside::Beside;
+use super::beside::SiblingWorktreeRules;
 use super::{
-    EVERY_TOOL, Embedding, Flags, HookEvent, Hooks, Kind, PERMISSION_SECONDS, Row, STOP_SECONDS,
-    Wake, WorkerCommand,
+    DefaultHarnessFlags, EVERY_TOOL, EmbeddedHarnessSupport, HarnessHookSpec, HarnessSpec,
+    HookEventSpec, HookEventTag, PERMISSION_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand,
 };
-use crate::input::{Event, Moment};
-use crate::seat::Found;
-use crate::settings::{Form, Managed, Places, Scope, Shape, Target};
+use crate::input::{HookEvent, HookEventKind};
+use crate::seat::LoadedSessionFile;
+use crate::settings::{
+    HarnessSettingsFile, ManagedSettingsFile, McpServerEntryFormat, SettingsFileFormat, SetupScope,
+    UserSettingsDirs,
+};
 use crate::setup::hidden_home;
 use crate::tool_input::ToolCall;
-use crate::turn::{SilentEnd, Turn};
-use crate::version::{Version, Versions};
+use crate::turn::{AgentTurnState, UnreportedTurnEnd};
+use crate::version::{HarnessVersion, SupportedHarnessVersions};
 
 const FOLDER: &str = "CLAUDE_CONFIG_DIR";
 const SESSION: &str = "CLAUDE_CODE_SESSION_ID";
@@ -34,42 +37,42 @@ const SESSION: &str = "CLAUDE_CODE_SESSION_ID";
 const INBOX: &str = "CLAUDE_CODE_MESSAGING_SOCKET";
 const TOKEN: &str = "CLAUDE_CODE_MESSAGING_TOKEN";
 
-pub(super) const ROW: Row = Row {
+pub(super) const ROW: HarnessSpec = HarnessSpec {
     name: "claude-code",
     title: "Claude Code",
     command: "claude",
     folder,
     folder_variable: Some(FOLDER),
-    managed: Some(Managed {
+    managed: Some(ManagedSettingsFile {
         linux: "/etc/claude-code",
         mac: "/Library/Application Support/ClaudeCode",
         windows: r"C:\Program Files\ClaudeCode",
         file: "managed-settings.json",
         variable: None,
     }),
-    versions: Some(Versions {
+    versions: Some(SupportedHarnessVersions {
         package: "@anthropic-ai/claude-code",
-        oldest: Version(2, 1, 163),
-        tested: Version(2, 1, 358),
+        oldest: HarnessVersion(2, 1, 163),
+        tested: HarnessVersion(2, 1, 358),
     }),
     targets,
     project_settings: &[".claude/", ".mcp.json"],
     // Not `CLAUDECODE`: the editor extensions set it in the person's own terminals too.
     variables: &[SESSION, "CLAUDE_PID", "CLAUDE_CODE_CHILD_SESSION"],
-    hooks: Hooks {
+    hooks: HarnessHookSpec {
         events: &[
-            HookEvent::new("SessionStart", Kind::Start, 5).waiting(),
+            HookEventSpec::new("SessionStart", HookEventTag::Start, 5).waiting(),
             // A waiter started here survives Esc. One started from `Stop` would count towards
             // Claude Code's limit of eight blocked stops in a row.
-            HookEvent::new("UserPromptSubmit", Kind::Prompt, 5).waiting(),
-            HookEvent::new("PreToolUse", Kind::BeforeTool, 5).matching(EVERY_TOOL),
-            HookEvent::new("PostToolUse", Kind::Tool, 5),
-            HookEvent::new("PostToolUseFailure", Kind::Tool, 5),
-            HookEvent::new("PostToolBatch", Kind::Batch, 5),
-            HookEvent::new("Stop", Kind::Stop, STOP_SECONDS),
-            HookEvent::new("StopFailure", Kind::Interrupt, 5),
-            HookEvent::new("Notification", Kind::Interrupt, 5).matching(IDLE),
-            HookEvent::new("PermissionRequest", Kind::Permission, PERMISSION_SECONDS),
+            HookEventSpec::new("UserPromptSubmit", HookEventTag::Prompt, 5).waiting(),
+            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, 5).matching(EVERY_TOOL),
+            HookEventSpec::new("PostToolUse", HookEventTag::Tool, 5),
+            HookEventSpec::new("PostToolUseFailure", HookEventTag::Tool, 5),
+            HookEventSpec::new("PostToolBatch", HookEventTag::Batch, 5),
+            HookEventSpec::new("Stop", HookEventTag::Stop, STOP_SECONDS),
+            HookEventSpec::new("StopFailure", HookEventTag::Interrupt, 5),
+            HookEventSpec::new("Notification", HookEventTag::Interrupt, 5).matching(IDLE),
+            HookEventSpec::new("PermissionRequest", HookEventTag::Permission, PERMISSION_SECONDS),
         ],
         uses_git_bash: true,
         edit_tools: &["Write", "Edit", "MultiEdit", "NotebookEdit"],
@@ -83,26 +86,26 @@ pub(super) const ROW: Row = Row {
         // Claude Code ignores the ninth consecutive attempt to continue a turn if no tool was
         // called in between.
         may_ignore_hold: true,
-        shows_dialog: Some(|seat| Some(Status::of(seat)?.status == "waiting")),
+        shows_dialog: Some(|seat| Some(ClaudeStatusFile::of(seat)?.status == "waiting")),
         keeps_interrupted_text: true,
         is_headless,
-        embedding: Some(Embedding {
+        embedding: Some(EmbeddedHarnessSupport {
             asks: |host| is_embedded(host) && host.has_argument(&["--permission-prompt-tool"]),
             has_inbox,
         }),
         start_turn,
         silent_end: Some(was_interrupted),
-        ..Hooks::NONE
+        ..HarnessHookSpec::NONE
     },
-    wake: Some(Wake::Rewake),
+    wake: Some(WakeMethod::Rewake),
     worker: Some(WorkerCommand {
         head: &[],
-        events: Flags {
+        events: DefaultHarnessFlags {
             add: &["--output-format=stream-json", "--verbose"],
             unless: &["--output-format"],
         },
         read: events::read,
-        edits: Flags {
+        edits: DefaultHarnessFlags {
             add: &["--allowedTools=Edit(./**)"],
             unless: &["--permission-mode", "--dangerously-skip-permissions"],
         },
@@ -110,7 +113,7 @@ pub(super) const ROW: Row = Row {
         confine: |run| Ok(Vec::from_iter(run.hidden.map(deny_reading))),
         review: settings::review,
         exposes_home: |_| false,
-        beside: Beside { copies: &["CLAUDE.local.md"], ..Beside::SAME },
+        beside: SiblingWorktreeRules { copies: &["CLAUDE.local.md"], ..SiblingWorktreeRules::SAME },
         commands: "It may edit files, and commands need approval. To allow one beforehand, give `spawn` the arguments `-- --allowedTools 'Bash(npm test:*)'`.",
         resume: "--resume",
         allow: Some(("--allowedTools=", |tool| format!("mcp__messaging__{tool}"))),
@@ -123,22 +126,26 @@ pub(super) const ROW: Row = Row {
 /// The notification that follows a minute without work.
 const IDLE: &str = "idle_prompt";
 
-fn folder(places: &Places) -> PathBuf {
+fn folder(places: &UserSettingsDirs) -> PathBuf {
     places.folder(FOLDER, ".claude")
 }
 
-fn state_file(places: &Places) -> PathBuf {
+fn state_file(places: &UserSettingsDirs) -> PathBuf {
     places.moved.get(FOLDER).unwrap_or(&places.user).join(".claude.json")
 }
 
-fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
+fn targets(places: &UserSettingsDirs, scope: &SetupScope) -> Vec<HarnessSettingsFile> {
     vec![
         scope.target(
             state_file(places),
             ".mcp.json",
-            Form::Servers { under: "mcpServers", shape: Shape::Typed },
+            SettingsFileFormat::Servers { under: "mcpServers", shape: McpServerEntryFormat::Typed },
         ),
-        scope.target(folder(places).join("settings.json"), ".claude/settings.json", Form::Claude),
+        scope.target(
+            folder(places).join("settings.json"),
+            ".claude/settings.json",
+            SettingsFileFormat::Claude,
+        ),
     ]
 }
 
@@ -147,37 +154,38 @@ fn deny_reading(path: &Path) -> String {
 }
 
 /// Drops the notifications that do not mean that the agent is idle, and marks failed tools and the prompts that need more than yes or no.
-fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
+fn refine(mut event: HookEvent, input: &[u8]) -> Option<HookEvent> {
     #[derive(Deserialize)]
-    struct Notification {
+    struct ClaudeNotification {
         notification_type: String,
     }
     if is_foreign(&event, input) {
         return None;
     }
 
-    if let (Moment::Permission { .. }, Some(call)) = (&event.moment, &event.call) {
+    if let (HookEventKind::Permission { .. }, Some(call)) = (&event.moment, &event.call) {
         // The person's answer becomes part of such a call's input.
         event.names_call = !["AskUserQuestion", "ExitPlanMode"].contains(&call.tool.as_str());
     }
     event.has_failed = event.name == "PostToolUseFailure";
     let is_idle = || {
         serde_json::from_slice(input)
-            .is_ok_and(|notice: Notification| notice.notification_type == IDLE)
+            .is_ok_and(|notice: ClaudeNotification| notice.notification_type == IDLE)
     };
     (event.name != "Notification" || is_idle()).then_some(event)
 }
 
 /// Whether another harness has read Claude Code's settings, as Copilot CLI does in a project.
 /// Variables alone cannot tell, because one harness may have started the other.
-fn is_foreign(event: &Event, input: &[u8]) -> bool {
+fn is_foreign(event: &HookEvent, input: &[u8]) -> bool {
     #[derive(Deserialize)]
-    struct Signs {
+    struct ForeignHarnessMarkers {
         timestamp: Option<IgnoredAny>,
     }
 
     !std::env::var(SESSION).is_ok_and(|id| id == event.conversation)
-        && serde_json::from_slice(input).is_ok_and(|signs: Signs| signs.timestamp.is_some())
+        && serde_json::from_slice(input)
+            .is_ok_and(|signs: ForeignHarnessMarkers| signs.timestamp.is_some())
 }
 
 /// Whether the Agent SDK drives the process, for an editor or for a script.
@@ -207,13 +215,13 @@ fn is_headless(host: Process) -> bool {
 /// Claude Code's own status file.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Status {
+struct ClaudeStatusFile {
     status: String,
     status_updated_at: u64,
 }
 
-impl Status {
-    fn of(seat: &Found) -> Option<Self> {
+impl ClaudeStatusFile {
+    fn of(seat: &LoadedSessionFile) -> Option<Self> {
         let named = std::env::var_os(FOLDER).map(PathBuf::from);
         let folder = named.or_else(|| Some(std::env::home_dir()?.join(".claude")))?;
         let text =
@@ -223,12 +231,12 @@ impl Status {
 }
 
 /// Whether Claude Code became idle after our last hook.
-fn was_interrupted(seat: &Found, _: &Turn) -> Option<SilentEnd> {
-    let found = Status::of(seat)?;
+fn was_interrupted(seat: &LoadedSessionFile, _: &AgentTurnState) -> Option<UnreportedTurnEnd> {
+    let found = ClaudeStatusFile::of(seat)?;
     // The file still says `idle` for a moment after a prompt.
     let since = UNIX_EPOCH + Duration::from_millis(found.status_updated_at);
     let is_idle = found.status == "idle" && seat.shown.metadata().ok()?.modified().ok()? < since;
-    is_idle.then_some(SilentEnd::Interrupted)
+    is_idle.then_some(UnreportedTurnEnd::Interrupted)
 }
 
 /// Returns the input that allows a question or a plan, which Claude Code ignores a plain yes for.

@@ -9,48 +9,52 @@ use std::path::PathBuf;
 use messaging_ipc::params::activity::Dialog;
 use serde_json::json;
 
-use super::beside::Beside;
+use super::beside::SiblingWorktreeRules;
 use super::{
-    Flags, HookEvent, Hooks, Kind, PERMISSION_SECONDS, Row, STOP_SECONDS, Wake, WorkerCommand,
+    DefaultHarnessFlags, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag,
+    PERMISSION_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand,
 };
 use crate::note;
-use crate::settings::{Form, Generated, Managed, Places, Scope, Target};
-use crate::version::{Version, Versions};
+use crate::settings::{
+    GeneratedSetupFile, HarnessSettingsFile, ManagedSettingsFile, SettingsFileFormat, SetupScope,
+    UserSettingsDirs,
+};
+use crate::version::{HarnessVersion, SupportedHarnessVersions};
 
 const FOLDER: &str = "CODEX_HOME";
 
-pub(super) const ROW: Row = Row {
+pub(super) const ROW: HarnessSpec = HarnessSpec {
     name: "codex",
     title: "Codex",
     command: "codex",
     folder,
     folder_variable: Some(FOLDER),
-    managed: Some(Managed {
+    managed: Some(ManagedSettingsFile {
         linux: "/etc/codex",
         mac: "/etc/codex",
         windows: r"C:\ProgramData\OpenAI\Codex",
         file: "requirements.toml",
         variable: None,
     }),
-    versions: Some(Versions {
+    versions: Some(SupportedHarnessVersions {
         package: "@openai/codex",
-        oldest: Version(0, 160, 0),
-        tested: Version(0, 177, 3),
+        oldest: HarnessVersion(0, 160, 0),
+        tested: HarnessVersion(0, 177, 3),
     }),
     targets,
     project_settings: &[".codex/"],
     variables: &["CODEX_THREAD_ID", "CODEX_SESSION_ID"],
-    hooks: Hooks {
+    hooks: HarnessHookSpec {
         events: &[
-            HookEvent::new("SessionStart", Kind::Start, 5),
-            HookEvent::new("UserPromptSubmit", Kind::Prompt, 5),
-            HookEvent::new("PostToolUse", Kind::Tool, 5),
-            HookEvent::new("Stop", Kind::Stop, STOP_SECONDS),
+            HookEventSpec::new("SessionStart", HookEventTag::Start, 5),
+            HookEventSpec::new("UserPromptSubmit", HookEventTag::Prompt, 5),
+            HookEventSpec::new("PostToolUse", HookEventTag::Tool, 5),
+            HookEventSpec::new("Stop", HookEventTag::Stop, STOP_SECONDS),
             // Codex warns if the timeout of these two events exceeds three seconds.
-            HookEvent::new("Interrupt", Kind::Interrupt, 3),
-            HookEvent::new("SessionEnd", Kind::End, 3),
-            HookEvent::new("PreToolUse", Kind::BeforeTool, 5),
-            HookEvent::new("PermissionRequest", Kind::Permission, PERMISSION_SECONDS),
+            HookEventSpec::new("Interrupt", HookEventTag::Interrupt, 3),
+            HookEventSpec::new("SessionEnd", HookEventTag::End, 3),
+            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, 5),
+            HookEventSpec::new("PermissionRequest", HookEventTag::Permission, PERMISSION_SECONDS),
         ],
         needs_trust: true,
         edit_tools: &["apply_patch"],
@@ -64,14 +68,17 @@ pub(super) const ROW: Row = Row {
         keeps_interrupted_text: true,
         runs_scripts: true,
         silent_end: Some(|_, turn| crate::codex::failure(turn)),
-        ..Hooks::NONE
+        ..HarnessHookSpec::NONE
     },
-    wake: Some(Wake::Queue),
+    wake: Some(WakeMethod::Queue),
     worker: Some(WorkerCommand {
         head: &["exec"],
-        events: Flags { add: &["--json"], unless: &["--json", "--experimental-json"] },
+        events: DefaultHarnessFlags {
+            add: &["--json"],
+            unless: &["--json", "--experimental-json"],
+        },
         read: events::read,
-        edits: Flags {
+        edits: DefaultHarnessFlags {
             // The sandbox depends on the person's settings, so `confine` chooses it.
             add: &[],
             unless: &[
@@ -87,9 +94,9 @@ pub(super) const ROW: Row = Row {
         },
         edits_variable: None,
         confine: |run| Ok(sandbox::arguments(run)),
-        review: |_| super::SettingsReview::default(),
+        review: |_| super::HarnessSettingsReview::default(),
         exposes_home: sandbox::is_off,
-        beside: Beside::SAME,
+        beside: SiblingWorktreeRules::SAME,
         commands: "It may edit files and run commands in its sandbox. To allow the network, give `spawn` the arguments `-- -c sandbox_workspace_write.network_access=true`.",
         resume: "resume",
         allow: None,
@@ -99,16 +106,16 @@ pub(super) const ROW: Row = Row {
     }),
 };
 
-fn folder(places: &Places) -> PathBuf {
+fn folder(places: &UserSettingsDirs) -> PathBuf {
     places.folder(FOLDER, ".codex")
 }
 
-fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
+fn targets(places: &UserSettingsDirs, scope: &SetupScope) -> Vec<HarnessSettingsFile> {
     let file =
         |name: &str, form| scope.target(folder(places).join(name), &format!(".codex/{name}"), form);
     vec![
-        file("config.toml", Form::Codex),
-        file("hooks.json", Form::Hooks),
-        file("rules/messaging.rules", Form::Generated(Generated::CodexRule)),
+        file("config.toml", SettingsFileFormat::Codex),
+        file("hooks.json", SettingsFileFormat::Hooks),
+        file("rules/messaging.rules", SettingsFileFormat::Generated(GeneratedSetupFile::CodexRule)),
     ]
 }

@@ -13,28 +13,34 @@ use messaging_runtime::family::Process;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::beside::Beside;
-use super::{Flags, HookEvent, Hooks, Kind, Row, Run, STOP_SECONDS, Wake, WorkerCommand};
+use super::beside::SiblingWorktreeRules;
+use super::{
+    DefaultHarnessFlags, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag, STOP_SECONDS,
+    WakeMethod, WorkerCommand, WorkerLaunchContext,
+};
 use crate::approval::{TOOLS, WORKER_TOOLS};
-use crate::input::{Event, Moment};
-use crate::settings::{Form, Generated, Places, Scope, Shape, Target};
+use crate::input::{HookEvent, HookEventKind};
+use crate::settings::{
+    GeneratedSetupFile, HarnessSettingsFile, McpServerEntryFormat, SettingsFileFormat, SetupScope,
+    UserSettingsDirs,
+};
 use crate::tool_input::ToolCall;
-use crate::version::{Version, Versions};
+use crate::version::{HarnessVersion, SupportedHarnessVersions};
 
 const FOLDER: &str = "COPILOT_HOME";
 const SESSION: &str = "COPILOT_AGENT_SESSION_ID";
 
-pub(super) const ROW: Row = Row {
+pub(super) const ROW: HarnessSpec = HarnessSpec {
     name: "copilot",
     title: "Copilot CLI",
     command: "copilot",
     folder,
     folder_variable: Some(FOLDER),
     managed: None,
-    versions: Some(Versions {
+    versions: Some(SupportedHarnessVersions {
         package: "@github/copilot",
-        oldest: Version(1, 0, 80),
-        tested: Version(1, 0, 102),
+        oldest: HarnessVersion(1, 0, 80),
+        tested: HarnessVersion(1, 0, 102),
     }),
     targets,
     project_settings: &[
@@ -48,16 +54,16 @@ pub(super) const ROW: Row = Row {
         ".github/agents/",
     ],
     variables: &[SESSION, "COPILOT_CLI"],
-    hooks: Hooks {
+    hooks: HarnessHookSpec {
         // `PermissionRequest` is of no use: it runs before the person's rules, for every call.
         events: &[
-            HookEvent::new("SessionStart", Kind::Start, 5),
-            HookEvent::new("UserPromptSubmit", Kind::Prompt, 5),
-            HookEvent::new("PreToolUse", Kind::BeforeTool, 5),
-            HookEvent::new("PostToolUse", Kind::Tool, 5),
-            HookEvent::new("PostToolUseFailure", Kind::Tool, 5),
-            HookEvent::new("Stop", Kind::Stop, STOP_SECONDS),
-            HookEvent::new("Notification", Kind::Permission, 5),
+            HookEventSpec::new("SessionStart", HookEventTag::Start, 5),
+            HookEventSpec::new("UserPromptSubmit", HookEventTag::Prompt, 5),
+            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, 5),
+            HookEventSpec::new("PostToolUse", HookEventTag::Tool, 5),
+            HookEventSpec::new("PostToolUseFailure", HookEventTag::Tool, 5),
+            HookEventSpec::new("Stop", HookEventTag::Stop, STOP_SECONDS),
+            HookEventSpec::new("Notification", HookEventTag::Permission, 5),
         ],
         refine,
         context: |_, text| json!({"additionalContext": text}),
@@ -74,22 +80,25 @@ pub(super) const ROW: Row = Row {
         follows_prompts: true,
         is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),
         silent_end: Some(events::silent_end),
-        ..Hooks::NONE
+        ..HarnessHookSpec::NONE
     },
-    wake: Some(Wake::Extension { is_forked: true }),
+    wake: Some(WakeMethod::Extension { is_forked: true }),
     worker: Some(WorkerCommand {
         head: &[],
-        events: Flags { add: &["--output-format=json"], unless: &["--output-format"] },
+        events: DefaultHarnessFlags {
+            add: &["--output-format=json"],
+            unless: &["--output-format"],
+        },
         read: events::read,
-        edits: Flags {
+        edits: DefaultHarnessFlags {
             add: &["--allow-tool=write"],
             unless: &["--allow-all-tools", "--allow-all", "--yolo"],
         },
         edits_variable: None,
         confine,
-        review: |_| super::SettingsReview::default(),
+        review: |_| super::HarnessSettingsReview::default(),
         exposes_home: |_| false,
-        beside: Beside::SAME,
+        beside: SiblingWorktreeRules::SAME,
         commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allow-tool 'shell(npm test)'`.",
         resume: "--resume",
         allow: Some(("--allow-tool=", |tool| format!("messaging({tool})"))),
@@ -99,24 +108,25 @@ pub(super) const ROW: Row = Row {
     }),
 };
 
-fn folder(places: &Places) -> PathBuf {
+fn folder(places: &UserSettingsDirs) -> PathBuf {
     places.folder(FOLDER, ".copilot")
 }
 
-fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
+fn targets(places: &UserSettingsDirs, scope: &SetupScope) -> Vec<HarnessSettingsFile> {
     let file = |name: &str, form| {
         scope.target(folder(places).join(name), &format!(".github/{name}"), form)
     };
-    let servers = Form::Servers { under: "mcpServers", shape: Shape::Plain };
-    let waker = Generated::Waker(include_str!("copilot/extension.mjs"));
+    let servers =
+        SettingsFileFormat::Servers { under: "mcpServers", shape: McpServerEntryFormat::Plain };
+    let waker = GeneratedSetupFile::Waker(include_str!("copilot/extension.mjs"));
     vec![
         scope.target(folder(places).join("mcp-config.json"), ".github/mcp.json", servers),
-        file("hooks/messaging.json", Form::UngroupedHooks),
-        file("extensions/messaging/extension.mjs", Form::Generated(waker)),
+        file("hooks/messaging.json", SettingsFileFormat::UngroupedHooks),
+        file("extensions/messaging/extension.mjs", SettingsFileFormat::Generated(waker)),
     ]
 }
 
-fn confine(run: &mut Run<'_>) -> Result<Vec<String>, String> {
+fn confine(run: &mut WorkerLaunchContext<'_>) -> Result<Vec<String>, String> {
     let patterns = run.settings_patterns(&ROW);
     Ok(patterns.iter().map(|pattern| format!("--deny-tool=write({pattern})")).collect())
 }
@@ -134,38 +144,41 @@ fn allow(call: &ToolCall, host: Process) -> Option<Value> {
 }
 
 /// Adds what the input lacks: the transcript's path, the last answer, and a prompt's call.
-fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
+fn refine(mut event: HookEvent, input: &[u8]) -> Option<HookEvent> {
     #[derive(Deserialize)]
-    struct Notification {
+    struct CopilotNotification {
         notification_type: String,
         message: String,
     }
     #[derive(Deserialize)]
-    struct Stop {
+    struct CopilotStopInput {
         timestamp: String,
     }
     event.has_failed = event.name == "PostToolUseFailure";
     match event.moment {
         // Each conversation has a server of its own, and must not take another's.
-        Moment::Start { .. } => event.moment = Moment::Start { afresh: true },
-        Moment::Prompt(_) => {
+        HookEventKind::Start { .. } => event.moment = HookEventKind::Start { afresh: true },
+        HookEventKind::Prompt(_) => {
             let moved = std::env::var_os(FOLDER).map(PathBuf::from);
             let folder = moved.or_else(|| Some(std::env::home_dir()?.join(".copilot")))?;
             let session = folder.join("session-state").join(&event.conversation);
             event.transcript = Some(session.join("events.jsonl"));
         }
-        Moment::Stop { .. } => {
-            let stop = serde_json::from_slice::<Stop>(input).ok().zip(event.transcript.as_deref());
+        HookEventKind::Stop { .. } => {
+            let stop = serde_json::from_slice::<CopilotStopInput>(input)
+                .ok()
+                .zip(event.transcript.as_deref());
             event.answer = stop.and_then(|(stop, path)| events::answer(path, &stop.timestamp));
         }
-        Moment::Permission { .. } => {
-            let Notification { notification_type, message } = serde_json::from_slice(input).ok()?;
+        HookEventKind::Permission { .. } => {
+            let CopilotNotification { notification_type, message } =
+                serde_json::from_slice(input).ok()?;
             (notification_type == "permission_prompt").then_some(())?;
             // The message reads like "Run command: touch notes".
             let (tool, target) = message.split_once(": ").unwrap_or((&message, ""));
             event.call =
                 Some(ToolCall { tool: Str::cut(tool)?, input: json!({"command": target}) });
-            event.moment = Moment::Permission { can_answer: false };
+            event.moment = HookEventKind::Permission { can_answer: false };
             event.names_call = false;
         }
         _ => {}

@@ -6,11 +6,13 @@ use std::path::PathBuf;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{HookEvent, Hooks, Kind, Row, STOP_SECONDS};
-use crate::input::{Event, Moment};
-use crate::settings::{Form, Places, Scope, Shape, Target};
+use super::{HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag, STOP_SECONDS};
+use crate::input::{HookEvent, HookEventKind};
+use crate::settings::{
+    HarnessSettingsFile, McpServerEntryFormat, SettingsFileFormat, SetupScope, UserSettingsDirs,
+};
 
-pub(super) const ROW: Row = Row {
+pub(super) const ROW: HarnessSpec = HarnessSpec {
     name: "cursor",
     title: "Cursor",
     command: "cursor",
@@ -21,52 +23,55 @@ pub(super) const ROW: Row = Row {
     targets,
     project_settings: &[],
     variables: &["CURSOR_AGENT"],
-    hooks: Hooks {
+    hooks: HarnessHookSpec {
         events: &[
-            HookEvent::new("sessionStart", Kind::Start, 5),
-            HookEvent::new("beforeSubmitPrompt", Kind::Prompt, 5),
-            HookEvent::new("postToolUse", Kind::Tool, 5),
-            HookEvent::new("postToolUseFailure", Kind::Tool, 5),
-            HookEvent::new("stop", Kind::Stop, STOP_SECONDS),
+            HookEventSpec::new("sessionStart", HookEventTag::Start, 5),
+            HookEventSpec::new("beforeSubmitPrompt", HookEventTag::Prompt, 5),
+            HookEventSpec::new("postToolUse", HookEventTag::Tool, 5),
+            HookEventSpec::new("postToolUseFailure", HookEventTag::Tool, 5),
+            HookEventSpec::new("stop", HookEventTag::Stop, STOP_SECONDS),
         ],
         refine,
         context: |_, text| json!({"additional_context": text}),
         shows_lines: false,
         hold: |text, _| json!({"followup_message": text}),
         follows_prompts: true,
-        ..Hooks::NONE
+        ..HarnessHookSpec::NONE
     },
     wake: None,
     worker: None,
 };
 
-fn folder(places: &Places) -> PathBuf {
+fn folder(places: &UserSettingsDirs) -> PathBuf {
     places.user.join(".cursor")
 }
 
-fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
+fn targets(places: &UserSettingsDirs, scope: &SetupScope) -> Vec<HarnessSettingsFile> {
     let file = |name: &str, form| {
         scope.target(folder(places).join(name), &format!(".cursor/{name}"), form)
     };
     vec![
-        file("mcp.json", Form::Servers { under: "mcpServers", shape: Shape::Plain }),
-        file("hooks.json", Form::UngroupedHooks),
+        file(
+            "mcp.json",
+            SettingsFileFormat::Servers { under: "mcpServers", shape: McpServerEntryFormat::Plain },
+        ),
+        file("hooks.json", SettingsFileFormat::UngroupedHooks),
     ]
 }
 
 /// Distinguishes a stop from an interruption, and marks the events that accept no text.
-fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
+fn refine(mut event: HookEvent, input: &[u8]) -> Option<HookEvent> {
     #[derive(Deserialize)]
-    struct Stop {
+    struct CursorStopInput {
         status: Option<String>,
         loop_count: Option<u64>,
     }
     event.takes_text = !matches!(event.name, "beforeSubmitPrompt" | "postToolUseFailure");
-    if let Moment::Stop { .. } = event.moment {
-        let Stop { status, loop_count } = serde_json::from_slice(input).ok()?;
+    if let HookEventKind::Stop { .. } = event.moment {
+        let CursorStopInput { status, loop_count } = serde_json::from_slice(input).ok()?;
         event.moment = match status.as_deref() {
-            Some("completed") => Moment::Stop { going_on: loop_count != Some(0) },
-            _ => Moment::Interrupt,
+            Some("completed") => HookEventKind::Stop { going_on: loop_count != Some(0) },
+            _ => HookEventKind::Interrupt,
         };
     }
     Some(event)

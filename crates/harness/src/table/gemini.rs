@@ -15,49 +15,55 @@ use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use super::beside::{self, Beside, Moved, Trust};
-use super::{EVERY_TOOL, Flags, HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
-use crate::input::{Event, Moment};
-use crate::seat::Found;
-use crate::settings::{Form, Generated, Managed, Places, Scope, Target};
+use super::beside::{self, FolderTrustOverride, SiblingWorktreeLaunch, SiblingWorktreeRules};
+use super::{
+    DefaultHarnessFlags, EVERY_TOOL, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag,
+    STOP_SECONDS, WakeMethod, WorkerCommand,
+};
+use crate::input::{HookEvent, HookEventKind};
+use crate::seat::LoadedSessionFile;
+use crate::settings::{
+    GeneratedSetupFile, HarnessSettingsFile, ManagedSettingsFile, SettingsFileFormat, SetupScope,
+    UserSettingsDirs,
+};
 use crate::tool_input::ToolCall;
-use crate::turn::{SilentEnd, Turn};
-use crate::version::{Version, Versions};
+use crate::turn::{AgentTurnState, UnreportedTurnEnd};
+use crate::version::{HarnessVersion, SupportedHarnessVersions};
 
 /// The variable that replaces the user's home folder, in which Gemini CLI looks for `.gemini`.
 const HOME: &str = "GEMINI_CLI_HOME";
 
-pub(super) const ROW: Row = Row {
+pub(super) const ROW: HarnessSpec = HarnessSpec {
     name: "gemini",
     title: "Gemini CLI",
     command: "gemini",
     folder,
     folder_variable: Some(HOME),
-    managed: Some(Managed {
+    managed: Some(ManagedSettingsFile {
         linux: "/etc/gemini-cli",
         mac: "/Library/Application Support/GeminiCli",
         windows: r"C:\ProgramData\gemini-cli",
         file: "settings.json",
         variable: Some("GEMINI_CLI_SYSTEM_SETTINGS_PATH"),
     }),
-    versions: Some(Versions {
+    versions: Some(SupportedHarnessVersions {
         package: "@google/gemini-cli",
-        oldest: Version(0, 56, 0),
-        tested: Version(0, 72, 0),
+        oldest: HarnessVersion(0, 56, 0),
+        tested: HarnessVersion(0, 72, 0),
     }),
     targets,
     project_settings: &[".gemini/", ".env"],
     variables: &["GEMINI_CLI"],
-    hooks: Hooks {
+    hooks: HarnessHookSpec {
         // Gemini CLI's time limits are in milliseconds.
         events: &[
-            HookEvent::new("SessionStart", Kind::Start, 5_000),
-            HookEvent::new("BeforeAgent", Kind::Prompt, 5_000),
-            HookEvent::new("BeforeModel", Kind::BeforeModel, 5_000),
-            HookEvent::new("BeforeTool", Kind::BeforeTool, 5_000).matching(EVERY_TOOL),
-            HookEvent::new("AfterTool", Kind::Tool, 5_000),
-            HookEvent::new("AfterAgent", Kind::Stop, STOP_SECONDS * 1_000),
-            HookEvent::new("Notification", Kind::Permission, 5_000),
+            HookEventSpec::new("SessionStart", HookEventTag::Start, 5_000),
+            HookEventSpec::new("BeforeAgent", HookEventTag::Prompt, 5_000),
+            HookEventSpec::new("BeforeModel", HookEventTag::BeforeModel, 5_000),
+            HookEventSpec::new("BeforeTool", HookEventTag::BeforeTool, 5_000).matching(EVERY_TOOL),
+            HookEventSpec::new("AfterTool", HookEventTag::Tool, 5_000),
+            HookEventSpec::new("AfterAgent", HookEventTag::Stop, STOP_SECONDS * 1_000),
+            HookEventSpec::new("Notification", HookEventTag::Permission, 5_000),
         ],
         refine,
         label: Some("messaging"),
@@ -71,23 +77,26 @@ pub(super) const ROW: Row = Row {
         start_joins_prompt: true,
         is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),
         silent_end: Some(was_interrupted),
-        ..Hooks::NONE
+        ..HarnessHookSpec::NONE
     },
-    wake: Some(Wake::Background),
+    wake: Some(WakeMethod::Background),
     worker: Some(WorkerCommand {
         head: &[],
-        events: Flags { add: &["--output-format=stream-json"], unless: &["--output-format", "-o"] },
+        events: DefaultHarnessFlags {
+            add: &["--output-format=stream-json"],
+            unless: &["--output-format", "-o"],
+        },
         read: events::read,
         // `--allowed-tools` would override the person's deny policies.
-        edits: Flags {
+        edits: DefaultHarnessFlags {
             add: &["--approval-mode=auto_edit"],
             unless: &["--approval-mode", "--yolo", "-y"],
         },
         edits_variable: None,
         confine: policy::arguments,
-        review: |_| super::SettingsReview::default(),
+        review: |_| super::HarnessSettingsReview::default(),
         exposes_home: |_| false,
-        beside: Beside { trust, ..Beside::SAME },
+        beside: SiblingWorktreeRules { trust, ..SiblingWorktreeRules::SAME },
         commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allowed-tools 'run_shell_command(npm test)'`.",
         resume: "--resume",
         allow: None,
@@ -100,79 +109,86 @@ pub(super) const ROW: Row = Row {
 /// The tool that runs a subagent, whose events look like the agent's own.
 const SUBAGENT: &str = "invoke_agent";
 
-fn folder(places: &Places) -> PathBuf {
+fn folder(places: &UserSettingsDirs) -> PathBuf {
     places.moved.get(HOME).unwrap_or(&places.user).join(".gemini")
 }
 
 /// Passes on the checkout's trust. `--skip-trust` would lose the project's settings.
-fn trust(moved: &Moved<'_>) -> std::io::Result<Option<Trust>> {
+fn trust(moved: &SiblingWorktreeLaunch<'_>) -> std::io::Result<Option<FolderTrustOverride>> {
     const VARIABLE: &str = "GEMINI_CLI_TRUST_WORKSPACE";
     if std::env::var_os(VARIABLE).is_some() {
         return Ok(None);
     }
     let rules = beside::trusted_folders("GEMINI_CLI_TRUSTED_FOLDERS_PATH", &folder(moved.places));
     let is_trusted = beside::is_trusted(&rules, &moved.from);
-    Ok(is_trusted.map(|trusted| Trust::Variable(VARIABLE, trusted.to_string().into())))
+    Ok(is_trusted
+        .map(|trusted| FolderTrustOverride::Variable(VARIABLE, trusted.to_string().into())))
 }
 
-fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
+fn targets(places: &UserSettingsDirs, scope: &SetupScope) -> Vec<HarnessSettingsFile> {
     let settings = folder(places).join("settings.json");
-    let mut targets = vec![scope.target(settings, ".gemini/settings.json", Form::Gemini)];
+    let mut targets =
+        vec![scope.target(settings, ".gemini/settings.json", SettingsFileFormat::Gemini)];
     // Gemini CLI ignores a project's policies.
-    if *scope == Scope::User {
+    if *scope == SetupScope::User {
         let path = folder(places).join("policies/messaging.toml");
-        targets.push(Target { path, form: Form::Generated(Generated::GeminiPolicy) });
+        targets.push(HarnessSettingsFile {
+            path,
+            form: SettingsFileFormat::Generated(GeneratedSetupFile::GeminiPolicy),
+        });
     }
     targets
 }
 
 /// The input fields that are needed only for Gemini CLI.
 #[derive(Default, Deserialize)]
-struct Details {
+struct GeminiHookInput {
     source: Option<String>,
     tool_name: Option<String>,
-    tool_response: Option<Response>,
+    tool_response: Option<GeminiToolResponse>,
     notification_type: Option<String>,
     details: Option<Value>,
 }
 
 #[derive(Deserialize)]
-struct Response {
+struct GeminiToolResponse {
     error: Option<IgnoredAny>,
 }
 
 /// Marks subagent events, and the events whose output Gemini CLI ignores, which are those after
 /// `/clear` and after a failed tool.
-fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
-    let details = || serde_json::from_slice::<Details>(input).unwrap_or_default();
+fn refine(mut event: HookEvent, input: &[u8]) -> Option<HookEvent> {
+    let details = || serde_json::from_slice::<GeminiHookInput>(input).unwrap_or_default();
     match event.moment {
-        Moment::Start { .. } => event.takes_text = details().source.as_deref() != Some("clear"),
-        Moment::Stop { .. } => {
+        HookEventKind::Start { .. } => {
+            event.takes_text = details().source.as_deref() != Some("clear")
+        }
+        HookEventKind::Stop { .. } => {
             event.failure = event.transcript.as_deref().and_then(failure);
             if event.failure.is_some() {
-                event.moment = Moment::Interrupt;
+                event.moment = HookEventKind::Interrupt;
             }
         }
-        Moment::BeforeModel => event.summary = summary(input),
-        Moment::BeforeTool { .. } if details().tool_name.as_deref() == Some(SUBAGENT) => {
-            event.moment = Moment::SubagentStart;
+        HookEventKind::BeforeModel => event.summary = summary(input),
+        HookEventKind::BeforeTool { .. } if details().tool_name.as_deref() == Some(SUBAGENT) => {
+            event.moment = HookEventKind::SubagentStart;
         }
-        Moment::Permission { .. } => {
-            let Details { notification_type, details, .. } = details();
+        HookEventKind::Permission { .. } => {
+            let GeminiHookInput { notification_type, details, .. } = details();
             if notification_type.as_deref() != Some("ToolPermission") {
                 return None;
             }
             let input = details?;
             event.call = Some(ToolCall { tool: Str::cut(input.get("type")?.as_str()?)?, input });
-            event.moment = Moment::Permission { can_answer: false };
+            event.moment = HookEventKind::Permission { can_answer: false };
             event.names_call = false;
         }
-        Moment::Tool { .. } => {
-            let Details { tool_name, tool_response, .. } = details();
+        HookEventKind::Tool { .. } => {
+            let GeminiHookInput { tool_name, tool_response, .. } = details();
             event.takes_text = tool_response.is_some_and(|response| response.error.is_none());
             event.has_failed = !event.takes_text;
             if tool_name.as_deref() == Some(SUBAGENT) {
-                event.moment = Moment::SubagentEnd;
+                event.moment = HookEventKind::SubagentEnd;
             }
         }
         _ => {}
@@ -189,26 +205,26 @@ fn summary(input: &[u8]) -> Option<String> {
 }
 
 /// Whether the end of the transcript says that the running turn was cancelled.
-fn was_interrupted(_: &Found, turn: &Turn) -> Option<SilentEnd> {
+fn was_interrupted(_: &LoadedSessionFile, turn: &AgentTurnState) -> Option<UnreportedTurnEnd> {
     const CANCELLED: &str = r#""type":"info","content":"Request cancelled."}"#;
     let (path, began) = turn.transcript()?;
     tail(path, began)?
         .lines()
         .any(|line| line.ends_with(CANCELLED))
-        .then_some(SilentEnd::Interrupted)
+        .then_some(UnreportedTurnEnd::Interrupted)
 }
 
 /// Returns the error that is the transcript's last message. A failed turn ends with an ordinary `AfterAgent`.
 fn failure(transcript: &Path) -> Option<String> {
     #[derive(Deserialize)]
-    struct Message {
+    struct GeminiMessage {
         r#type: String,
         content: Value,
     }
 
     let tail = tail(transcript, 0)?;
     let mut messages =
-        tail.lines().rev().filter_map(|line| serde_json::from_str::<Message>(line).ok());
+        tail.lines().rev().filter_map(|line| serde_json::from_str::<GeminiMessage>(line).ok());
     let last =
         messages.find(|message| ["user", "gemini", "error"].contains(&message.r#type.as_str()))?;
     if last.r#type == "error" { last.content.as_str().map(str::to_owned) } else { None }

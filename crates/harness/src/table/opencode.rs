@@ -7,25 +7,28 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 
-use super::beside::Beside;
+use super::beside::SiblingWorktreeRules;
 use super::{
-    Flags, HookEvent, Hooks, Kind, PERMISSION_SECONDS, Row, STOP_SECONDS, Wake, WorkerCommand,
+    DefaultHarnessFlags, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag,
+    PERMISSION_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand,
 };
-use crate::input::{Event, Moment};
-use crate::settings::{Form, Generated, Places, Scope, Target};
-use crate::version::{Version, Versions};
+use crate::input::{HookEvent, HookEventKind};
+use crate::settings::{
+    GeneratedSetupFile, HarnessSettingsFile, SettingsFileFormat, SetupScope, UserSettingsDirs,
+};
+use crate::version::{HarnessVersion, SupportedHarnessVersions};
 
-pub(super) const ROW: Row = Row {
+pub(super) const ROW: HarnessSpec = HarnessSpec {
     name: "opencode",
     title: "OpenCode",
     command: "opencode",
     folder,
     folder_variable: None,
     managed: None,
-    versions: Some(Versions {
+    versions: Some(SupportedHarnessVersions {
         package: "opencode-",
-        oldest: Version(1, 18, 10),
-        tested: Version(1, 19, 5),
+        oldest: HarnessVersion(1, 18, 10),
+        tested: HarnessVersion(1, 19, 5),
     }),
     targets,
     project_settings: &[
@@ -41,39 +44,39 @@ pub(super) const ROW: Row = Row {
         ".opencode/agents/",
     ],
     variables: &["MESSAGING_CONVERSATION", "OPENCODE_PID", "OPENCODE"],
-    hooks: Hooks {
+    hooks: HarnessHookSpec {
         events: &[
-            HookEvent::new("SessionStart", Kind::Start, 5),
-            HookEvent::new("UserPromptSubmit", Kind::Prompt, 5),
-            HookEvent::new("BeforeModel", Kind::BeforeModel, 5),
-            HookEvent::new("PostToolUse", Kind::Tool, 5),
-            HookEvent::new("BeforeStop", Kind::BeforeStop, 5),
-            HookEvent::new("Stop", Kind::Stop, STOP_SECONDS),
-            HookEvent::new("Interrupt", Kind::Interrupt, 5),
-            HookEvent::new("SessionEnd", Kind::End, 5),
-            HookEvent::new("PreToolUse", Kind::BeforeTool, 5),
-            HookEvent::new("PermissionRequest", Kind::Permission, PERMISSION_SECONDS),
+            HookEventSpec::new("SessionStart", HookEventTag::Start, 5),
+            HookEventSpec::new("UserPromptSubmit", HookEventTag::Prompt, 5),
+            HookEventSpec::new("BeforeModel", HookEventTag::BeforeModel, 5),
+            HookEventSpec::new("PostToolUse", HookEventTag::Tool, 5),
+            HookEventSpec::new("BeforeStop", HookEventTag::BeforeStop, 5),
+            HookEventSpec::new("Stop", HookEventTag::Stop, STOP_SECONDS),
+            HookEventSpec::new("Interrupt", HookEventTag::Interrupt, 5),
+            HookEventSpec::new("SessionEnd", HookEventTag::End, 5),
+            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, 5),
+            HookEventSpec::new("PermissionRequest", HookEventTag::Permission, PERMISSION_SECONDS),
         ],
         refine,
         shares_server: true,
         edit_tools: &["write", "edit", "apply_patch"],
         shell_folder: Some("workdir"),
         shell_tools: &["bash"],
-        ..Hooks::NONE
+        ..HarnessHookSpec::NONE
     },
-    wake: Some(Wake::Plugin),
+    wake: Some(WakeMethod::Plugin),
     worker: Some(WorkerCommand {
         head: &["run"],
-        events: Flags { add: &["--format=json"], unless: &["--format"] },
+        events: DefaultHarnessFlags { add: &["--format=json"], unless: &["--format"] },
         read: events::read,
-        edits: Flags { add: &[], unless: &[] },
+        edits: DefaultHarnessFlags { add: &[], unless: &[] },
         // A call that needs approval would end the run without an answer, but a denied call does
         // not.
         edits_variable: Some(("OPENCODE_PERMISSION", r#"{"external_directory":"deny"}"#)),
         confine: |_| Ok(Vec::new()),
-        review: |_| super::SettingsReview::default(),
+        review: |_| super::HarnessSettingsReview::default(),
         exposes_home: |_| true,
-        beside: Beside::SAME,
+        beside: SiblingWorktreeRules::SAME,
         commands: "It may edit files and run commands, without a sandbox, unless your OpenCode settings say otherwise.",
         resume: "--session",
         allow: None,
@@ -83,12 +86,13 @@ pub(super) const ROW: Row = Row {
     }),
 };
 
-fn folder(places: &Places) -> PathBuf {
+fn folder(places: &UserSettingsDirs) -> PathBuf {
     places.config.join("opencode")
 }
 
-fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
-    let file = |name: &str| scope.target(folder(places).join(name), name, Form::Opencode);
+fn targets(places: &UserSettingsDirs, scope: &SetupScope) -> Vec<HarnessSettingsFile> {
+    let file =
+        |name: &str| scope.target(folder(places).join(name), name, SettingsFileFormat::Opencode);
     // OpenCode reads either file, so use the one that the person already has.
     let commented = file("opencode.jsonc");
     let plain = file("opencode.json");
@@ -98,23 +102,25 @@ fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
         scope.target(
             plugin,
             ".opencode/plugins/messaging.js",
-            Form::Generated(Generated::Plugin(include_str!("opencode/plugin.js"))),
+            SettingsFileFormat::Generated(GeneratedSetupFile::Plugin(include_str!(
+                "opencode/plugin.js"
+            ))),
         ),
     ]
 }
 
 /// Marks the events whose text the plugin drops.
-fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
+fn refine(mut event: HookEvent, input: &[u8]) -> Option<HookEvent> {
     /// The plugin sends this member only when it can continue the turn.
     #[derive(Deserialize)]
-    struct Stop {
+    struct OpenCodeStopInput {
         stop_hook_active: Option<bool>,
     }
     match event.moment {
-        Moment::Start { .. } => event.takes_text = false,
-        Moment::Stop { .. } => {
+        HookEventKind::Start { .. } => event.takes_text = false,
+        HookEventKind::Stop { .. } => {
             event.takes_text =
-                serde_json::from_slice::<Stop>(input).ok()?.stop_hook_active.is_some()
+                serde_json::from_slice::<OpenCodeStopInput>(input).ok()?.stop_hook_active.is_some()
         }
         _ => {}
     }

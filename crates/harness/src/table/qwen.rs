@@ -9,14 +9,16 @@ use messaging_runtime::entropy::SystemRandom;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::beside::{self, Beside, Moved, Trust};
+use super::beside::{self, FolderTrustOverride, SiblingWorktreeLaunch, SiblingWorktreeRules};
 use super::{
-    EVERY_TOOL, Flags, HookEvent, Hooks, Kind, PERMISSION_SECONDS, Row, Run, STOP_SECONDS, Wake,
-    WorkerCommand, claude_code,
+    DefaultHarnessFlags, EVERY_TOOL, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag,
+    PERMISSION_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand, WorkerLaunchContext, claude_code,
 };
-use crate::input::{Event, Moment};
-use crate::settings::{Form, Managed, Places, Scope, Target};
-use crate::version::{Version, Versions};
+use crate::input::{HookEvent, HookEventKind};
+use crate::settings::{
+    HarnessSettingsFile, ManagedSettingsFile, SettingsFileFormat, SetupScope, UserSettingsDirs,
+};
+use crate::version::{HarnessVersion, SupportedHarnessVersions};
 
 const FOLDER: &str = "QWEN_HOME";
 /// The variables with the address of a window's inbox, and with the token for its own processes.
@@ -25,39 +27,43 @@ const TOKEN: &str = "QWEN_CODE_MESSAGING_TOKEN";
 /// The notification that follows every turn, also one that Esc ended.
 const IDLE: &str = "idle_prompt";
 
-pub(super) const ROW: Row = Row {
+pub(super) const ROW: HarnessSpec = HarnessSpec {
     name: "qwen",
     title: "Qwen Code",
     command: "qwen",
     folder,
     folder_variable: Some(FOLDER),
-    managed: Some(Managed {
+    managed: Some(ManagedSettingsFile {
         linux: "/etc/qwen-code",
         mac: "/Library/Application Support/QwenCode",
         windows: r"C:\ProgramData\qwen-code",
         file: "settings.json",
         variable: Some("QWEN_CODE_SYSTEM_SETTINGS_PATH"),
     }),
-    versions: Some(Versions {
+    versions: Some(SupportedHarnessVersions {
         package: "@qwen-code/qwen-code",
-        oldest: Version(0, 24, 0),
-        tested: Version(0, 24, 4),
+        oldest: HarnessVersion(0, 24, 0),
+        tested: HarnessVersion(0, 24, 4),
     }),
     targets,
     project_settings: &[".qwen/", ".mcp.json", ".env"],
     variables: &["QWEN_CODE_SESSION_ID", "QWEN_CODE"],
-    hooks: Hooks {
+    hooks: HarnessHookSpec {
         // Qwen Code reads a time limit of 1,000 or more as milliseconds.
         events: &[
-            HookEvent::new("SessionStart", Kind::Start, 5_000),
-            HookEvent::new("UserPromptSubmit", Kind::Prompt, 5_000),
-            HookEvent::new("PreToolUse", Kind::BeforeTool, 5_000).matching(EVERY_TOOL),
-            HookEvent::new("PostToolUse", Kind::Tool, 5_000),
-            HookEvent::new("PostToolUseFailure", Kind::Tool, 5_000),
-            HookEvent::new("Stop", Kind::Stop, STOP_SECONDS * 1_000),
-            HookEvent::new("StopFailure", Kind::Interrupt, 5_000),
-            HookEvent::new("Notification", Kind::Interrupt, 5_000).matching(IDLE),
-            HookEvent::new("PermissionRequest", Kind::Permission, PERMISSION_SECONDS * 1_000),
+            HookEventSpec::new("SessionStart", HookEventTag::Start, 5_000),
+            HookEventSpec::new("UserPromptSubmit", HookEventTag::Prompt, 5_000),
+            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, 5_000).matching(EVERY_TOOL),
+            HookEventSpec::new("PostToolUse", HookEventTag::Tool, 5_000),
+            HookEventSpec::new("PostToolUseFailure", HookEventTag::Tool, 5_000),
+            HookEventSpec::new("Stop", HookEventTag::Stop, STOP_SECONDS * 1_000),
+            HookEventSpec::new("StopFailure", HookEventTag::Interrupt, 5_000),
+            HookEventSpec::new("Notification", HookEventTag::Interrupt, 5_000).matching(IDLE),
+            HookEventSpec::new(
+                "PermissionRequest",
+                HookEventTag::Permission,
+                PERMISSION_SECONDS * 1_000,
+            ),
         ],
         label: Some("messaging"),
         refine,
@@ -73,23 +79,26 @@ pub(super) const ROW: Row = Row {
         mcp_client: Some("qwen-cli-mcp-client"),
         reports_idle: true,
         start_turn,
-        ..Hooks::NONE
+        ..HarnessHookSpec::NONE
     },
-    wake: Some(Wake::Server { inbox: INBOX, conversation: "QWEN_CODE_SESSION_ID" }),
+    wake: Some(WakeMethod::Server { inbox: INBOX, conversation: "QWEN_CODE_SESSION_ID" }),
     worker: Some(WorkerCommand {
         head: &[],
-        events: Flags { add: &["--output-format=stream-json"], unless: &["--output-format", "-o"] },
+        events: DefaultHarnessFlags {
+            add: &["--output-format=stream-json"],
+            unless: &["--output-format", "-o"],
+        },
         read: claude_code::events::read,
-        edits: Flags {
+        edits: DefaultHarnessFlags {
             // The approval mode `auto-edit` would also allow edits outside the folder.
             add: &["--allowed-tools=write_file(./**),edit(./**)"],
             unless: &["--approval-mode", "--yolo", "-y"],
         },
         edits_variable: None,
         confine,
-        review: |_| super::SettingsReview::default(),
+        review: |_| super::HarnessSettingsReview::default(),
         exposes_home: |_| false,
-        beside: Beside { trust, ..Beside::SAME },
+        beside: SiblingWorktreeRules { trust, ..SiblingWorktreeRules::SAME },
         commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allowed-tools 'run_shell_command(npm test)'`.",
         resume: "--resume",
         allow: Some(("--allowed-tools=", |tool| format!("mcp__messaging__{tool}"))),
@@ -99,12 +108,12 @@ pub(super) const ROW: Row = Row {
     }),
 };
 
-fn folder(places: &Places) -> PathBuf {
+fn folder(places: &UserSettingsDirs) -> PathBuf {
     places.folder(FOLDER, ".qwen")
 }
 
 /// Passes on the checkout's trust, in a copy of the person's rules.
-fn trust(moved: &Moved<'_>) -> std::io::Result<Option<Trust>> {
+fn trust(moved: &SiblingWorktreeLaunch<'_>) -> std::io::Result<Option<FolderTrustOverride>> {
     const VARIABLE: &str = "QWEN_CODE_TRUSTED_FOLDERS_PATH";
     let mut rules = beside::trusted_folders(VARIABLE, &folder(moved.places));
     let Some(is_trusted) = beside::is_trusted(&rules, &moved.from) else { return Ok(None) };
@@ -113,39 +122,41 @@ fn trust(moved: &Moved<'_>) -> std::io::Result<Option<Trust>> {
     rules.insert(moved.to.to_string_lossy().into_owned(), level.into());
     let file = moved.state.join("messaging.trustedFolders.json");
     messaging_runtime::files::replace(&file, &serde_json::to_vec(&rules)?)?;
-    Ok(Some(Trust::Variable(VARIABLE, file.into())))
+    Ok(Some(FolderTrustOverride::Variable(VARIABLE, file.into())))
 }
 
-fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
+fn targets(places: &UserSettingsDirs, scope: &SetupScope) -> Vec<HarnessSettingsFile> {
     let settings = folder(places).join("settings.json");
-    vec![scope.target(settings, ".qwen/settings.json", Form::ClaudeWithServers)]
+    vec![scope.target(settings, ".qwen/settings.json", SettingsFileFormat::ClaudeWithServers)]
 }
 
-fn confine(run: &mut Run<'_>) -> Result<Vec<String>, String> {
+fn confine(run: &mut WorkerLaunchContext<'_>) -> Result<Vec<String>, String> {
     let patterns = run.settings_patterns(&ROW);
     Ok(patterns.iter().map(|pattern| format!("--exclude-tools=Edit(./{pattern})")).collect())
 }
 
 /// Marks the empty prompt that precedes each later request of a turn, and the prompts that need
 /// more than yes or no.
-fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
+fn refine(mut event: HookEvent, input: &[u8]) -> Option<HookEvent> {
     #[derive(Deserialize)]
-    struct Notification {
+    struct QwenNotification {
         notification_type: String,
     }
     // A turn's id is missing from some of its events, and is reused after a held stop.
     event.turn = None;
     event.has_failed = event.name == "PostToolUseFailure";
     match (&mut event.moment, &event.call) {
-        (Moment::Prompt(text), _) if text.is_empty() => event.moment = Moment::BeforeModel,
-        (Moment::Permission { can_answer }, Some(call)) => {
+        (HookEventKind::Prompt(text), _) if text.is_empty() => {
+            event.moment = HookEventKind::BeforeModel
+        }
+        (HookEventKind::Permission { can_answer }, Some(call)) => {
             *can_answer = !["ask_user_question", "exit_plan_mode"].contains(&call.tool.as_str());
         }
         _ => {}
     }
     let is_idle = || {
         serde_json::from_slice(input)
-            .is_ok_and(|notice: Notification| notice.notification_type == IDLE)
+            .is_ok_and(|notice: QwenNotification| notice.notification_type == IDLE)
     };
     (event.name != "Notification" || is_idle()).then_some(event)
 }

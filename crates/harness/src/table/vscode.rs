@@ -3,10 +3,12 @@
 
 use std::path::PathBuf;
 
-use super::{Hooks, Row};
-use crate::settings::{Form, Places, Scope, Shape, Target};
+use super::{HarnessHookSpec, HarnessSpec};
+use crate::settings::{
+    HarnessSettingsFile, McpServerEntryFormat, SettingsFileFormat, SetupScope, UserSettingsDirs,
+};
 
-pub(super) const ROW: Row = Row {
+pub(super) const ROW: HarnessSpec = HarnessSpec {
     name: "vscode",
     title: "VS Code",
     command: "code",
@@ -17,19 +19,19 @@ pub(super) const ROW: Row = Row {
     targets,
     project_settings: &[],
     variables: &[],
-    hooks: Hooks::NONE,
+    hooks: HarnessHookSpec::NONE,
     wake: None,
     worker: None,
 };
 
-fn folder(places: &Places) -> PathBuf {
+fn folder(places: &UserSettingsDirs) -> PathBuf {
     if places.mac {
         return places.user.join("Library/Application Support/Code/User");
     }
     places.roaming.as_ref().unwrap_or(&places.config).join("Code/User")
 }
 
-fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
-    let form = Form::Servers { under: "servers", shape: Shape::Typed };
+fn targets(places: &UserSettingsDirs, scope: &SetupScope) -> Vec<HarnessSettingsFile> {
+    let form = SettingsFileFormat::Servers { under: "servers", shape: McpServerEntryFormat::Typed };
     vec![scope.target(folder(places).join("mcp.json"), ".vscode/mcp.json", form)]
 }

@@ -3,10 +3,12 @@
 
 use std::path::PathBuf;
 
-use super::{Hooks, Row};
-use crate::settings::{Form, Places, Scope, Shape, Target};
+use super::{HarnessHookSpec, HarnessSpec};
+use crate::settings::{
+    HarnessSettingsFile, McpServerEntryFormat, SettingsFileFormat, SetupScope, UserSettingsDirs,
+};
 
-pub(super) const ROW: Row = Row {
+pub(super) const ROW: HarnessSpec = HarnessSpec {
     name: "zed",
     title: "Zed",
     command: "zed",
@@ -17,12 +19,12 @@ pub(super) const ROW: Row = Row {
     targets,
     project_settings: &[],
     variables: &[],
-    hooks: Hooks::NONE,
+    hooks: HarnessHookSpec::NONE,
     wake: None,
     worker: None,
 };
 
-fn folder(places: &Places) -> PathBuf {
+fn folder(places: &UserSettingsDirs) -> PathBuf {
     match &places.roaming {
         // On macOS Zed ignores XDG_CONFIG_HOME.
         _ if places.mac => places.user.join(".config/zed"),
@@ -31,7 +33,10 @@ fn folder(places: &Places) -> PathBuf {
     }
 }
 
-fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
-    let form = Form::Servers { under: "context_servers", shape: Shape::Plain };
+fn targets(places: &UserSettingsDirs, scope: &SetupScope) -> Vec<HarnessSettingsFile> {
+    let form = SettingsFileFormat::Servers {
+        under: "context_servers",
+        shape: McpServerEntryFormat::Plain,
+    };
     vec![scope.target(folder(places).join("settings.json"), ".zed/settings.json", form)]
 }

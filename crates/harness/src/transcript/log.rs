@@ -46,7 +46,7 @@ fn is_log(path: &std::path::Path) -> bool {
 
 /// One of the two streams that a log interleaves by lines.
 #[derive(Clone, Copy, Debug)]
-pub enum Stream {
+pub enum WorkerOutputStream {
     /// Standard output.
     Output,
     /// Standard error.
@@ -55,13 +55,13 @@ pub enum Stream {
 
 /// A log that is being written. Without a file it drops everything.
 #[derive(Debug, Default)]
-pub struct Log {
+pub struct WorkerLogWriter {
     file: Option<File>,
     written: usize,
     pending: [Vec<u8>; 2],
 }
 
-impl Log {
+impl WorkerLogWriter {
     /// Creates a task's log, and deletes the logs that are too old.
     pub fn create(place: &Place, task: &Ulid) -> Self {
         let create = || {
@@ -74,7 +74,7 @@ impl Log {
     }
 
     /// Adds bytes. Only whole lines are written, because half a credential would not be recognised.
-    pub(crate) fn push(&mut self, stream: Stream, bytes: &[u8]) {
+    pub(crate) fn push(&mut self, stream: WorkerOutputStream, bytes: &[u8]) {
         if self.file.is_none() {
             return;
         }
@@ -90,7 +90,7 @@ impl Log {
     }
 
     /// Ends an unfinished line.
-    pub(crate) fn end_line(&mut self, stream: Stream) {
+    pub(crate) fn end_line(&mut self, stream: WorkerOutputStream) {
         if self.pending[stream as usize].last().is_some_and(|last| *last != b'\n') {
             self.push(stream, b"\n");
         }
@@ -98,7 +98,7 @@ impl Log {
 
     /// Writes the remaining buffered text.
     pub fn flush(&mut self) {
-        for stream in [Stream::Output, Stream::Errors] {
+        for stream in [WorkerOutputStream::Output, WorkerOutputStream::Errors] {
             self.end_line(stream);
         }
         std::mem::take(&mut self.pending).iter().for_each(|rest| self.write(rest));
@@ -141,8 +141,11 @@ mod tests {
         for text in secrets.chain([key]).map(|secret| format!("before\n{secret}\nafter\n")) {
             for size in [1, 7, 4_096] {
                 let file = tempfile::NamedTempFile::new().unwrap();
-                let mut log = Log { file: file.reopen().ok(), ..Log::default() };
-                text.as_bytes().chunks(size).for_each(|chunk| log.push(Stream::Output, chunk));
+                let mut log =
+                    WorkerLogWriter { file: file.reopen().ok(), ..WorkerLogWriter::default() };
+                text.as_bytes()
+                    .chunks(size)
+                    .for_each(|chunk| log.push(WorkerOutputStream::Output, chunk));
                 log.flush();
                 assert_eq!(fs::read_to_string(&file).unwrap(), output::clean(&text));
             }

@@ -11,14 +11,14 @@ const RAW_BYTES: usize = 4 * output::RESULT_BYTES;
 
 /// The last bytes of a stream.
 #[derive(Debug, Default)]
-pub struct Tail {
+pub struct StreamTailBuffer {
     bytes: VecDeque<u8>,
     dropped: bool,
     /// Whether bytes came since the last [`cleaned`](Self::cleaned).
     pub is_new: bool,
 }
 
-impl Tail {
+impl StreamTailBuffer {
     /// Appends bytes, and drops the oldest past the limit.
     pub fn push(&mut self, bytes: &[u8]) {
         self.bytes.extend(bytes);
@@ -55,7 +55,7 @@ mod tests {
 
     #[test]
     fn endless_output_keeps_only_its_end() {
-        let mut tail = Tail::default();
+        let mut tail = StreamTailBuffer::default();
         tail.push(b"short\n");
         assert_eq!(tail.cleaned(6), ("short\n".to_owned(), false));
         (0..100).for_each(|_| tail.push(&[b'y'; 65_536]));

@@ -6,9 +6,9 @@
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use messaging_harness::input::Moment;
+use messaging_harness::input::HookEventKind;
 use messaging_harness::tool_input::{ToolCall, ToolInput};
-use messaging_harness::transcript::{CallEnd, Transcript, lock};
+use messaging_harness::transcript::{ToolCallOutcome, WorkerTranscript, lock};
 use messaging_ipc::scalars::Str;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -29,7 +29,7 @@ pub(super) trait Host {
     /// Reports that the conversation has begun, and returns its first prompt.
     fn begin(&mut self, session: &str) -> String;
     /// Reports that a call begins or ends.
-    fn report(&mut self, moment: Moment, call: &ToolCall);
+    fn report(&mut self, moment: HookEventKind, call: &ToolCall);
     /// Asks the person whether a call may run.
     fn may_run(&mut self, call: &ToolCall) -> bool;
     /// Returns the next prompt at the end of a turn, or `None` if the work is done.
@@ -50,7 +50,7 @@ pub(super) struct Opening {
 pub(super) struct Client<'a, H> {
     input: Input,
     output: Output,
-    transcript: &'a Mutex<Transcript>,
+    transcript: &'a Mutex<WorkerTranscript>,
     host: H,
     calls: Calls,
     last_id: u64,
@@ -119,7 +119,7 @@ impl<'a, H: Host> Client<'a, H> {
     pub(super) fn new(
         input: Input,
         output: Output,
-        transcript: &'a Mutex<Transcript>,
+        transcript: &'a Mutex<WorkerTranscript>,
         host: H,
     ) -> Self {
         let calls = Calls::default();
@@ -269,7 +269,7 @@ impl<'a, H: Host> Client<'a, H> {
             lock(self.transcript).error(why);
         }
         if allowed.is_none() {
-            self.end_call(&request.tool_call, CallEnd::Refused);
+            self.end_call(&request.tool_call, ToolCallOutcome::Refused);
         }
         match allowed.or(option("reject_once")) {
             Some(choice) => json!({"outcome": "selected", "optionId": choice.option_id}),
@@ -296,8 +296,8 @@ impl<'a, H: Host> Client<'a, H> {
             self.calls.update(&update);
             match update.status.as_deref() {
                 Some("in_progress") => self.begin_call(&update),
-                Some("completed") => self.end_call(&update, CallEnd::Done),
-                Some("failed") => self.end_call(&update, CallEnd::Failed),
+                Some("completed") => self.end_call(&update, ToolCallOutcome::Done),
+                Some("failed") => self.end_call(&update, ToolCallOutcome::Failed),
                 _ => {}
             }
         }
@@ -309,29 +309,29 @@ impl<'a, H: Host> Client<'a, H> {
         if let Some(call) =
             known.tool_call().filter(|call| known.begun.is_none() && !call.input.is_null())
         {
-            self.host.report(Moment::BeforeTool { question: None }, &call);
+            self.host.report(HookEventKind::BeforeTool { question: None }, &call);
             log(self.transcript, update, &call);
             known.begun = Some(Box::new(known.clone()));
         }
     }
 
-    fn end_call(&mut self, update: &Update, end: CallEnd) {
-        self.last = if end == CallEnd::Refused { Last::Refusal } else { Last::Request };
+    fn end_call(&mut self, update: &Update, end: ToolCallOutcome) {
+        self.last = if end == ToolCallOutcome::Refused { Last::Refusal } else { Last::Request };
         let id = update.tool_call_id.as_str();
         let Some(known) = self.calls.remove(id) else { return };
         match (known.begun.as_ref().and_then(|begun| begun.tool_call()), known.tool_call()) {
-            (Some(call), _) => self.host.report(Moment::Tool { ours: false }, &call),
+            (Some(call), _) => self.host.report(HookEventKind::Tool { ours: false }, &call),
             (None, Some(call)) => log(self.transcript, update, &call),
             _ => {}
         }
-        if end == CallEnd::Refused {
+        if end == ToolCallOutcome::Refused {
             id.clone_into(&mut self.calls.refused);
         }
         lock(self.transcript).end_call(id, end);
     }
 }
 
-fn log(transcript: &Mutex<Transcript>, update: &Update, call: &ToolCall) {
+fn log(transcript: &Mutex<WorkerTranscript>, update: &Update, call: &ToolCall) {
     let id = update.tool_call_id.as_str().to_owned();
     lock(transcript).begin_call(id, call.tool.as_str(), &ToolInput::of(&call.input).detail());
 }

@@ -13,7 +13,7 @@ impl Host for Scripted<'_> {
         "Work.".to_owned()
     }
 
-    fn report(&mut self, _: Moment, _: &ToolCall) {}
+    fn report(&mut self, _: HookEventKind, _: &ToolCall) {}
 
     fn may_run(&mut self, call: &ToolCall) -> bool {
         self.0.push(call.clone());
@@ -29,7 +29,7 @@ struct Run {
     outcome: Result<(), Failure>,
     sent: Vec<Value>,
     asked: Vec<ToolCall>,
-    transcript: Transcript,
+    transcript: WorkerTranscript,
 }
 
 fn run(agent: impl Read + Send + 'static, resume: Option<&str>, patience: Duration) -> Run {

@@ -5,16 +5,16 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::tool_input::ToolInput;
-use crate::transcript::{CallEnd, Transcript};
+use crate::transcript::{ToolCallOutcome, WorkerTranscript};
 
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-enum Event {
+enum ClaudeStreamEvent {
     Assistant {
-        message: Message,
+        message: ClaudeMessage,
     },
     User {
-        message: Message,
+        message: ClaudeMessage,
     },
     System {
         subtype: String,
@@ -24,19 +24,19 @@ enum Event {
         result: Option<String>,
         #[serde(default)]
         errors: Vec<String>,
-        usage: Option<Usage>,
+        usage: Option<ClaudeTokenUsage>,
         total_cost_usd: Option<f64>,
     },
 }
 
 #[derive(Deserialize)]
-struct Message {
-    content: Vec<Block>,
+struct ClaudeMessage {
+    content: Vec<ClaudeContentBlock>,
 }
 
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-enum Block {
+enum ClaudeContentBlock {
     Text {
         text: String,
     },
@@ -55,39 +55,46 @@ enum Block {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Usage {
+struct ClaudeTokenUsage {
     input_tokens: u64,
     cache_creation_input_tokens: u64,
     cache_read_input_tokens: u64,
     output_tokens: u64,
 }
 
-pub(in crate::table) fn read(line: &[u8], transcript: &mut Transcript) -> serde_json::Result<()> {
+pub(in crate::table) fn read(
+    line: &[u8],
+    transcript: &mut WorkerTranscript,
+) -> serde_json::Result<()> {
     match serde_json::from_slice(line)? {
-        Event::Assistant { message } => {
+        ClaudeStreamEvent::Assistant { message } => {
             for block in message.content {
                 match block {
-                    Block::Text { text } => transcript.say(&text),
-                    Block::ToolUse { id, name, input } => {
+                    ClaudeContentBlock::Text { text } => transcript.say(&text),
+                    ClaudeContentBlock::ToolUse { id, name, input } => {
                         transcript.begin_call(id, &name, &ToolInput::of(&input).detail())
                     }
                     _ => {}
                 }
             }
         }
-        Event::User { message } => {
+        ClaudeStreamEvent::User { message } => {
             for block in message.content {
-                if let Block::ToolResult { tool_use_id, is_error } = block {
-                    let end = if is_error == Some(true) { CallEnd::Failed } else { CallEnd::Done };
+                if let ClaudeContentBlock::ToolResult { tool_use_id, is_error } = block {
+                    let end = if is_error == Some(true) {
+                        ToolCallOutcome::Failed
+                    } else {
+                        ToolCallOutcome::Done
+                    };
                     transcript.end_call(&tool_use_id, end);
                 }
             }
         }
-        Event::System { subtype, tool_use_id } if subtype == "permission_denied" => {
-            transcript.end_call(&tool_use_id, CallEnd::Refused)
+        ClaudeStreamEvent::System { subtype, tool_use_id } if subtype == "permission_denied" => {
+            transcript.end_call(&tool_use_id, ToolCallOutcome::Refused)
         }
-        Event::System { .. } => {}
-        Event::Result { result, errors, usage, total_cost_usd } => {
+        ClaudeStreamEvent::System { .. } => {}
+        ClaudeStreamEvent::Result { result, errors, usage, total_cost_usd } => {
             result.inspect(|text| transcript.answer(text));
             errors.iter().for_each(|message| transcript.error(message));
             if let Some(usage) = usage {

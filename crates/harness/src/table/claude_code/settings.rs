@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use super::{ROW, folder, state_file};
-use crate::input::Event;
-use crate::settings::Places;
+use crate::input::HookEvent;
+use crate::settings::UserSettingsDirs;
 use crate::setup::{get, text_of, with_drop_ins};
-use crate::table::{Run, SettingsReview};
-use crate::workspace::Checkout;
+use crate::table::{HarnessSettingsReview, WorkerLaunchContext};
+use crate::workspace::GitCheckoutInfo;
 
 const API_KEY: &str = "ANTHROPIC_API_KEY";
 /// How many of a key's last characters Claude Code stores with the person's answer.
@@ -21,10 +21,10 @@ const IN_AUTO_MODE: &str = "Your settings give it auto mode, in which a classifi
 const KEY_DROPPED: &str =
     "It does not get ANTHROPIC_API_KEY, because you declined that key in Claude Code.";
 
-pub(super) fn review(run: &Run<'_>) -> SettingsReview {
+pub(super) fn review(run: &WorkerLaunchContext<'_>) -> HarnessSettingsReview {
     let is_auto = run.leaves_permissions(&ROW) && gives_auto_mode(run.places, run.cwd);
     let is_declined = std::env::var(API_KEY).is_ok_and(|key| is_declined(run.places, key.trim()));
-    SettingsReview {
+    HarnessSettingsReview {
         // The classifier would take a teammate's words for the owner's.
         arguments: if is_auto && run.is_offered { &["--permission-mode=default"] } else { &[] },
         commands: (is_auto && !run.is_offered).then_some(IN_AUTO_MODE),
@@ -33,7 +33,7 @@ pub(super) fn review(run: &Run<'_>) -> SettingsReview {
 }
 
 /// Returns a question for `messaging_spawn` in auto mode, unless the person's own rule allows it.
-pub(super) fn spawn_question(event: &Event) -> Option<&'static str> {
+pub(super) fn spawn_question(event: &HookEvent) -> Option<&'static str> {
     let tool = event.call.as_ref()?.tool.as_str();
     let server = tool.strip_suffix("__messaging_spawn")?;
     if event.permission_mode.as_deref() != Some(AUTO_MODE) {
@@ -42,8 +42,9 @@ pub(super) fn spawn_question(event: &Event) -> Option<&'static str> {
 
     let project = event.cwd.as_deref().map(top_of).unwrap_or_default();
     let shared = project.join(".claude/settings.json");
-    let own =
-        files(&Places::of_this_process(), &project).into_iter().filter(|file| *file != shared);
+    let own = files(&UserSettingsDirs::of_this_process(), &project)
+        .into_iter()
+        .filter(|file| *file != shared);
     let mut rules = own
         .filter_map(|file| get(&text_of(&file), &["permissions", "allow"]).as_array().cloned())
         .flatten();
@@ -53,7 +54,7 @@ pub(super) fn spawn_question(event: &Event) -> Option<&'static str> {
 }
 
 /// Whether the settings of a folder, or of its repository, choose auto mode.
-fn gives_auto_mode(places: &Places, cwd: &Path) -> bool {
+fn gives_auto_mode(places: &UserSettingsDirs, cwd: &Path) -> bool {
     [cwd.to_owned(), top_of(cwd)].iter().any(|project| {
         let modes = files(places, project)
             .into_iter()
@@ -62,7 +63,7 @@ fn gives_auto_mode(places: &Places, cwd: &Path) -> bool {
     })
 }
 
-fn is_declined(places: &Places, key: &str) -> bool {
+fn is_declined(places: &UserSettingsDirs, key: &str) -> bool {
     let ending = key.get(key.len().saturating_sub(KEY_ENDING)..).unwrap_or(key);
     let state = text_of(&state_file(places));
     let lists = |answer| {
@@ -74,7 +75,7 @@ fn is_declined(places: &Places, key: &str) -> bool {
 }
 
 /// Lists the files of settings. A later one overrides an earlier one.
-fn files(places: &Places, project: &Path) -> Vec<PathBuf> {
+fn files(places: &UserSettingsDirs, project: &Path) -> Vec<PathBuf> {
     let own = [
         folder(places).join("settings.json"),
         project.join(".claude/settings.json"),
@@ -86,5 +87,5 @@ fn files(places: &Places, project: &Path) -> Vec<PathBuf> {
 }
 
 fn top_of(cwd: &Path) -> PathBuf {
-    Checkout::containing(cwd).map_or_else(|| cwd.to_owned(), |checkout| checkout.root)
+    GitCheckoutInfo::containing(cwd).map_or_else(|| cwd.to_owned(), |checkout| checkout.root)
 }

@@ -3,76 +3,78 @@
 
 use serde::Deserialize;
 
-use crate::transcript::{CallEnd, Transcript};
+use crate::transcript::{ToolCallOutcome, WorkerTranscript};
 
 #[derive(Deserialize)]
 #[serde(tag = "type")]
-enum Event {
+enum CodexExecEvent {
     #[serde(rename = "thread.started")]
     ThreadStarted { thread_id: String },
     #[serde(rename = "item.started")]
-    Started { item: Item },
+    Started { item: CodexEventItem },
     #[serde(rename = "item.completed")]
-    Completed { item: Item },
+    Completed { item: CodexEventItem },
     #[serde(rename = "turn.completed")]
-    TurnCompleted { usage: Usage },
+    TurnCompleted { usage: CodexTokenUsage },
     #[serde(rename = "error")]
     Error { message: String },
 }
 
 #[derive(Deserialize)]
-struct Item {
+struct CodexEventItem {
     id: String,
     status: Option<String>,
     #[serde(flatten)]
-    content: Content,
+    content: CodexItemContent,
 }
 
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-enum Content {
+enum CodexItemContent {
     AgentMessage { text: String },
     CommandExecution { command: String },
-    FileChange { changes: Vec<Change> },
+    FileChange { changes: Vec<CodexFileChange> },
     McpToolCall { tool: String },
     Error { message: String },
 }
 
 #[derive(Deserialize)]
-struct Change {
+struct CodexFileChange {
     path: String,
 }
 
 #[derive(Deserialize)]
-struct Usage {
+struct CodexTokenUsage {
     input_tokens: u64,
     output_tokens: u64,
 }
 
-pub(super) fn read(line: &[u8], transcript: &mut Transcript) -> serde_json::Result<()> {
+pub(super) fn read(line: &[u8], transcript: &mut WorkerTranscript) -> serde_json::Result<()> {
     match serde_json::from_slice(line)? {
         // Hooks report this too, but only once the person has trusted them.
-        Event::ThreadStarted { thread_id } => transcript.set_conversation(thread_id),
-        Event::Started { item: Item { id, content, .. } } => match content {
-            Content::CommandExecution { command } => transcript.begin_call(id, "shell", &command),
-            Content::FileChange { changes } => {
+        CodexExecEvent::ThreadStarted { thread_id } => transcript.set_conversation(thread_id),
+        CodexExecEvent::Started { item: CodexEventItem { id, content, .. } } => match content {
+            CodexItemContent::CommandExecution { command } => {
+                transcript.begin_call(id, "shell", &command)
+            }
+            CodexItemContent::FileChange { changes } => {
                 let paths = Vec::from_iter(changes.into_iter().map(|change| change.path));
                 transcript.begin_call(id, "apply_patch", &paths.join(" "));
             }
-            Content::McpToolCall { tool } => transcript.begin_call(id, &tool, ""),
-            Content::AgentMessage { .. } | Content::Error { .. } => {}
+            CodexItemContent::McpToolCall { tool } => transcript.begin_call(id, &tool, ""),
+            CodexItemContent::AgentMessage { .. } | CodexItemContent::Error { .. } => {}
         },
-        Event::Completed { item } => match (item.content, item.status.as_deref()) {
-            (Content::AgentMessage { text }, _) => transcript.say(&text),
-            (Content::Error { message }, _) => transcript.error(&message),
-            (_, Some("failed")) => transcript.end_call(&item.id, CallEnd::Failed),
-            (_, Some("declined")) => transcript.end_call(&item.id, CallEnd::Refused),
-            _ => transcript.end_call(&item.id, CallEnd::Done),
+        CodexExecEvent::Completed { item } => match (item.content, item.status.as_deref()) {
+            (CodexItemContent::AgentMessage { text }, _) => transcript.say(&text),
+            (CodexItemContent::Error { message }, _) => transcript.error(&message),
+            (_, Some("failed")) => transcript.end_call(&item.id, ToolCallOutcome::Failed),
+            (_, Some("declined")) => transcript.end_call(&item.id, ToolCallOutcome::Refused),
+            _ => transcript.end_call(&item.id, ToolCallOutcome::Done),
         },
-        Event::TurnCompleted { usage } => {
+        CodexExecEvent::TurnCompleted { usage } => {
             transcript.add_tokens(usage.input_tokens, usage.output_tokens)
         }
-        Event::Error { message } => transcript.error(&message),
+        CodexExecEvent::Error { message } => transcript.error(&message),
     }
     Ok(())
 }

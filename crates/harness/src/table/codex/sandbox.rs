@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use toml_edit::{DocumentMut, InlineTable, Item, Value};
 
-use crate::table::Run;
+use crate::table::WorkerLaunchContext;
 use messaging_worktree::git::Git;
 
 const PROFILE: &str = "messaging-worker";
@@ -17,7 +17,7 @@ const WORKSPACE_WRITE: &str = "sandbox_workspace_write";
 
 /// The sandbox that the person's settings choose.
 #[derive(Debug, PartialEq, Eq)]
-enum Sandbox {
+enum CodexSandboxMode {
     /// The mode `workspace-write`, with its own table of settings.
     WorkspaceWrite,
     Profile(String),
@@ -25,19 +25,19 @@ enum Sandbox {
 }
 
 /// Returns the arguments for a worker that may edit its folder, or must not read a path.
-pub(super) fn arguments(run: &mut Run<'_>) -> Vec<String> {
+pub(super) fn arguments(run: &mut WorkerLaunchContext<'_>) -> Vec<String> {
     if !run.edits && run.hidden.is_none() {
         return Vec::new();
     }
-    let settings = Settings::read(run);
+    let settings = CodexConfigLayers::read(run);
     let mut filesystem = InlineTable::new();
     let mut profile = InlineTable::new();
     let opens_network = match settings.sandbox(run.edits) {
-        Sandbox::Off => return Vec::new(),
-        Sandbox::WorkspaceWrite if run.hidden.is_none() => {
+        CodexSandboxMode::Off => return Vec::new(),
+        CodexSandboxMode::WorkspaceWrite if run.hidden.is_none() => {
             return vec!["--sandbox=workspace-write".to_owned()];
         }
-        Sandbox::WorkspaceWrite => {
+        CodexSandboxMode::WorkspaceWrite => {
             profile.insert("extends", ":workspace".into());
             for (setting, path) in
                 [("exclude_slash_tmp", ":slash_tmp"), ("exclude_tmpdir_env_var", ":tmpdir")]
@@ -53,7 +53,7 @@ pub(super) fn arguments(run: &mut Run<'_>) -> Vec<String> {
             profile.insert("workspace_roots", roots.into());
             is_on(&settings.layers, "network_access")
         }
-        Sandbox::Profile(name) => {
+        CodexSandboxMode::Profile(name) => {
             profile.insert("extends", name.into());
             if run.edits {
                 filesystem.insert(":workspace_roots", one(".", "write"));
@@ -78,20 +78,20 @@ pub(super) fn arguments(run: &mut Run<'_>) -> Vec<String> {
 }
 
 /// Whether the worker runs without a sandbox, so that no path can be hidden.
-pub(super) fn is_off(run: &Run<'_>) -> bool {
-    Settings::read(run).sandbox(run.edits) == Sandbox::Off
+pub(super) fn is_off(run: &WorkerLaunchContext<'_>) -> bool {
+    CodexConfigLayers::read(run).sandbox(run.edits) == CodexSandboxMode::Off
 }
 
 /// The layers of Codex's configuration. A later one wins.
-struct Settings {
+struct CodexConfigLayers {
     layers: Vec<DocumentMut>,
     /// How many layers are files. The others are arguments.
     files: usize,
     is_trusted: bool,
 }
 
-impl Settings {
-    fn read(run: &Run<'_>) -> Self {
+impl CodexConfigLayers {
+    fn read(run: &WorkerLaunchContext<'_>) -> Self {
         let mut extra = run.extra.clone();
         let has = |flags: &[&str]| {
             run.extra.iter().any(|argument| flags.iter().any(|flag| argument == flag))
@@ -139,23 +139,23 @@ impl Settings {
     }
 
     /// Returns the sandbox to start from. A worker that we let edit always has one.
-    fn sandbox(&self, edits: bool) -> Sandbox {
-        let read_only = || Sandbox::Profile(":read-only".to_owned());
+    fn sandbox(&self, edits: bool) -> CodexSandboxMode {
+        let read_only = || CodexSandboxMode::Profile(":read-only".to_owned());
         let choice = |layer: &DocumentMut| {
             let text = |key| layer.get(key).and_then(Item::as_str);
             Some(match (text("default_permissions"), text("sandbox_mode")) {
                 (Some(":danger-full-access"), _) | (None, Some("danger-full-access")) => {
-                    Sandbox::Off
+                    CodexSandboxMode::Off
                 }
-                (Some(name), _) => Sandbox::Profile(name.to_owned()),
-                (None, Some("workspace-write")) => Sandbox::WorkspaceWrite,
+                (Some(name), _) => CodexSandboxMode::Profile(name.to_owned()),
+                (None, Some("workspace-write")) => CodexSandboxMode::WorkspaceWrite,
                 (None, Some(_)) => read_only(),
                 (None, None) => return None,
             })
         };
         match self.layers.iter().rev().find_map(choice) {
-            None | Some(Sandbox::Off) if edits => Sandbox::WorkspaceWrite,
-            None if self.is_trusted => Sandbox::WorkspaceWrite,
+            None | Some(CodexSandboxMode::Off) if edits => CodexSandboxMode::WorkspaceWrite,
+            None if self.is_trusted => CodexSandboxMode::WorkspaceWrite,
             chosen => chosen.unwrap_or_else(read_only),
         }
     }
@@ -200,7 +200,7 @@ fn take(arguments: &mut Vec<OsString>, short: &str, long: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::Places;
+    use crate::settings::UserSettingsDirs;
 
     /// Returns the worker's arguments, without those that only select the profile.
     fn line(config: &str, extra: &str, edits: bool, hidden: Option<&str>) -> String {
@@ -218,11 +218,18 @@ mod tests {
         }
         std::fs::write(user.join(".codex/safe.config.toml"), "sandbox_mode='read-only'").unwrap();
 
-        let places = Places { user: user.clone(), ..Places::default() };
+        let places = UserSettingsDirs { user: user.clone(), ..UserSettingsDirs::default() };
         let extra = extra.split_whitespace().map(Into::into).collect();
         let hidden = hidden.map(Path::new);
-        let mut run =
-            Run { places: &places, cwd, extra, edits, is_offered: false, hidden, state: &user };
+        let mut run = WorkerLaunchContext {
+            places: &places,
+            cwd,
+            extra,
+            edits,
+            is_offered: false,
+            hidden,
+            state: &user,
+        };
         let last = arguments(&mut run).pop().unwrap_or_default();
         let kept = run.extra.join(" ".as_ref()).into_string().unwrap();
         format!(

@@ -11,10 +11,10 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use crate::seat::Found;
+use crate::seat::LoadedSessionFile;
 use crate::tool_input::ToolInput;
-use crate::transcript::{CallEnd, Transcript};
-use crate::turn::{SilentEnd, Turn};
+use crate::transcript::{ToolCallOutcome, WorkerTranscript};
+use crate::turn::{AgentTurnState, UnreportedTurnEnd};
 
 /// How much of a transcript's end is read.
 const TAIL_BYTES: u64 = 256 << 10;
@@ -23,16 +23,16 @@ const FLUSH: Duration = Duration::from_millis(400);
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Line {
+struct CopilotEventLine {
     /// Set in a subagent's events.
     agent_id: Option<IgnoredAny>,
     #[serde(flatten)]
-    event: Event,
+    event: CopilotEvent,
 }
 
 #[derive(Deserialize)]
 #[serde(tag = "type", content = "data", rename_all_fields = "camelCase")]
-enum Event {
+enum CopilotEvent {
     #[serde(rename = "assistant.message")]
     Message { content: String },
     #[serde(rename = "assistant.turn_start")]
@@ -40,9 +40,9 @@ enum Event {
     #[serde(rename = "tool.execution_start")]
     CallStart { tool_call_id: String, tool_name: String, arguments: Value },
     #[serde(rename = "tool.execution_complete")]
-    CallEnd { tool_call_id: String, success: bool, error: Option<Failure> },
+    CallEnd { tool_call_id: String, success: bool, error: Option<CopilotError> },
     #[serde(rename = "hook.start")]
-    HookStart { hook_type: String, input: HookInput },
+    HookStart { hook_type: String, input: CopilotHookInput },
     #[serde(rename = "session.error")]
     Error { message: String },
     #[serde(rename = "abort", alias = "session.usage_checkpoint")]
@@ -50,41 +50,41 @@ enum Event {
 }
 
 #[derive(Deserialize)]
-struct HookInput {
+struct CopilotHookInput {
     /// Milliseconds since 1970.
     timestamp: u64,
 }
 
 #[derive(Deserialize)]
-struct Failure {
+struct CopilotError {
     code: Option<String>,
 }
 
-pub(super) fn read(line: &[u8], transcript: &mut Transcript) -> serde_json::Result<()> {
-    let Line { agent_id, event } = serde_json::from_slice(line)?;
+pub(super) fn read(line: &[u8], transcript: &mut WorkerTranscript) -> serde_json::Result<()> {
+    let CopilotEventLine { agent_id, event } = serde_json::from_slice(line)?;
     match event {
-        Event::Message { content } if agent_id.is_none() && !content.is_empty() => {
+        CopilotEvent::Message { content } if agent_id.is_none() && !content.is_empty() => {
             transcript.say(&content);
         }
-        Event::CallStart { tool_call_id, tool_name, arguments } => {
+        CopilotEvent::CallStart { tool_call_id, tool_name, arguments } => {
             transcript.begin_call(tool_call_id, &tool_name, &ToolInput::of(&arguments).detail());
         }
-        Event::CallEnd { tool_call_id, success, error } => {
+        CopilotEvent::CallEnd { tool_call_id, success, error } => {
             let end = match error.and_then(|error| error.code).as_deref() {
-                _ if success => CallEnd::Done,
-                Some("denied") => CallEnd::Refused,
-                _ => CallEnd::Failed,
+                _ if success => ToolCallOutcome::Done,
+                Some("denied") => ToolCallOutcome::Refused,
+                _ => ToolCallOutcome::Failed,
             };
             transcript.end_call(&tool_call_id, end);
         }
-        Event::Error { message } => transcript.error(&message),
+        CopilotEvent::Error { message } => transcript.error(&message),
         _ => {}
     }
     Ok(())
 }
 
 /// Lists the agent's last events, newest first.
-fn newest(path: &Path) -> Vec<Event> {
+fn newest(path: &Path) -> Vec<CopilotEvent> {
     let mut tail = Vec::new();
     // A transcript that cannot be read has no events.
     let _ = File::open(path).and_then(|mut file| {
@@ -92,14 +92,16 @@ fn newest(path: &Path) -> Vec<Event> {
         file.take(TAIL_BYTES).read_to_end(&mut tail)
     });
     let lines = tail.rsplit(|byte| *byte == b'\n');
-    let lines = lines.filter_map(|line| serde_json::from_slice::<Line>(line).ok());
+    let lines = lines.filter_map(|line| serde_json::from_slice::<CopilotEventLine>(line).ok());
     lines.filter(|line| line.agent_id.is_none()).map(|line| line.event).collect()
 }
 
 /// Returns the model's last answer, once the transcript has reached the stop with this RFC 3339 time.
 pub(super) fn answer(path: &Path, time: &str) -> Option<String> {
-    let is_this_stop = |event: &Event| {
-        let Event::HookStart { hook_type, input: HookInput { timestamp: ms } } = event else {
+    let is_this_stop = |event: &CopilotEvent| {
+        let CopilotEvent::HookStart { hook_type, input: CopilotHookInput { timestamp: ms } } =
+            event
+        else {
             return false;
         };
         hook_type == "agentStop"
@@ -112,13 +114,16 @@ pub(super) fn answer(path: &Path, time: &str) -> Option<String> {
     };
     (path.parent()?.is_dir() && group::wait_until(FLUSH, has_stop)).then_some(())?;
     events.into_iter().find_map(|event| match event {
-        Event::Message { content } => Some(content),
+        CopilotEvent::Message { content } => Some(content),
         _ => None,
     })
 }
 
 /// Says how a turn ended, once the transcript has come to rest after our last hook.
-pub(super) fn silent_end(seat: &Found, turn: &Turn) -> Option<SilentEnd> {
+pub(super) fn silent_end(
+    seat: &LoadedSessionFile,
+    turn: &AgentTurnState,
+) -> Option<UnreportedTurnEnd> {
     let (path, _) = turn.transcript()?;
     let changed = path.metadata().ok()?.modified().ok()?;
     let is_newer = seat.shown.metadata().ok()?.modified().ok()? < changed;
@@ -127,9 +132,9 @@ pub(super) fn silent_end(seat: &Found, turn: &Turn) -> Option<SilentEnd> {
     let mut end = None;
     for event in newest(path) {
         match event {
-            Event::Error { message } => return Some(SilentEnd::Failed(message)),
-            Event::Idle {} => end = Some(SilentEnd::Interrupted),
-            Event::Request {} | Event::HookStart { .. } => break,
+            CopilotEvent::Error { message } => return Some(UnreportedTurnEnd::Failed(message)),
+            CopilotEvent::Idle {} => end = Some(UnreportedTurnEnd::Interrupted),
+            CopilotEvent::Request {} | CopilotEvent::HookStart { .. } => break,
             _ => {}
         }
     }

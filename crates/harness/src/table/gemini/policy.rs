@@ -9,14 +9,14 @@ use std::path::{Path, PathBuf};
 use messaging_runtime::files;
 
 use crate::setup::edit;
-use crate::table::Run;
+use crate::table::WorkerLaunchContext;
 
 /// Any rule of the person's with a higher priority wins.
 const NO_FETCH: &str = "[[rule]]\ntoolName = \"web_fetch\"\ndecision = \"deny\"\npriority = 0\n";
 const FILE: &str = "gemini-worker.toml";
 
 /// Returns the `--policy` arguments. Errors: the person's policies cannot be passed on faithfully.
-pub(super) fn arguments(run: &mut Run<'_>) -> Result<Vec<String>, String> {
+pub(super) fn arguments(run: &mut WorkerLaunchContext<'_>) -> Result<Vec<String>, String> {
     if !run.edits {
         return Ok(Vec::new());
     }
@@ -40,7 +40,7 @@ pub(super) fn arguments(run: &mut Run<'_>) -> Result<Vec<String>, String> {
 }
 
 /// Lists the `policyPaths` of all settings files, or else the user's policy folder.
-fn persons_policies(run: &Run<'_>) -> Result<Vec<PathBuf>, String> {
+fn persons_policies(run: &WorkerLaunchContext<'_>) -> Result<Vec<PathBuf>, String> {
     let folder = super::folder(run.places);
     let named = |variable| std::env::var_os(variable).filter(|value| !value.is_empty());
     let system = named("GEMINI_CLI_SYSTEM_SETTINGS_PATH")
@@ -75,19 +75,19 @@ const SYSTEM: &str = if cfg!(windows) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::Places;
+    use crate::settings::UserSettingsDirs;
 
     #[test]
     fn the_persons_policies_are_passed_on_wherever_they_are_or_nothing_is_allowed() {
         let root = tempfile::tempdir().unwrap();
         let root = root.path();
         std::fs::create_dir(root.join(".gemini")).unwrap();
-        let places = Places { user: root.to_owned(), ..Places::default() };
+        let places = UserSettingsDirs { user: root.to_owned(), ..UserSettingsDirs::default() };
         let passed = |settings: &str, extra: &[&str]| {
             std::fs::write(root.join(".gemini/settings.json"), settings).unwrap();
             let extra = extra.iter().map(Into::into).collect();
             let cwd = &root.join("work");
-            let mut run = Run {
+            let mut run = WorkerLaunchContext {
                 places: &places,
                 cwd,
                 extra,

@@ -5,85 +5,87 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::tool_input::ToolInput;
-use crate::transcript::{CallEnd, Transcript};
+use crate::transcript::{ToolCallOutcome, WorkerTranscript};
 
 /// The phrases that identify an error as a refusal. There is no other marker.
 const REFUSALS: [&str; 2] = ["a rule which prevents you", "rejected permission"];
 
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-enum Event {
-    Text { part: Text },
-    ToolUse { part: Call },
-    StepFinish { part: Step },
-    Error { error: Failure },
+enum OpenCodeRunEvent {
+    Text { part: OpenCodeTextPart },
+    ToolUse { part: OpenCodeToolCall },
+    StepFinish { part: OpenCodeStepUsage },
+    Error { error: OpenCodeError },
 }
 
 #[derive(Deserialize)]
-struct Text {
+struct OpenCodeTextPart {
     text: String,
 }
 
 #[derive(Deserialize)]
-struct Call {
+struct OpenCodeToolCall {
     id: String,
     tool: String,
-    state: CallState,
+    state: OpenCodeToolCallState,
 }
 
 #[derive(Deserialize)]
-struct CallState {
+struct OpenCodeToolCallState {
     input: Value,
     error: Option<String>,
 }
 
 #[derive(Deserialize)]
-struct Step {
-    tokens: Tokens,
+struct OpenCodeStepUsage {
+    tokens: OpenCodeTokenUsage,
     cost: f64,
 }
 
 #[derive(Deserialize)]
-struct Tokens {
+struct OpenCodeTokenUsage {
     input: u64,
     output: u64,
     reasoning: u64,
-    cache: Cache,
+    cache: OpenCodeCacheUsage,
 }
 
 #[derive(Deserialize)]
-struct Cache {
+struct OpenCodeCacheUsage {
     read: u64,
     write: u64,
 }
 
 #[derive(Deserialize)]
-struct Failure {
+struct OpenCodeError {
     name: String,
-    data: Option<FailureData>,
+    data: Option<OpenCodeErrorData>,
 }
 
 #[derive(Deserialize)]
-struct FailureData {
+struct OpenCodeErrorData {
     message: Option<String>,
 }
 
-pub(super) fn read(line: &[u8], transcript: &mut Transcript) -> serde_json::Result<()> {
+pub(super) fn read(line: &[u8], transcript: &mut WorkerTranscript) -> serde_json::Result<()> {
     match serde_json::from_slice(line)? {
-        Event::Text { part } => transcript.say_more(&format!("{}\n", part.text.trim_end())),
+        OpenCodeRunEvent::Text { part } => {
+            transcript.say_more(&format!("{}\n", part.text.trim_end()))
+        }
         // A call is printed once, when it has ended.
-        Event::ToolUse { part: Call { id, tool, state } } => {
+        OpenCodeRunEvent::ToolUse { part: OpenCodeToolCall { id, tool, state } } => {
             let end = match state.error {
-                None => CallEnd::Done,
+                None => ToolCallOutcome::Done,
                 Some(error) if REFUSALS.iter().any(|words| error.contains(words)) => {
-                    CallEnd::Refused
+                    ToolCallOutcome::Refused
                 }
-                Some(_) => CallEnd::Failed,
+                Some(_) => ToolCallOutcome::Failed,
             };
             transcript.begin_call(id.clone(), &tool, &ToolInput::of(&state.input).detail());
             transcript.end_call(&id, end);
         }
-        Event::StepFinish { part: Step { tokens, cost } } => {
+        OpenCodeRunEvent::StepFinish { part: OpenCodeStepUsage { tokens, cost } } => {
             let cached = tokens.cache.read.saturating_add(tokens.cache.write);
             transcript.add_tokens(
                 tokens.input.saturating_add(cached),
@@ -91,7 +93,7 @@ pub(super) fn read(line: &[u8], transcript: &mut Transcript) -> serde_json::Resu
             );
             *transcript.observed.cost_usd.get_or_insert_default() += cost;
         }
-        Event::Error { error } => {
+        OpenCodeRunEvent::Error { error } => {
             transcript.error(&error.data.and_then(|data| data.message).unwrap_or(error.name))
         }
     }

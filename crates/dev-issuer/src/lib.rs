@@ -8,7 +8,7 @@
 //! use. No shipped code depends on it.
 //!
 //! [`AccountService`] is the whole service as a state machine without a socket or a clock: a test
-//! under virtual time sends it an [`Ask`] and reads the [`Answer`]. [`DevIssuer`] serves it on
+//! under virtual time sends it an [`IssuerServiceRequest`] and reads the [`IssuerServiceResponse`]. [`DevIssuer`] serves it on
 //! loopback:
 //!
 //! ```
@@ -32,7 +32,7 @@ mod service;
 mod wake;
 
 pub use faults::{IssuerFaultPlan, TokenSigningKeyChoice};
-pub use messaging_issuer::{Answer, Ask, Body};
+pub use messaging_issuer::{IssuerResponseBody, IssuerServiceRequest, IssuerServiceResponse};
 pub use serve::DevIssuer;
 pub use service::{AccountService, DevIssuerSettings, TokenDeniedError};
 pub use wake::RecordedWakeRequest;

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use messaging_core::json;
 use messaging_core::keys::fingerprint;
-use messaging_issuer::SignIn;
+use messaging_issuer::DeviceSignIn;
 
 use crate::faults::{IssuerFaultPlan, TokenSigningKeyChoice};
 use crate::service::{DevIssuerAccount, DevIssuerSettings};
@@ -32,7 +32,7 @@ pub(crate) fn link(wrong: Option<&str>) -> String {
 }
 
 /// Renders the page where a person compares the device's details and names their account.
-pub(crate) fn confirm(one: &SignIn) -> String {
+pub(crate) fn confirm(one: &DeviceSignIn) -> String {
     let kind = serde_json::to_value(one.kind).map(|kind| json::print(&kind)).unwrap_or_default();
     page(
         "Is this your device?",

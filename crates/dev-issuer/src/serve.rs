@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use messaging_core::ids::MachineId;
 use messaging_core::time::Ms;
-use messaging_issuer::Answer;
-use messaging_issuer::http::{self, Received};
+use messaging_issuer::IssuerServiceResponse;
+use messaging_issuer::http::{self, BufferedHttpRequest};
 use messaging_runtime::clock;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
@@ -98,9 +98,9 @@ impl DevIssuerState {
         act(&mut lock(&self.service), clock::wall())
     }
 
-    async fn answer(self: Arc<Self>, request: Received) -> http::Reply {
+    async fn answer(self: Arc<Self>, request: BufferedHttpRequest) -> http::IssuerHyperResponse {
         if request.is_forged(&self.url) {
-            return http::reply(&Answer::refusal(403, "access_denied"));
+            return http::reply(&IssuerServiceResponse::refusal(403, "access_denied"));
         }
         let keys_at = lock(&self.client_keys).clone();
         if request.form.contains_key("client_assertion")

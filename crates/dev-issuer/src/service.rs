@@ -8,7 +8,10 @@ use messaging_core::keys::SigningKey;
 use messaging_core::random;
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::Ms;
-use messaging_issuer::{Answer, Ask, KeyChain, Outcome, Service, Signer};
+use messaging_issuer::{
+    IssuerRouteOutcome, IssuerService, IssuerServiceRequest, IssuerServiceResponse,
+    SigningKeyHistory, TokenSigner,
+};
 use serde_json::{Value, json};
 
 use crate::faults::{IssuerFaultPlan, TokenSigningKeyChoice};
@@ -57,11 +60,11 @@ pub struct AccountService {
     /// The injected faults.
     pub faults: IssuerFaultPlan,
     settings: DevIssuerSettings,
-    service: Service,
+    service: IssuerService,
     /// An unpublished key, whose signatures cannot be verified.
     unknown: SigningKey,
     /// The key that was revoked last.
-    revoked: Option<Signer>,
+    revoked: Option<TokenSigner>,
     accounts: BTreeMap<String, DevIssuerAccount>,
     wakes: WakeTicketRegistry,
     random: SeededRandom,
@@ -91,14 +94,14 @@ impl AccountService {
     #[must_use]
     pub fn new(settings: DevIssuerSettings) -> Self {
         let mut random = SeededRandom::new(settings.seed);
-        let keys = KeyChain::new(signer(1, &mut random));
+        let keys = SigningKeyHistory::new(signer(1, &mut random));
         Self {
             faults: IssuerFaultPlan::default(),
-            service: Service {
+            service: IssuerService {
                 client: settings.client.clone(),
                 poll_interval_s: settings.poll_interval_s,
                 events_per_page: settings.events_per_page,
-                ..Service::new(&settings.issuer, &settings.resource, keys)
+                ..IssuerService::new(&settings.issuer, &settings.resource, keys)
             },
             unknown: SigningKey::from_seed(&random::bytes(&mut random)),
             revoked: None,
@@ -239,79 +242,88 @@ impl AccountService {
     }
 
     /// Answers a request.
-    pub fn answer(&mut self, ask: &Ask<'_>, now: Ms) -> Answer {
+    pub fn answer(&mut self, ask: &IssuerServiceRequest<'_>, now: Ms) -> IssuerServiceResponse {
         let delay_ms = self.faults.slow_ms;
         let answer = match self.page(ask, now) {
             Some(answer) => return answer,
-            None if self.faults.down => Answer::refusal(503, "temporarily_unavailable"),
+            None if self.faults.down => {
+                IssuerServiceResponse::refusal(503, "temporarily_unavailable")
+            }
             None => self.service(ask, now),
         };
-        Answer { delay_ms, ..answer }
+        IssuerServiceResponse { delay_ms, ..answer }
     }
 
     /// Handles the API routes, all of which are subject to injected faults.
-    fn service(&mut self, ask: &Ask<'_>, now: Ms) -> Answer {
+    fn service(&mut self, ask: &IssuerServiceRequest<'_>, now: Ms) -> IssuerServiceResponse {
         let host = ask.path.strip_prefix("/hosts/").and_then(|path| path.strip_suffix("/wake"));
         match (self.service.answer(ask, now, &mut self.random), host) {
-            (Outcome::Answer(answer), _) => answer,
-            (Outcome::Approved(account, device), _) => {
-                Service::collected(self.sign_in_token(&account, &device, now).ok())
+            (IssuerRouteOutcome::Answer(answer), _) => answer,
+            (IssuerRouteOutcome::Approved(account, device), _) => {
+                IssuerService::collected(self.sign_in_token(&account, &device, now).ok())
             }
-            (Outcome::Unknown, Some(host)) if ask.post => self.wake(host, ask, now),
-            (Outcome::Unknown, _) => Answer::refusal(404, "not_found"),
+            (IssuerRouteOutcome::Unknown, Some(host)) if ask.post => self.wake(host, ask, now),
+            (IssuerRouteOutcome::Unknown, _) => IssuerServiceResponse::refusal(404, "not_found"),
         }
     }
 
-    fn wake(&mut self, host: &str, ask: &Ask<'_>, now: Ms) -> Answer {
+    fn wake(
+        &mut self,
+        host: &str,
+        ask: &IssuerServiceRequest<'_>,
+        now: Ms,
+    ) -> IssuerServiceResponse {
         let ticket = (ask.field("client_assertion_type"), ask.field("ticket"));
         let status = match self.faults.wake_status {
             Some(status) => status,
             None => self.wakes.present(host, ticket, &self.settings.issuer, now),
         };
         self.wakes.presented.push(RecordedWakeRequest { host: host.to_owned(), status });
-        Answer::json(status, json!({"ok": status == 202}))
+        IssuerServiceResponse::json(status, json!({"ok": status == 202}))
     }
 
     /// Handles the HTML pages. They ignore injected faults, because these pages are used to turn
     /// the faults off.
-    fn page(&mut self, ask: &Ask<'_>, now: Ms) -> Option<Answer> {
+    fn page(&mut self, ask: &IssuerServiceRequest<'_>, now: Ms) -> Option<IssuerServiceResponse> {
         let account = ask.field("account").trim();
         Some(match (ask.post, ask.path) {
             (false, "/") => {
                 let accounts = self.accounts.iter().map(|(name, held)| (name.as_str(), held));
-                Answer::page(pages::home(&self.settings, &self.faults, accounts))
+                IssuerServiceResponse::page(pages::home(&self.settings, &self.faults, accounts))
             }
-            (false, "/link") => Answer::page(pages::link(None)),
+            (false, "/link") => IssuerServiceResponse::page(pages::link(None)),
             (true, "/link") => match self.service.sign_ins.find(ask.field("user_code"), now) {
-                Some(one) => Answer::page(pages::confirm(one)),
-                None => Answer::page(pages::link(Some("This code is not waiting."))),
+                Some(one) => IssuerServiceResponse::page(pages::confirm(one)),
+                None => IssuerServiceResponse::page(pages::link(Some("This code is not waiting."))),
             },
             (true, "/link/decide") => {
                 let approves = ask.field("decision") == "approve";
                 if approves && self.account(account).is_err() {
-                    return Some(Answer::page(pages::link(Some("That is no account's name."))));
+                    return Some(IssuerServiceResponse::page(pages::link(Some(
+                        "That is no account's name.",
+                    ))));
                 }
                 let by = approves.then_some(account);
                 let decided = self.service.sign_ins.decide(ask.field("user_code"), by, now);
-                Answer::page(pages::decided(decided, approves))
+                IssuerServiceResponse::page(pages::decided(decided, approves))
             }
             (true, "/dev/faults") => {
                 self.faults = read_faults(ask);
-                Answer::see("/")
+                IssuerServiceResponse::see("/")
             }
             (true, "/dev/delete") => match self.delete_account(account, now) {
-                Ok(()) => Answer::see("/"),
-                Err(TokenDeniedError) => Answer::refusal(400, "invalid_request"),
+                Ok(()) => IssuerServiceResponse::see("/"),
+                Err(TokenDeniedError) => IssuerServiceResponse::refusal(400, "invalid_request"),
             },
             (true, "/dev/key") => {
                 self.replace_key(ask.field("revoke") == "on", now);
-                Answer::see("/")
+                IssuerServiceResponse::see("/")
             }
             (true, "/dev/token") => {
                 let device = MachineId::parse(ask.field("device")).map_err(|_| TokenDeniedError);
                 match device.and_then(|device| self.host_token(account, &device, now)) {
-                    Ok(token) => Answer::json(200, json!({"access_token": token})),
-                    Err(TokenDeniedError) => Answer::refusal(400, "access_denied"),
+                    Ok(token) => IssuerServiceResponse::json(200, json!({"access_token": token})),
+                    Err(TokenDeniedError) => IssuerServiceResponse::refusal(400, "access_denied"),
                 }
             }
             _ => return None,
@@ -352,18 +364,18 @@ impl AccountService {
         match self.faults.signs_with {
             TokenSigningKeyChoice::Current => current.sign(claims),
             TokenSigningKeyChoice::Unknown => {
-                Signer { kid: current.kid.clone(), key: self.unknown.clone() }.sign(claims)
+                TokenSigner { kid: current.kid.clone(), key: self.unknown.clone() }.sign(claims)
             }
             TokenSigningKeyChoice::Revoked => self.revoked.as_ref().unwrap_or(current).sign(claims),
         }
     }
 }
 
-fn signer(number: usize, random: &mut SeededRandom) -> Signer {
-    Signer { kid: format!("dev-{number}"), key: SigningKey::from_seed(&random::bytes(random)) }
+fn signer(number: usize, random: &mut SeededRandom) -> TokenSigner {
+    TokenSigner { kid: format!("dev-{number}"), key: SigningKey::from_seed(&random::bytes(random)) }
 }
 
-fn read_faults(ask: &Ask<'_>) -> IssuerFaultPlan {
+fn read_faults(ask: &IssuerServiceRequest<'_>) -> IssuerFaultPlan {
     let word = ask.field("signs_with");
     IssuerFaultPlan {
         down: ask.field("down") == "on",

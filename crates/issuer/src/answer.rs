@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 /// The parts of a request that the service uses.
 #[derive(Clone, Copy, Debug)]
-pub struct Ask<'a> {
+pub struct IssuerServiceRequest<'a> {
     /// Whether it is a `POST`; anything else is read as a `GET`.
     pub post: bool,
     /// The path, without a query.
@@ -15,7 +15,7 @@ pub struct Ask<'a> {
     pub form: &'a BTreeMap<String, String>,
 }
 
-impl<'a> Ask<'a> {
+impl<'a> IssuerServiceRequest<'a> {
     /// Returns a form field, or an empty string if it is missing.
     #[must_use]
     pub fn field(&self, name: &str) -> &'a str {
@@ -25,11 +25,11 @@ impl<'a> Ask<'a> {
 
 /// The service's response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answer {
+pub struct IssuerServiceResponse {
     /// The HTTP status.
     pub status: u16,
     /// The response body.
-    pub body: Body,
+    pub body: IssuerResponseBody,
     /// `Retry-After`, seconds.
     pub retry_after_s: Option<u64>,
     /// An injected delay before the response is sent, in ms.
@@ -38,7 +38,7 @@ pub struct Answer {
 
 /// A response body.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Body {
+pub enum IssuerResponseBody {
     /// A JSON document.
     Json(Value),
     /// An HTML page.
@@ -47,23 +47,23 @@ pub enum Body {
     See(&'static str),
 }
 
-impl Answer {
+impl IssuerServiceResponse {
     /// Creates a JSON response.
     #[must_use]
     pub fn json(status: u16, value: Value) -> Self {
-        Self { status, body: Body::Json(value), retry_after_s: None, delay_ms: 0 }
+        Self { status, body: IssuerResponseBody::Json(value), retry_after_s: None, delay_ms: 0 }
     }
 
     /// Creates an HTML response.
     #[must_use]
     pub fn page(text: String) -> Self {
-        Self { status: 200, body: Body::Page(text), retry_after_s: None, delay_ms: 0 }
+        Self { status: 200, body: IssuerResponseBody::Page(text), retry_after_s: None, delay_ms: 0 }
     }
 
     /// Creates a redirect to a path of this service.
     #[must_use]
     pub fn see(path: &'static str) -> Self {
-        Self { status: 303, body: Body::See(path), retry_after_s: None, delay_ms: 0 }
+        Self { status: 303, body: IssuerResponseBody::See(path), retry_after_s: None, delay_ms: 0 }
     }
 
     /// Creates an OAuth-style error response.

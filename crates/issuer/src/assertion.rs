@@ -19,13 +19,13 @@ const LIFE_S: u64 = 60;
 
 /// The reader's keys, and the assertions that it has already used.
 #[derive(Debug, Default)]
-pub struct Clients {
+pub struct ClientAssertionVerifier {
     keys: BTreeMap<String, PublicKey>,
     /// The used `jti` values and their expiry times, in Unix seconds.
     used: BTreeMap<String, u64>,
 }
 
-impl Clients {
+impl ClientAssertionVerifier {
     /// Replaces the trusted keys with the reader's published key set. Returns whether the set is
     /// valid.
     pub fn trust(&mut self, key_set: &Value) -> bool {
@@ -97,7 +97,7 @@ mod tests {
     }
 
     /// Presents an assertion that is valid but for the claims in `changes`.
-    fn admits(clients: &mut Clients, signer: &SigningKey, changes: &Value) -> bool {
+    fn admits(clients: &mut ClientAssertionVerifier, signer: &SigningKey, changes: &Value) -> bool {
         let mut claims = json!({"iss": "relay", "sub": "relay", "aud": ISSUER, "iat": NOW, "exp": NOW + 60, "jti": "a"});
         claims.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
         let text = jws::sign(&json!({"alg": "EdDSA", "kid": "k"}), &claims, signer);
@@ -106,7 +106,7 @@ mod tests {
 
     #[test]
     fn an_assertion_is_accepted_once_from_a_published_key_within_its_minute() {
-        let mut clients = Clients::default();
+        let mut clients = ClientAssertionVerifier::default();
         assert!(clients.trust(&json!({"keys": [{"kid": "k", "x": key(1).machine()}]})));
         for wrong in [
             json!({"iss": "other"}),
@@ -126,7 +126,7 @@ mod tests {
 
     #[test]
     fn a_key_set_with_a_private_key_leaves_no_key_trusted() {
-        let mut clients = Clients::default();
+        let mut clients = ClientAssertionVerifier::default();
         assert!(clients.trust(&json!({"keys": [{"kid": "k", "x": key(1).machine()}]})));
         assert!(!clients.trust(&json!({"keys": [{"kid": "k", "x": key(1).machine(), "d": "x"}]})));
         assert!(!admits(&mut clients, &key(1), &json!({})));

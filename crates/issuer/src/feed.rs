@@ -5,7 +5,7 @@ use messaging_core::ids::AccountId;
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use crate::answer::Answer;
+use crate::answer::IssuerServiceResponse;
 use crate::visits::digest;
 
 /// The polling interval for a directory, chosen so that a deletion takes effect within a minute.
@@ -16,13 +16,13 @@ const POLL_SECONDS: u64 = 20;
 /// A cursor contains a position and a hash of all events before it. It therefore expires when a
 /// restore changes those events, and the reader starts over.
 #[derive(Debug, Default)]
-pub struct Feed {
-    events: Vec<Event>,
+pub struct AccountEventFeed {
+    events: Vec<AccountFeedEvent>,
     times_forgotten: usize,
 }
 
 #[derive(Debug)]
-struct Event {
+struct AccountFeedEvent {
     kind: String,
     subject: String,
     at: u64,
@@ -30,7 +30,7 @@ struct Event {
     hash: String,
 }
 
-impl Feed {
+impl AccountEventFeed {
     /// Appends an event about an account.
     pub fn add(&mut self, kind: &'static str, account: &AccountId, now: Ms) {
         self.push(kind, account.as_str(), now);
@@ -39,7 +39,7 @@ impl Feed {
     pub(crate) fn push(&mut self, kind: &str, subject: &str, now: Ms) {
         let before = self.events.last().map_or("", |last| &last.hash);
         let hash = digest(&[before, kind, subject, &now.0.to_string()]);
-        self.events.push(Event {
+        self.events.push(AccountFeedEvent {
             kind: kind.to_owned(),
             subject: subject.to_owned(),
             at: now.0 / 1_000,
@@ -53,15 +53,17 @@ impl Feed {
     }
 
     /// Returns the page after `cursor`, or the first page for an empty cursor.
-    pub(crate) fn page(&self, cursor: &str, issuer: &str, most: usize) -> Answer {
+    pub(crate) fn page(&self, cursor: &str, issuer: &str, most: usize) -> IssuerServiceResponse {
         let start = if cursor.is_empty() {
             Some(0)
         } else {
             cursor.split('.').nth(1).and_then(|place| place.parse().ok())
         };
-        let Some(start) = start else { return Answer::refusal(400, "invalid_request") };
+        let Some(start) = start else {
+            return IssuerServiceResponse::refusal(400, "invalid_request");
+        };
         if !cursor.is_empty() && (start > self.events.len() || cursor != self.cursor(start)) {
-            return Answer::refusal(410, "cursor_expired");
+            return IssuerServiceResponse::refusal(410, "cursor_expired");
         }
         let page: Vec<Value> = self
             .events
@@ -72,7 +74,7 @@ impl Feed {
             .collect();
         let end = start.saturating_add(page.len());
         let more = end < self.events.len();
-        Answer::json(
+        IssuerServiceResponse::json(
             200,
             json!({"events": page, "cursor": self.cursor(end), "more": more, "poll_seconds": POLL_SECONDS}),
         )
@@ -87,17 +89,19 @@ impl Feed {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Body;
+    use crate::IssuerResponseBody;
 
-    fn feed(accounts: &[&str]) -> Feed {
-        let mut feed = Feed::default();
+    fn feed(accounts: &[&str]) -> AccountEventFeed {
+        let mut feed = AccountEventFeed::default();
         accounts.iter().for_each(|account| feed.push("account.deleted", account, Ms(1)));
         feed
     }
 
     #[test]
     fn a_cursor_holds_only_while_the_events_before_it_are_the_same() {
-        let Body::Json(page) = feed(&["a", "b"]).page("", "", 10).body else { panic!("not JSON") };
+        let IssuerResponseBody::Json(page) = feed(&["a", "b"]).page("", "", 10).body else {
+            panic!("not JSON")
+        };
         let status = |accounts: &[&str]| {
             feed(accounts).page(page["cursor"].as_str().unwrap(), "", 10).status
         };

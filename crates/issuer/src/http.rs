@@ -18,7 +18,7 @@ use serde_json::Value;
 use tokio::net::TcpListener;
 use tokio::time::timeout;
 
-use crate::{Answer, Ask, Body};
+use crate::{IssuerResponseBody, IssuerServiceRequest, IssuerServiceResponse};
 
 /// The maximum size of a form or a key set, in bytes.
 const MOST_BYTES: usize = 64 * 1_024;
@@ -29,21 +29,25 @@ const CONNECTIONS: usize = 512;
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; frame-ancestors 'none'; base-uri 'none'";
 
 /// A response.
-pub type Reply = Response<Full<Bytes>>;
+pub type IssuerHyperResponse = Response<Full<Bytes>>;
 
 /// A fully read request.
-pub struct Received {
+pub struct BufferedHttpRequest {
     pub(crate) peer: IpAddr,
     pub(crate) head: Parts,
     /// The fields of its body.
     pub form: BTreeMap<String, String>,
 }
 
-impl Received {
+impl BufferedHttpRequest {
     /// Returns the parts of the request that the service uses.
     #[must_use]
-    pub fn ask(&self) -> Ask<'_> {
-        Ask { post: self.head.method == Method::POST, path: self.head.uri.path(), form: &self.form }
+    pub fn ask(&self) -> IssuerServiceRequest<'_> {
+        IssuerServiceRequest {
+            post: self.head.method == Method::POST,
+            path: self.head.uri.path(),
+            form: &self.form,
+        }
     }
 
     /// Whether the request is a cross-origin `POST`.
@@ -69,10 +73,10 @@ impl Received {
 /// Serves until the future is dropped, which ends its connections too.
 pub async fn serve<F>(
     listener: TcpListener,
-    answer: impl Fn(Received) -> F + Clone + Send + Sync + 'static,
+    answer: impl Fn(BufferedHttpRequest) -> F + Clone + Send + Sync + 'static,
 ) -> Infallible
 where
-    F: Future<Output = Reply> + Send + 'static,
+    F: Future<Output = IssuerHyperResponse> + Send + 'static,
 {
     let serve = |stream, peer: SocketAddr, permit| {
         let answer = answer.clone();
@@ -83,14 +87,14 @@ where
                 Ok::<_, Infallible>(
                     match timeout(WAIT, Limited::new(body, MOST_BYTES).collect()).await {
                         Ok(Ok(body)) => {
-                            answer(Received {
+                            answer(BufferedHttpRequest {
                                 peer: peer.ip(),
                                 head,
                                 form: fields(&body.to_bytes()),
                             })
                             .await
                         }
-                        _ => reply(&Answer::refusal(400, "invalid_request")),
+                        _ => reply(&IssuerServiceResponse::refusal(400, "invalid_request")),
                     },
                 )
             }
@@ -110,11 +114,11 @@ where
 
 /// Converts an answer to an HTTP response.
 #[must_use]
-pub fn reply(answer: &Answer) -> Reply {
+pub fn reply(answer: &IssuerServiceResponse) -> IssuerHyperResponse {
     let (kind, text) = match &answer.body {
-        Body::Json(value) => ("application/json", json::print(value)),
-        Body::Page(text) => ("text/html; charset=utf-8", text.clone()),
-        Body::See(_) => ("text/plain", String::new()),
+        IssuerResponseBody::Json(value) => ("application/json", json::print(value)),
+        IssuerResponseBody::Page(text) => ("text/html; charset=utf-8", text.clone()),
+        IssuerResponseBody::See(_) => ("text/plain", String::new()),
     };
     let mut response = Response::new(Full::new(Bytes::from(text)));
     *response.status_mut() = StatusCode::from_u16(answer.status).unwrap_or_default();
@@ -133,7 +137,7 @@ pub fn reply(answer: &Answer) -> Reply {
     if let Some(seconds) = answer.retry_after_s {
         headers.insert(header::RETRY_AFTER, HeaderValue::from(seconds));
     }
-    if let Body::See(path) = answer.body {
+    if let IssuerResponseBody::See(path) = answer.body {
         headers.insert(header::LOCATION, HeaderValue::from_static(path));
     }
     response

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 /// A key that signs tokens, and its name.
 #[derive(Clone, Debug)]
-pub struct Signer {
+pub struct TokenSigner {
     /// The key ID.
     pub kid: String,
     /// The key.
@@ -32,13 +32,13 @@ pub struct KeyRecord {
 
 /// The current signing key and the history of all keys.
 #[derive(Clone, Debug)]
-pub struct KeyChain {
-    pub(crate) signer: Signer,
+pub struct SigningKeyHistory {
+    pub(crate) signer: TokenSigner,
     /// The oldest first; the last is the signer's.
     pub(crate) records: Vec<KeyRecord>,
 }
 
-impl Signer {
+impl TokenSigner {
     /// Signs a binding token.
     #[must_use]
     pub fn sign(&self, claims: &Value) -> String {
@@ -66,16 +66,16 @@ impl KeyRecord {
     }
 }
 
-impl KeyChain {
+impl SigningKeyHistory {
     /// A chain of one key.
     #[must_use]
-    pub fn new(signer: Signer) -> Self {
+    pub fn new(signer: TokenSigner) -> Self {
         Self { records: vec![signer.record(0)], signer }
     }
 
     /// The key that signs now.
     #[must_use]
-    pub fn signer(&self) -> &Signer {
+    pub fn signer(&self) -> &TokenSigner {
         &self.signer
     }
 
@@ -87,7 +87,13 @@ impl KeyChain {
 
     /// Replaces the key at `now`, and returns the old one. Unless the old key is revoked, it may
     /// sign for `grace` more seconds.
-    pub fn replace(&mut self, next: Signer, revoke: bool, now: u64, grace: u64) -> Signer {
+    pub fn replace(
+        &mut self,
+        next: TokenSigner,
+        revoke: bool,
+        now: u64,
+        grace: u64,
+    ) -> TokenSigner {
         if let Some(old) = self.records.last_mut() {
             old.retired_at = Some(now.saturating_add(grace));
             old.revoked_at = revoke.then_some(now);
@@ -120,9 +126,11 @@ mod tests {
 
     #[test]
     fn a_replaced_key_leaves_the_key_set_and_stays_in_the_history() {
-        let signer =
-            |seed: u8| Signer { kid: format!("k{seed}"), key: SigningKey::from_seed(&[seed; 32]) };
-        let mut chain = KeyChain::new(signer(1));
+        let signer = |seed: u8| TokenSigner {
+            kid: format!("k{seed}"),
+            key: SigningKey::from_seed(&[seed; 32]),
+        };
+        let mut chain = SigningKeyHistory::new(signer(1));
         assert_eq!(chain.replace(signer(2), false, 100, 10).kid, "k1");
         chain.replace(signer(3), true, 200, 10);
         assert_eq!(chain.key_set(), json!({"keys": [signer(3).record(0).document()]}));

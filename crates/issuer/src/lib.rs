@@ -3,8 +3,8 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! [`Service`] implements the routes that daemons and directories call. It has no socket or clock
-//! of its own, and the development issuer uses it too. [`Issuer`] adds the sign-in page, the
+//! [`IssuerService`] implements the routes that daemons and directories call. It has no socket or clock
+//! of its own, and the development issuer uses it too. [`IssuerServer`] adds the sign-in page, the
 //! provider and the database.
 #![forbid(unsafe_code)]
 
@@ -21,12 +21,12 @@ mod service;
 mod sign_in;
 mod visits;
 
-pub use answer::{Answer, Ask, Body};
-pub use assertion::Clients;
-pub use feed::Feed;
-pub use keys::{KeyChain, KeyRecord, Signer};
+pub use answer::{IssuerResponseBody, IssuerServiceRequest, IssuerServiceResponse};
+pub use assertion::ClientAssertionVerifier;
+pub use feed::AccountEventFeed;
+pub use keys::{KeyRecord, SigningKeyHistory, TokenSigner};
 pub use oidc::ProviderSettings;
-pub use records::{Account, Records};
-pub use server::{Config, Issuer};
-pub use service::{CLIENT, Outcome, Service};
-pub use sign_in::{SignIn, SignIns};
+pub use records::{IssuerAccount, IssuerDatabase};
+pub use server::{IssuerConfig, IssuerServer};
+pub use service::{CLIENT, IssuerRouteOutcome, IssuerService};
+pub use sign_in::{DeviceSignIn, PendingSignIns};

@@ -20,7 +20,7 @@ use openidconnect::{
 use serde_json::{Value, json};
 
 use crate::visits::digest;
-use crate::{Account, http};
+use crate::{IssuerAccount, http};
 
 /// The allowed signature algorithms. They exclude `none` and MACs, whose keys are shared.
 const ALGORITHMS: [Algorithm; 9] = [
@@ -36,7 +36,7 @@ const ALGORITHMS: [Algorithm; 9] = [
 ];
 const GOOGLE: &str = "https://accounts.google.com";
 
-type Client = CoreClient<
+type OidcClient = CoreClient<
     EndpointSet,
     EndpointNotSet,
     EndpointNotSet,
@@ -45,33 +45,33 @@ type Client = CoreClient<
     EndpointMaybeSet,
 >;
 /// Why a sign-in failed, for the page and the log. It contains no text from the provider.
-pub(crate) type Refused = &'static str;
+pub(crate) type OidcFailureReason = &'static str;
 
 /// A failed sign-in, with the provider's error code for the log.
 #[derive(Debug)]
-pub(crate) struct Failure {
-    pub(crate) why: Refused,
+pub(crate) struct OidcSignInError {
+    pub(crate) why: OidcFailureReason,
     pub(crate) code: Option<String>,
 }
 
-impl Failure {
+impl OidcSignInError {
     /// Creates a failure, keeping `code` only if it looks like an error code, because an attacker
     /// can supply it.
-    pub(crate) fn coded(why: Refused, code: &str) -> Self {
+    pub(crate) fn coded(why: OidcFailureReason, code: &str) -> Self {
         let is_word =
             code.len() <= 64 && code.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
         Self { why, code: is_word.then(|| code.to_owned()) }
     }
 }
 
-impl From<Refused> for Failure {
-    fn from(why: Refused) -> Self {
+impl From<OidcFailureReason> for OidcSignInError {
+    fn from(why: OidcFailureReason) -> Self {
         Self { why, code: None }
     }
 }
 
 /// The only discovery failure that requires a configuration change.
-pub(crate) const OTHER_ISSUER: Refused =
+pub(crate) const OTHER_ISSUER: OidcFailureReason =
     "the provider's `issuer` differs from --oidc-issuer, perhaps by a final slash";
 
 /// The provider's settings, and who may sign in.
@@ -92,7 +92,7 @@ pub struct ProviderSettings {
 }
 
 /// The values that tie the provider's answer to one browser.
-pub(crate) struct Attempt {
+pub(crate) struct OidcAuthAttempt {
     pub(crate) state: String,
     pub(crate) nonce: String,
     pub(crate) verifier: String,
@@ -100,20 +100,20 @@ pub(crate) struct Attempt {
 
 /// A provider, as discovery has described it.
 #[derive(Clone)]
-pub(crate) struct Provider {
+pub(crate) struct OidcProvider {
     settings: ProviderSettings,
-    client: Client,
+    client: OidcClient,
     keys: CoreJsonWebKeySet,
-    http: Http,
+    http: OidcHttpClient,
 }
 
-impl Provider {
+impl OidcProvider {
     pub(crate) async fn discover(
         settings: &ProviderSettings,
         callback: String,
         trust: &TlsTrustStore,
-    ) -> Result<Self, Refused> {
-        let http = Http(trust.clone());
+    ) -> Result<Self, OidcFailureReason> {
+        let http = OidcHttpClient(trust.clone());
         let issuer =
             IssuerUrl::new(settings.issuer.clone()).map_err(|_| "--oidc-issuer is not a URL")?;
         let metadata = CoreProviderMetadata::discover_async(issuer, &http).await.map_err(
@@ -146,7 +146,10 @@ impl Provider {
     }
 
     /// Returns the URL that the browser is redirected to for signing in.
-    pub(crate) fn authorize_url(&self, Attempt { state, nonce, verifier }: Attempt) -> String {
+    pub(crate) fn authorize_url(
+        &self,
+        OidcAuthAttempt { state, nonce, verifier }: OidcAuthAttempt,
+    ) -> String {
         let request = self.client.authorize_url(
             CoreAuthenticationFlow::AuthorizationCode,
             || CsrfToken::new(state),
@@ -163,7 +166,11 @@ impl Provider {
     }
 
     /// Exchanges the authorization code from the browser for the person's account.
-    pub(crate) async fn redeem(&self, code: String, attempt: Attempt) -> Result<Account, Failure> {
+    pub(crate) async fn redeem(
+        &self,
+        code: String,
+        attempt: OidcAuthAttempt,
+    ) -> Result<IssuerAccount, OidcSignInError> {
         let request = self
             .client
             .exchange_code(AuthorizationCode::new(code))
@@ -173,7 +180,7 @@ impl Provider {
             .request_async(&self.http)
             .await
             .map_err(|error| match error {
-                RequestTokenError::ServerResponse(answer) => Failure::coded(
+                RequestTokenError::ServerResponse(answer) => OidcSignInError::coded(
                     "the provider refused the code, or this service's client id and secret",
                     answer.error().as_ref(),
                 ),
@@ -200,7 +207,7 @@ impl Provider {
     }
 }
 
-const NO_EMAIL: Refused = "the provider gave no email address";
+const NO_EMAIL: OidcFailureReason = "the provider gave no email address";
 
 /// Returns the claim that says whether the email address is verified. Microsoft Entra uses
 /// `xms_edov` for this.
@@ -224,9 +231,9 @@ fn verify(
     keys: CoreJsonWebKeySet,
     token: &CoreIdToken,
     nonce: String,
-) -> Result<Value, Refused> {
-    const INVALID: Refused = "the ID token is invalid";
-    const WRONG_AUDIENCE: Refused = "the ID token has the wrong audience";
+) -> Result<Value, OidcFailureReason> {
+    const INVALID: OidcFailureReason = "the ID token is invalid";
+    const WRONG_AUDIENCE: OidcFailureReason = "the ID token has the wrong audience";
     let issuer = IssuerUrl::new(settings.issuer.clone()).map_err(|_| INVALID)?;
     let verifier = CoreIdTokenVerifier::new_public_client(
         ClientId::new(settings.client_id.clone()),
@@ -253,7 +260,10 @@ fn verify(
 }
 
 /// Builds the account from verified claims, if that person may sign in.
-fn account(settings: &ProviderSettings, claims: &Value) -> Result<Account, Refused> {
+fn account(
+    settings: &ProviderSettings,
+    claims: &Value,
+) -> Result<IssuerAccount, OidcFailureReason> {
     let email = claims["email"]
         .as_str()
         .and_then(|email| Email::parse(email).ok())
@@ -277,7 +287,7 @@ fn account(settings: &ProviderSettings, claims: &Value) -> Result<Account, Refus
         .ok_or("the provider gave no subject")?;
     let id = AccountId::parse(&format!("acc_{}", digest(&[&settings.issuer, subject])))
         .map_err(|_| "the subject is unusable")?;
-    Ok(Account {
+    Ok(IssuerAccount {
         id,
         email,
         name: claims["name"].as_str().and_then(Str::<1, 200>::cut).map(Str::into_string),
@@ -287,9 +297,9 @@ fn account(settings: &ProviderSettings, claims: &Value) -> Result<Account, Refus
 /// The HTTP client for the OIDC library. It uses the same client and TLS roots as all other
 /// requests, and follows no redirects.
 #[derive(Clone)]
-struct Http(TlsTrustStore);
+struct OidcHttpClient(TlsTrustStore);
 
-impl<'c> AsyncHttpClient<'c> for Http {
+impl<'c> AsyncHttpClient<'c> for OidcHttpClient {
     type Error = HttpRequestError;
     type Future = Pin<Box<dyn Future<Output = Result<HttpResponse, HttpRequestError>> + Send + 'c>>;
 

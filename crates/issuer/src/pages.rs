@@ -3,13 +3,13 @@
 use messaging_core::keys::fingerprint;
 use messaging_core::peer_text::terminal_safe;
 
-use crate::{Answer, SignIn};
+use crate::{DeviceSignIn, IssuerServiceResponse};
 
 const STYLE: &str = ":root{color-scheme:light dark}body{font:1.1em/1.5 system-ui,sans-serif;max-width:34em;margin:3em auto;padding:0 1em}\
     input,button{font:inherit;padding:.3em .8em}dd,input{font-family:ui-monospace,monospace}dd{margin:0 0 .6em;font-size:1.3em}";
 
 /// Asks for the code.
-pub(crate) fn code(status: u16, email: &str, csrf: &str, problem: &str) -> Answer {
+pub(crate) fn code(status: u16, email: &str, csrf: &str, problem: &str) -> IssuerServiceResponse {
     let [email, csrf, problem] = [email, csrf, problem].map(escape);
     page(
         status,
@@ -25,7 +25,7 @@ pub(crate) fn code(status: u16, email: &str, csrf: &str, problem: &str) -> Answe
 }
 
 /// Asks whether the device is the person's.
-pub(crate) fn confirm(email: &str, csrf: &str, one: &SignIn) -> Answer {
+pub(crate) fn confirm(email: &str, csrf: &str, one: &DeviceSignIn) -> IssuerServiceResponse {
     let [email, csrf, code, label, key] =
         [email, csrf, &one.user_code, one.label.as_str(), &fingerprint(&one.device)].map(escape);
     page(
@@ -40,7 +40,7 @@ pub(crate) fn confirm(email: &str, csrf: &str, one: &SignIn) -> Answer {
     )
 }
 
-pub(crate) fn decided(is_approved: bool) -> Answer {
+pub(crate) fn decided(is_approved: bool) -> IssuerServiceResponse {
     page(
         200,
         if is_approved { "Approved" } else { "Denied" },
@@ -48,7 +48,7 @@ pub(crate) fn decided(is_approved: bool) -> Answer {
     )
 }
 
-pub(crate) fn refused(status: u16, why: &str) -> Answer {
+pub(crate) fn refused(status: u16, why: &str) -> IssuerServiceResponse {
     page(
         status,
         "You are not signed in",
@@ -59,11 +59,11 @@ pub(crate) fn refused(status: u16, why: &str) -> Answer {
     )
 }
 
-fn page(status: u16, title: &'static str, body: &str) -> Answer {
+fn page(status: u16, title: &'static str, body: &str) -> IssuerServiceResponse {
     let head = r#"<!doctype html><html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">"#;
-    Answer {
+    IssuerServiceResponse {
         status,
-        ..Answer::page(format!(
+        ..IssuerServiceResponse::page(format!(
             "{head}<title>{title}</title><style>{STYLE}</style><h1>{title}</h1>{body}</html>"
         ))
     }

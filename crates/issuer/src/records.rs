@@ -12,7 +12,7 @@ use messaging_store::{
     Growth, Layout, OpenError, Pages, SchemaAt, Step, Store, StoreError, Tx, View, params,
 };
 
-use crate::{Feed, KeyChain, KeyRecord, Signer};
+use crate::{AccountEventFeed, KeyRecord, SigningKeyHistory, TokenSigner};
 
 const LAYOUT: Layout = Layout {
     records: "meta",
@@ -42,11 +42,11 @@ const GRACE_S: u64 = 60;
 const SUSPENDED: &str = "account.suspended";
 
 /// An open database.
-pub struct Records(Store);
+pub struct IssuerDatabase(Store);
 
 /// A person, as the provider described them at their last sign-in.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Account {
+pub struct IssuerAccount {
     /// Derived from the provider's issuer and subject.
     pub id: AccountId,
     /// Verified, and in lower case.
@@ -55,7 +55,7 @@ pub struct Account {
     pub name: Option<String>,
 }
 
-impl Records {
+impl IssuerDatabase {
     /// Opens the database. A new one gets mode 0600 and its first key.
     pub fn open(path: &Path, random: &mut impl Random) -> Result<Self, OpenError> {
         let store = Store::open(path, &LAYOUT, &[])?;
@@ -64,7 +64,7 @@ impl Records {
             if tx.row("SELECT 1 FROM keys", (), |_| Ok(()))?.is_some() {
                 Ok(())
             } else {
-                put_keys(tx, &KeyChain::new(signer(random)))
+                put_keys(tx, &SigningKeyHistory::new(signer(random)))
             }
         })?;
         Ok(Self(store))
@@ -89,7 +89,7 @@ impl Records {
     }
 
     /// Lists the accounts by email.
-    pub fn accounts(&self) -> Result<Vec<Account>, StoreError> {
+    pub fn accounts(&self) -> Result<Vec<IssuerAccount>, StoreError> {
         self.select("ORDER BY email, id", None)
     }
 
@@ -145,12 +145,12 @@ impl Records {
         self.0.write(|tx| tx.execute(sql, params![subject, kind, now.as_i64()]).map(drop))
     }
 
-    pub(crate) fn account(&self, id: &str) -> Result<Option<Account>, StoreError> {
+    pub(crate) fn account(&self, id: &str) -> Result<Option<IssuerAccount>, StoreError> {
         Ok(self.select("WHERE id = ?1", Some(id))?.pop())
     }
 
     /// Records a sign-in. Returns `false` for an account that is deleted or suspended.
-    pub(crate) fn sign_in(&self, account: &Account, now: Ms) -> Result<bool, StoreError> {
+    pub(crate) fn sign_in(&self, account: &IssuerAccount, now: Ms) -> Result<bool, StoreError> {
         let sql = "INSERT OR REPLACE INTO accounts SELECT ?1, ?2, ?3, ?4 WHERE NOT EXISTS (SELECT 1 FROM deletions WHERE id = ?1)";
         if self.is_suspended(&account.id)? {
             return Ok(false);
@@ -168,12 +168,12 @@ impl Records {
         self.0.view().row("PRAGMA data_version", (), |row| row.get(0))
     }
 
-    pub(crate) fn keys(&self) -> Result<KeyChain, StoreError> {
+    pub(crate) fn keys(&self) -> Result<SigningKeyHistory, StoreError> {
         keys(&self.0.view())
     }
 
-    pub(crate) fn feed(&self) -> Result<Feed, StoreError> {
-        let mut feed = Feed::default();
+    pub(crate) fn feed(&self) -> Result<AccountEventFeed, StoreError> {
+        let mut feed = AccountEventFeed::default();
         for (id, at) in
             self.0.view().rows("SELECT id, at FROM deletions ORDER BY number", (), |row| {
                 <(String, i64)>::try_from(row)
@@ -190,7 +190,7 @@ impl Records {
         Ok(feed)
     }
 
-    fn select(&self, rest: &str, id: Option<&str>) -> Result<Vec<Account>, StoreError> {
+    fn select(&self, rest: &str, id: Option<&str>) -> Result<Vec<IssuerAccount>, StoreError> {
         let sql = format!("SELECT id, email, name FROM accounts {rest}");
         let view = self.0.view();
         let read =
@@ -200,17 +200,17 @@ impl Records {
             None => view.rows(&sql, (), read)?,
         };
         rows.into_iter()
-            .map(|(id, email, name)| Ok(Account { id: parsed(&id)?, email, name }))
+            .map(|(id, email, name)| Ok(IssuerAccount { id: parsed(&id)?, email, name }))
             .collect()
     }
 }
 
-fn signer(random: &mut impl Random) -> Signer {
+fn signer(random: &mut impl Random) -> TokenSigner {
     let key = SigningKey::from_seed(&random::bytes(random));
-    Signer { kid: fingerprint(key.machine()), key }
+    TokenSigner { kid: fingerprint(key.machine()), key }
 }
 
-fn keys(view: &View<'_>) -> Result<KeyChain, StoreError> {
+fn keys(view: &View<'_>) -> Result<SigningKeyHistory, StoreError> {
     type Row = (String, String, Option<[u8; 32]>, i64, Option<i64>, Option<i64>);
     let mut records = Vec::new();
     let mut signer = None;
@@ -220,7 +220,8 @@ fn keys(view: &View<'_>) -> Result<KeyChain, StoreError> {
         |row| Row::try_from(row),
     )?;
     for (kid, x, seed, nbf, retired_at, revoked_at) in rows {
-        signer = seed.map(|seed| Signer { kid: kid.clone(), key: SigningKey::from_seed(&seed) });
+        signer =
+            seed.map(|seed| TokenSigner { kid: kid.clone(), key: SigningKey::from_seed(&seed) });
         let retired_at = retired_at.map(i64::unsigned_abs);
         let revoked_at = revoked_at.map(i64::unsigned_abs);
         records.push(KeyRecord {
@@ -231,10 +232,10 @@ fn keys(view: &View<'_>) -> Result<KeyChain, StoreError> {
             revoked_at,
         });
     }
-    Ok(KeyChain { signer: signer.ok_or(StoreError::Corrupt)?, records })
+    Ok(SigningKeyHistory { signer: signer.ok_or(StoreError::Corrupt)?, records })
 }
 
-fn put_keys(tx: &mut Tx<'_>, chain: &KeyChain) -> Result<(), StoreError> {
+fn put_keys(tx: &mut Tx<'_>, chain: &SigningKeyHistory) -> Result<(), StoreError> {
     tx.execute("DELETE FROM keys", ())?;
     for key in &chain.records {
         let seed = key.retired_at.is_none().then(|| *chain.signer.key.seed());
@@ -259,10 +260,14 @@ mod tests {
     #[test]
     fn a_suspension_stops_sign_ins_and_is_in_the_backup() {
         let folder = tempfile::tempdir().unwrap();
-        let open = |name| Records::open(&folder.path().join(name), &mut SystemRandom).unwrap();
+        let open =
+            |name| IssuerDatabase::open(&folder.path().join(name), &mut SystemRandom).unwrap();
         let records = open("issuer.db");
-        let account =
-            Account { id: "acc_a".parse().unwrap(), email: "a@example.org".into(), name: None };
+        let account = IssuerAccount {
+            id: "acc_a".parse().unwrap(),
+            email: "a@example.org".into(),
+            name: None,
+        };
         for is_suspended in [true, false] {
             records.suspend(&account.id, is_suspended, Ms(1)).unwrap();
             records.back_up(&folder.path().join("copy.db")).unwrap();
@@ -273,10 +278,14 @@ mod tests {
     #[test]
     fn a_replaced_key_and_a_deleted_account_leave_no_bytes_and_a_server_sees_the_change() {
         let folder = tempfile::tempdir().unwrap();
-        let open = || Records::open(&folder.path().join("issuer.db"), &mut SystemRandom).unwrap();
+        let open =
+            || IssuerDatabase::open(&folder.path().join("issuer.db"), &mut SystemRandom).unwrap();
         let server = open();
-        let account =
-            Account { id: "acc_a".parse().unwrap(), email: "gone@example.org".into(), name: None };
+        let account = IssuerAccount {
+            id: "acc_a".parse().unwrap(),
+            email: "gone@example.org".into(),
+            name: None,
+        };
         assert!(server.sign_in(&account, Ms(1)).unwrap());
         let version = server.version().unwrap();
         let old = server.keys().unwrap().signer;

@@ -18,21 +18,25 @@ use messaging_store::StoreError;
 use serde_json::json;
 use tokio::net::TcpListener;
 
-use crate::http::{self, Received, Reply};
-use crate::oidc::{Failure, OTHER_ISSUER, Provider, Refused};
+use crate::http::{self, BufferedHttpRequest, IssuerHyperResponse};
+use crate::oidc::{OTHER_ISSUER, OidcFailureReason, OidcProvider, OidcSignInError};
 use crate::service::{AUTHORIZE, EVENTS};
-use crate::visits::{self, Limit, VISIT_MS, Visits};
-use crate::{Answer, Outcome, ProviderSettings, Records, Service, pages};
+use crate::visits::{self, BrowserSessions, HourlyRateLimiter, VISIT_MS};
+use crate::{
+    IssuerDatabase, IssuerRouteOutcome, IssuerService, IssuerServiceResponse, ProviderSettings,
+    pages,
+};
 
 /// The number of wrong codes that one account may type per hour. There are 20^8 possible codes.
 const GUESSES_PER_HOUR: u64 = 10;
 /// How long the directory's keys are cached, in ms. This also limits how often a stranger can
 /// trigger a fetch.
 const CLIENT_KEYS_MS: u64 = 10_000;
-const TOO_MANY: Refused = "there were too many sign-ins from your network; wait a few minutes";
+const TOO_MANY: OidcFailureReason =
+    "there were too many sign-ins from your network; wait a few minutes";
 
 /// The operator's settings.
-pub struct Config {
+pub struct IssuerConfig {
     /// The public origin, which is the `iss` of the tokens.
     pub url: String,
     /// The `aud` of the tokens.
@@ -50,47 +54,48 @@ pub struct Config {
 }
 
 /// An issuer that is ready to serve.
-pub struct Issuer {
-    config: Config,
+pub struct IssuerServer {
+    config: IssuerConfig,
     trust: TlsTrustStore,
     clock: SystemClock,
     log: Logger,
-    state: Mutex<State>,
+    state: Mutex<IssuerServerState>,
 }
 
-struct State {
-    records: Records,
+struct IssuerServerState {
+    records: IssuerDatabase,
     /// The version of `records` that `service` was last loaded from.
     version: Option<i64>,
-    service: Service,
+    service: IssuerService,
     /// The provider as last discovered, or `None` while discovery fails.
-    provider: Option<Provider>,
-    counts: upkeep::Counts,
-    visits: Visits,
-    codes: Limit<IpAddr>,
-    callbacks: Limit<IpAddr>,
-    guesses: Limit<String>,
+    provider: Option<OidcProvider>,
+    counts: upkeep::IssuerCounters,
+    visits: BrowserSessions,
+    codes: HourlyRateLimiter<IpAddr>,
+    callbacks: HourlyRateLimiter<IpAddr>,
+    guesses: HourlyRateLimiter<String>,
     /// When the cache of the directory's keys expires, and whether the last fetch succeeded.
     client_keys: (Mono, bool),
 }
 
-impl Issuer {
+impl IssuerServer {
     /// Reads the keys and discovers the provider. An unreachable provider is retried while the
     /// issuer serves.
     ///
     /// Errors: a message that describes the cause.
     pub async fn start(
-        config: Config,
-        records: Records,
+        config: IssuerConfig,
+        records: IssuerDatabase,
         log: Logger,
     ) -> Result<Self, &'static str> {
         let trust = TlsTrustStore::default();
-        let provider = match Provider::discover(&config.provider, callback(&config), &trust).await {
-            Err(OTHER_ISSUER) => return Err(OTHER_ISSUER),
-            found => found.inspect_err(|why| upkeep::tell_provider_down(&log, why)).ok(),
-        };
-        let state = State {
-            service: Service::new(
+        let provider =
+            match OidcProvider::discover(&config.provider, callback(&config), &trust).await {
+                Err(OTHER_ISSUER) => return Err(OTHER_ISSUER),
+                found => found.inspect_err(|why| upkeep::tell_provider_down(&log, why)).ok(),
+            };
+        let state = IssuerServerState {
+            service: IssuerService::new(
                 &config.url,
                 &config.resource,
                 records.keys().map_err(|_| "the database has no readable key")?,
@@ -98,13 +103,13 @@ impl Issuer {
             records,
             version: None,
             provider,
-            counts: upkeep::Counts::default(),
-            visits: Visits::new(&mut SystemRandom),
-            codes: Limit::new(config.sign_ins_per_hour),
+            counts: upkeep::IssuerCounters::default(),
+            visits: BrowserSessions::new(&mut SystemRandom),
+            codes: HourlyRateLimiter::new(config.sign_ins_per_hour),
             // Allow three times as many callbacks, because a person may need a second try or
             // another account.
-            callbacks: Limit::new(config.sign_ins_per_hour.saturating_mul(3)),
-            guesses: Limit::new(GUESSES_PER_HOUR),
+            callbacks: HourlyRateLimiter::new(config.sign_ins_per_hour.saturating_mul(3)),
+            guesses: HourlyRateLimiter::new(GUESSES_PER_HOUR),
             client_keys: (Mono(0), false),
         };
         Ok(Self { config, trust, clock: SystemClock::start(), log, state: Mutex::new(state) })
@@ -131,7 +136,7 @@ impl Issuer {
         }
     }
 
-    async fn answer(self: Arc<Self>, request: Received) -> Reply {
+    async fn answer(self: Arc<Self>, request: BufferedHttpRequest) -> IssuerHyperResponse {
         let ask = request.ask();
         let now = self.clock.now();
         let from = ClientAddress::behind(
@@ -146,13 +151,16 @@ impl Issuer {
             _ if request.is_forged(&self.config.url) => {
                 pages::refused(403, "the form came from another site")
             }
-            (false, "/healthz") => Answer::json(200, json!({"ok": true})),
+            (false, "/healthz") => IssuerServiceResponse::json(200, json!({"ok": true})),
             (false, "/readyz") => self.state().readiness(),
-            (false, "/") => Answer::see("/link"),
+            (false, "/") => IssuerServiceResponse::see("/link"),
             (false, "/link") => return self.begin(cookie, now.mono),
             (false, "/callback") => match self.come_back(&request, cookie, from).await {
-                Ok(cookie) => return self.with_cookie(http::reply(&Answer::see("/link")), &cookie),
-                Err(Failure { why, code }) => {
+                Ok(cookie) => {
+                    return self
+                        .with_cookie(http::reply(&IssuerServiceResponse::see("/link")), &cookie);
+                }
+                Err(OidcSignInError { why, code }) => {
                     self.state().counts.refused += 1;
                     let mut fields = vec![("reason", why.into())];
                     fields.extend(code.map(|code| ("providerError", code.into())));
@@ -163,7 +171,7 @@ impl Issuer {
             (true, "/link") => self.state().decide(&request, cookie, now, &self.log),
             // Do not return 401, which the directory would interpret as a wrong key.
             (true, EVENTS) if !self.knows_directory(now.mono).await => {
-                Answer::refusal(503, "temporarily_unavailable")
+                IssuerServiceResponse::refusal(503, "temporarily_unavailable")
             }
             _ => self.state().serve_program(&request, from, now).unwrap_or_else(|error| {
                 self.log.write(
@@ -171,14 +179,14 @@ impl Issuer {
                     "issuer.store_failed",
                     &[("error", error.name().into())],
                 );
-                Answer::refusal(503, "temporarily_unavailable")
+                IssuerServiceResponse::refusal(503, "temporarily_unavailable")
             }),
         };
         http::reply(&answer)
     }
 
     /// Asks for the code, or sends a browser that is not signed in to the provider.
-    fn begin(&self, cookie: &str, now: Mono) -> Reply {
+    fn begin(&self, cookie: &str, now: Mono) -> IssuerHyperResponse {
         let state = self.state();
         if let Some(account) = state.visits.account(cookie, now) {
             return http::reply(&pages::code(200, &account.email, &state.visits.csrf(cookie), ""));
@@ -191,16 +199,19 @@ impl Issuer {
             ));
         };
         let url = provider.authorize_url(state.visits.attempt(&cookie));
-        self.with_cookie(with(http::reply(&Answer::see("/")), LOCATION, &url), &cookie)
+        self.with_cookie(
+            with(http::reply(&IssuerServiceResponse::see("/")), LOCATION, &url),
+            &cookie,
+        )
     }
 
     /// Handles the provider's callback. Returns the new cookie of the signed-in browser.
     async fn come_back(
         &self,
-        request: &Received,
+        request: &BufferedHttpRequest,
         cookie: &str,
         from: IpAddr,
-    ) -> Result<String, Failure> {
+    ) -> Result<String, OidcSignInError> {
         let mut query = request.query();
         let attempt = self.state().visits.attempt(cookie);
         if cookie.is_empty()
@@ -209,7 +220,7 @@ impl Issuer {
             return Err("it was not started in this browser, or took too long".into());
         }
         let code = query.remove("code").ok_or_else(|| {
-            Failure::coded(
+            OidcSignInError::coded(
                 "the provider did not allow it",
                 query.get("error").map_or("none", String::as_str),
             )
@@ -217,7 +228,8 @@ impl Issuer {
         self.state().callbacks.take(from, self.clock.now().mono).map_err(|_| TOO_MANY)?;
         // Repeat discovery each time, because the provider may have changed its keys.
         let provider =
-            Provider::discover(&self.config.provider, callback(&self.config), &self.trust).await?;
+            OidcProvider::discover(&self.config.provider, callback(&self.config), &self.trust)
+                .await?;
         let account = provider.redeem(code, attempt).await?;
         let mut state = self.state();
         let now = self.clock.now();
@@ -257,7 +269,7 @@ impl Issuer {
         if self.config.url.starts_with("https:") { "__Host-messaging" } else { "messaging" }
     }
 
-    fn with_cookie(&self, reply: Reply, value: &str) -> Reply {
+    fn with_cookie(&self, reply: IssuerHyperResponse, value: &str) -> IssuerHyperResponse {
         let name = self.cookie_name();
         let seconds = VISIT_MS / 1_000;
         let secure = if name.starts_with("__Host-") { "; Secure" } else { "" };
@@ -268,14 +280,20 @@ impl Issuer {
         )
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, IssuerServerState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl State {
+impl IssuerServerState {
     /// Handles the form: first the typed code, then the decision to approve or deny.
-    fn decide(&mut self, request: &Received, cookie: &str, now: Now, log: &Logger) -> Answer {
+    fn decide(
+        &mut self,
+        request: &BufferedHttpRequest,
+        cookie: &str,
+        now: Now,
+        log: &Logger,
+    ) -> IssuerServiceResponse {
         let ask = request.ask();
         let csrf = self.visits.csrf(cookie);
         let account = match self.visits.account(cookie, now.mono) {
@@ -321,10 +339,10 @@ impl State {
 
     fn serve_program(
         &mut self,
-        request: &Received,
+        request: &BufferedHttpRequest,
         from: IpAddr,
         now: Now,
-    ) -> Result<Answer, StoreError> {
+    ) -> Result<IssuerServiceResponse, StoreError> {
         let ask = request.ask();
         let version = self.records.version()?;
         if version != self.version {
@@ -337,28 +355,28 @@ impl State {
         if ask.path == AUTHORIZE
             && let Err(wait_ms) = self.codes.take(from, now.mono)
         {
-            return Ok(Answer {
+            return Ok(IssuerServiceResponse {
                 retry_after_s: Some(wait_ms.div_ceil(1_000)),
-                ..Answer::refusal(429, "slow_down")
+                ..IssuerServiceResponse::refusal(429, "slow_down")
             });
         }
 
         Ok(match self.service.answer(&ask, now.wall, &mut SystemRandom) {
             // The cached keys may belong to a previous relay, and a directory waits an hour after
             // a 401. So return 503 unless the keys were just fetched.
-            Outcome::Answer(Answer { status: 401, .. })
+            IssuerRouteOutcome::Answer(IssuerServiceResponse { status: 401, .. })
                 if self.client_keys.0 != now.mono.plus(CLIENT_KEYS_MS) =>
             {
-                Answer::refusal(503, "temporarily_unavailable")
+                IssuerServiceResponse::refusal(503, "temporarily_unavailable")
             }
-            Outcome::Answer(answer) => {
+            IssuerRouteOutcome::Answer(answer) => {
                 if ask.path == EVENTS && answer.status == 200 {
                     self.counts.feed_read_at = now.wall;
                 }
                 answer
             }
-            Outcome::Approved(id, device) => {
-                Service::collected(self.records.account(&id)?.map(|account| {
+            IssuerRouteOutcome::Approved(id, device) => {
+                IssuerService::collected(self.records.account(&id)?.map(|account| {
                     let claims = self.service.claims(
                         &account.id,
                         (&account.email, account.name.as_deref()),
@@ -369,16 +387,16 @@ impl State {
                     self.service.keys.signer().sign(&claims)
                 }))
             }
-            Outcome::Unknown => Answer::refusal(404, "not_found"),
+            IssuerRouteOutcome::Unknown => IssuerServiceResponse::refusal(404, "not_found"),
         })
     }
 }
 
-fn callback(config: &Config) -> String {
+fn callback(config: &IssuerConfig) -> String {
     format!("{}/callback", config.url)
 }
 
-fn with(mut reply: Reply, name: HeaderName, value: &str) -> Reply {
+fn with(mut reply: IssuerHyperResponse, name: HeaderName, value: &str) -> IssuerHyperResponse {
     if let Ok(value) = HeaderValue::from_str(value) {
         reply.headers_mut().insert(name, value);
     }

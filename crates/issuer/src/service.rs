@@ -7,8 +7,11 @@ use messaging_core::random::{self, Random};
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use crate::sign_in::{LIFE_S, Poll};
-use crate::{Answer, Ask, Clients, Feed, KeyChain, SignIns};
+use crate::sign_in::{LIFE_S, SignInPollResult};
+use crate::{
+    AccountEventFeed, ClientAssertionVerifier, IssuerServiceRequest, IssuerServiceResponse,
+    PendingSignIns, SigningKeyHistory,
+};
 
 /// The name of the resource. It is the client ID for sign-ins and for the feed's reader.
 pub const CLIENT: &str = "messaging";
@@ -17,7 +20,7 @@ pub(crate) const EVENTS: &str = "/account-events";
 
 /// An account service without its accounts.
 #[derive(Debug)]
-pub struct Service {
+pub struct IssuerService {
     /// The `iss` of its tokens: an origin without a slash at its end.
     pub issuer: String,
     /// The `aud` of its tokens.
@@ -29,30 +32,30 @@ pub struct Service {
     /// Events on one page of the feed.
     pub events_per_page: usize,
     /// The signing keys.
-    pub keys: KeyChain,
+    pub keys: SigningKeyHistory,
     /// The clients that may read the feed.
-    pub clients: Clients,
+    pub clients: ClientAssertionVerifier,
     /// The pending sign-ins.
-    pub sign_ins: SignIns,
+    pub sign_ins: PendingSignIns,
     /// The account events.
-    pub feed: Feed,
+    pub feed: AccountEventFeed,
 }
 
 /// The outcome of a request.
 #[derive(Debug)]
-pub enum Outcome {
+pub enum IssuerRouteOutcome {
     /// Respond with this answer.
-    Answer(Answer),
-    /// An account approved this device. Answer with [`Service::collected`].
+    Answer(IssuerServiceResponse),
+    /// An account approved this device. Answer with [`IssuerService::collected`].
     Approved(String, MachineId),
     /// The service does not handle this route.
     Unknown,
 }
 
-impl Service {
+impl IssuerService {
     /// A service with the usual settings.
     #[must_use]
-    pub fn new(issuer: &str, resource: &str, keys: KeyChain) -> Self {
+    pub fn new(issuer: &str, resource: &str, keys: SigningKeyHistory) -> Self {
         let issuer = issuer.to_owned();
         let resource = resource.to_owned();
         let client = CLIENT.to_owned();
@@ -70,17 +73,26 @@ impl Service {
     }
 
     /// Answers a program's request.
-    pub fn answer(&mut self, ask: &Ask<'_>, now: Ms, random: &mut impl Random) -> Outcome {
-        Outcome::Answer(match (ask.post, ask.path) {
-            (false, "/.well-known/jwks.json") => Answer::json(200, self.keys.key_set()),
-            (false, "/.well-known/jwks-history.json") => Answer::json(200, self.keys.history()),
+    pub fn answer(
+        &mut self,
+        ask: &IssuerServiceRequest<'_>,
+        now: Ms,
+        random: &mut impl Random,
+    ) -> IssuerRouteOutcome {
+        IssuerRouteOutcome::Answer(match (ask.post, ask.path) {
+            (false, "/.well-known/jwks.json") => {
+                IssuerServiceResponse::json(200, self.keys.key_set())
+            }
+            (false, "/.well-known/jwks-history.json") => {
+                IssuerServiceResponse::json(200, self.keys.history())
+            }
             (false, "/.well-known/oauth-authorization-server") => {
-                Answer::json(200, self.metadata())
+                IssuerServiceResponse::json(200, self.metadata())
             }
             (true, AUTHORIZE) => self.authorize(ask, now, random),
             (true, "/device/token") => return self.collect(ask, now),
             (true, EVENTS) => self.events(ask, now),
-            _ => return Outcome::Unknown,
+            _ => return IssuerRouteOutcome::Unknown,
         })
     }
 
@@ -107,13 +119,13 @@ impl Service {
 
     /// Answers an approved device: with its token, or with a refusal if the account is gone.
     #[must_use]
-    pub fn collected(token: Option<String>) -> Answer {
+    pub fn collected(token: Option<String>) -> IssuerServiceResponse {
         match token {
-            Some(token) => Answer::json(
+            Some(token) => IssuerServiceResponse::json(
                 200,
                 json!({"access_token": token, "token_type": "Bearer", "expires_in": JELLY_TOKEN_LIFE_S}),
             ),
-            None => Answer::refusal(400, "access_denied"),
+            None => IssuerServiceResponse::refusal(400, "access_denied"),
         }
     }
 
@@ -128,14 +140,19 @@ impl Service {
         })
     }
 
-    fn authorize(&mut self, ask: &Ask<'_>, now: Ms, random: &mut impl Random) -> Answer {
+    fn authorize(
+        &mut self,
+        ask: &IssuerServiceRequest<'_>,
+        now: Ms,
+        random: &mut impl Random,
+    ) -> IssuerServiceResponse {
         if ask.field("client_id") != self.client {
-            return Answer::refusal(400, "invalid_client");
+            return IssuerServiceResponse::refusal(400, "invalid_client");
         }
         let about = (ask.field("cnf_jwk"), ask.field("device_label"), ask.field("device_kind"));
         let interval = self.poll_interval_s;
         match self.sign_ins.begin(about, interval.saturating_mul(1_000), now, random) {
-            Ok(one) => Answer::json(
+            Ok(one) => IssuerServiceResponse::json(
                 200,
                 json!({
                     "device_code": one.device_code, "user_code": one.user_code,
@@ -143,31 +160,33 @@ impl Service {
                     "expires_in": LIFE_S, "interval": interval,
                 }),
             ),
-            Err((error, None)) => Answer::refusal(400, error),
+            Err((error, None)) => IssuerServiceResponse::refusal(400, error),
             Err((error, Some(detail))) => {
-                Answer::json(400, json!({"error": error, "detail": detail}))
+                IssuerServiceResponse::json(400, json!({"error": error, "detail": detail}))
             }
         }
     }
 
-    fn collect(&mut self, ask: &Ask<'_>, now: Ms) -> Outcome {
+    fn collect(&mut self, ask: &IssuerServiceRequest<'_>, now: Ms) -> IssuerRouteOutcome {
         let error = if ask.field("grant_type") != "urn:ietf:params:oauth:grant-type:device_code" {
             "unsupported_grant_type"
         } else if ask.field("client_id") != self.client {
             "invalid_client"
         } else {
             match self.sign_ins.poll(ask.field("device_code"), now) {
-                Poll::Refused(error) => error,
-                Poll::Approved(account, device) => return Outcome::Approved(account, device),
+                SignInPollResult::Refused(error) => error,
+                SignInPollResult::Approved(account, device) => {
+                    return IssuerRouteOutcome::Approved(account, device);
+                }
             }
         };
-        Outcome::Answer(Answer::refusal(400, error))
+        IssuerRouteOutcome::Answer(IssuerServiceResponse::refusal(400, error))
     }
 
-    fn events(&mut self, ask: &Ask<'_>, now: Ms) -> Answer {
+    fn events(&mut self, ask: &IssuerServiceRequest<'_>, now: Ms) -> IssuerServiceResponse {
         let assertion = (ask.field("client_assertion_type"), ask.field("client_assertion"));
         if !self.clients.admits(assertion, (&self.issuer, &self.client), now) {
-            return Answer::refusal(401, "invalid_client");
+            return IssuerServiceResponse::refusal(401, "invalid_client");
         }
         self.feed.page(ask.field("cursor"), &self.issuer, self.events_per_page)
     }

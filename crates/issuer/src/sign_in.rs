@@ -21,7 +21,7 @@ const MOST_WAITING: usize = 10_000;
 
 /// One sign-in.
 #[derive(Clone, Debug)]
-pub struct SignIn {
+pub struct DeviceSignIn {
     pub(crate) device_code: String,
     /// The code that the person types.
     pub user_code: String,
@@ -34,11 +34,11 @@ pub struct SignIn {
     ends: Ms,
     interval_ms: u64,
     polled: Option<Ms>,
-    decision: Option<Decision>,
+    decision: Option<SignInDecision>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Decision {
+enum SignInDecision {
     /// Approved by this account.
     Approved(String),
     Denied,
@@ -46,7 +46,7 @@ enum Decision {
 
 /// The result of a poll.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Poll {
+pub(crate) enum SignInPollResult {
     /// This account approved this device. The code is spent.
     Approved(String, MachineId),
     /// The OAuth error code.
@@ -55,9 +55,9 @@ pub(crate) enum Poll {
 
 /// Sign-ins that were not collected yet.
 #[derive(Debug, Default)]
-pub struct SignIns(Vec<SignIn>);
+pub struct PendingSignIns(Vec<DeviceSignIn>);
 
-impl SignIns {
+impl PendingSignIns {
     /// Starts a sign-in for the key, label and kind in a form. Errors: the OAuth error code and its
     /// detail.
     pub(crate) fn begin(
@@ -66,7 +66,7 @@ impl SignIns {
         interval_ms: u64,
         now: Ms,
         random: &mut impl Random,
-    ) -> Result<&SignIn, (&'static str, Option<&'static str>)> {
+    ) -> Result<&DeviceSignIn, (&'static str, Option<&'static str>)> {
         let device = key(jwk).ok_or(("invalid_target", Some("invalid_cnf_jwk")))?;
         let label = Label::parse(label).map_err(|_| ("invalid_request", Some("device_label")))?;
         let kind = json::decode(&Value::from(kind))
@@ -75,7 +75,7 @@ impl SignIns {
         if self.0.len() >= MOST_WAITING {
             return Err(("temporarily_unavailable", None));
         }
-        let sign_in = SignIn {
+        let sign_in = DeviceSignIn {
             device_code: b64::encode(&random::bytes::<32>(random)),
             user_code: user_code(random),
             device,
@@ -92,7 +92,7 @@ impl SignIns {
 
     /// Finds the undecided sign-in for a code as a person typed it.
     #[must_use]
-    pub fn find(&self, typed: &str, now: Ms) -> Option<&SignIn> {
+    pub fn find(&self, typed: &str, now: Ms) -> Option<&DeviceSignIn> {
         let typed = letters(typed);
         self.0.iter().find(|one| {
             one.decision.is_none() && one.ends > now && letters(&one.user_code) == typed
@@ -107,35 +107,39 @@ impl SignIns {
         };
         let found = self.0.iter_mut().find(|one| one.device_code == code);
         found.is_some_and(|one| {
-            let approved = |account: &str| Decision::Approved(account.to_owned());
-            one.decision = Some(account.map_or(Decision::Denied, approved));
+            let approved = |account: &str| SignInDecision::Approved(account.to_owned());
+            one.decision = Some(account.map_or(SignInDecision::Denied, approved));
             true
         })
     }
 
     /// Handles a device's poll.
-    pub(crate) fn poll(&mut self, device_code: &str, now: Ms) -> Poll {
+    pub(crate) fn poll(&mut self, device_code: &str, now: Ms) -> SignInPollResult {
         let Some(at) = self.0.iter().position(|one| one.device_code == device_code) else {
-            return Poll::Refused("invalid_grant");
+            return SignInPollResult::Refused("invalid_grant");
         };
-        let Some(one) = self.0.get_mut(at) else { return Poll::Refused("invalid_grant") };
+        let Some(one) = self.0.get_mut(at) else {
+            return SignInPollResult::Refused("invalid_grant");
+        };
         if one.ends <= now {
             self.0.remove(at);
-            return Poll::Refused("expired_token");
+            return SignInPollResult::Refused("expired_token");
         }
         let early = one.polled.is_some_and(|last| now.since(last) < one.interval_ms);
         one.polled = Some(now);
         if early {
             one.interval_ms = one.interval_ms.saturating_add(SLOWER_MS);
-            return Poll::Refused("slow_down");
+            return SignInPollResult::Refused("slow_down");
         }
         match one.decision.clone() {
-            None => Poll::Refused("authorization_pending"),
-            Some(Decision::Denied) => {
+            None => SignInPollResult::Refused("authorization_pending"),
+            Some(SignInDecision::Denied) => {
                 self.0.remove(at);
-                Poll::Refused("access_denied")
+                SignInPollResult::Refused("access_denied")
             }
-            Some(Decision::Approved(account)) => Poll::Approved(account, self.0.remove(at).device),
+            Some(SignInDecision::Approved(account)) => {
+                SignInPollResult::Approved(account, self.0.remove(at).device)
+            }
         }
     }
 }
@@ -180,8 +184,8 @@ mod tests {
         json!({"kty": "OKP", "crv": "Ed25519", "x": SigningKey::from_seed(&[1; 32]).machine()})
     }
 
-    fn begun() -> (SignIns, SignIn) {
-        let mut all = SignIns::default();
+    fn begun() -> (PendingSignIns, DeviceSignIn) {
+        let mut all = PendingSignIns::default();
         let form = (&*jwk().to_string(), "desk", "laptop");
         let one = all.begin(form, 5_000, Ms(0), &mut SeededRandom::new(1)).unwrap().clone();
         (all, one)
@@ -193,8 +197,14 @@ mod tests {
         let typed = format!(" {} ", one.user_code.to_lowercase().replace('-', " "));
         assert!(all.decide(&typed, Some("ada"), Ms(1)));
         assert!(!all.decide(&typed, Some("eve"), Ms(2)));
-        assert_eq!(all.poll(&one.device_code, Ms(3)), Poll::Approved("ada".into(), one.device));
-        assert_eq!(all.poll(&one.device_code, Ms(9_000)), Poll::Refused("invalid_grant"));
+        assert_eq!(
+            all.poll(&one.device_code, Ms(3)),
+            SignInPollResult::Approved("ada".into(), one.device)
+        );
+        assert_eq!(
+            all.poll(&one.device_code, Ms(9_000)),
+            SignInPollResult::Refused("invalid_grant")
+        );
     }
 
     #[test]
@@ -206,7 +216,11 @@ mod tests {
             (14_998, "slow_down"),
             (29_998, "authorization_pending"),
         ] {
-            assert_eq!(all.poll(&one.device_code, Ms(at)), Poll::Refused(answer), "{at}");
+            assert_eq!(
+                all.poll(&one.device_code, Ms(at)),
+                SignInPollResult::Refused(answer),
+                "{at}"
+            );
         }
     }
 
@@ -214,12 +228,12 @@ mod tests {
     fn a_denied_or_expired_code_gives_no_token() {
         let (mut all, one) = begun();
         assert!(all.decide(&one.user_code, None, Ms(1)));
-        assert_eq!(all.poll(&one.device_code, Ms(2)), Poll::Refused("access_denied"));
+        assert_eq!(all.poll(&one.device_code, Ms(2)), SignInPollResult::Refused("access_denied"));
 
         let (mut all, one) = begun();
         let end = Ms(LIFE_S * 1_000);
         assert!(!all.decide(&one.user_code, Some("ada"), end));
-        assert_eq!(all.poll(&one.device_code, end), Poll::Refused("expired_token"));
+        assert_eq!(all.poll(&one.device_code, end), SignInPollResult::Refused("expired_token"));
     }
 
     #[test]

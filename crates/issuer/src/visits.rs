@@ -8,32 +8,32 @@ use messaging_core::time::Mono;
 use messaging_core::{b64, jcs};
 use serde_json::json;
 
-use crate::Account;
-use crate::oidc::Attempt;
+use crate::IssuerAccount;
+use crate::oidc::OidcAuthAttempt;
 
 /// The lifetime of a browser session, in ms. A session ends earlier once the person has approved or
 /// denied a device.
 pub(crate) const VISIT_MS: u64 = 600_000;
 const HOUR_MS: u64 = 3_600_000;
-/// The maximum number of keys that one [`Limit`] tracks.
+/// The maximum number of keys that one [`HourlyRateLimiter`] tracks.
 const MOST_KEYS: usize = 100_000;
 
 /// The browser sessions, each identified by a random cookie. All other values derive from the
 /// cookie, so an anonymous visit uses no memory.
-pub(crate) struct Visits {
+pub(crate) struct BrowserSessions {
     secret: String,
-    signed_in: HashMap<String, (Account, Mono)>,
+    signed_in: HashMap<String, (IssuerAccount, Mono)>,
 }
 
-impl Visits {
+impl BrowserSessions {
     pub(crate) fn new(random: &mut impl Random) -> Self {
         Self { secret: token(random), signed_in: HashMap::new() }
     }
 
-    pub(crate) fn attempt(&self, cookie: &str) -> Attempt {
+    pub(crate) fn attempt(&self, cookie: &str) -> OidcAuthAttempt {
         let [state, nonce, verifier] =
             ["state", "nonce", "verifier"].map(|purpose| digest(&[&self.secret, purpose, cookie]));
-        Attempt { state, nonce, verifier }
+        OidcAuthAttempt { state, nonce, verifier }
     }
 
     /// Returns the CSRF token for this browser's forms.
@@ -45,7 +45,7 @@ impl Visits {
     /// cookie.
     pub(crate) fn begin(
         &mut self,
-        account: Account,
+        account: IssuerAccount,
         now: Mono,
         random: &mut impl Random,
     ) -> String {
@@ -55,7 +55,7 @@ impl Visits {
         cookie
     }
 
-    pub(crate) fn account(&self, cookie: &str, now: Mono) -> Option<&Account> {
+    pub(crate) fn account(&self, cookie: &str, now: Mono) -> Option<&IssuerAccount> {
         self.signed_in.get(cookie).filter(|(_, ends)| *ends > now).map(|(account, _)| account)
     }
 
@@ -65,13 +65,13 @@ impl Visits {
 }
 
 /// An hourly rate limit per key.
-pub(crate) struct Limit<K> {
+pub(crate) struct HourlyRateLimiter<K> {
     per_hour: u64,
     buckets: BTreeMap<K, TokenBucket>,
     sweep_at: Mono,
 }
 
-impl<K: Ord> Limit<K> {
+impl<K: Ord> HourlyRateLimiter<K> {
     pub(crate) fn new(per_hour: u64) -> Self {
         Self { per_hour, buckets: BTreeMap::new(), sweep_at: Mono(0) }
     }
@@ -119,8 +119,8 @@ mod tests {
 
     #[test]
     fn a_visit_ends_with_its_time_or_the_accounts_next_one() {
-        let mut visits = Visits::new(&mut SystemRandom);
-        let ann = Account { id: "acc_a".parse().unwrap(), email: "a@b".into(), name: None };
+        let mut visits = BrowserSessions::new(&mut SystemRandom);
+        let ann = IssuerAccount { id: "acc_a".parse().unwrap(), email: "a@b".into(), name: None };
         let cookies = [0, 1].map(|at| visits.begin(ann.clone(), Mono(at), &mut SystemRandom));
         assert_eq!(visits.account(&cookies[0], Mono(2)), None);
         assert_eq!(

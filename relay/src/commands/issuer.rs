@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use messaging_core::{input, url};
 use messaging_egress::IpRange;
-use messaging_issuer::{Config, ProviderSettings, Records};
+use messaging_issuer::{IssuerConfig, IssuerDatabase, ProviderSettings};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::log::{Level, Logger};
 use messaging_runtime::stop::StopSignal;
@@ -114,7 +114,7 @@ impl Issuer {
     async fn serve(self) -> Result<String, Refusal> {
         let relay =
             self.relay.map(|relay| relay.as_str().replacen("ws", "http", 1)).unwrap_or_default();
-        let config = Config {
+        let config = IssuerConfig {
             url: self.url.unwrap_or_default(),
             client_keys: format!("{relay}/.well-known/jwks.json"),
             resource: self.resource.unwrap_or(relay),
@@ -156,7 +156,7 @@ impl Issuer {
             )
         };
         let mut stop = StopSignal::listen().map_err(unusable)?;
-        let issuer = messaging_issuer::Issuer::start(config, records, log.clone()).await;
+        let issuer = messaging_issuer::IssuerServer::start(config, records, log.clone()).await;
         let issuer = issuer.map_err(|why| {
             Refusal::failed(why, "check --oidc-issuer, and that this computer can reach it")
         })?;
@@ -188,8 +188,8 @@ impl Issuer {
     }
 }
 
-fn open(db: &Path) -> Result<Records, Refusal> {
-    Records::open(db, &mut SystemRandom).map_err(unusable_database)
+fn open(db: &Path) -> Result<IssuerDatabase, Refusal> {
+    IssuerDatabase::open(db, &mut SystemRandom).map_err(unusable_database)
 }
 
 fn unusable_database(error: impl std::fmt::Display) -> Refusal {

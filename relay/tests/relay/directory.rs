@@ -17,7 +17,7 @@ use messaging_core::ids::{HostedPerson, Label, MachineId, Req};
 use messaging_core::keys::{Identity, SigningKey};
 use messaging_core::relay_auth::HostedHello;
 use messaging_core::time::{Mono, Now};
-use messaging_dev_issuer::{Ask, Body, DevIssuer};
+use messaging_dev_issuer::{DevIssuer, IssuerResponseBody, IssuerServiceRequest};
 use messaging_relay::{Config, DirectoryRefused, DirectorySettings, KeyFile, Relay, StartError};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::log::{Level, Logger};
@@ -97,8 +97,9 @@ impl Directory {
                 KeyDocument::KeySet => "/.well-known/jwks.json",
                 KeyDocument::History => "/.well-known/jwks-history.json",
             };
-            let ask = Ask { post: false, path, form: &Default::default() };
-            let Body::Json(text) = self.issuer.with(|service, now| service.answer(&ask, now)).body
+            let ask = IssuerServiceRequest { post: false, path, form: &Default::default() };
+            let IssuerResponseBody::Json(text) =
+                self.issuer.with(|service, now| service.answer(&ask, now)).body
             else {
                 panic!("a document")
             };

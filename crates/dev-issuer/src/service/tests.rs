@@ -8,7 +8,7 @@ use messaging_core::jws;
 use messaging_core::time::{Mono, Now};
 
 use super::*;
-use crate::Body;
+use crate::IssuerResponseBody;
 
 const AT: Ms = Ms(1_700_000_000_000);
 const ISSUER: &str = "http://127.0.0.1:9";
@@ -22,15 +22,20 @@ fn device() -> MachineId {
     *SigningKey::from_seed(&[1; 32]).machine()
 }
 
-fn ask(service: &mut AccountService, path: &str, form: &[(&str, &str)], now: Ms) -> Answer {
+fn ask(
+    service: &mut AccountService,
+    path: &str,
+    form: &[(&str, &str)],
+    now: Ms,
+) -> IssuerServiceResponse {
     let form: BTreeMap<String, String> =
         form.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-    service.answer(&Ask { post: !form.is_empty(), path, form: &form }, now)
+    service.answer(&IssuerServiceRequest { post: !form.is_empty(), path, form: &form }, now)
 }
 
-fn body(answer: &Answer) -> &Value {
+fn body(answer: &IssuerServiceResponse) -> &Value {
     match &answer.body {
-        Body::Json(value) => value,
+        IssuerResponseBody::Json(value) => value,
         other => panic!("{other:?}"),
     }
 }
@@ -121,18 +126,22 @@ fn a_person_types_a_code_and_the_device_collects_one_token() {
         ("client_id", "messaging"),
         ("device_code", device_code.as_str()),
     ];
-    let error = |answer: &Answer| body(answer)["error"].as_str().unwrap_or_default().to_owned();
+    let error = |answer: &IssuerServiceResponse| {
+        body(answer)["error"].as_str().unwrap_or_default().to_owned()
+    };
     assert_eq!(error(&ask(&mut service, "/device/token", &poll, AT)), "authorization_pending");
     assert_eq!(error(&ask(&mut service, "/device/token", &poll, AT.plus(1_000))), "slow_down");
 
     // Enter the code loosely, as a person would, then compare and approve.
     let typed = user_code.to_lowercase().replace('-', " ");
-    let Body::Page(page) = ask(&mut service, "/link", &[("user_code", &typed)], AT).body else {
+    let IssuerResponseBody::Page(page) =
+        ask(&mut service, "/link", &[("user_code", &typed)], AT).body
+    else {
         panic!("a page")
     };
     assert!(page.contains(&messaging_core::keys::fingerprint(&device())) && page.contains("desk"));
     let yes = [("user_code", typed.as_str()), ("account", "alice"), ("decision", "approve")];
-    let Body::Page(page) = ask(&mut service, "/link/decide", &yes, AT).body else {
+    let IssuerResponseBody::Page(page) = ask(&mut service, "/link/decide", &yes, AT).body else {
         panic!("a page")
     };
     assert!(page.contains("Approved"));
@@ -186,7 +195,7 @@ fn assertion(key: &SigningKey, other: &Value) -> String {
     jws::sign(&json!({"alg": "EdDSA", "kid": "s1"}), &claims, key)
 }
 
-fn read_feed(service: &mut AccountService, assertion: &str, cursor: &str) -> Answer {
+fn read_feed(service: &mut AccountService, assertion: &str, cursor: &str) -> IssuerServiceResponse {
     let form = [
         ("client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer"),
         ("client_assertion", assertion),
@@ -240,7 +249,7 @@ fn the_feed_comes_in_pages_and_an_old_cursor_is_gone() {
     };
 
     let first = read(&mut service, "");
-    let subs = |answer: &Answer| {
+    let subs = |answer: &IssuerServiceResponse| {
         let events = body(answer)["events"].as_array().unwrap().clone();
         events.iter().map(|event| event["sub"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
     };

@@ -4,7 +4,9 @@
 use messaging_core::directory::{JellyKeyring, JellyToken, MintedBy, Prepared};
 use messaging_core::ids::Hash;
 use messaging_core::keys::SigningKey;
-use messaging_dev_issuer::{AccountService, Ask, Body, DevIssuerSettings};
+use messaging_dev_issuer::{
+    AccountService, DevIssuerSettings, IssuerResponseBody, IssuerServiceRequest,
+};
 use serde_json::Value;
 
 use super::*;
@@ -103,8 +105,9 @@ fn answer_of(
     let form = ask.form.iter().flatten();
     let form = form.map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
     let path = ask.url.strip_prefix(ISSUER).expect("only the issuer is asked");
-    let answer = service.answer(&Ask { post: ask.form.is_some(), path, form: &form }, now);
-    let Body::Json(body) = answer.body else { panic!("a page") };
+    let answer =
+        service.answer(&IssuerServiceRequest { post: ask.form.is_some(), path, form: &form }, now);
+    let IssuerResponseBody::Json(body) = answer.body else { panic!("a page") };
     let retry_after_ms = answer.retry_after_s.map(|seconds| seconds * 1_000);
     Some(IssuerHttpResponse {
         status: answer.status,

@@ -10,7 +10,7 @@ use messaging_core::keys::SigningKey;
 use messaging_core::random;
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::{Mono, Now};
-use messaging_dev_issuer::{AccountService, Ask, Body};
+use messaging_dev_issuer::{AccountService, IssuerResponseBody, IssuerServiceRequest};
 use messaging_relay_engine::{
     Answer, Config, ConnId, DIRECTORY_RELAY, DirectoryConfig, Errand, FeedAnswer, In, Out,
     Preparer, RelayEngine, ServiceKey, WakeAnswer, directory_records,
@@ -168,9 +168,12 @@ impl SimDirectoryServer {
                     KeyDocument::History => "/.well-known/jwks-history.json",
                 };
                 let form = BTreeMap::new();
-                let answer = accounts.answer(&Ask { post: false, path, form: &form }, now.wall);
+                let answer = accounts
+                    .answer(&IssuerServiceRequest { post: false, path, form: &form }, now.wall);
                 let text = match answer.body {
-                    Body::Json(value) if answer.status == 200 => Some(value.to_string().into()),
+                    IssuerResponseBody::Json(value) if answer.status == 200 => {
+                        Some(value.to_string().into())
+                    }
                     _ => None,
                 };
                 Answer::Keys { document, text }

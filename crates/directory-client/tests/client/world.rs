@@ -8,7 +8,9 @@ use messaging_core::directory::testing::{ISSUER, RESOURCE, START};
 use messaging_core::ids::{HostedPerson, RelayUrl};
 use messaging_core::limits::ROSTER_FRAME_BYTES;
 use messaging_core::time::{Mono, Now};
-use messaging_dev_issuer::{AccountService, Ask, Body, DevIssuerSettings};
+use messaging_dev_issuer::{
+    AccountService, DevIssuerSettings, IssuerResponseBody, IssuerServiceRequest,
+};
 use messaging_directory_client::{
     ClientStepContext, ConnectionNeed, DirectoryClient, DirectoryClientEffect,
     DirectoryClientEvent, DirectoryOp, DirectoryOpError, DirectoryOpOutput, DirectoryPins,
@@ -378,10 +380,11 @@ impl DirectoryClientSim {
         let path = ask.url.strip_prefix(ISSUER).unwrap();
         let fields = ask.form.iter().flatten();
         let form = fields.map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
-        let answer = self
-            .accounts
-            .answer(&Ask { post: ask.form.is_some(), path, form: &form }, self.now.wall);
-        let Body::Json(body) = answer.body else { return None };
+        let answer = self.accounts.answer(
+            &IssuerServiceRequest { post: ask.form.is_some(), path, form: &form },
+            self.now.wall,
+        );
+        let IssuerResponseBody::Json(body) = answer.body else { return None };
         Some(IssuerHttpResponse {
             status: answer.status,
             retry_after_ms: answer.retry_after_s.map(|s| s * 1_000),

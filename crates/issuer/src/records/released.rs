@@ -6,8 +6,8 @@ mod recording;
 use messaging_runtime::entropy::SystemRandom;
 use serde_json::json;
 
-use super::{Account, LAYOUT, Records};
-use crate::Body;
+use super::{IssuerAccount, IssuerDatabase, LAYOUT};
+use crate::IssuerResponseBody;
 use recording::{ReleasedDataFixture, contains};
 
 #[test]
@@ -27,7 +27,7 @@ fn an_issuer_of_f5648666_opens_whole() {
     let admitted = accounts.iter().map(|account| records.sign_in(account, old.time()).unwrap());
     assert_eq!(Vec::from_iter(admitted), [true, true, false]);
 
-    let Body::Json(page) = records.feed().unwrap().page("", "", 10).body else {
+    let IssuerResponseBody::Json(page) = records.feed().unwrap().page("", "", 10).body else {
         panic!("not JSON")
     };
     let events = json!([
@@ -40,8 +40,8 @@ fn an_issuer_of_f5648666_opens_whole() {
 }
 
 /// Checks the keys, the accounts and Carol's deletion.
-fn check_issuer(old: &ReleasedDataFixture, expected: &[&str]) -> Records {
-    let records = Records::open(&old.copy("issuer.db"), &mut SystemRandom).unwrap();
+fn check_issuer(old: &ReleasedDataFixture, expected: &[&str]) -> IssuerDatabase {
+    let records = IssuerDatabase::open(&old.copy("issuer.db"), &mut SystemRandom).unwrap();
     old.check_rows("issuer.db", &LAYOUT, records.0.view());
 
     let keys = records.keys().unwrap();
@@ -52,11 +52,11 @@ fn check_issuer(old: &ReleasedDataFixture, expected: &[&str]) -> Records {
     let emails: Vec<_> = accounts.iter().map(|account| account.email.as_str()).collect();
     assert_eq!(emails, expected);
 
-    let Body::Json(page) = records.feed().unwrap().page("", "", 10).body else {
+    let IssuerResponseBody::Json(page) = records.feed().unwrap().page("", "", 10).body else {
         panic!("not JSON")
     };
     let id = page["events"][0]["sub"].as_str().unwrap().parse().unwrap();
-    let deleted = Account { id, email: "carol@example.org".into(), name: None };
+    let deleted = IssuerAccount { id, email: "carol@example.org".into(), name: None };
     assert!(!records.sign_in(&deleted, old.time()).unwrap());
     records
 }

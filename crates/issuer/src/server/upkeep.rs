@@ -13,9 +13,9 @@ use serde_json::json;
 use tokio::net::TcpListener;
 use tokio::time::sleep;
 
-use super::{Issuer, State, callback, with};
-use crate::oidc::Provider;
-use crate::{Answer, http};
+use super::{IssuerServer, IssuerServerState, callback, with};
+use crate::oidc::OidcProvider;
+use crate::{IssuerServiceResponse, http};
 
 /// The interval between checks of a reachable provider.
 const PROVIDER_UP: Duration = Duration::from_secs(60);
@@ -25,7 +25,7 @@ const SOON: Duration = Duration::from_secs(2);
 
 /// Counters and status since startup.
 #[derive(Default)]
-pub(super) struct Counts {
+pub(super) struct IssuerCounters {
     pub(super) signed_in: u64,
     pub(super) refused: u64,
     pub(super) feed_read_at: Ms,
@@ -36,13 +36,13 @@ pub(super) fn tell_provider_down(log: &Logger, why: &'static str) {
     log.write(Level::Warn, "issuer.provider_unreachable", &[("reason", why.into())]);
 }
 
-impl Issuer {
+impl IssuerServer {
     pub(super) async fn watch_provider(&self) -> Infallible {
         loop {
             let was_up = self.state().provider.is_some();
             sleep(if was_up { PROVIDER_UP } else { SOON }).await;
             let found =
-                Provider::discover(&self.config.provider, callback(&self.config), &self.trust)
+                OidcProvider::discover(&self.config.provider, callback(&self.config), &self.trust)
                     .await;
             if was_up && let Err(why) = &found {
                 tell_provider_down(&self.log, why);
@@ -84,22 +84,22 @@ impl Issuer {
         http::serve(listener, move |request| {
             ready(match request.ask().path {
                 "/metrics" => with(
-                    http::reply(&Answer::page(self.state().metrics())),
+                    http::reply(&IssuerServiceResponse::page(self.state().metrics())),
                     CONTENT_TYPE,
                     "text/plain; version=0.0.4",
                 ),
-                _ => http::reply(&Answer::refusal(404, "not_found")),
+                _ => http::reply(&IssuerServiceResponse::refusal(404, "not_found")),
             })
         })
         .await
     }
 }
 
-impl State {
-    pub(super) fn readiness(&self) -> Answer {
+impl IssuerServerState {
+    pub(super) fn readiness(&self) -> IssuerServiceResponse {
         match &self.unready()[..] {
-            [] => Answer::json(200, json!({"ok": true})),
-            why => Answer::json(503, json!({"ok": false, "why": why})),
+            [] => IssuerServiceResponse::json(200, json!({"ok": true})),
+            why => IssuerServiceResponse::json(503, json!({"ok": false, "why": why})),
         }
     }
 
@@ -113,7 +113,7 @@ impl State {
     }
 
     fn metrics(&self) -> String {
-        let Counts { signed_in, refused, feed_read_at, .. } = self.counts;
+        let IssuerCounters { signed_in, refused, feed_read_at, .. } = self.counts;
         let families = [
             (
                 "ready",

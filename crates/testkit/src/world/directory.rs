@@ -9,7 +9,9 @@ use messaging_core::directory::testing::{ISSUER, RESOURCE};
 use messaging_core::directory::{InOrder, KeyDocument, WitnessLine};
 use messaging_core::ids::RelayUrl;
 use messaging_core::time::{Ms, Now};
-use messaging_dev_issuer::{AccountService, Ask, Body, DevIssuerSettings};
+use messaging_dev_issuer::{
+    AccountService, DevIssuerSettings, IssuerResponseBody, IssuerServiceRequest,
+};
 use messaging_directory_client::{
     DirectoryPins, IssuerHttpRequest, IssuerHttpResponse, WebRequestId,
 };
@@ -47,9 +49,10 @@ impl Outside {
         let Some(path) = ask.url.strip_prefix(ISSUER) else { return (0, None) };
         let fields = ask.form.iter().flatten();
         let form = fields.map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
-        let answer =
-            self.accounts.answer(&Ask { post: ask.form.is_some(), path, form: &form }, now);
-        let Body::Json(body) = answer.body else { return (answer.delay_ms, None) };
+        let answer = self
+            .accounts
+            .answer(&IssuerServiceRequest { post: ask.form.is_some(), path, form: &form }, now);
+        let IssuerResponseBody::Json(body) = answer.body else { return (answer.delay_ms, None) };
         let read = IssuerHttpResponse {
             status: answer.status,
             retry_after_ms: answer.retry_after_s.map(|s| s.saturating_mul(1_000)),

@@ -5,7 +5,7 @@ use clap::Subcommand;
 use messaging_core::ids::{AccountId, MachineId};
 use messaging_core::input;
 use messaging_core::peer_text::one_line;
-use messaging_issuer::Records;
+use messaging_issuer::IssuerDatabase;
 use messaging_runtime::clock;
 use messaging_runtime::entropy::SystemRandom;
 use serde_json::json;
@@ -57,7 +57,7 @@ pub(super) enum Maintain {
 }
 
 impl Maintain {
-    pub(super) fn run(self, records: &Records) -> Result<String, Refusal> {
+    pub(super) fn run(self, records: &IssuerDatabase) -> Result<String, Refusal> {
         let now = clock::wall();
         let device = |text: &str| input::value(text).parse::<MachineId>().ok();
         match self {
@@ -102,7 +102,7 @@ impl Maintain {
     }
 }
 
-fn list(records: &Records, is_json: bool) -> Result<String, Refusal> {
+fn list(records: &IssuerDatabase, is_json: bool) -> Result<String, Refusal> {
     let mut objects = Vec::new();
     let mut rows = Vec::new();
     for one in records.accounts().map_err(unusable_database)? {
@@ -125,7 +125,7 @@ fn list(records: &Records, is_json: bool) -> Result<String, Refusal> {
 
 /// Finds an account by id or email address. A complete, well-formed id is accepted even if it is
 /// unknown, because a database restored from a backup lacks the newest accounts.
-fn find(records: &Records, given: &str) -> Result<AccountId, Refusal> {
+fn find(records: &IssuerDatabase, given: &str) -> Result<AccountId, Refusal> {
     let given = input::value(given);
     let mut accounts = records.accounts().map_err(unusable_database)?;
     accounts.retain(|one| one.id.as_str() == given || one.email.eq_ignore_ascii_case(given));

@@ -12,15 +12,15 @@ use messaging_runtime::entropy::SystemRandom;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-use crate::party::{Machine, Problem, Socket, found, login, mail_with};
-use crate::progress::Progress;
-use crate::send::{Outcome, Outgoing, Pace, Refused, send_all};
-use crate::sheet::{Sheet, Times};
+use crate::party::{LoadgenError, RelayWebSocket, SimTeamDevice, found, login, mail_with};
+use crate::progress::LoadProgress;
+use crate::send::{LoadSendPace, LoadSenderResult, RefusalCounts, SignedLoadFrame, send_all};
+use crate::sheet::{MessageTimingTable, MessageTimings};
 use crate::take::take_all;
 
 /// The number of teams and devices. The senders and recipients are split among the teams.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Size {
+pub(crate) struct LoadTopology {
     pub(crate) teams: usize,
     pub(crate) senders: usize,
     pub(crate) recipients: usize,
@@ -28,89 +28,89 @@ pub(crate) struct Size {
 
 /// The messages to send in a round, and their pace.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Load {
+pub(crate) struct RoundWorkload {
     pub(crate) messages: usize,
     /// The length of each text, in characters.
     pub(crate) body: usize,
-    pub(crate) pace: Pace,
+    pub(crate) pace: LoadSendPace,
     /// The time limit for sending.
     pub(crate) most: Option<Duration>,
 }
 
 /// The connected senders and recipients.
-pub(crate) struct Crew {
+pub(crate) struct LoadClientPool {
     /// The X-Wing key for all mail, if any. One is enough, because no recipient decrypts.
     pub(crate) xwing: Option<XWingKey>,
     url: String,
-    senders: Vec<Sender>,
-    takers: Vec<Taker>,
+    senders: Vec<ConnectedLoadSender>,
+    takers: Vec<LoadReceiver>,
 }
 
-struct Sender {
-    writer: Arc<Writer>,
-    socket: Socket,
+struct ConnectedLoadSender {
+    writer: Arc<LoadMailSigner>,
+    socket: RelayWebSocket,
 }
 
 /// A device that sends to one recipient.
-struct Writer {
-    machine: Machine,
+struct LoadMailSigner {
+    machine: SimTeamDevice,
     roster: Arc<Roster>,
     to: Member,
     /// The recipient's index in `takers`.
     taker: usize,
 }
 
-struct Taker {
+struct LoadReceiver {
     team: Hash,
-    machine: Machine,
-    socket: Socket,
+    machine: SimTeamDevice,
+    socket: RelayWebSocket,
 }
 
 /// A load that is signed but not yet sent.
-pub(crate) struct Signed {
-    sheet: Arc<Sheet>,
+pub(crate) struct SignedWorkload {
+    sheet: Arc<MessageTimingTable>,
     /// Each sender's mail.
-    bags: Vec<Vec<Outgoing>>,
+    bags: Vec<Vec<SignedLoadFrame>>,
 }
 
 /// The results of a round.
-pub(crate) struct Round {
-    pub(crate) times: Vec<Times>,
-    pub(crate) refused: Refused,
+pub(crate) struct LoadRoundResult {
+    pub(crate) times: Vec<MessageTimings>,
+    pub(crate) refused: RefusalCounts,
 }
 
 /// The results of a round's sending phase.
 #[derive(Default)]
-struct Sent {
+struct SendPhaseResult {
     /// For each sender, its recipient's index and the number of acknowledged messages.
     to: Vec<(usize, usize)>,
-    refused: Refused,
+    refused: RefusalCounts,
 }
 
 /// A recipient's task, with the channel for its expected message count.
-type Taking = (oneshot::Sender<usize>, JoinHandle<Result<Taker, Problem>>);
+type LoadReceiverTask = (oneshot::Sender<usize>, JoinHandle<Result<LoadReceiver, LoadgenError>>);
 
-impl Crew {
+impl LoadClientPool {
     /// Creates the teams and connects all devices.
     ///
     /// Errors: the relay refuses, or a connection breaks.
-    pub(crate) async fn connect(url: &str, size: Size) -> Result<Self, Problem> {
-        let Size { teams, senders, recipients } = size;
+    pub(crate) async fn connect(url: &str, size: LoadTopology) -> Result<Self, LoadgenError> {
+        let LoadTopology { teams, senders, recipients } = size;
         let mut crew =
             Self { xwing: None, url: url.to_owned(), senders: Vec::new(), takers: Vec::new() };
         for number in 0..teams {
             let part = |all: usize| all / teams + usize::from(number < all % teams);
             let writing = part(senders);
             let taking = part(recipients);
-            let mut writers: Vec<Machine> = (0..writing + taking)
-                .map(|n| Machine::new(n, &mut SystemRandom))
+            let mut writers: Vec<SimTeamDevice> = (0..writing + taking)
+                .map(|n| SimTeamDevice::new(n, &mut SystemRandom))
                 .collect::<Result<_, _>>()?;
             let roster = Arc::new(found(url, &writers).await?);
             let team = *roster.team_id().ok_or("no team")?;
             let first = crew.takers.len();
             for machine in writers.split_off(writing) {
                 let socket = login(url, &team, &machine).await?;
-                crew.takers.push(Taker { team, machine, socket });
+                crew.takers.push(LoadReceiver { team, machine, socket });
             }
             for (n, machine) in writers.into_iter().enumerate() {
                 let socket = login(url, &team, &machine).await?;
@@ -118,8 +118,8 @@ impl Crew {
                 let to = crew.takers.get(taker).ok_or("a team without recipients")?;
                 let to = to.machine.member.clone();
                 let roster = Arc::clone(&roster);
-                let writer = Arc::new(Writer { machine, roster, to, taker });
-                crew.senders.push(Sender { writer, socket });
+                let writer = Arc::new(LoadMailSigner { machine, roster, to, taker });
+                crew.senders.push(ConnectedLoadSender { writer, socket });
             }
         }
         Ok(crew)
@@ -130,23 +130,23 @@ impl Crew {
     /// Errors: a connection breaks, or an answer or a delivery times out.
     pub(crate) async fn round(
         &mut self,
-        load: Load,
-        Signed { sheet, bags }: Signed,
-        progress: Progress,
-    ) -> Result<Round, Problem> {
+        load: RoundWorkload,
+        SignedWorkload { sheet, bags }: SignedWorkload,
+        progress: LoadProgress,
+    ) -> Result<LoadRoundResult, LoadgenError> {
         let _shown = progress.show(&sheet);
         let taking = self.take(&sheet);
         let sent = self.send(load, bags, &sheet).await?;
         self.finish(taking, &sent).await?;
-        Ok(Round { times: sheet.times(), refused: sent.refused })
+        Ok(LoadRoundResult { times: sheet.times(), refused: sent.refused })
     }
 
     /// Sends a load while its recipients are offline. Returns how long they take to reconnect and
     /// receive it.
     ///
-    /// Errors: as [`Crew::round`].
-    pub(crate) async fn backlog(&mut self, load: Load) -> Result<Duration, Problem> {
-        let Signed { sheet, bags } = self.sign(load).await?;
+    /// Errors: as [`LoadClientPool::round`].
+    pub(crate) async fn backlog(&mut self, load: RoundWorkload) -> Result<Duration, LoadgenError> {
+        let SignedWorkload { sheet, bags } = self.sign(load).await?;
         for taker in &mut self.takers {
             taker.socket.close(None).await?;
         }
@@ -168,12 +168,12 @@ impl Crew {
     /// together would have signing times seconds apart, which is unrealistic.
     ///
     /// Errors: a text exceeds the message size limit.
-    pub(crate) async fn sign(&self, load: Load) -> Result<Signed, Problem> {
+    pub(crate) async fn sign(&self, load: RoundWorkload) -> Result<SignedWorkload, LoadgenError> {
         let text: Arc<str> = "x".repeat(load.body).into();
         let count = self.senders.len();
         let at_once = match load.pace {
-            Pace::InFlight(most) => most.max(1),
-            Pace::Every(_) => 1,
+            LoadSendPace::InFlight(most) => most.max(1),
+            LoadSendPace::Every(_) => 1,
         };
         let turns = (0..load.messages.div_ceil(count.max(1))).step_by(at_once).flat_map(|done| {
             self.senders.iter().enumerate().map(move |(n, sender)| {
@@ -188,48 +188,49 @@ impl Crew {
         });
         let mut signed = stream::iter(tasks).buffered(std::thread::available_parallelism()?.get());
         let mut ids = Vec::with_capacity(load.messages);
-        let mut bags: Vec<Vec<Outgoing>> = self.senders.iter().map(|_| Vec::new()).collect();
+        let mut bags: Vec<Vec<SignedLoadFrame>> = self.senders.iter().map(|_| Vec::new()).collect();
         while let Some((n, written)) = signed.next().await.transpose()? {
             for (id, frame) in written? {
-                bags[n].push(Outgoing { number: ids.len(), frame });
+                bags[n].push(SignedLoadFrame { number: ids.len(), frame });
                 ids.push(id);
             }
         }
-        Ok(Signed { sheet: Arc::new(Sheet::new(ids)), bags })
+        Ok(SignedWorkload { sheet: Arc::new(MessageTimingTable::new(ids)), bags })
     }
 
     /// Runs all senders concurrently.
     async fn send(
         &mut self,
-        load: Load,
-        bags: Vec<Vec<Outgoing>>,
-        sheet: &Arc<Sheet>,
-    ) -> Result<Sent, Problem> {
+        load: RoundWorkload,
+        bags: Vec<Vec<SignedLoadFrame>>,
+        sheet: &Arc<MessageTimingTable>,
+    ) -> Result<SendPhaseResult, LoadgenError> {
         let start = Instant::now();
         let until = load.most.map(|most| start + most);
         let senders = std::mem::take(&mut self.senders);
         // At a fixed rate, stagger the senders' start times.
         let turn = match load.pace {
-            Pace::Every(pause) => pause / u32::try_from(senders.len())?.max(1),
-            Pace::InFlight(_) => Duration::ZERO,
+            LoadSendPace::Every(pause) => pause / u32::try_from(senders.len())?.max(1),
+            LoadSendPace::InFlight(_) => Duration::ZERO,
         };
-        let tasks: Vec<JoinHandle<Result<(Sender, Outcome), Problem>>> = senders
-            .into_iter()
-            .zip(bags)
-            .zip(0_u32..)
-            .map(|((mut sender, bag), place)| {
-                let start = start + turn * place;
-                let sheet = Arc::clone(sheet);
-                tokio::spawn(async move {
-                    let socket = &mut sender.socket;
-                    let sent = send_all(socket, bag, load.pace, start, until, &sheet).await?;
-                    Ok((sender, sent))
+        let tasks: Vec<JoinHandle<Result<(ConnectedLoadSender, LoadSenderResult), LoadgenError>>> =
+            senders
+                .into_iter()
+                .zip(bags)
+                .zip(0_u32..)
+                .map(|((mut sender, bag), place)| {
+                    let start = start + turn * place;
+                    let sheet = Arc::clone(sheet);
+                    tokio::spawn(async move {
+                        let socket = &mut sender.socket;
+                        let sent = send_all(socket, bag, load.pace, start, until, &sheet).await?;
+                        Ok((sender, sent))
+                    })
                 })
-            })
-            .collect();
-        let mut sent = Sent::default();
+                .collect();
+        let mut sent = SendPhaseResult::default();
         for task in tasks {
-            let (sender, Outcome { acked, refused }) = task.await??;
+            let (sender, LoadSenderResult { acked, refused }) = task.await??;
             sent.to.push((sender.writer.taker, acked));
             for (code, count) in refused {
                 *sent.refused.entry(code).or_default() += count;
@@ -240,7 +241,7 @@ impl Crew {
     }
 
     /// Starts a receiving task for each recipient.
-    fn take(&mut self, sheet: &Arc<Sheet>) -> Vec<Taking> {
+    fn take(&mut self, sheet: &Arc<MessageTimingTable>) -> Vec<LoadReceiverTask> {
         let takers = std::mem::take(&mut self.takers);
         let tasks = takers.into_iter().map(|mut taker| {
             let (tell, expected) = oneshot::channel();
@@ -254,7 +255,11 @@ impl Crew {
     }
 
     /// Waits until every recipient has received its messages.
-    async fn finish(&mut self, taking: Vec<Taking>, sent: &Sent) -> Result<(), Problem> {
+    async fn finish(
+        &mut self,
+        taking: Vec<LoadReceiverTask>,
+        sent: &SendPhaseResult,
+    ) -> Result<(), LoadgenError> {
         for (place, (tell, task)) in taking.into_iter().enumerate() {
             let theirs = sent.to.iter().filter(|(taker, _)| *taker == place);
             // If the recipient's task has failed, awaiting it reports why.
@@ -265,7 +270,7 @@ impl Crew {
     }
 }
 
-impl Round {
+impl LoadRoundResult {
     /// Returns the time from the first send to the last ack.
     pub(crate) fn sending(&self) -> Duration {
         Duration::from_nanos(self.times.iter().map(|times| times.acked).max().unwrap_or(0))
@@ -278,13 +283,13 @@ impl Round {
     }
 }
 
-impl Writer {
+impl LoadMailSigner {
     fn write(
         &self,
         count: usize,
         text: &str,
         xwing: Option<&XWingKey>,
-    ) -> Result<Vec<(Ulid, String)>, Problem> {
+    ) -> Result<Vec<(Ulid, String)>, LoadgenError> {
         let to = (&self.to, "reader");
         (0..count)
             .map(|_| mail_with(xwing, &self.roster, &self.machine, to, text, &mut SystemRandom))

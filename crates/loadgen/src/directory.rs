@@ -27,14 +27,14 @@ use tokio_tungstenite::connect_async;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 
-use crate::party::{Problem, Socket, next, now};
-use crate::relay::{OwnRelay, RESOURCE, epoch_key};
+use crate::party::{LoadgenError, RelayWebSocket, next, now};
+use crate::relay::{RESOURCE, TempRelayProcess, epoch_key};
 use crate::report::{kib, ms};
-use crate::sheet::Spread;
+use crate::sheet::LatencyPercentiles;
 
 /// The size of the test.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Plan {
+pub(crate) struct DirectoryLoadPlan {
     /// The number of people, each with one device.
     pub(crate) persons: usize,
     /// The number of single-person lookups.
@@ -43,11 +43,11 @@ pub(crate) struct Plan {
 
 /// The results of the test.
 #[derive(Clone, Debug)]
-pub(crate) struct Figures {
-    plan: Plan,
-    bound: Spread,
+pub(crate) struct DirectoryLoadResults {
+    plan: DirectoryLoadPlan,
+    bound: LatencyPercentiles,
     bound_in: Duration,
-    looked_up: Spread,
+    looked_up: LatencyPercentiles,
     looked_up_in: Duration,
     epochs: u64,
     /// The time from the response to the last binding until an epoch included it.
@@ -63,7 +63,7 @@ const LOOKUPS_PER_DEVICE: usize = 100;
 const DEVICES_PER_ADDRESS: usize = 16;
 
 /// A person and their device, with its signed binding entry.
-pub(crate) struct Resident {
+pub(crate) struct LoadTestPerson {
     number: usize,
     pub(crate) person: HostedPerson,
     pub(crate) device: Identity,
@@ -72,17 +72,20 @@ pub(crate) struct Resident {
 
 /// Starts a directory with its issuer, and load-tests it. Errors: a refusal, or a broken
 /// connection.
-pub(crate) async fn run(plan: Plan, folder: &Path) -> Result<Figures, Problem> {
+pub(crate) async fn run(
+    plan: DirectoryLoadPlan,
+    folder: &Path,
+) -> Result<DirectoryLoadResults, LoadgenError> {
     let devices = plan.lookups.div_ceil(LOOKUPS_PER_DEVICE).max(1);
     if plan.persons <= devices {
         return Err("a device is limited to 100 lookups: use more persons, or fewer lookups".into());
     }
     let issuer = DevIssuer::start(RESOURCE).await?;
-    let relay = OwnRelay::start_directory(folder, issuer.url())?;
+    let relay = TempRelayProcess::start_directory(folder, issuer.url())?;
     let realm = directory_realm_id(relay.url(), issuer.url(), epoch_key().machine())?;
     let mut residents = (0..plan.persons)
-        .map(|number| Resident::new(number, &issuer, &realm))
-        .collect::<Result<Vec<_>, Problem>>()?;
+        .map(|number| LoadTestPerson::new(number, &issuer, &realm))
+        .collect::<Result<Vec<_>, LoadgenError>>()?;
     let last = residents.pop().ok_or("nobody")?;
     let persons: Arc<[HostedPerson]> =
         residents.iter().map(|resident| resident.person.clone()).collect();
@@ -117,11 +120,11 @@ pub(crate) async fn run(plan: Plan, folder: &Path) -> Result<Figures, Problem> {
         .into_iter()
         .map(|own| look_up(own, Arc::clone(&persons), Arc::clone(&left)));
     let looked_up = try_join_all(work).await?.concat();
-    Ok(Figures {
+    Ok(DirectoryLoadResults {
         plan,
-        bound: Spread::of(times),
+        bound: LatencyPercentiles::of(times),
         bound_in,
-        looked_up: Spread::of(looked_up),
+        looked_up: LatencyPercentiles::of(looked_up),
         looked_up_in: began.elapsed(),
         epochs: latest.sth.size.get(),
         committed_after,
@@ -142,11 +145,11 @@ fn spread<T>(all: Vec<T>) -> Vec<Vec<T>> {
 
 /// Binds devices sequentially. Those numbered below `stay` remain connected.
 async fn bind_all(
-    residents: Vec<Resident>,
+    residents: Vec<LoadTestPerson>,
     url: &str,
     realm: Hash,
     stay: usize,
-) -> Result<(Vec<u64>, Vec<Socket>), Problem> {
+) -> Result<(Vec<u64>, Vec<RelayWebSocket>), LoadgenError> {
     let mut times = Vec::new();
     let mut open = Vec::new();
     for resident in residents {
@@ -162,10 +165,10 @@ async fn bind_all(
 
 /// Runs lookups sequentially over the connected devices, until none are left.
 async fn look_up(
-    mut sockets: Vec<Socket>,
+    mut sockets: Vec<RelayWebSocket>,
     persons: Arc<[HostedPerson]>,
     left: Arc<AtomicUsize>,
-) -> Result<Vec<u64>, Problem> {
+) -> Result<Vec<u64>, LoadgenError> {
     let mut times = Vec::new();
     for socket in &mut sockets {
         for _ in 0..LOOKUPS_PER_DEVICE {
@@ -186,12 +189,15 @@ async fn look_up(
     Ok(times)
 }
 
-fn nanos(since: Instant) -> Result<u64, Problem> {
+fn nanos(since: Instant) -> Result<u64, LoadgenError> {
     Ok(since.elapsed().as_nanos().try_into()?)
 }
 
 /// Sends a request and returns its reply, skipping change notifications and deliveries.
-pub(crate) async fn ask(socket: &mut Socket, ask: DirAsk) -> Result<DirReply, Problem> {
+pub(crate) async fn ask(
+    socket: &mut RelayWebSocket,
+    ask: DirAsk,
+) -> Result<DirReply, LoadgenError> {
     let frame = ClientFrame::Directory(Box::new(DirRequest { req: Req::parse("r")?, ask }));
     socket.send(Message::text(frame.print())).await?;
     loop {
@@ -205,8 +211,12 @@ pub(crate) async fn ask(socket: &mut Socket, ask: DirAsk) -> Result<DirReply, Pr
     }
 }
 
-impl Resident {
-    pub(crate) fn new(number: usize, issuer: &DevIssuer, realm: &Hash) -> Result<Self, Problem> {
+impl LoadTestPerson {
+    pub(crate) fn new(
+        number: usize,
+        issuer: &DevIssuer,
+        realm: &Hash,
+    ) -> Result<Self, LoadgenError> {
         let device = Identity::generate(&mut SystemRandom);
         let account = format!("load{number}");
         let person = person_id(issuer.url(), &format!("acc_{account}"))?;
@@ -221,10 +231,10 @@ impl Resident {
     /// Authenticates a connection.
     pub(crate) async fn hello(
         &self,
-        socket: &mut Socket,
+        socket: &mut RelayWebSocket,
         challenge: &Challenge,
         realm: &Hash,
-    ) -> Result<(), Problem> {
+    ) -> Result<(), LoadgenError> {
         let hello =
             HostedHello::sign(challenge, realm, &self.person, now()?, &self.device.signing)?;
         socket.send(Message::text(ClientFrame::HostedHello(hello).print())).await?;
@@ -236,7 +246,10 @@ impl Resident {
 
     /// Binds the device over its own connection, like a real device. Returns the time taken,
     /// excluding connection setup.
-    pub(crate) async fn bind(&self, url: &str) -> Result<(u64, (Socket, Challenge)), Problem> {
+    pub(crate) async fn bind(
+        &self,
+        url: &str,
+    ) -> Result<(u64, (RelayWebSocket, Challenge)), LoadgenError> {
         let mut request = url.into_client_request()?;
         let [.., b, c, d] = (self.number / DEVICES_PER_ADDRESS).to_be_bytes();
         let address = format!("10.{b}.{c}.{d}");
@@ -251,9 +264,9 @@ impl Resident {
     }
 }
 
-impl Figures {
+impl DirectoryLoadResults {
     pub(crate) fn json(&self) -> Value {
-        let spread = |Spread { p50, p90, p99, max }: Spread| json!({"p50Ms": ms(p50), "p90Ms": ms(p90), "p99Ms": ms(p99), "maxMs": ms(max)});
+        let spread = |LatencyPercentiles { p50, p90, p99, max }: LatencyPercentiles| json!({"p50Ms": ms(p50), "p90Ms": ms(p90), "p99Ms": ms(p99), "maxMs": ms(max)});
         let [bound, looked_up] = self.rates();
         json!({
             "persons": self.plan.persons, "bound": spread(self.bound), "boundPerSecond": bound,
@@ -263,14 +276,18 @@ impl Figures {
     }
 
     pub(crate) fn text(&self) -> String {
-        let line = |what: &str, count: usize, rate: f64, Spread { p50, p99, max, .. }: Spread| {
-            format!(
-                "{count:>8} {what:<10} {rate:>8.0}/s   p50 {:.2} ms, p99 {:.2} ms, longest {:.2} ms\n",
-                ms(p50),
-                ms(p99),
-                ms(max)
-            )
-        };
+        let line =
+            |what: &str,
+             count: usize,
+             rate: f64,
+             LatencyPercentiles { p50, p99, max, .. }: LatencyPercentiles| {
+                format!(
+                    "{count:>8} {what:<10} {rate:>8.0}/s   p50 {:.2} ms, p99 {:.2} ms, longest {:.2} ms\n",
+                    ms(p50),
+                    ms(p99),
+                    ms(max)
+                )
+            };
         let [bound, looked_up] = self.rates();
         format!(
             "{}{}{:>8} epochs; the last binding was in one after {:.0} ms\nmemory of the relay: {:.0} KiB\n",
@@ -284,7 +301,7 @@ impl Figures {
 
     #[allow(clippy::cast_precision_loss, reason = "a figure for a person to read")]
     fn rates(&self) -> [f64; 2] {
-        let Plan { persons, lookups } = self.plan;
+        let DirectoryLoadPlan { persons, lookups } = self.plan;
         [(persons, self.bound_in), (lookups, self.looked_up_in)]
             .map(|(count, time)| count as f64 / time.as_secs_f64().max(1e-9))
     }

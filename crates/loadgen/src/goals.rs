@@ -10,44 +10,44 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::crew::{Crew, Load, Size};
+use crate::crew::{LoadClientPool, LoadTopology, RoundWorkload};
 use crate::idle;
-use crate::load::{self, Figures, Plan, Target, rate};
-use crate::party::Problem;
-use crate::progress::Progress;
-use crate::relay::OwnRelay;
+use crate::load::{self, LoadTestPlan, LoadTestResults, LoadTestTarget, rate};
+use crate::party::LoadgenError;
+use crate::progress::LoadProgress;
+use crate::relay::TempRelayProcess;
 use crate::report::{BODY, kib, ms};
-use crate::send::Pace;
-use crate::skeleton::{self, Bounds, Hop};
-use crate::steal::{Steal, Ticks};
+use crate::send::LoadSendPace;
+use crate::skeleton::{self, LatencyLowerBounds, MessagePathHop};
+use crate::steal::{CpuStealFraction, CpuTicks};
 
 /// A goal and its measured value.
 #[derive(Debug)]
-struct Goal {
+struct PerformanceGoal {
     name: &'static str,
     what: &'static str,
     value: f64,
-    bound: Bound,
+    bound: GoalThreshold,
     /// The figures behind the ratio.
     beside: String,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Bound {
+enum GoalThreshold {
     AtMost(f64),
     AtLeast(f64),
 }
 
 /// The measured goals.
 #[derive(Debug)]
-pub(crate) struct Goals {
-    goals: Vec<Goal>,
-    steal: Steal,
+pub(crate) struct PerformanceGoalReport {
+    goals: Vec<PerformanceGoal>,
+    steal: CpuStealFraction,
 }
 
 /// The size of the measurements.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Effort {
+pub(crate) struct GoalMeasurementSize {
     /// The number of messages in each saturated run.
     pub(crate) messages: usize,
     /// The number of idle connections.
@@ -61,91 +61,97 @@ const BACKLOG: usize = 10_000;
 ///
 /// Errors: a relay fails to start or drops a connection.
 pub(crate) async fn measure(
-    effort: Effort,
+    effort: GoalMeasurementSize,
     folder: &Path,
-    progress: Progress,
-) -> Result<Goals, Problem> {
+    progress: LoadProgress,
+) -> Result<PerformanceGoalReport, LoadgenError> {
     let run = async |senders: usize, in_flight: usize, messages: usize| {
-        let relay = OwnRelay::start(folder)?;
-        let target = Target { url: relay.url(), process: Some(relay.process()) };
-        let size = Size { teams: 1, senders, recipients: senders.min(16) };
-        let pace = Pace::InFlight(in_flight);
-        let plan = Plan { size, pace, body: BODY, messages, time: None };
+        let relay = TempRelayProcess::start(folder)?;
+        let target = LoadTestTarget { url: relay.url(), process: Some(relay.process()) };
+        let size = LoadTopology { teams: 1, senders, recipients: senders.min(16) };
+        let pace = LoadSendPace::InFlight(in_flight);
+        let plan = LoadTestPlan { size, pace, body: BODY, messages, time: None };
         let figures = load::run(&plan, &target, folder, progress).await?;
-        Ok::<_, Problem>((figures, relay.commits()?))
+        Ok::<_, LoadgenError>((figures, relay.commits()?))
     };
 
-    let ticks = Ticks::now();
+    let ticks = CpuTicks::now();
     let (alone, _) = run(1, 1, 1_000).await?;
-    let least = skeleton::measure(&[Hop::Relay], folder)?;
+    let least = skeleton::measure(&[MessagePathHop::Relay], folder)?;
     let (busy, commits) = run(16, 64, effort.messages).await?;
     // Keep about the same total number of messages in flight, but send them from more devices.
     let (wide, _) = run(200, 5, effort.messages).await?;
 
     let acks = busy.times.len();
-    let mut goals = vec![Goal {
+    let mut goals = vec![PerformanceGoal {
         name: "P3",
         what: "16 senders with 64 in flight: acks per commit",
         value: rate(acks, Duration::from_secs(u64::try_from(commits)?)),
-        bound: Bound::AtLeast(50.0),
+        bound: GoalThreshold::AtLeast(50.0),
         beside: format!("{acks} acks, {commits} commits, each with one sync"),
     }];
     busy_goals(&busy, &mut goals);
     alone_goals(&alone, least, &mut goals);
-    goals.push(Goal {
+    goals.push(PerformanceGoal {
         name: "P5",
         what: "200 senders, against 16",
         value: wide.taken_per_second() / busy.taken_per_second(),
-        bound: Bound::AtLeast(0.9),
+        bound: GoalThreshold::AtLeast(0.9),
         beside: format!("{:.0} a second", wide.taken_per_second()),
     });
 
     let drained = drain(folder, progress).await?;
-    goals.push(Goal {
+    goals.push(PerformanceGoal {
         name: "P5",
         what: "a backlog of 10,000 drains, against the saturated rate",
         value: drained / busy.taken_per_second(),
-        bound: Bound::AtLeast(0.8),
+        bound: GoalThreshold::AtLeast(0.8),
         beside: format!("{drained:.0} a second"),
     });
 
-    let relay = OwnRelay::start(folder)?;
+    let relay = TempRelayProcess::start(folder)?;
     let idle = idle::measure(&relay, effort.connections, progress).await?;
     for (what, bytes, most) in [
         ("KiB of an idle connection", idle.each, 12.0),
         ("KiB of an idle relay", idle.at_start, 16.0 * 1_024.0),
     ] {
         let beside = format!("{} connections", effort.connections);
-        goals.push(Goal {
+        goals.push(PerformanceGoal {
             name: "P6",
             what,
             value: kib(bytes),
-            bound: Bound::AtMost(most),
+            bound: GoalThreshold::AtMost(most),
             beside,
         });
     }
     if let Some(relay) = &busy.relay {
         let beside = format!("{:.0} KiB after the first round", kib(relay.warm.resident));
         let what = "KiB under load";
-        let bound = Bound::AtMost(32.0 * 1_024.0);
-        goals.push(Goal { name: "P6", what, value: kib(relay.end.resident), bound, beside });
+        let bound = GoalThreshold::AtMost(32.0 * 1_024.0);
+        goals.push(PerformanceGoal {
+            name: "P6",
+            what,
+            value: kib(relay.end.resident),
+            bound,
+            beside,
+        });
     }
 
     progress.end();
     goals.sort_by_key(|goal| goal.name);
     // The latency run is short, so its CPU steal time would vanish in the overall average.
-    let steal = Steal(ticks.steal_since().0.max(alone.steal.0));
-    Ok(Goals { goals, steal })
+    let steal = CpuStealFraction(ticks.steal_since().0.max(alone.steal.0));
+    Ok(PerformanceGoalReport { goals, steal })
 }
 
-fn busy_goals(busy: &Figures, goals: &mut Vec<Goal>) {
+fn busy_goals(busy: &LoadTestResults, goals: &mut Vec<PerformanceGoal>) {
     let yardsticks = &busy.yardsticks;
     if let Some(cpu) = busy.cpu_per_message() {
-        goals.push(Goal {
+        goals.push(PerformanceGoal {
             name: "P1",
             what: "relay CPU a message, in checks",
             value: cpu * yardsticks.verify_cpu,
-            bound: Bound::AtMost(1.8),
+            bound: GoalThreshold::AtMost(1.8),
             beside: format!(
                 "{:.1} us; a check {:.1} us, {:.1} us while every core checks; its rows alone {:.1} us",
                 cpu * 1e6,
@@ -155,16 +161,20 @@ fn busy_goals(busy: &Figures, goals: &mut Vec<Goal>) {
             ),
         });
     }
-    goals.push(Goal {
+    goals.push(PerformanceGoal {
         name: "P2",
         what: "16 senders with 64 in flight, received, in V",
         value: busy.taken_per_second() / yardsticks.verify,
-        bound: Bound::AtLeast(if yardsticks.is_contended() { 0.55 } else { 0.85 }),
+        bound: GoalThreshold::AtLeast(if yardsticks.is_contended() { 0.55 } else { 0.85 }),
         beside: format!("{:.0} a second; V {:.0}", busy.taken_per_second(), yardsticks.verify),
     });
 }
 
-fn alone_goals(alone: &Figures, least: Bounds, goals: &mut Vec<Goal>) {
+fn alone_goals(
+    alone: &LoadTestResults,
+    least: LatencyLowerBounds,
+    goals: &mut Vec<PerformanceGoal>,
+) {
     let probe = alone.yardsticks.probe;
     let ack = alone.ack();
     let delivered = alone.delivered();
@@ -177,11 +187,11 @@ fn alone_goals(alone: &Figures, least: Bounds, goals: &mut Vec<Goal>) {
         ]
     };
     for (what, time, most) in times {
-        goals.push(Goal {
+        goals.push(PerformanceGoal {
             name: "P4",
             what,
             value: time.as_secs_f64() / probe.as_secs_f64().max(1e-9),
-            bound: Bound::AtMost(most),
+            bound: GoalThreshold::AtMost(most),
             beside: format!(
                 "{:.2} ms; a sync {:.2} ms; a skeleton {:.2} ms, with our indexes {:.2} ms",
                 ms(time),
@@ -194,32 +204,37 @@ fn alone_goals(alone: &Figures, least: Bounds, goals: &mut Vec<Goal>) {
 }
 
 /// Returns the messages per second that one device receives when it reconnects to a backlog.
-async fn drain(folder: &Path, progress: Progress) -> Result<f64, Problem> {
-    let relay = OwnRelay::start(folder)?;
-    let size = Size { teams: 1, senders: 16, recipients: 1 };
-    let mut crew = Crew::connect(relay.url(), size).await?;
+async fn drain(folder: &Path, progress: LoadProgress) -> Result<f64, LoadgenError> {
+    let relay = TempRelayProcess::start(folder)?;
+    let size = LoadTopology { teams: 1, senders: 16, recipients: 1 };
+    let mut crew = LoadClientPool::connect(relay.url(), size).await?;
     progress.step("a backlog");
-    let load = Load { messages: BACKLOG, body: BODY, pace: Pace::InFlight(64), most: None };
+    let load = RoundWorkload {
+        messages: BACKLOG,
+        body: BODY,
+        pace: LoadSendPace::InFlight(64),
+        most: None,
+    };
     Ok(rate(BACKLOG, crew.backlog(load).await?))
 }
 
-impl Goal {
+impl PerformanceGoal {
     fn is_met(&self) -> bool {
         match self.bound {
-            Bound::AtMost(most) => self.value <= most,
-            Bound::AtLeast(least) => self.value >= least,
+            GoalThreshold::AtMost(most) => self.value <= most,
+            GoalThreshold::AtLeast(least) => self.value >= least,
         }
     }
 }
 
-impl Goals {
+impl PerformanceGoalReport {
     /// Renders the goals as a table.
     pub(crate) fn text(&self) -> String {
         let mut text = String::new();
         for goal in &self.goals {
             let (words, bound) = match goal.bound {
-                Bound::AtMost(most) => ("at most", most),
-                Bound::AtLeast(least) => ("at least", least),
+                GoalThreshold::AtMost(most) => ("at most", most),
+                GoalThreshold::AtLeast(least) => ("at least", least),
             };
             let met = if goal.is_met() { "met" } else { "missed" };
             // Writing to a String cannot fail.
@@ -240,8 +255,8 @@ impl Goals {
                 "beside": goal.beside,
             });
             match goal.bound {
-                Bound::AtMost(most) => value["atMost"] = json!(most),
-                Bound::AtLeast(least) => value["atLeast"] = json!(least),
+                GoalThreshold::AtMost(most) => value["atMost"] = json!(most),
+                GoalThreshold::AtLeast(least) => value["atLeast"] = json!(least),
             }
             value
         });

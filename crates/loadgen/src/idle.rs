@@ -3,9 +3,9 @@
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::files;
 
-use crate::party::{Machine, Problem, found, login};
-use crate::progress::Progress;
-use crate::relay::OwnRelay;
+use crate::party::{LoadgenError, SimTeamDevice, found, login};
+use crate::progress::LoadProgress;
+use crate::relay::TempRelayProcess;
 
 /// The number of devices per team. Each device is notified when a teammate connects, so with one
 /// large team the test would measure those notifications instead.
@@ -15,7 +15,7 @@ const OTHER_FILES: u64 = 64;
 
 /// A relay's memory use, in bytes.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Idle {
+pub(crate) struct IdleConnectionMemory {
     /// The memory after startup.
     pub(crate) at_start: u64,
     /// The memory per connection.
@@ -26,10 +26,10 @@ pub(crate) struct Idle {
 ///
 /// Errors: the relay refuses, or the system allows too few files.
 pub(crate) async fn measure(
-    relay: &OwnRelay,
+    relay: &TempRelayProcess,
     connections: usize,
-    progress: Progress,
-) -> Result<Idle, Problem> {
+    progress: LoadProgress,
+) -> Result<IdleConnectionMemory, LoadgenError> {
     let wanted = u64::try_from(connections)?.saturating_add(OTHER_FILES);
     if files::allow(wanted) < wanted {
         return Err(format!("this user cannot open {wanted} files; see `ulimit -n`").into());
@@ -39,8 +39,8 @@ pub(crate) async fn measure(
     let mut members = Vec::new();
     while members.len() < connections {
         progress.step(&format!("{} of {connections} devices have a team", members.len()));
-        let machines: Vec<Machine> = (0..TEAM.min(connections - members.len()))
-            .map(|n| Machine::new(n, &mut SystemRandom))
+        let machines: Vec<SimTeamDevice> = (0..TEAM.min(connections - members.len()))
+            .map(|n| SimTeamDevice::new(n, &mut SystemRandom))
             .collect::<Result<_, _>>()?;
         let roster = found(relay.url(), &machines).await?;
         let team = *roster.team_id().ok_or("no team")?;
@@ -53,5 +53,5 @@ pub(crate) async fn measure(
         sockets.push(login(relay.url(), team, machine).await?);
     }
     let more = process.resident().saturating_sub(before);
-    Ok(Idle { at_start, each: more / u64::try_from(connections.max(1))? })
+    Ok(IdleConnectionMemory { at_start, each: more / u64::try_from(connections.max(1))? })
 }

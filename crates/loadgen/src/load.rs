@@ -4,20 +4,20 @@
 use std::path::Path;
 use std::time::Duration;
 
-use crate::crew::{Crew, Load, Size};
-use crate::party::Problem;
-use crate::process::{Held, Process};
-use crate::progress::Progress;
-use crate::send::{Pace, Refused};
-use crate::sheet::{Spread, Times};
-use crate::steal::{Steal, Ticks};
-use crate::yardsticks::{self, Yardsticks};
+use crate::crew::{LoadClientPool, LoadTopology, RoundWorkload};
+use crate::party::LoadgenError;
+use crate::process::{MonitoredProcess, ProcessResourceSample};
+use crate::progress::LoadProgress;
+use crate::send::{LoadSendPace, RefusalCounts};
+use crate::sheet::{LatencyPercentiles, MessageTimings};
+use crate::steal::{CpuStealFraction, CpuTicks};
+use crate::yardsticks::{self, HardwareBaselines};
 
 /// The parameters of a load test.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Plan {
-    pub(crate) size: Size,
-    pub(crate) pace: Pace,
+pub(crate) struct LoadTestPlan {
+    pub(crate) size: LoadTopology,
+    pub(crate) pace: LoadSendPace,
     /// The length of each text, in characters.
     pub(crate) body: usize,
     /// The message limit and the time limit. The test stops at whichever is reached first.
@@ -26,36 +26,36 @@ pub(crate) struct Plan {
 }
 
 /// A relay under load.
-pub(crate) struct Target<'a> {
+pub(crate) struct LoadTestTarget<'a> {
     pub(crate) url: &'a str,
     /// The relay's process, if it runs on this machine.
-    pub(crate) process: Option<Process>,
+    pub(crate) process: Option<MonitoredProcess>,
 }
 
 /// The results of a load test.
 #[derive(Debug)]
-pub(crate) struct Figures {
+pub(crate) struct LoadTestResults {
     /// The times of every acknowledged message. The clock is paused while the next round is signed.
-    pub(crate) times: Vec<Times>,
-    pub(crate) refused: Refused,
+    pub(crate) times: Vec<MessageTimings>,
+    pub(crate) refused: RefusalCounts,
     /// The time from a round's first send to its last ack, summed over all rounds.
     pub(crate) sending: Duration,
     /// The time from a round's first send to its last delivery, summed over all rounds.
     pub(crate) taking: Duration,
-    pub(crate) relay: Option<Spent>,
-    pub(crate) yardsticks: Yardsticks,
-    pub(crate) steal: Steal,
+    pub(crate) relay: Option<RelayResourceUsage>,
+    pub(crate) yardsticks: HardwareBaselines,
+    pub(crate) steal: CpuStealFraction,
 }
 
 /// The resources that the relay's process used.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Spent {
+pub(crate) struct RelayResourceUsage {
     pub(crate) cpu: Duration,
     /// The resources in use after warm-up: after the first minute, or after the first round of a
     /// shorter run.
-    pub(crate) warm: Held,
+    pub(crate) warm: ProcessResourceSample,
     /// The resources in use at the end.
-    pub(crate) end: Held,
+    pub(crate) end: ProcessResourceSample,
 }
 
 /// The warm-up time, after which a relay's resource use should be stable.
@@ -68,30 +68,30 @@ const ROUND: usize = 50_000;
 ///
 /// Errors: the relay refuses the devices, or a connection breaks.
 pub(crate) async fn run(
-    plan: &Plan,
-    target: &Target<'_>,
+    plan: &LoadTestPlan,
+    target: &LoadTestTarget<'_>,
     folder: &Path,
-    progress: Progress,
-) -> Result<Figures, Problem> {
+    progress: LoadProgress,
+) -> Result<LoadTestResults, LoadgenError> {
     progress.step("measuring this machine");
     let before = yardsticks::measure(folder)?;
     progress.step("connecting");
-    let mut crew = Crew::connect(target.url, plan.size).await?;
+    let mut crew = LoadClientPool::connect(target.url, plan.size).await?;
 
     let mut times = Vec::new();
-    let mut refused = Refused::new();
+    let mut refused = RefusalCounts::new();
     let mut sending = Duration::ZERO;
     let mut taking = Duration::ZERO;
     let mut cpu = Duration::ZERO;
     let mut held = Vec::new();
     let mut asked = 0;
-    let ticks = Ticks::now();
+    let ticks = CpuTicks::now();
 
     while let Some(load) = plan.next(asked, times.len() + refused.values().sum::<usize>(), sending)
     {
         progress.step("signing");
         let bags = crew.sign(load).await?;
-        let used = target.process.as_ref().map(Process::cpu);
+        let used = target.process.as_ref().map(MonitoredProcess::cpu);
         let round = crew.round(load, bags, progress).await?;
         let offset = u64::try_from(taking.as_nanos())?;
         asked += load.messages;
@@ -113,31 +113,31 @@ pub(crate) async fn run(
     let after = yardsticks::measure(folder)?;
     progress.end();
 
-    let relay = Spent::new(cpu, &held);
+    let relay = RelayResourceUsage::new(cpu, &held);
     let yardsticks = before.between(&after);
-    Ok(Figures { times, refused, sending, taking, relay, yardsticks, steal })
+    Ok(LoadTestResults { times, refused, sending, taking, relay, yardsticks, steal })
 }
 
-impl Plan {
+impl LoadTestPlan {
     /// Returns the next round, or `None` once the message limit or the time limit is reached.
     ///
     /// If fewer messages were answered than `asked`, the previous round hit the time limit and was
     /// the last. This holds even if `spent` is slightly below the limit, because `spent` only
     /// counts from a round's first send to its last ack.
-    fn next(&self, asked: usize, answered: usize, spent: Duration) -> Option<Load> {
+    fn next(&self, asked: usize, answered: usize, spent: Duration) -> Option<RoundWorkload> {
         let left = self.messages.saturating_sub(asked);
         let most = self.time.map(|time| time.saturating_sub(spent));
         if left == 0 || answered < asked || most.is_some_and(|most| most.is_zero()) {
             return None;
         }
         let messages = left.min(ROUND);
-        Some(Load { messages, body: self.body, pace: self.pace, most })
+        Some(RoundWorkload { messages, body: self.body, pace: self.pace, most })
     }
 }
 
-impl Spent {
+impl RelayResourceUsage {
     /// Summarizes the CPU time and the resource samples, each taken at the end of a round.
-    fn new(cpu: Duration, held: &[(Duration, Held)]) -> Option<Self> {
+    fn new(cpu: Duration, held: &[(Duration, ProcessResourceSample)]) -> Option<Self> {
         let first = held.first()?;
         let (ended, end) = held.last()?;
         let warm = held.iter().find(|(at, _)| *at >= WARM && at < ended).unwrap_or(first);
@@ -145,7 +145,7 @@ impl Spent {
     }
 }
 
-impl Figures {
+impl LoadTestResults {
     /// Returns the acknowledged sends per second.
     pub(crate) fn sends_per_second(&self) -> f64 {
         rate(self.times.len(), self.sending)
@@ -157,14 +157,16 @@ impl Figures {
     }
 
     /// Returns the latency from a send to its ack.
-    pub(crate) fn ack(&self) -> Spread {
-        Spread::of(self.times.iter().map(|times| times.acked.saturating_sub(times.sent)).collect())
+    pub(crate) fn ack(&self) -> LatencyPercentiles {
+        LatencyPercentiles::of(
+            self.times.iter().map(|times| times.acked.saturating_sub(times.sent)).collect(),
+        )
     }
 
     /// Returns the latency from a send to its arrival on the recipient's socket.
-    pub(crate) fn delivered(&self) -> Spread {
-        let each = |times: &Times| Some(times.delivered?.saturating_sub(times.sent));
-        Spread::of(self.times.iter().filter_map(each).collect())
+    pub(crate) fn delivered(&self) -> LatencyPercentiles {
+        let each = |times: &MessageTimings| Some(times.delivered?.saturating_sub(times.sent));
+        LatencyPercentiles::of(self.times.iter().filter_map(each).collect())
     }
 
     /// Returns the relay's CPU time per message, in seconds.
@@ -187,9 +189,15 @@ mod tests {
 
     #[test]
     fn a_load_ends_with_its_messages_or_its_time() {
-        let size = Size { teams: 1, senders: 4, recipients: 1 };
-        let plan = |messages, time| Plan { size, pace: Pace::InFlight(1), body: 1, messages, time };
-        let sizes = |plan: Plan, each: Duration| {
+        let size = LoadTopology { teams: 1, senders: 4, recipients: 1 };
+        let plan = |messages, time| LoadTestPlan {
+            size,
+            pace: LoadSendPace::InFlight(1),
+            body: 1,
+            messages,
+            time,
+        };
+        let sizes = |plan: LoadTestPlan, each: Duration| {
             let mut asked = 0;
             let mut spent = Duration::ZERO;
             let mut sizes = Vec::new();
@@ -211,10 +219,15 @@ mod tests {
     #[test]
     fn a_relay_is_warm_after_a_minute_if_the_run_is_longer() {
         let warm = |ends: &[u64]| {
-            let held =
-                |at: &u64| (Duration::from_secs(*at), Held { resident: *at, ..Held::default() });
+            let held = |at: &u64| {
+                (
+                    Duration::from_secs(*at),
+                    ProcessResourceSample { resident: *at, ..ProcessResourceSample::default() },
+                )
+            };
             let held: Vec<_> = ends.iter().map(held).collect();
-            Spent::new(Duration::ZERO, &held).map(|spent| (spent.warm.resident, spent.end.resident))
+            RelayResourceUsage::new(Duration::ZERO, &held)
+                .map(|spent| (spent.warm.resident, spent.end.resident))
         };
         assert_eq!(warm(&[]), None);
         assert_eq!(warm(&[5]), Some((5, 5)));

@@ -18,16 +18,16 @@ use messaging_relay::Database;
 use messaging_runtime::files;
 use messaging_store::Remote as _;
 
-use crate::directory::Resident;
-use crate::party::{Problem, now};
-use crate::relay::{OwnRelay, RESOURCE, epoch_key};
+use crate::directory::LoadTestPerson;
+use crate::party::{LoadgenError, now};
+use crate::relay::{RESOURCE, TempRelayProcess, epoch_key};
 use crate::report::ms;
-use crate::sheet::Spread;
-use fleet::Fleet;
+use crate::sheet::LatencyPercentiles;
+use fleet::DeviceFleet;
 
 /// The size of the test.
 #[derive(Clone, Copy, Debug, clap::Args)]
-pub(crate) struct Plan {
+pub(crate) struct OrganisationLoadPlan {
     /// Connect this many people, with one device each
     #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u16).range(FEW as i64..))]
     devices: u16,
@@ -55,7 +55,7 @@ const SIGN_IN_EVERY: Duration = Duration::from_millis(500);
 const IDS_AT_ONCE: usize = 250_000;
 
 /// Runs the test, and returns its report. Errors: a refusal, or a broken connection.
-pub(crate) async fn run(plan: Plan, folder: &Path) -> Result<String, Problem> {
+pub(crate) async fn run(plan: OrganisationLoadPlan, folder: &Path) -> Result<String, LoadgenError> {
     let devices = usize::from(plan.devices);
     let time = Duration::from_secs(plan.seconds.into());
     let pause = Duration::from_secs(1) / u32::from(plan.rate);
@@ -65,18 +65,18 @@ pub(crate) async fn run(plan: Plan, folder: &Path) -> Result<String, Problem> {
     }
 
     let issuer = DevIssuer::start(RESOURCE).await?;
-    let mut relay = OwnRelay::start_directory(folder, issuer.url())?;
+    let mut relay = TempRelayProcess::start_directory(folder, issuer.url())?;
     let database = relay.database()?.ok_or("MESSAGING_LOADGEN_POSTGRES names no database")?;
     let url = relay.url().to_owned();
     let realm = directory_realm_id(&url, issuer.url(), epoch_key().machine())?;
     let sign_in = async |number| {
-        let resident = Resident::new(number, &issuer, &realm)?;
+        let resident = LoadTestPerson::new(number, &issuer, &realm)?;
         resident.bind(&url).await.map(|_| resident)
     };
     let sign_in_all = |numbers| stream::iter(numbers).map(&sign_in).buffered(16);
 
-    let mut residents: Vec<Resident> = sign_in_all(0..FEW).try_collect().await?;
-    let fleet = Fleet::connect(&url, realm, &residents, 0).await?;
+    let mut residents: Vec<LoadTestPerson> = sign_in_all(0..FEW).try_collect().await?;
+    let fleet = DeviceFleet::connect(&url, realm, &residents, 0).await?;
     let sent = repeat(pause, time, async |number| fleet.send(number)).await?;
     let empty = fleet.finish(sent).await?;
 
@@ -85,7 +85,7 @@ pub(crate) async fn run(plan: Plan, folder: &Path) -> Result<String, Problem> {
     tokio::task::spawn_blocking(move || store_ids(&database, realm, plan)).await??;
     relay.restart(issuer.url())?;
 
-    let fleet = Fleet::connect(&url, realm, &residents, WATCHED).await?;
+    let fleet = DeviceFleet::connect(&url, realm, &residents, WATCHED).await?;
     let heartbeat = Duration::from_millis(PRESENCE_HEARTBEAT_MS) / u32::from(plan.devices);
     let cpu = relay.process().cpu();
     let (sent, ..) = try_join3(
@@ -101,11 +101,11 @@ pub(crate) async fn run(plan: Plan, folder: &Path) -> Result<String, Problem> {
     let killed = Instant::now();
     relay.restart(issuer.url())?;
     let serves = killed.elapsed();
-    Fleet::connect(&url, realm, &residents, WATCHED).await?;
+    DeviceFleet::connect(&url, realm, &residents, WATCHED).await?;
     let all_back = killed.elapsed();
 
     let mut text = String::new();
-    for (name, Spread { p50, p99, max, .. }) in [("empty", empty), ("full", full)] {
+    for (name, LatencyPercentiles { p50, p99, max, .. }) in [("empty", empty), ("full", full)] {
         let [p50, p99, max] = [p50, p99, max].map(ms);
         writeln!(
             text,
@@ -122,8 +122,8 @@ pub(crate) async fn run(plan: Plan, folder: &Path) -> Result<String, Problem> {
 async fn repeat(
     pause: Duration,
     time: Duration,
-    act: impl AsyncFn(usize) -> Result<(), Problem>,
-) -> Result<usize, Problem> {
+    act: impl AsyncFn(usize) -> Result<(), LoadgenError>,
+) -> Result<usize, LoadgenError> {
     let calls = usize::try_from(time.as_nanos() / pause.as_nanos())?;
     let mut ticks = tokio::time::interval(pause);
     for number in 0..calls {
@@ -134,9 +134,13 @@ async fn repeat(
 }
 
 /// Stores a week of ids from all devices. They expire evenly, so that the purge has its usual work.
-fn store_ids(database: &Database, realm: Hash, plan: Plan) -> Result<(), Problem> {
+fn store_ids(
+    database: &Database,
+    realm: Hash,
+    plan: OrganisationLoadPlan,
+) -> Result<(), LoadgenError> {
     let session = database.lease_within(10, None)?;
-    let Plan { ids, devices, .. } = plan;
+    let OrganisationLoadPlan { ids, devices, .. } = plan;
     let now = now()?.0;
     let insert = format!(
         "WITH senders AS (SELECT device, row_number() OVER () - 1 AS number FROM dir_devices)

@@ -22,25 +22,25 @@ use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async_with_config};
 
 /// A connection to a relay.
-pub type Socket = WebSocketStream<MaybeTlsStream<TcpStream>>;
+pub type RelayWebSocket = WebSocketStream<MaybeTlsStream<TcpStream>>;
 
 /// An error of a simulated device.
-pub type Problem = Box<dyn std::error::Error + Send + Sync>;
+pub type LoadgenError = Box<dyn std::error::Error + Send + Sync>;
 
 /// A member of a team, with its keys.
 #[derive(Debug)]
-pub struct Machine {
+pub struct SimTeamDevice {
     /// The keys.
     pub identity: Identity,
     /// The device's roster record.
     pub member: Member,
 }
 
-impl Machine {
+impl SimTeamDevice {
     /// Creates the device of the person `p<n>`. Device 0 is an admin.
     ///
     /// Errors: only if `n` has 31 or more digits.
-    pub fn new(n: usize, rng: &mut impl Random) -> Result<Self, Problem> {
+    pub fn new(n: usize, rng: &mut impl Random) -> Result<Self, LoadgenError> {
         let identity = Identity::generate(rng);
         let member = Member {
             machine: *identity.machine(),
@@ -56,7 +56,7 @@ impl Machine {
 /// Creates a team and adds all devices. The first device is the admin.
 ///
 /// Errors: the relay refuses, or the connection breaks.
-pub async fn found(url: &str, machines: &[Machine]) -> Result<Roster, Problem> {
+pub async fn found(url: &str, machines: &[SimTeamDevice]) -> Result<Roster, LoadgenError> {
     let admin = machines.first().ok_or("no machine")?;
     let mut roster = Roster::new();
     let (mut socket, challenge) = dial(url).await?;
@@ -80,11 +80,11 @@ pub async fn found(url: &str, machines: &[Machine]) -> Result<Roster, Problem> {
 ///
 /// Errors: the relay refuses, or the connection breaks.
 pub async fn append_op(
-    socket: &mut Socket,
+    socket: &mut RelayWebSocket,
     roster: &mut Roster,
-    admin: &Machine,
+    admin: &SimTeamDevice,
     op: &Op,
-) -> Result<(), Problem> {
+) -> Result<(), LoadgenError> {
     let entry = roster.sign_next(op, now()?, &admin.identity.signing)?;
     append(socket, roster, entry).await
 }
@@ -92,7 +92,11 @@ pub async fn append_op(
 /// Appends an already signed entry, and applies it.
 ///
 /// Errors: the entry does not extend the roster, the relay refuses, or the connection breaks.
-pub async fn append(socket: &mut Socket, roster: &mut Roster, entry: Value) -> Result<(), Problem> {
+pub async fn append(
+    socket: &mut RelayWebSocket,
+    roster: &mut Roster,
+    entry: Value,
+) -> Result<(), LoadgenError> {
     roster.apply(&entry, None)?;
     let frame = ClientFrame::RosterAppend(RosterAppend { req: Req::parse("append")?, entry });
     socket.send(Message::text(frame.print())).await?;
@@ -105,7 +109,7 @@ pub async fn append(socket: &mut Socket, roster: &mut Roster, entry: Value) -> R
 /// Connects, and reads the challenge.
 ///
 /// Errors: the relay refuses, or the connection breaks.
-pub async fn dial(url: &str) -> Result<(Socket, Challenge), Problem> {
+pub async fn dial(url: &str) -> Result<(RelayWebSocket, Challenge), LoadgenError> {
     let small = WebSocketConfig::default().read_buffer_size(16 * 1024);
     let (mut socket, _) = connect_async_with_config(url, Some(small), true).await?;
     match next(&mut socket).await? {
@@ -115,11 +119,11 @@ pub async fn dial(url: &str) -> Result<(Socket, Challenge), Problem> {
 }
 
 async fn hello(
-    socket: &mut Socket,
+    socket: &mut RelayWebSocket,
     challenge: &Challenge,
     team: &Hash,
-    machine: &Machine,
-) -> Result<(), Problem> {
+    machine: &SimTeamDevice,
+) -> Result<(), LoadgenError> {
     let hello = Hello::sign(challenge, team, now()?, &machine.identity.signing)?;
     socket.send(Message::text(ClientFrame::Hello(hello).print())).await?;
     match next(socket).await? {
@@ -131,7 +135,11 @@ async fn hello(
 /// Connects as a member.
 ///
 /// Errors: the relay refuses, or the connection breaks.
-pub async fn login(url: &str, team: &Hash, machine: &Machine) -> Result<Socket, Problem> {
+pub async fn login(
+    url: &str,
+    team: &Hash,
+    machine: &SimTeamDevice,
+) -> Result<RelayWebSocket, LoadgenError> {
     let (mut socket, challenge) = dial(url).await?;
     hello(&mut socket, &challenge, team, machine).await?;
     Ok(socket)
@@ -140,7 +148,7 @@ pub async fn login(url: &str, team: &Hash, machine: &Machine) -> Result<Socket, 
 /// Reads the relay's next frame.
 ///
 /// Errors: the relay disconnects, or sends an invalid frame.
-pub async fn next(socket: &mut Socket) -> Result<RelayFrame, Problem> {
+pub async fn next(socket: &mut RelayWebSocket) -> Result<RelayFrame, LoadgenError> {
     loop {
         match socket.next().await.ok_or("the relay hung up")?? {
             Message::Text(text) => {
@@ -158,11 +166,11 @@ pub async fn next(socket: &mut Socket) -> Result<RelayFrame, Problem> {
 /// Errors: the text exceeds the message size limit.
 pub fn mail(
     roster: &Roster,
-    from: &Machine,
+    from: &SimTeamDevice,
     to: (&Member, &str),
     text: &str,
     rng: &mut impl Random,
-) -> Result<(Ulid, String), Problem> {
+) -> Result<(Ulid, String), LoadgenError> {
     mail_with(roster.xwing_key(&to.0.machine).as_ref(), roster, from, to, text, rng)
 }
 
@@ -170,13 +178,13 @@ pub fn mail(
 pub(crate) fn mail_with(
     xwing: Option<&XWingKey>,
     roster: &Roster,
-    from: &Machine,
+    from: &SimTeamDevice,
     to: (&Member, &str),
     text: &str,
     rng: &mut impl Random,
-) -> Result<(Ulid, String), Problem> {
+) -> Result<(Ulid, String), LoadgenError> {
     let head = roster.head().ok_or("no head")?;
-    let end = |member: &Member, agent: &str| -> Result<End, Problem> {
+    let end = |member: &Member, agent: &str| -> Result<End, LoadgenError> {
         let person = PersonId::from(&member.person);
         Ok(End { person, device: member.machine, agent: Some(agent.parse()?) })
     };
@@ -196,7 +204,7 @@ pub fn letter(
     to: (&End, EncKey),
     text: &str,
     rng: &mut impl Random,
-) -> Result<(Ulid, String), Problem> {
+) -> Result<(Ulid, String), LoadgenError> {
     letter_with(None, place, from, to, text, rng)
 }
 
@@ -207,7 +215,7 @@ fn letter_with(
     (to, recipient): (&End, EncKey),
     text: &str,
     rng: &mut impl Random,
-) -> Result<(Ulid, String), Problem> {
+) -> Result<(Ulid, String), LoadgenError> {
     let ts = now()?;
     let id = random::ulid(ts, rng);
     let payload = json!({"kind": "message", "message": {
@@ -237,7 +245,7 @@ fn letter_with(
 /// Returns the current time.
 ///
 /// Errors: a clock before 1970.
-pub fn now() -> Result<Ms, Problem> {
+pub fn now() -> Result<Ms, LoadgenError> {
     Ok(Ms(SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis().try_into()?))
 }
 
@@ -250,7 +258,7 @@ pub(crate) mod tests {
     use tokio_tungstenite::{accept_async, connect_async};
 
     /// Connects to a fake relay that sends a ping every `pause` and never answers.
-    pub(crate) async fn only_pings(pause: Duration) -> Socket {
+    pub(crate) async fn only_pings(pause: Duration) -> RelayWebSocket {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
         let url = format!("ws://{}", listener.local_addr().unwrap());
         tokio::spawn(async move {

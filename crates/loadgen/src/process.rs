@@ -6,7 +6,7 @@ use messaging_runtime::process;
 
 /// A snapshot of a process's resources.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Held {
+pub(crate) struct ProcessResourceSample {
     /// The resident memory, in bytes.
     pub(crate) resident: u64,
     /// The number of open files, including sockets.
@@ -15,11 +15,11 @@ pub(crate) struct Held {
 
 /// A process of this machine.
 #[derive(Clone, Debug)]
-pub(crate) struct Process {
+pub(crate) struct MonitoredProcess {
     pid: u32,
 }
 
-impl Process {
+impl MonitoredProcess {
     /// Returns the process with this id.
     pub(crate) fn of(pid: u32) -> Self {
         Self { pid }
@@ -31,9 +31,9 @@ impl Process {
     }
 
     /// Returns the process's current resources.
-    pub(crate) fn held(&self) -> Held {
+    pub(crate) fn held(&self) -> ProcessResourceSample {
         let files = process::open_files_of(self.pid).and_then(|files| files.try_into().ok());
-        Held { resident: self.resident(), files: files.unwrap_or(0) }
+        ProcessResourceSample { resident: self.resident(), files: files.unwrap_or(0) }
     }
 
     /// Returns the resident memory, in bytes.

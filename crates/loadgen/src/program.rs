@@ -9,15 +9,15 @@ use std::time::Duration;
 use clap::{Parser, Subcommand};
 use messaging_wire::CONNECT_PATH;
 
-use crate::crew::Size;
-use crate::goals::{self, Effort};
-use crate::load::{self, Plan, Target};
-use crate::party::Problem;
-use crate::process::Process;
-use crate::progress::Progress;
-use crate::relay::{self, OwnRelay};
+use crate::crew::LoadTopology;
+use crate::goals::{self, GoalMeasurementSize};
+use crate::load::{self, LoadTestPlan, LoadTestTarget};
+use crate::party::LoadgenError;
+use crate::process::MonitoredProcess;
+use crate::progress::LoadProgress;
+use crate::relay::{self, TempRelayProcess};
 use crate::report::{self, BODY};
-use crate::send::Pace;
+use crate::send::LoadSendPace;
 
 /// Load-test a relay with simulated devices that sign, send and receive messages, and report its throughput
 ///
@@ -29,9 +29,9 @@ use crate::send::Pace;
     args_conflicts_with_subcommands = true,
     after_help = "An existing relay must allow creating teams (--genesis-allow any). Test only your own relays."
 )]
-struct Flags {
+struct LoadgenArgs {
     #[command(subcommand)]
-    other: Option<Other>,
+    other: Option<LoadgenCommand>,
     #[command(flatten)]
     load: LoadFlags,
 }
@@ -92,7 +92,7 @@ struct LoadFlags {
 }
 
 #[derive(Debug, Subcommand)]
-enum Other {
+enum LoadgenCommand {
     /// Measure a relay against the project's performance goals and their baselines
     Goals {
         /// Send this many messages in each saturated run
@@ -135,7 +135,7 @@ enum Other {
     /// Load-test a temporary key directory in the database of `MESSAGING_LOADGEN_POSTGRES`
     #[cfg(feature = "dev")]
     #[command(hide = true)]
-    Organisation(crate::organisation::Plan),
+    Organisation(crate::organisation::OrganisationLoadPlan),
     /// Compare a relay's rate for padded X-Wing envelopes with its rate for unpadded classical ones
     #[command(hide = true)]
     Sealing {
@@ -157,7 +157,7 @@ enum Other {
 /// Exit statuses: 0 success, 1 failure, 2 bad flags.
 #[must_use]
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let flags = match Flags::try_parse_from(args) {
+    let flags = match LoadgenArgs::try_parse_from(args) {
         Ok(flags) => flags,
         Err(error) => {
             // Help and version go to stdout, the rest to stderr.
@@ -166,24 +166,26 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         }
     };
     let done = match flags.other {
-        Some(Other::Serve { db, issuer, port }) => {
+        Some(LoadgenCommand::Serve { db, issuer, port }) => {
             return relay::serve(&db, issuer.as_deref(), port.unwrap_or(0));
         }
         #[cfg(feature = "dev")]
-        Some(Other::Organisation(plan)) => run(crate::organisation::run(plan, ".".as_ref())),
+        Some(LoadgenCommand::Organisation(plan)) => {
+            run(crate::organisation::run(plan, ".".as_ref()))
+        }
         #[cfg(feature = "dev")]
-        Some(Other::Directory { persons, lookups, folder, json }) => {
-            let plan = crate::directory::Plan { persons, lookups };
+        Some(LoadgenCommand::Directory { persons, lookups, folder, json }) => {
+            let plan = crate::directory::DirectoryLoadPlan { persons, lookups };
             run(crate::directory::run(plan, &folder))
                 .map(|figures| if json { format!("{}\n", figures.json()) } else { figures.text() })
         }
-        Some(Other::Goals { messages, connections, folder, json }) => {
-            let effort = Effort { messages, connections };
-            let progress = Progress::new();
+        Some(LoadgenCommand::Goals { messages, connections, folder, json }) => {
+            let effort = GoalMeasurementSize { messages, connections };
+            let progress = LoadProgress::new();
             run(goals::measure(effort, &folder, progress))
                 .map(|goals| if json { format!("{}\n", goals.json()) } else { goals.text() })
         }
-        Some(Other::Sealing { messages, folder }) => {
+        Some(LoadgenCommand::Sealing { messages, folder }) => {
             run(crate::sealing::compare(messages, &folder))
         }
         None => run(one_load(&flags.load)),
@@ -203,7 +205,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     }
 }
 
-fn run<T>(work: impl Future<Output = Result<T, Problem>>) -> Result<T, Problem> {
+fn run<T>(work: impl Future<Output = Result<T, LoadgenError>>) -> Result<T, LoadgenError> {
     tokio::runtime::Builder::new_multi_thread().enable_all().build()?.block_on(work)
 }
 
@@ -213,17 +215,19 @@ fn connect_url(url: &str) -> String {
     format!("{}{CONNECT_PATH}", url.trim_end_matches('/').trim_end_matches(CONNECT_PATH))
 }
 
-async fn one_load(flags: &LoadFlags) -> Result<String, Problem> {
+async fn one_load(flags: &LoadFlags) -> Result<String, LoadgenError> {
     let plan = flags.plan()?;
-    let own = if flags.relay.is_none() { Some(OwnRelay::start(&flags.folder)?) } else { None };
+    let own =
+        if flags.relay.is_none() { Some(TempRelayProcess::start(&flags.folder)?) } else { None };
     let given = flags.relay.as_deref().map(connect_url);
     let target = match (&own, &given) {
-        (Some(own), _) => Target { url: own.url(), process: Some(own.process()) },
-        (None, url) => {
-            Target { url: url.as_deref().unwrap_or_default(), process: flags.pid.map(Process::of) }
-        }
+        (Some(own), _) => LoadTestTarget { url: own.url(), process: Some(own.process()) },
+        (None, url) => LoadTestTarget {
+            url: url.as_deref().unwrap_or_default(),
+            process: flags.pid.map(MonitoredProcess::of),
+        },
     };
-    let figures = load::run(&plan, &target, &flags.folder, Progress::new()).await?;
+    let figures = load::run(&plan, &target, &flags.folder, LoadProgress::new()).await?;
     if let Some(path) = &flags.csv {
         std::fs::write(path, report::csv(&figures.times))?;
     }
@@ -235,21 +239,24 @@ async fn one_load(flags: &LoadFlags) -> Result<String, Problem> {
 }
 
 impl LoadFlags {
-    fn plan(&self) -> Result<Plan, Problem> {
+    fn plan(&self) -> Result<LoadTestPlan, LoadgenError> {
         if self.teams > self.senders.min(self.recipients) {
             return Err("each team needs a sender and a recipient".into());
         }
-        let size = Size { teams: self.teams, senders: self.senders, recipients: self.recipients };
+        let size =
+            LoadTopology { teams: self.teams, senders: self.senders, recipients: self.recipients };
         let pace = match self.rate {
-            Some(rate) => Pace::Every(Duration::from_secs(1) * u32::try_from(self.senders)? / rate),
-            None => Pace::InFlight(self.in_flight),
+            Some(rate) => {
+                LoadSendPace::Every(Duration::from_secs(1) * u32::try_from(self.senders)? / rate)
+            }
+            None => LoadSendPace::InFlight(self.in_flight),
         };
         let by_time = match (self.seconds, self.rate) {
             (None, _) => self.messages.unwrap_or(MESSAGES),
             (Some(_), None) => usize::MAX,
             (Some(seconds), Some(rate)) => usize::try_from(seconds.saturating_mul(rate.into()))?,
         };
-        Ok(Plan {
+        Ok(LoadTestPlan {
             size,
             pace,
             body: self.body,
@@ -274,9 +281,9 @@ mod tests {
     use super::*;
     use clap::CommandFactory as _;
 
-    fn plan(words: &str) -> Result<Plan, String> {
+    fn plan(words: &str) -> Result<LoadTestPlan, String> {
         let words = std::iter::once("messaging-loadgen").chain(words.split_whitespace());
-        let flags = Flags::try_parse_from(words).map_err(|error| error.to_string())?;
+        let flags = LoadgenArgs::try_parse_from(words).map_err(|error| error.to_string())?;
         flags.load.plan().map_err(|problem| problem.to_string())
     }
 
@@ -291,11 +298,14 @@ mod tests {
 
     #[test]
     fn flags_make_a_plan() {
-        Flags::command().debug_assert();
+        LoadgenArgs::command().debug_assert();
         let usual = plan("").unwrap();
-        assert_eq!((usual.pace, usual.messages, usual.time), (Pace::InFlight(64), MESSAGES, None));
+        assert_eq!(
+            (usual.pace, usual.messages, usual.time),
+            (LoadSendPace::InFlight(64), MESSAGES, None)
+        );
         let open = plan("--rate 100 --senders 20 --seconds 3").unwrap();
-        assert_eq!(open.pace, Pace::Every(Duration::from_millis(200)));
+        assert_eq!(open.pace, LoadSendPace::Every(Duration::from_millis(200)));
         assert_eq!((open.messages, open.time), (300, Some(Duration::from_secs(3))));
         for wrong in ["--rate 1 --in-flight 1", "--senders 0", "--teams 17", "--pid 1", "--rate 0"]
         {

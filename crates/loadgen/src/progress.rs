@@ -7,22 +7,22 @@ use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time::interval;
 
-use crate::sheet::Sheet;
+use crate::sheet::MessageTimingTable;
 
 /// Shows progress on stderr, if that is a terminal.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Progress {
+pub(crate) struct LoadProgress {
     shown: bool,
 }
 
 /// A guard that shows progress until it is dropped.
-pub(crate) struct Shown(Option<JoinHandle<()>>);
+pub(crate) struct ProgressDisplayGuard(Option<JoinHandle<()>>);
 
 const PERIOD: Duration = Duration::from_millis(500);
 /// Goes to the start of the line and clears it.
 const AGAIN: &str = "\r\x1b[K";
 
-impl Progress {
+impl LoadProgress {
     pub(crate) fn new() -> Self {
         Self { shown: std::io::stderr().is_terminal() }
     }
@@ -36,12 +36,12 @@ impl Progress {
     }
 
     /// Periodically shows a round's acknowledged and delivered counts.
-    pub(crate) fn show(self, sheet: &Arc<Sheet>) -> Shown {
+    pub(crate) fn show(self, sheet: &Arc<MessageTimingTable>) -> ProgressDisplayGuard {
         if !self.shown {
-            return Shown(None);
+            return ProgressDisplayGuard(None);
         }
         let sheet = Arc::clone(sheet);
-        Shown(Some(tokio::spawn(async move {
+        ProgressDisplayGuard(Some(tokio::spawn(async move {
             let mut ticks = interval(PERIOD);
             loop {
                 ticks.tick().await;
@@ -57,7 +57,7 @@ impl Progress {
     }
 }
 
-impl Drop for Shown {
+impl Drop for ProgressDisplayGuard {
     fn drop(&mut self) {
         if let Some(task) = &self.0 {
             task.abort();

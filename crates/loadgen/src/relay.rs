@@ -12,8 +12,8 @@ use messaging_runtime::log::{Level, Logger};
 use tempfile::TempDir;
 use tokio::io::AsyncReadExt as _;
 
-use crate::party::Problem;
-use crate::process::Process;
+use crate::party::LoadgenError;
+use crate::process::MonitoredProcess;
 
 /// The subcommand that runs this program as a relay. The next argument is its database.
 pub(crate) const WORD: &str = "serve-relay";
@@ -27,7 +27,7 @@ pub(crate) fn epoch_key() -> SigningKey {
 }
 
 /// A relay process that is killed on drop.
-pub(crate) struct OwnRelay {
+pub(crate) struct TempRelayProcess {
     child: Child,
     url: String,
     metrics: SocketAddr,
@@ -35,19 +35,19 @@ pub(crate) struct OwnRelay {
     folder: TempDir,
 }
 
-impl OwnRelay {
+impl TempRelayProcess {
     /// Starts a relay on a free loopback port, with a new database in `folder`.
-    pub(crate) fn start(folder: &Path) -> Result<Self, Problem> {
+    pub(crate) fn start(folder: &Path) -> Result<Self, LoadgenError> {
         Self::start_with(folder, None)
     }
 
     /// Starts a relay as the key directory for an issuer's accounts.
     #[cfg(feature = "dev")]
-    pub(crate) fn start_directory(folder: &Path, issuer: &str) -> Result<Self, Problem> {
+    pub(crate) fn start_directory(folder: &Path, issuer: &str) -> Result<Self, LoadgenError> {
         Self::start_with(folder, Some(issuer))
     }
 
-    fn start_with(folder: &Path, issuer: Option<&str>) -> Result<Self, Problem> {
+    fn start_with(folder: &Path, issuer: Option<&str>) -> Result<Self, LoadgenError> {
         let folder = tempfile::Builder::new().prefix("loadgen-").tempdir_in(folder)?;
         let db = folder.path().join("relay.db");
         let (child, url, metrics) = spawn(&db, issuer.as_slice())?;
@@ -56,7 +56,7 @@ impl OwnRelay {
 
     /// Kills a directory's process, and starts another with its database and port.
     #[cfg(feature = "dev")]
-    pub(crate) fn restart(&mut self, issuer: &str) -> Result<(), Problem> {
+    pub(crate) fn restart(&mut self, issuer: &str) -> Result<(), LoadgenError> {
         self.kill();
         let port = self.url.split([':', '/']).nth(4).ok_or("no port")?;
         let db = self.folder.path().join("relay.db");
@@ -66,7 +66,7 @@ impl OwnRelay {
 
     /// Returns the relay's shard, if it is on PostgreSQL.
     #[cfg(feature = "dev")]
-    pub(crate) fn database(&self) -> Result<Option<Database>, Problem> {
+    pub(crate) fn database(&self) -> Result<Option<Database>, LoadgenError> {
         database(self.folder.path())
     }
 
@@ -80,12 +80,12 @@ impl OwnRelay {
         &self.url
     }
 
-    pub(crate) fn process(&self) -> Process {
-        Process::of(self.child.id())
+    pub(crate) fn process(&self) -> MonitoredProcess {
+        MonitoredProcess::of(self.child.id())
     }
 
     /// Returns the number of commits, from the relay's metrics. Each commit waits for one sync.
-    pub(crate) fn commits(&self) -> Result<usize, Problem> {
+    pub(crate) fn commits(&self) -> Result<usize, LoadgenError> {
         let mut stream = TcpStream::connect(self.metrics)?;
         stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: relay\r\nConnection: close\r\n\r\n")?;
         let mut page = String::new();
@@ -95,7 +95,7 @@ impl OwnRelay {
     }
 }
 
-impl Drop for OwnRelay {
+impl Drop for TempRelayProcess {
     fn drop(&mut self) {
         // The database is deleted with the folder, so no clean shutdown is needed.
         self.kill();
@@ -103,7 +103,7 @@ impl Drop for OwnRelay {
 }
 
 /// Starts a relay process. Returns it with its URL and its metrics address.
-fn spawn(db: &Path, args: &[&str]) -> Result<(Child, String, SocketAddr), Problem> {
+fn spawn(db: &Path, args: &[&str]) -> Result<(Child, String, SocketAddr), LoadgenError> {
     let mut child = Command::new(std::env::current_exe()?)
         .arg(WORD)
         .arg(db)
@@ -122,7 +122,7 @@ fn spawn(db: &Path, args: &[&str]) -> Result<(Child, String, SocketAddr), Proble
 }
 
 /// Returns the shard that is named after a relay's folder, if the run is on PostgreSQL.
-fn database(folder: &Path) -> Result<Option<Database>, Problem> {
+fn database(folder: &Path) -> Result<Option<Database>, LoadgenError> {
     let Ok(url) = std::env::var("MESSAGING_LOADGEN_POSTGRES") else { return Ok(None) };
     let shard = folder.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
     Ok(Some(Database::new(&url, shard.parse()?, None)?))
@@ -140,7 +140,7 @@ pub(crate) fn serve(db: &Path, issuer: Option<&str>, port: u16) -> ExitCode {
     }
 }
 
-fn run(db: &Path, issuer: Option<&str>, port: u16) -> Result<(), Problem> {
+fn run(db: &Path, issuer: Option<&str>, port: u16) -> Result<(), LoadgenError> {
     let postgres = database(db.parent().unwrap_or(db))?;
     if let Some(database) = &postgres {
         // Wait until a killed relay's lease is free, so that this one does not start on standby.
@@ -175,7 +175,7 @@ fn run(db: &Path, issuer: Option<&str>, port: u16) -> Result<(), Problem> {
         let end = async {
             let _ = tokio::io::stdin().read_to_end(&mut Vec::new()).await;
         };
-        Ok::<_, Problem>(relay.serve(end).await?)
+        Ok::<_, LoadgenError>(relay.serve(end).await?)
     });
     runtime.shutdown_background();
     served

@@ -5,21 +5,21 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::load::{Figures, Plan};
-use crate::process::Held;
-use crate::send::Pace;
-use crate::sheet::{Spread, Times};
+use crate::load::{LoadTestPlan, LoadTestResults};
+use crate::process::ProcessResourceSample;
+use crate::send::LoadSendPace;
+use crate::sheet::{LatencyPercentiles, MessageTimings};
 
 /// The default length of a text, in characters.
 pub(crate) const BODY: usize = 1_024;
 
 /// Renders a short summary.
-pub(crate) fn text(plan: &Plan, figures: &Figures) -> String {
+pub(crate) fn text(plan: &LoadTestPlan, figures: &LoadTestResults) -> String {
     let size = plan.size;
     let yardsticks = &figures.yardsticks;
     let pace = match plan.pace {
-        Pace::InFlight(count) => format!("{count} in flight from each"),
-        Pace::Every(pause) => format!("one every {:.2} ms from each", ms(pause)),
+        LoadSendPace::InFlight(count) => format!("{count} in flight from each"),
+        LoadSendPace::Every(pause) => format!("one every {:.2} ms from each", ms(pause)),
     };
 
     let mut text = format!(
@@ -36,7 +36,7 @@ pub(crate) fn text(plan: &Plan, figures: &Figures) -> String {
         "max",
     );
     for (name, spread) in [("acknowledged", figures.ack()), ("delivered", figures.delivered())] {
-        let Spread { p50, p90, p99, max } = spread;
+        let LatencyPercentiles { p50, p90, p99, max } = spread;
         text += &format!("{name:14}");
         for time in [p50, p90, p99, max] {
             // Writing to a String cannot fail.
@@ -88,8 +88,8 @@ pub(crate) fn text(plan: &Plan, figures: &Figures) -> String {
 }
 
 /// Returns the results as one JSON object.
-pub(crate) fn object(plan: &Plan, figures: &Figures) -> Value {
-    let spread = |Spread { p50, p90, p99, max }: Spread| json!({"p50Ms": ms(p50), "p90Ms": ms(p90), "p99Ms": ms(p99), "maxMs": ms(max)});
+pub(crate) fn object(plan: &LoadTestPlan, figures: &LoadTestResults) -> Value {
+    let spread = |LatencyPercentiles { p50, p90, p99, max }: LatencyPercentiles| json!({"p50Ms": ms(p50), "p90Ms": ms(p90), "p99Ms": ms(p99), "maxMs": ms(max)});
     let mut value = json!({
         "teams": plan.size.teams,
         "senders": plan.size.senders,
@@ -105,8 +105,8 @@ pub(crate) fn object(plan: &Plan, figures: &Figures) -> Value {
         "steal": figures.steal.0,
     });
     match plan.pace {
-        Pace::InFlight(count) => value["inFlight"] = json!(count),
-        Pace::Every(pause) => value["pauseMs"] = json!(ms(pause)),
+        LoadSendPace::InFlight(count) => value["inFlight"] = json!(count),
+        LoadSendPace::Every(pause) => value["pauseMs"] = json!(ms(pause)),
     }
     if let Some(relay) = &figures.relay {
         value["relay"] = json!({
@@ -118,12 +118,12 @@ pub(crate) fn object(plan: &Plan, figures: &Figures) -> Value {
     value
 }
 
-fn held(Held { resident, files }: Held) -> Value {
+fn held(ProcessResourceSample { resident, files }: ProcessResourceSample) -> Value {
     json!({"residentBytes": resident, "openFiles": files})
 }
 
 /// Renders one CSV row per second, grouping messages by send time.
-pub(crate) fn csv(times: &[Times]) -> String {
+pub(crate) fn csv(times: &[MessageTimings]) -> String {
     const SECOND: u64 = 1_000_000_000;
     let mut text = String::from("second,messages");
     for name in ["ack", "delivered"] {
@@ -140,8 +140,8 @@ pub(crate) fn csv(times: &[Times]) -> String {
         let acks = second.iter().map(|times| times.acked.saturating_sub(times.sent));
         let delivered =
             second.iter().filter_map(|times| Some(times.delivered?.saturating_sub(times.sent)));
-        for Spread { p50, p90, p99, max } in
-            [Spread::of(acks.collect()), Spread::of(delivered.collect())]
+        for LatencyPercentiles { p50, p90, p99, max } in
+            [LatencyPercentiles::of(acks.collect()), LatencyPercentiles::of(delivered.collect())]
         {
             for time in [p50, p90, p99, max] {
                 let _ = write!(text, ",{:.3}", ms(time));
@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn a_line_of_the_csv_is_a_second() {
-        let at = |sent: u64, took: u64| Times {
+        let at = |sent: u64, took: u64| MessageTimings {
             sent: sent * 1_000_000,
             acked: (sent + took) * 1_000_000,
             delivered: Some((sent + 2 * took) * 1_000_000),

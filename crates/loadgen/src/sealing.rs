@@ -7,14 +7,14 @@ use std::path::Path;
 
 use messaging_core::xwing::{XWingKey, XWingSecret};
 
-use crate::crew::{Crew, Load, Size};
+use crate::crew::{LoadClientPool, LoadTopology, RoundWorkload};
 use crate::load::rate;
-use crate::party::Problem;
-use crate::progress::Progress;
-use crate::relay::OwnRelay;
+use crate::party::LoadgenError;
+use crate::progress::LoadProgress;
+use crate::relay::TempRelayProcess;
 use crate::report::BODY;
-use crate::send::Pace;
-use crate::steal::Ticks;
+use crate::send::LoadSendPace;
+use crate::steal::CpuTicks;
 
 const ROUNDS: usize = 5;
 /// The length of a short text, whose envelope grows most.
@@ -23,12 +23,12 @@ const SHORT: usize = 20;
 /// Reports the median rates for a short text and for the usual one.
 ///
 /// Errors: a relay fails to start, refuses a message or drops a connection.
-pub(crate) async fn compare(messages: usize, folder: &Path) -> Result<String, Problem> {
+pub(crate) async fn compare(messages: usize, folder: &Path) -> Result<String, LoadgenError> {
     let key = XWingSecret::from_seed([1; 32]).public();
-    let ticks = Ticks::now();
+    let ticks = CpuTicks::now();
     let mut text = String::new();
     for body in [SHORT, BODY] {
-        let load = Load { messages, body, pace: Pace::InFlight(64), most: None };
+        let load = RoundWorkload { messages, body, pace: LoadSendPace::InFlight(64), most: None };
         let mut classical = [0.0; ROUNDS];
         let mut hybrid = [0.0; ROUNDS];
         for (classical, hybrid) in classical.iter_mut().zip(&mut hybrid) {
@@ -47,13 +47,20 @@ pub(crate) async fn compare(messages: usize, folder: &Path) -> Result<String, Pr
 }
 
 /// Returns the messages that a fresh relay delivers per second.
-async fn round(load: Load, xwing: Option<XWingKey>, folder: &Path) -> Result<f64, Problem> {
-    let relay = OwnRelay::start(folder)?;
-    let mut crew =
-        Crew::connect(relay.url(), Size { teams: 1, senders: 16, recipients: 16 }).await?;
+async fn round(
+    load: RoundWorkload,
+    xwing: Option<XWingKey>,
+    folder: &Path,
+) -> Result<f64, LoadgenError> {
+    let relay = TempRelayProcess::start(folder)?;
+    let mut crew = LoadClientPool::connect(
+        relay.url(),
+        LoadTopology { teams: 1, senders: 16, recipients: 16 },
+    )
+    .await?;
     crew.xwing = xwing;
 
-    let progress = Progress::new();
+    let progress = LoadProgress::new();
     let signed = crew.sign(load).await?;
     let round = crew.round(load, signed, progress).await?;
     progress.end();

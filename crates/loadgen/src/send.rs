@@ -8,12 +8,12 @@ use futures_util::{FutureExt as _, SinkExt as _, StreamExt as _};
 use tokio::time::sleep_until;
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::party::{Problem, Socket};
-use crate::sheet::Sheet;
+use crate::party::{LoadgenError, RelayWebSocket};
+use crate::sheet::MessageTimingTable;
 
 /// The pace at which a device sends.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Pace {
+pub(crate) enum LoadSendPace {
     /// Closed loop: this many messages are in flight, so the relay sets the rate.
     InFlight(usize),
     /// Open loop: one message per interval, regardless of the relay's speed.
@@ -22,8 +22,8 @@ pub(crate) enum Pace {
 
 /// An envelope that is signed and ready.
 #[derive(Debug)]
-pub(crate) struct Outgoing {
-    /// The message's index in the `Sheet` that records its times.
+pub(crate) struct SignedLoadFrame {
+    /// The message's index in the `MessageTimingTable` that records its times.
     pub(crate) number: usize,
     /// The whole `send` frame.
     pub(crate) frame: String,
@@ -31,13 +31,13 @@ pub(crate) struct Outgoing {
 
 /// The results of a sender's mail.
 #[derive(Debug, Default)]
-pub(crate) struct Outcome {
+pub(crate) struct LoadSenderResult {
     pub(crate) acked: usize,
-    pub(crate) refused: Refused,
+    pub(crate) refused: RefusalCounts,
 }
 
 /// The number of refusals per error code.
-pub(crate) type Refused = BTreeMap<String, usize>;
+pub(crate) type RefusalCounts = BTreeMap<String, usize>;
 
 /// A send that is late by more than this is timed from when it was due, so that a delay caused by
 /// the relay counts as latency. The value is the resolution of the timers.
@@ -51,20 +51,20 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 ///
 /// Errors: the connection breaks, a response times out, or the relay sends an unexpected frame.
 pub(crate) async fn send_all(
-    socket: &mut Socket,
-    mail: Vec<Outgoing>,
-    pace: Pace,
+    socket: &mut RelayWebSocket,
+    mail: Vec<SignedLoadFrame>,
+    pace: LoadSendPace,
     start: Instant,
     until: Option<Instant>,
-    sheet: &Sheet,
-) -> Result<Outcome, Problem> {
+    sheet: &MessageTimingTable,
+) -> Result<LoadSenderResult, LoadgenError> {
     let mut mail = mail.into_iter();
     let mut sent = 0;
     // Answers come in the order of the sends.
     let mut waiting = VecDeque::new();
     // The start of the timeout. Other frames, such as the relay's pings, do not reset it.
     let mut since = start;
-    let mut outcome = Outcome::default();
+    let mut outcome = LoadSenderResult::default();
 
     loop {
         let now = Instant::now();
@@ -72,7 +72,7 @@ pub(crate) async fn send_all(
             mail = Vec::new().into_iter();
         }
         while pace.allows(waiting.len(), start, sent, now)
-            && let Some(Outgoing { number, frame }) = mail.next()
+            && let Some(SignedLoadFrame { number, frame }) = mail.next()
         {
             let due = pace.due(start, sent);
             let now = Instant::now();
@@ -101,26 +101,28 @@ pub(crate) async fn send_all(
 
         // Drain all available frames before the next write.
         while let Some(message) = answer {
-            match Answer::of(&message.ok_or("the relay hung up")??) {
-                Answer::Acked => {
+            match SendResponseKind::of(&message.ok_or("the relay hung up")??) {
+                SendResponseKind::Acked => {
                     sheet.acked(waiting.pop_front().ok_or("unexpected ack")?);
                     outcome.acked += 1;
                     since = Instant::now();
                 }
-                Answer::Refused(code) => {
+                SendResponseKind::Refused(code) => {
                     waiting.pop_front().ok_or("unexpected refusal")?;
                     *outcome.refused.entry(code).or_default() += 1;
                     since = Instant::now();
                 }
-                Answer::Aside => {}
-                Answer::Strange => return Err("a send was answered with another frame".into()),
+                SendResponseKind::Aside => {}
+                SendResponseKind::Strange => {
+                    return Err("a send was answered with another frame".into());
+                }
             }
             answer = socket.next().now_or_never();
         }
     }
 }
 
-impl Pace {
+impl LoadSendPace {
     /// Whether another message may be sent now.
     fn allows(self, waiting: usize, start: Instant, sent: u32, now: Instant) -> bool {
         match self {
@@ -148,7 +150,7 @@ async fn until_then(time: Option<Instant>) {
 /// A relay's frame to a sender. It is matched by prefix instead of parsed, so that the load
 /// generator's own cost stays out of the results.
 #[derive(Debug, PartialEq, Eq)]
-enum Answer {
+enum SendResponseKind {
     Acked,
     /// A refusal, with its error code.
     Refused(String),
@@ -157,7 +159,7 @@ enum Answer {
     Strange,
 }
 
-impl Answer {
+impl SendResponseKind {
     fn of(message: &Message) -> Self {
         let Message::Text(text) = message else {
             let alive = matches!(message, Message::Ping(_) | Message::Pong(_));
@@ -188,9 +190,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn an_answer_that_is_lost_ends_the_run_though_the_relay_lives() {
         let mut socket = only_pings(RESPONSE_TIMEOUT / 2).await;
-        let mail = vec![Outgoing { number: 0, frame: "{}".to_owned() }];
-        let pace = Pace::InFlight(1);
-        let sheet = Sheet::new([]);
+        let mail = vec![SignedLoadFrame { number: 0, frame: "{}".to_owned() }];
+        let pace = LoadSendPace::InFlight(1);
+        let sheet = MessageTimingTable::new([]);
         let ended = send_all(&mut socket, mail, pace, Instant::now(), None, &sheet).await;
         assert_eq!(ended.unwrap_err().to_string(), "timed out waiting for an answer");
     }
@@ -198,23 +200,26 @@ mod tests {
     #[test]
     fn the_relays_answers_are_recognised() {
         let id = Ulid::from_parts(Ms(1), [7; 10]);
-        let of = |text: String| Answer::of(&Message::text(text));
-        assert_eq!(of(text::ack(&id)), Answer::Acked);
+        let of = |text: String| SendResponseKind::of(&Message::text(text));
+        assert_eq!(of(text::ack(&id)), SendResponseKind::Acked);
         let nack = text::nack(id.as_str(), Code::RateLimited, "frames of this machine", Some(9));
-        assert_eq!(of(nack), Answer::Refused("rate_limited".to_owned()));
-        assert_eq!(of(text::peer(&MachineId::from_bytes(&[0; 32]), true)), Answer::Aside);
-        assert_eq!(of(text::error(Code::Internal, "store", None)), Answer::Strange);
-        assert_eq!(Answer::of(&Message::Ping(Vec::new().into())), Answer::Aside);
-        assert_eq!(Answer::of(&Message::Close(None)), Answer::Strange);
+        assert_eq!(of(nack), SendResponseKind::Refused("rate_limited".to_owned()));
+        assert_eq!(of(text::peer(&MachineId::from_bytes(&[0; 32]), true)), SendResponseKind::Aside);
+        assert_eq!(of(text::error(Code::Internal, "store", None)), SendResponseKind::Strange);
+        assert_eq!(
+            SendResponseKind::of(&Message::Ping(Vec::new().into())),
+            SendResponseKind::Aside
+        );
+        assert_eq!(SendResponseKind::of(&Message::Close(None)), SendResponseKind::Strange);
     }
 
     #[test]
     fn a_pace_is_a_number_on_the_way_or_a_time() {
         let start = Instant::now();
-        let closed = Pace::InFlight(2);
+        let closed = LoadSendPace::InFlight(2);
         assert!(closed.allows(1, start, 100, start) && !closed.allows(2, start, 0, start));
         assert_eq!(closed.due(start, 3), None);
-        let open = Pace::Every(Duration::from_millis(10));
+        let open = LoadSendPace::Every(Duration::from_millis(10));
         let at = |ms| start + Duration::from_millis(ms);
         assert!(open.allows(1_000, start, 0, start), "whatever waits");
         assert!(!open.allows(0, start, 1, at(9)) && open.allows(0, start, 1, at(10)));

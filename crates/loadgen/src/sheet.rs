@@ -10,9 +10,9 @@ use messaging_core::ids::Ulid;
 
 /// The messages of a round, by number.
 #[derive(Debug)]
-pub(crate) struct Sheet {
+pub(crate) struct MessageTimingTable {
     made: Instant,
-    lines: Vec<Line>,
+    lines: Vec<MessageTimingRow>,
     numbers: HashMap<Ulid, usize>,
     acked: AtomicUsize,
     delivered: AtomicUsize,
@@ -20,7 +20,7 @@ pub(crate) struct Sheet {
 
 /// A message's times, in ns since the sheet was created. 0 means that the event has not happened.
 #[derive(Debug, Default)]
-struct Line {
+struct MessageTimingRow {
     sent: AtomicU64,
     acked: AtomicU64,
     delivered: AtomicU64,
@@ -28,20 +28,20 @@ struct Line {
 
 /// The times of an acknowledged message, in ns since its round's first send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Times {
+pub(crate) struct MessageTimings {
     pub(crate) sent: u64,
     pub(crate) acked: u64,
     pub(crate) delivered: Option<u64>,
 }
 
-impl Sheet {
+impl MessageTimingTable {
     /// Creates an empty row for each id, in order.
     pub(crate) fn new(ids: impl IntoIterator<Item = Ulid>) -> Self {
         let numbers: HashMap<Ulid, usize> =
             ids.into_iter().enumerate().map(|(number, id)| (id, number)).collect();
         Self {
             made: Instant::now(),
-            lines: numbers.iter().map(|_| Line::default()).collect(),
+            lines: numbers.iter().map(|_| MessageTimingRow::default()).collect(),
             numbers,
             acked: AtomicUsize::new(0),
             delivered: AtomicUsize::new(0),
@@ -77,12 +77,12 @@ impl Sheet {
     }
 
     /// Returns the times of every acknowledged message.
-    pub(crate) fn times(&self) -> Vec<Times> {
+    pub(crate) fn times(&self) -> Vec<MessageTimings> {
         let read = |time: &AtomicU64| Some(time.load(Ordering::Relaxed)).filter(|at| *at > 0);
         let first = self.lines.iter().filter_map(|line| read(&line.sent)).min().unwrap_or(0);
         let since = |time: &AtomicU64| read(time).map(|at| at.saturating_sub(first));
         let times = self.lines.iter().filter_map(|line| {
-            Some(Times {
+            Some(MessageTimings {
                 sent: since(&line.sent)?,
                 acked: since(&line.acked)?,
                 delivered: since(&line.delivered),
@@ -92,7 +92,12 @@ impl Sheet {
     }
 
     /// Records a time. Returns `false` if it was already set.
-    fn note(&self, number: usize, column: impl Fn(&Line) -> &AtomicU64, at: Instant) -> bool {
+    fn note(
+        &self,
+        number: usize,
+        column: impl Fn(&MessageTimingRow) -> &AtomicU64,
+        at: Instant,
+    ) -> bool {
         let time = at.saturating_duration_since(self.made).as_nanos();
         let time = u64::try_from(time).unwrap_or(u64::MAX).max(1);
         self.lines.get(number).is_some_and(|line| {
@@ -103,7 +108,7 @@ impl Sheet {
     }
 }
 
-impl Times {
+impl MessageTimings {
     /// Returns the times shifted later by `offset`.
     pub(crate) fn later(self, offset: u64) -> Self {
         let on = |at: u64| at.saturating_add(offset);
@@ -113,14 +118,14 @@ impl Times {
 
 /// The percentiles of a latency.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Spread {
+pub(crate) struct LatencyPercentiles {
     pub(crate) p50: Duration,
     pub(crate) p90: Duration,
     pub(crate) p99: Duration,
     pub(crate) max: Duration,
 }
 
-impl Spread {
+impl LatencyPercentiles {
     /// Computes the percentiles of samples in ns.
     pub(crate) fn of(mut nanos: Vec<u64>) -> Self {
         nanos.sort_unstable();
@@ -141,7 +146,7 @@ mod tests {
     #[test]
     fn a_message_counts_once_however_often_it_comes() {
         let ids: Vec<Ulid> = (1..=3).map(|n| Ulid::from_parts(Ms(n), [0; 10])).collect();
-        let sheet = Sheet::new(ids.clone());
+        let sheet = MessageTimingTable::new(ids.clone());
         let start = Instant::now();
         sheet.sent(0, start);
         sheet.sent(1, start);
@@ -157,12 +162,12 @@ mod tests {
 
     #[test]
     fn a_percentile_is_a_time_that_was_measured() {
-        let spread = |times: &[u64]| Spread::of(times.to_vec());
+        let spread = |times: &[u64]| LatencyPercentiles::of(times.to_vec());
         let of = |p50, p90, p99, max| {
             let [p50, p90, p99, max] = [p50, p90, p99, max].map(Duration::from_nanos);
-            Spread { p50, p90, p99, max }
+            LatencyPercentiles { p50, p90, p99, max }
         };
-        assert_eq!(spread(&[]), Spread::default());
+        assert_eq!(spread(&[]), LatencyPercentiles::default());
         assert_eq!(spread(&[7]), of(7, 7, 7, 7));
         assert_eq!(spread(&[4, 1, 3, 2]), of(2, 4, 4, 4));
         let hundred: Vec<u64> = (1..=100).rev().collect();

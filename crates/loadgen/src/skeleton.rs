@@ -20,11 +20,11 @@ use messaging_runtime::entropy::SystemRandom;
 use messaging_store::{Layout, Loop, Pages, Store};
 use serde_json::json;
 
-use crate::yardsticks::{QUEUE, Rows};
+use crate::yardsticks::{BaselineInsertMachine, QUEUE};
 
 /// One program's step on the message path.
 #[derive(Clone, Copy, Debug)]
-pub enum Hop {
+pub enum MessagePathHop {
     /// The sender seals, signs and stores the envelope.
     Send,
     /// The relay verifies the envelope with a precomputed key, and queues it.
@@ -37,20 +37,20 @@ pub enum Hop {
 
 /// The median latencies of a path.
 #[derive(Clone, Copy, Debug)]
-pub struct Bounds {
+pub struct LatencyLowerBounds {
     /// The latency when each commit writes one row of one table.
     pub one_row: Duration,
     /// The latency when each commit touches as many tables and indexes as the real program's.
     pub indexed: Duration,
 }
 
-type Problem = Box<dyn Error + Send + Sync>;
+type MinimalPathError = Box<dyn Error + Send + Sync>;
 
 /// The size of a message in bytes, on the wire and in its row.
 const MESSAGE: usize = 1_100;
 const TIMES: usize = 200;
 
-impl Hop {
+impl MessagePathHop {
     /// Returns the number of tables and indexes that the real program's commit writes to, counted
     /// from a system call trace, and the page settings.
     fn writes(self) -> (u32, Pages) {
@@ -66,12 +66,16 @@ impl Hop {
 /// Sends messages along a path, one at a time, with the stores in `folder`.
 ///
 /// Errors: the folder cannot be written.
-pub fn measure(way: &[Hop], folder: &Path) -> Result<Bounds, String> {
+pub fn measure(way: &[MessagePathHop], folder: &Path) -> Result<LatencyLowerBounds, String> {
     let median = |indexed| median(way, indexed, folder).map_err(|error| error.to_string());
-    Ok(Bounds { one_row: median(false)?, indexed: median(true)? })
+    Ok(LatencyLowerBounds { one_row: median(false)?, indexed: median(true)? })
 }
 
-fn median(way: &[Hop], indexed: bool, folder: &Path) -> Result<Duration, Problem> {
+fn median(
+    way: &[MessagePathHop],
+    indexed: bool,
+    folder: &Path,
+) -> Result<Duration, MinimalPathError> {
     let folder = tempfile::tempdir_in(folder)?;
     let (mut first, mut last) = UnixStream::pair()?;
     let mut threads = Vec::new();
@@ -98,7 +102,7 @@ fn median(way: &[Hop], indexed: bool, folder: &Path) -> Result<Duration, Problem
 }
 
 /// Opens a store in which each new row touches `trees` B-trees.
-fn open(path: &Path, trees: u32, pages: Pages) -> Result<Store, Problem> {
+fn open(path: &Path, trees: u32, pages: Pages) -> Result<Store, MinimalPathError> {
     let store = Store::open(path, &Layout { pages, ..QUEUE }, &[])?;
     store.write(|tx| {
         (1..trees)
@@ -107,7 +111,12 @@ fn open(path: &Path, trees: u32, pages: Pages) -> Result<Store, Problem> {
     Ok(store)
 }
 
-fn serve(hop: Hop, store: Store, mut from: UnixStream, mut to: UnixStream) -> Result<(), Problem> {
+fn serve(
+    hop: MessagePathHop,
+    store: Store,
+    mut from: UnixStream,
+    mut to: UnixStream,
+) -> Result<(), MinimalPathError> {
     let keys = Identity::from_secrets([1; 32], [2; 32]);
     let row = "x".repeat(MESSAGE);
     let text = jcs::canonical(&json!(row))?;
@@ -120,18 +129,18 @@ fn serve(hop: Hop, store: Store, mut from: UnixStream, mut to: UnixStream) -> Re
         let secret = black_box(EncSecret::from_bytes([3; 32])).agree(keys.enc.public());
         let _ = black_box((secret, keys.signing.sign(Domain::Envelope, &text)));
     };
-    let mut rows = Loop::new(store, Rows, SystemRandom);
+    let mut rows = Loop::new(store, BaselineInsertMachine, SystemRandom);
     let mut message = [0; MESSAGE];
     while from.read_exact(&mut message).is_ok() {
         match hop {
-            Hop::Send => seal(),
-            Hop::Relay => {
+            MessagePathHop::Send => seal(),
+            MessagePathHop::Relay => {
                 // The comparison is the last step, so an invalid signature costs the same as a
                 // valid one.
                 black_box(busy.verify_pieces(&[&message], &sig));
             }
-            Hop::Record => {}
-            Hop::Receive => {
+            MessagePathHop::Record => {}
+            MessagePathHop::Receive => {
                 black_box(public.verify(Domain::Envelope, &text, &sig));
                 let _ = black_box(keys.enc.agree(keys.enc.public()));
                 seal();
@@ -154,7 +163,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         for trees in [1, 5, 18] {
             let store = open(&folder.path().join(trees.to_string()), trees, Pages::SMALL).unwrap();
-            let mut rows = Loop::new(store, Rows, SystemRandom);
+            let mut rows = Loop::new(store, BaselineInsertMachine, SystemRandom);
             let before = rows.view().log_bytes();
             let _ = rows.turn(Now::default(), ["x".repeat(MESSAGE)]);
             assert_eq!((rows.view().log_bytes() - before) / 4_096, u64::from(trees));
@@ -164,7 +173,16 @@ mod tests {
     #[test]
     fn every_hop_keeps_every_message_and_no_file_is_left() {
         let folder = tempfile::tempdir().unwrap();
-        measure(&[Hop::Send, Hop::Relay, Hop::Record, Hop::Receive], folder.path()).unwrap();
+        measure(
+            &[
+                MessagePathHop::Send,
+                MessagePathHop::Relay,
+                MessagePathHop::Record,
+                MessagePathHop::Receive,
+            ],
+            folder.path(),
+        )
+        .unwrap();
         assert_eq!(folder.path().read_dir().unwrap().count(), 0);
     }
 }

@@ -6,7 +6,7 @@
 
 /// Clock ticks of all cores since the machine started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Ticks {
+pub struct CpuTicks {
     /// The ticks in which there was work to run, including the stolen ones.
     wanted: u64,
     stolen: u64,
@@ -14,12 +14,12 @@ pub struct Ticks {
 
 /// The fraction of the needed CPU time that was stolen, from 0 to 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Steal(pub f64);
+pub struct CpuStealFraction(pub f64);
 
 /// The steal fraction above which results reflect the host more than the programs.
 const CROWDED: f64 = 0.05;
 
-impl Ticks {
+impl CpuTicks {
     /// Reads the current ticks on Linux. Returns zero on other systems.
     #[must_use]
     pub fn now() -> Self {
@@ -35,19 +35,19 @@ impl Ticks {
 
     /// Returns the steal fraction since these ticks were read.
     #[must_use]
-    pub fn steal_since(self) -> Steal {
+    pub fn steal_since(self) -> CpuStealFraction {
         self.steal_until(Self::now())
     }
 
-    fn steal_until(self, later: Self) -> Steal {
+    fn steal_until(self, later: Self) -> CpuStealFraction {
         let ticks = |from: u64, to: u64| u32::try_from(to.saturating_sub(from)).unwrap_or(u32::MAX);
         let stolen = ticks(self.stolen, later.stolen);
         let wanted = ticks(self.wanted, later.wanted);
-        Steal(f64::from(stolen) / f64::from(wanted.max(1)))
+        CpuStealFraction(f64::from(stolen) / f64::from(wanted.max(1)))
     }
 }
 
-impl Steal {
+impl CpuStealFraction {
     /// Returns the warning for the end of a report. It is empty if steal was low.
     #[must_use]
     pub fn warning(self) -> String {
@@ -68,19 +68,19 @@ mod tests {
 
     #[test]
     fn steal_is_a_share_of_what_was_wanted_not_of_the_clock() {
-        let before = Ticks::parse("cpu  10 0 10 500 7 0 0 5 0 0\ncpu0 1 1 1 1 1 1 1 1").unwrap();
-        let after = Ticks::parse("cpu  50 5 30 9000 90 4 6 30 40 0\n").unwrap();
-        assert_eq!(before.steal_until(after), Steal(0.25));
-        assert_eq!(before.steal_until(before), Steal(0.0));
-        assert_eq!(after.steal_until(Ticks::default()), Steal(0.0));
+        let before = CpuTicks::parse("cpu  10 0 10 500 7 0 0 5 0 0\ncpu0 1 1 1 1 1 1 1 1").unwrap();
+        let after = CpuTicks::parse("cpu  50 5 30 9000 90 4 6 30 40 0\n").unwrap();
+        assert_eq!(before.steal_until(after), CpuStealFraction(0.25));
+        assert_eq!(before.steal_until(before), CpuStealFraction(0.0));
+        assert_eq!(after.steal_until(CpuTicks::default()), CpuStealFraction(0.0));
         for unknown in ["", "cpu  1 2 3 4", "cpu0 1 1 1 1 1 1 1 1", "cpu  1 1 1 1 1 1 1 x"] {
-            assert_eq!(Ticks::parse(unknown), None, "{unknown}");
+            assert_eq!(CpuTicks::parse(unknown), None, "{unknown}");
         }
     }
 
     #[test]
     fn only_a_crowded_host_is_spoken_of() {
-        assert_eq!(Steal(0.04).warning(), "");
-        assert!(Steal(0.37).warning().starts_with("CPU steal was 37 %"));
+        assert_eq!(CpuStealFraction(0.04).warning(), "");
+        assert!(CpuStealFraction(0.37).warning().starts_with("CPU steal was 37 %"));
     }
 }

@@ -10,8 +10,8 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until};
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::party::{Problem, Socket, next};
-use crate::sheet::Sheet;
+use crate::party::{LoadgenError, RelayWebSocket, next};
+use crate::sheet::MessageTimingTable;
 
 /// The timeout for the next delivery while one is expected.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -21,10 +21,10 @@ const DELIVERY_TIMEOUT: Duration = Duration::from_secs(60);
 ///
 /// Errors: the connection breaks, a delivery times out, or the relay sends an invalid frame.
 pub(crate) async fn take_all(
-    socket: &mut Socket,
+    socket: &mut RelayWebSocket,
     mut expected: oneshot::Receiver<usize>,
-    sheet: &Sheet,
-) -> Result<(), Problem> {
+    sheet: &MessageTimingTable,
+) -> Result<(), LoadgenError> {
     let mut taken = 0;
     let mut last = None;
     // The start of the timeout. Other frames, such as the relay's pings, do not reset it.
@@ -86,7 +86,7 @@ fn named(text: &str) -> Option<(Ulid, MachineId)> {
 mod tests {
     use super::*;
     use crate::party::tests::only_pings;
-    use crate::party::{Machine, mail};
+    use crate::party::{SimTeamDevice, mail};
     use messaging_core::roster::{Roster, sign_genesis};
     use messaging_core::time::Ms;
     use messaging_runtime::entropy::SystemRandom;
@@ -96,14 +96,14 @@ mod tests {
         let mut socket = only_pings(DELIVERY_TIMEOUT / 2).await;
         let (tell, expected) = oneshot::channel();
         tell.send(1).unwrap();
-        let ended = take_all(&mut socket, expected, &Sheet::new([])).await;
+        let ended = take_all(&mut socket, expected, &MessageTimingTable::new([])).await;
         assert_eq!(ended.unwrap_err().to_string(), "timed out waiting for a delivery");
     }
 
     #[test]
     fn a_delivery_names_its_envelope_and_its_sender() {
         let mut rng = SystemRandom;
-        let [from, to] = [0, 1].map(|n| Machine::new(n, &mut rng).unwrap());
+        let [from, to] = [0, 1].map(|n| SimTeamDevice::new(n, &mut rng).unwrap());
         let name = "Load".parse().unwrap();
         let genesis = sign_genesis(&name, &from.member, Ms(1), &from.identity.signing).unwrap();
         let roster = Roster::from_entries(&[genesis]).unwrap();

@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 
 /// One set of baseline measurements.
 #[derive(Clone, Copy, Debug)]
-pub struct Yardsticks {
+pub struct HardwareBaselines {
     /// V: strict Ed25519 verifications per second, of a text as long as an envelope with a 1 KiB
     /// body.
     pub verify: f64,
@@ -43,7 +43,7 @@ pub struct Yardsticks {
     pub rows: Duration,
 }
 
-impl Yardsticks {
+impl HardwareBaselines {
     /// Returns the mean of two measurements.
     #[must_use]
     pub fn between(&self, other: &Self) -> Self {
@@ -82,10 +82,10 @@ impl Yardsticks {
 /// disk as the relay's store.
 ///
 /// Errors: the folder cannot be written.
-pub fn measure(folder: &Path) -> Result<Yardsticks, String> {
+pub fn measure(folder: &Path) -> Result<HardwareBaselines, String> {
     let folder = tempfile::tempdir_in(folder).map_err(|error| error.to_string())?;
     let (verify, verify_cpu) = verify()?;
-    Ok(Yardsticks {
+    Ok(HardwareBaselines {
         verify,
         verify_cpu,
         verify_busy: verify_everywhere()?,
@@ -148,7 +148,7 @@ fn commit(path: &Path) -> Result<f64, String> {
     const TIMES: u32 = 1_000;
     const MOST: Duration = Duration::from_millis(500);
     let store = Store::open(path, &BARE, &[]).map_err(|error| error.to_string())?;
-    let mut rows = Loop::new(store, Rows, SystemRandom);
+    let mut rows = Loop::new(store, BaselineInsertMachine, SystemRandom);
     let row = "x".repeat(1_536);
     let now = Now { mono: Mono(1), ..Now::default() };
     let start = Instant::now();
@@ -168,7 +168,7 @@ fn rows(path: &Path) -> Result<Duration, String> {
     const TURN: u32 = 64;
     const TURNS: u32 = 64;
     let store = Store::open(path, &QUEUE, &[]).map_err(|error| error.to_string())?;
-    let mut queue = Loop::new(store, Queue, SystemRandom);
+    let mut queue = Loop::new(store, BaselineQueueMachine, SystemRandom);
     let now = Now { mono: Mono(1), ..Now::default() };
     let mut cpu = thread_cpu();
     for turn in 0..2 * TURNS {
@@ -189,9 +189,9 @@ fn rows(path: &Path) -> Result<Duration, String> {
 
 /// A minimal relay. Each message inserts a queue row and a seen row, and deletes a queue row from
 /// the previous turn.
-struct Queue;
+struct BaselineQueueMachine;
 
-impl Machine for Queue {
+impl Machine for BaselineQueueMachine {
     type In = (u32, String);
     type Out = ();
     type Ticket = ();
@@ -219,9 +219,9 @@ impl Machine for Queue {
 }
 
 /// A minimal state machine that inserts one row per input.
-pub(crate) struct Rows;
+pub(crate) struct BaselineInsertMachine;
 
-impl Machine for Rows {
+impl Machine for BaselineInsertMachine {
     type In = String;
     type Out = ();
     type Ticket = ();

@@ -12,10 +12,10 @@ mod bend;
 
 use std::time::Duration;
 
-use crate::party::Problem;
+use crate::party::LoadgenError;
 
 /// A runtime for clients.
-fn runtime() -> Result<tokio::runtime::Runtime, Problem> {
+fn runtime() -> Result<tokio::runtime::Runtime, LoadgenError> {
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     Ok(builder.worker_threads(2).thread_name("siege").enable_all().build()?)
 }

@@ -20,10 +20,10 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::directory::{Resident, ask};
-use crate::party::{Problem, Socket, dial, letter, now};
+use crate::directory::{LoadTestPerson, ask};
+use crate::party::{LoadgenError, RelayWebSocket, dial, letter, now};
 use crate::report::BODY;
-use crate::sheet::Spread;
+use crate::sheet::LatencyPercentiles;
 
 /// The devices that connect at one time. One address may have 128 connections before `hello`.
 const AT_ONCE: usize = 64;
@@ -31,51 +31,51 @@ const AT_ONCE: usize = 64;
 const ACK_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Dropping it disconnects the devices.
-pub(super) struct Fleet<'a> {
+pub(super) struct DeviceFleet<'a> {
     realm: Hash,
-    devices: Vec<Device<'a>>,
-    latencies: UnboundedReceiver<Latency>,
+    devices: Vec<FleetDevice<'a>>,
+    latencies: UnboundedReceiver<AckLatencyResult>,
 }
 
-struct Device<'a> {
-    resident: &'a Resident,
+struct FleetDevice<'a> {
+    resident: &'a LoadTestPerson,
     anchor: Anchor,
-    frames: UnboundedSender<Outgoing>,
+    frames: UnboundedSender<FleetOutgoingFrame>,
 }
 
-struct Outgoing {
+struct FleetOutgoingFrame {
     frame: String,
     /// The id and the send time of an envelope that the relay acknowledges.
     timed: Option<(Ulid, Instant)>,
 }
 
 /// The time that an acknowledgement took, or why a device stopped.
-type Latency = Result<Duration, Problem>;
+type AckLatencyResult = Result<Duration, LoadgenError>;
 
-impl<'a> Fleet<'a> {
+impl<'a> DeviceFleet<'a> {
     /// Connects all residents. Each watches the `watched` ones after it.
     pub(super) async fn connect(
         url: &str,
         realm: Hash,
-        residents: &'a [Resident],
+        residents: &'a [LoadTestPerson],
         watched: usize,
-    ) -> Result<Self, Problem> {
+    ) -> Result<Self, LoadgenError> {
         let (report, latencies) = unbounded_channel();
         let devices = stream::iter(residents.iter().enumerate()).map(|(number, resident)| {
             let others =
                 (1..=watched).filter_map(|n| residents.get((number + n) % residents.len()));
             let others = others.map(|other| other.person.clone()).collect();
-            Device::connect(url, realm, resident, others, report.clone())
+            FleetDevice::connect(url, realm, resident, others, report.clone())
         });
         let devices = devices.buffered(AT_ONCE).try_collect().await?;
         Ok(Self { realm, devices, latencies })
     }
 
     /// Sends a message from the device whose turn it is to another one.
-    pub(super) fn send(&self, turn: usize) -> Result<(), Problem> {
+    pub(super) fn send(&self, turn: usize) -> Result<(), LoadgenError> {
         let from = self.device(turn)?;
         let to = self.device(turn + 1 + turn % 7)?;
-        let end = |device: &Device<'_>| End { agent: "api".parse().ok(), ..device.end() };
+        let end = |device: &FleetDevice<'_>| End { agent: "api".parse().ok(), ..device.end() };
         let (id, frame) = letter(
             (self.realm, from.anchor),
             (&end(from), &from.resident.device.signing),
@@ -83,39 +83,39 @@ impl<'a> Fleet<'a> {
             &"x".repeat(BODY),
             &mut SystemRandom,
         )?;
-        from.queue(Outgoing { frame, timed: Some((id, Instant::now())) });
+        from.queue(FleetOutgoingFrame { frame, timed: Some((id, Instant::now())) });
         Ok(())
     }
 
     /// Sends the presence of the device whose turn it is.
-    pub(super) fn announce(&self, turn: usize) -> Result<(), Problem> {
+    pub(super) fn announce(&self, turn: usize) -> Result<(), LoadgenError> {
         self.device(turn)?.announce(self.realm)
     }
 
     /// Waits until `sent` envelopes are acknowledged, and returns their latencies.
-    pub(super) async fn finish(mut self, sent: usize) -> Result<Spread, Problem> {
+    pub(super) async fn finish(mut self, sent: usize) -> Result<LatencyPercentiles, LoadgenError> {
         let mut nanos = Vec::with_capacity(sent);
         while nanos.len() < sent {
             let latency =
                 timeout(ACK_TIMEOUT, self.latencies.recv()).await?.ok_or("no device")??;
             nanos.push(latency.as_nanos().try_into()?);
         }
-        Ok(Spread::of(nanos))
+        Ok(LatencyPercentiles::of(nanos))
     }
 
-    fn device(&self, turn: usize) -> Result<&Device<'a>, Problem> {
+    fn device(&self, turn: usize) -> Result<&FleetDevice<'a>, LoadgenError> {
         Ok(self.devices.get(turn % self.devices.len()).ok_or("no device")?)
     }
 }
 
-impl<'a> Device<'a> {
+impl<'a> FleetDevice<'a> {
     async fn connect(
         url: &str,
         realm: Hash,
-        resident: &'a Resident,
+        resident: &'a LoadTestPerson,
         watched: BTreeSet<HostedPerson>,
-        report: UnboundedSender<Latency>,
-    ) -> Result<Self, Problem> {
+        report: UnboundedSender<AckLatencyResult>,
+    ) -> Result<Self, LoadgenError> {
         let (mut socket, challenge) = dial(url).await?;
         resident.hello(&mut socket, &challenge, &realm).await?;
         let DirReply::SthIs(latest) = ask(&mut socket, DirAsk::Sth(SthAsk::default())).await?
@@ -135,7 +135,7 @@ impl<'a> Device<'a> {
         device.announce(realm).map(|()| device)
     }
 
-    fn announce(&self, realm: Hash) -> Result<(), Problem> {
+    fn announce(&self, realm: Hash) -> Result<(), LoadgenError> {
         let ts = now()?;
         let payload =
             json!({"kind": "presence", "seq": ts, "label": "desk", "sessions": [], "features": []});
@@ -149,16 +149,16 @@ impl<'a> Device<'a> {
             payload: &serde_json::from_value(payload)?,
         };
         let signed = seal::presence(&request, &self.resident.device.signing)?;
-        self.queue(Outgoing { frame: text::presence(signed.text.as_str()), timed: None });
+        self.queue(FleetOutgoingFrame { frame: text::presence(signed.text.as_str()), timed: None });
         Ok(())
     }
 
     fn end(&self) -> End {
-        let Resident { person, device, .. } = self.resident;
+        let LoadTestPerson { person, device, .. } = self.resident;
         End { person: PersonId::from(person), device: *device.machine(), agent: None }
     }
 
-    fn queue(&self, outgoing: Outgoing) {
+    fn queue(&self, outgoing: FleetOutgoingFrame) {
         // A device that has stopped has reported why.
         let _ = self.frames.send(outgoing);
     }
@@ -166,15 +166,15 @@ impl<'a> Device<'a> {
 
 /// Writes a device's frames, and reads the relay's, until the device is dropped.
 async fn serve(
-    mut socket: Socket,
-    mut outgoing: UnboundedReceiver<Outgoing>,
-    report: &UnboundedSender<Latency>,
-) -> Result<(), Problem> {
+    mut socket: RelayWebSocket,
+    mut outgoing: UnboundedReceiver<FleetOutgoingFrame>,
+    report: &UnboundedSender<AckLatencyResult>,
+) -> Result<(), LoadgenError> {
     let mut unanswered = BTreeMap::new();
     loop {
         let message = tokio::select! {
             next = outgoing.recv() => {
-                let Some(Outgoing { frame, timed }) = next else { return Ok(()) };
+                let Some(FleetOutgoingFrame { frame, timed }) = next else { return Ok(()) };
                 unanswered.extend(timed);
                 socket.send(Message::text(frame)).await?;
                 continue;

@@ -7,7 +7,7 @@ use messaging_core::ids::RosterPerson;
 use messaging_core::invite;
 use messaging_core::roster::Roster;
 use messaging_core::testing::SeededRandom;
-use messaging_testkit::party::{self, Machine as Member, append, found, login};
+use messaging_testkit::party::{self, SimTeamDevice as Member, append, found, login};
 use serde_json::{Value, json};
 
 use crate::harness::{House, OutputExt as _, failure};

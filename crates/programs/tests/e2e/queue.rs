@@ -8,7 +8,9 @@ use messaging_core::ids::RosterPerson;
 use messaging_core::invite;
 use messaging_core::roster::{Op, Roster};
 use messaging_core::testing::SeededRandom;
-use messaging_testkit::party::{self, Machine as Member, append_op, found, login, mail, next};
+use messaging_testkit::party::{
+    self, SimTeamDevice as Member, append_op, found, login, mail, next,
+};
 use messaging_wire::{ClientFrame, RelayFrame, RosterSync};
 use serde_json::json;
 use tokio_tungstenite::tungstenite::Message;

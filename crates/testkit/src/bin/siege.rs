@@ -17,7 +17,7 @@ use std::time::Duration;
 use messaging_runtime::fatal;
 use messaging_runtime::log::{Level, Logger};
 use messaging_testkit::chaos;
-use messaging_testkit::party::Problem;
+use messaging_testkit::party::LoadgenError;
 use messaging_testkit::siege::{herd, kills, mutants};
 
 const USAGE: &str = "usage: siege kills [--rounds N] | follow URL | herd [--clients N] [--mail N] | mutants [--seconds N] [--kind N], each with [--seed N]";
@@ -42,7 +42,7 @@ fn main() -> ExitCode {
     }
 }
 
-fn besiege(arguments: &[OsString]) -> Result<Vec<String>, Problem> {
+fn besiege(arguments: &[OsString]) -> Result<Vec<String>, LoadgenError> {
     let mut words = arguments.iter().skip(1).map(|word| word.to_str().unwrap_or_default());
     let what = words.next().ok_or("what?")?;
     let url = if what == "follow" { words.next().ok_or("a URL is missing")? } else { "" };

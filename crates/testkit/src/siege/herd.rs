@@ -24,7 +24,7 @@ use tokio_tungstenite::tungstenite::Message;
 
 use super::{runtime, seconds};
 use crate::dice::Dice;
-use crate::party::{Machine, Problem, Socket, found, login, mail, next};
+use crate::party::{LoadgenError, RelayWebSocket, SimTeamDevice, found, login, mail, next};
 use crate::programs::Relay;
 
 /// The parameters of a run.
@@ -93,12 +93,13 @@ const REDIAL: Backoff = Backoff::new(500, 30_000);
 ///
 /// Errors: the relay fails to start or refuses the mail. Invariant violations go in the report
 /// instead.
-pub fn run(plan: &Plan) -> Result<Report, Problem> {
+pub fn run(plan: &Plan) -> Result<Report, LoadgenError> {
     let runtime = runtime()?;
     let db = plan.folder.join("relay.db");
     let mut rng = SeededRandom::new(plan.seed);
-    let machines: Vec<Machine> =
-        (0..WRITERS + plan.clients).map(|n| Machine::new(n, &mut rng)).collect::<Result<_, _>>()?;
+    let machines: Vec<SimTeamDevice> = (0..WRITERS + plan.clients)
+        .map(|n| SimTeamDevice::new(n, &mut rng))
+        .collect::<Result<_, _>>()?;
     let (team, sent) = runtime.block_on(fill(&db, &machines, plan.mail, &mut rng))?;
     let sent = Arc::new(sent);
 
@@ -153,10 +154,10 @@ type Waiting = BTreeMap<MachineId, BTreeMap<MachineId, VecDeque<Ulid>>>;
 /// 600 frames per minute.
 async fn fill(
     db: &std::path::Path,
-    machines: &[Machine],
+    machines: &[SimTeamDevice],
     mail: usize,
     rng: &mut SeededRandom,
-) -> Result<(Hash, Waiting), Problem> {
+) -> Result<(Hash, Waiting), LoadgenError> {
     let mut config = Config::loopback(db.to_owned());
     config.genesis = GenesisPolicy::Any;
     config.limits.frames_per_minute = 1 << 40;
@@ -185,13 +186,13 @@ async fn fill(
 }
 
 async fn write_to_all(
-    socket: &mut Socket,
+    socket: &mut RelayWebSocket,
     roster: &Roster,
-    writer: &Machine,
-    readers: &[Machine],
+    writer: &SimTeamDevice,
+    readers: &[SimTeamDevice],
     waiting: &mut Waiting,
     rng: &mut SeededRandom,
-) -> Result<(), Problem> {
+) -> Result<(), LoadgenError> {
     for some in readers.chunks(64) {
         for reader in some {
             let (id, frame) =
@@ -217,10 +218,10 @@ async fn write_to_all(
 async fn come_back(
     url: String,
     team: Hash,
-    machine: Machine,
+    machine: SimTeamDevice,
     mut dice: Dice,
     dials: Arc<AtomicUsize>,
-) -> (Machine, Socket) {
+) -> (SimTeamDevice, RelayWebSocket) {
     let mut most = REDIAL.first_ms();
     loop {
         sleep(Duration::from_millis(dice.below(most))).await;
@@ -235,9 +236,9 @@ async fn come_back(
 /// Receives all queued mail, and checks that each sender's envelopes arrive in order, ignoring
 /// redeliveries.
 async fn take(
-    mut socket: Socket,
+    mut socket: RelayWebSocket,
     mut expected: BTreeMap<MachineId, VecDeque<Ulid>>,
-) -> Result<(), Problem> {
+) -> Result<(), LoadgenError> {
     while expected.values().any(|from| !from.is_empty()) {
         let frame = timeout(ALL, next(&mut socket)).await.map_err(|_| "mail that never came")??;
         let RelayFrame::Deliver(deliver) = frame else { continue };

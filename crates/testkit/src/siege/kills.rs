@@ -23,7 +23,7 @@ use tokio_tungstenite::tungstenite::Message;
 
 use super::{runtime, seconds};
 use crate::dice::Dice;
-use crate::party::{Machine, Problem, found, login, mail, next};
+use crate::party::{LoadgenError, SimTeamDevice, found, login, mail, next};
 use crate::programs::Relay;
 
 /// The parameters of a run.
@@ -89,7 +89,7 @@ const PROOF: usize = 8;
 ///
 /// Errors: the relay fails to start or exits on its own. Invariant violations go in the report
 /// instead.
-pub fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Result<Report, Problem> {
+pub fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Result<Report, LoadgenError> {
     let began = Instant::now();
     let runtime = runtime()?;
     let mut relay = Relay::start(&plan.executable, &plan.folder.join("relay.db"), &[])?;
@@ -134,7 +134,7 @@ pub fn follow(
     url: &str,
     seed: u64,
     wait: impl FnOnce() + Send + 'static,
-) -> Result<Report, Problem> {
+) -> Result<Report, LoadgenError> {
     let (ended, end) = tokio::sync::oneshot::channel();
     std::thread::spawn(move || {
         wait();
@@ -143,7 +143,7 @@ pub fn follow(
     runtime()?.block_on(follow_until(url, seed, end))
 }
 
-async fn follow_until(url: &str, seed: u64, end: impl Future) -> Result<Report, Problem> {
+async fn follow_until(url: &str, seed: u64, end: impl Future) -> Result<Report, LoadgenError> {
     let began = Instant::now();
     let mut inbox = Inbox::default();
     let mut report = Report::default();
@@ -189,13 +189,18 @@ async fn follow_until(url: &str, seed: u64, end: impl Future) -> Result<Report, 
 }
 
 /// Creates a team of two senders and one recipient.
-async fn gather(url: &str, seed: u64) -> Result<(Hash, Arc<Machine>, Vec<Writer>), Problem> {
+async fn gather(
+    url: &str,
+    seed: u64,
+) -> Result<(Hash, Arc<SimTeamDevice>, Vec<Writer>), LoadgenError> {
     let mut rng = SeededRandom::new(seed);
-    let machines =
-        (0..3).map(|n| Machine::new(n, &mut rng)).collect::<Result<Vec<Machine>, Problem>>()?;
+    let machines = (0..3)
+        .map(|n| SimTeamDevice::new(n, &mut rng))
+        .collect::<Result<Vec<SimTeamDevice>, LoadgenError>>()?;
     let roster = Arc::new(found(url, &machines).await?);
     let team = *roster.team_id().ok_or("no team")?;
-    let [admin, other, taker]: [Machine; 3] = machines.try_into().map_err(|_| "three machines")?;
+    let [admin, other, taker]: [SimTeamDevice; 3] =
+        machines.try_into().map_err(|_| "three machines")?;
     let taker = Arc::new(taker);
     let writers: Vec<Writer> = [admin, other]
         .into_iter()
@@ -210,7 +215,7 @@ async fn gather(url: &str, seed: u64) -> Result<(Hash, Arc<Machine>, Vec<Writer>
 async fn sit(
     url: String,
     team: Hash,
-    taker: Arc<Machine>,
+    taker: Arc<SimTeamDevice>,
     writers: Vec<Writer>,
     mut inbox: Inbox,
     last: bool,
@@ -267,8 +272,8 @@ fn judge(writers: &[Writer], inbox: Inbox, report: &mut Report) {
 
 /// A sending device and the state of its mail.
 struct Writer {
-    machine: Machine,
-    to: Arc<Machine>,
+    machine: SimTeamDevice,
+    to: Arc<SimTeamDevice>,
     roster: Arc<Roster>,
     team: Hash,
     rng: SeededRandom,
@@ -282,8 +287,8 @@ struct Writer {
 
 impl Writer {
     fn new(
-        machine: Machine,
-        to: &Arc<Machine>,
+        machine: SimTeamDevice,
+        to: &Arc<SimTeamDevice>,
         roster: &Arc<Roster>,
         team: Hash,
         seed: u64,
@@ -303,7 +308,7 @@ impl Writer {
 
     /// Sends until the relay dies. With `rest`, sends only the unacknowledged envelopes and
     /// returns.
-    async fn write(&mut self, url: &str, rest: bool) -> Result<(), Problem> {
+    async fn write(&mut self, url: &str, rest: bool) -> Result<(), LoadgenError> {
         let mut socket = login(url, &self.team, &self.machine).await?;
         let mut under_way = 0;
         let mut sent = 0;
@@ -367,9 +372,9 @@ impl Inbox {
         &mut self,
         url: &str,
         team: &Hash,
-        machine: &Machine,
+        machine: &SimTeamDevice,
         all: Option<&BTreeSet<Ulid>>,
-    ) -> Result<(), Problem> {
+    ) -> Result<(), LoadgenError> {
         let mut socket = login(url, team, machine).await?;
         let mut unproven = Vec::new();
         let mut asked: VecDeque<Vec<Ulid>> = VecDeque::new();

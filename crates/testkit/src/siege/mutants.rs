@@ -37,7 +37,7 @@ use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
 
 use super::{runtime, seconds};
-use crate::party::{Problem, Socket, dial, next, now};
+use crate::party::{LoadgenError, RelayWebSocket, dial, next, now};
 use attacker::Attacker;
 
 /// The parameters of a run.
@@ -93,7 +93,7 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// A team or key directory whose relay is attacked. Members are identified by index.
 trait Realm: Send + Sync + 'static {
     /// The `hello` of a member.
-    fn hello(&self, who: usize, challenge: &Challenge) -> Result<String, Problem>;
+    fn hello(&self, who: usize, challenge: &Challenge) -> Result<String, LoadgenError>;
 
     /// Builds mail from one member to another. Returns its ID and frame.
     fn mail(
@@ -101,7 +101,7 @@ trait Realm: Send + Sync + 'static {
         from: usize,
         to: usize,
         rng: &mut SeededRandom,
-    ) -> Result<(Ulid, String), Problem>;
+    ) -> Result<(Ulid, String), LoadgenError>;
 
     /// Builds a valid frame and returns it with its name. `turn` cycles through all kinds.
     fn frame(
@@ -110,7 +110,7 @@ trait Realm: Send + Sync + 'static {
         turn: usize,
         challenge: &Challenge,
         rng: &mut SeededRandom,
-    ) -> Result<(&'static str, String), Problem>;
+    ) -> Result<(&'static str, String), LoadgenError>;
 }
 
 /// Builds a presence frame.
@@ -119,7 +119,7 @@ fn presence(
     from: &End,
     key: &SigningKey,
     rng: &mut SeededRandom,
-) -> Result<String, Problem> {
+) -> Result<String, LoadgenError> {
     let ts = now()?;
     let payload = PresencePayload {
         seq: PresenceSeq(ts.0),
@@ -146,7 +146,7 @@ struct Target {
 ///
 /// Errors: a relay fails to start or exits on its own. Invariant violations go in the report
 /// instead.
-pub fn run(plan: &Plan) -> Result<Report, Problem> {
+pub fn run(plan: &Plan) -> Result<Report, LoadgenError> {
     runtime()?.block_on(async {
         let mut rng = SeededRandom::new(plan.seed);
         let (teams, team) = team::found(&plan.folder, &mut rng).await?;
@@ -166,7 +166,7 @@ async fn siege(
     realm: Arc<dyn Realm>,
     until: Instant,
     (seed, kind): (u64, Option<usize>),
-) -> Result<Report, Problem> {
+) -> Result<Report, LoadgenError> {
     let attackers: Vec<_> = (2..MEMBERS)
         .map(|who| {
             let kind = kind.map(|first| first + who - 2);
@@ -191,7 +191,7 @@ async fn exchange(
     realm: &dyn Realm,
     until: Instant,
     report: &mut Report,
-) -> Result<(), Problem> {
+) -> Result<(), LoadgenError> {
     let mut rng = SeededRandom::new(3);
     let mut from = login(url, realm, 0).await?;
     let mut to = login(url, realm, 1).await?;
@@ -213,7 +213,7 @@ async fn exchange(
                     let head = deliver.head().map_err(|_| "a delivery without its head")?;
                     to.send(Message::text(text::recv_ack(&head.id, head.from.as_ref()))).await?;
                     if head.id == id {
-                        return Ok::<_, Problem>(());
+                        return Ok::<_, LoadgenError>(());
                     }
                 }
             }
@@ -225,7 +225,7 @@ async fn exchange(
     Ok(())
 }
 
-async fn login(url: &str, realm: &dyn Realm, who: usize) -> Result<Socket, Problem> {
+async fn login(url: &str, realm: &dyn Realm, who: usize) -> Result<RelayWebSocket, LoadgenError> {
     let (mut socket, challenge) = dial(url).await?;
     socket.send(Message::text(realm.hello(who, &challenge)?)).await?;
     match next(&mut socket).await?.t() {
@@ -247,7 +247,7 @@ impl Report {
 }
 
 impl Target {
-    async fn start(mut config: Config) -> Result<Self, Problem> {
+    async fn start(mut config: Config) -> Result<Self, LoadgenError> {
         config.limits.frames_per_minute = 1 << 40;
         config.limits.bytes_per_minute = 1 << 50;
         let relay = messaging_relay::Relay::start(config, Logger::stderr(Level::Error)).await?;
@@ -262,7 +262,7 @@ impl Target {
         })
     }
 
-    async fn end(self) -> Result<(), Problem> {
+    async fn end(self) -> Result<(), LoadgenError> {
         let _ = self.stop.send(());
         Ok(self.served.await??)
     }

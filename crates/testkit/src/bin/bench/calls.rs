@@ -12,7 +12,7 @@ use std::process::{Command, Stdio};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use messaging_loadgen::steal::Ticks;
+use messaging_loadgen::steal::CpuTicks;
 use messaging_testkit::programs::{Daemon, Problem, Process};
 
 /// The number of consecutive calls of one kind. If kinds alternated on every call, each would pay
@@ -36,7 +36,7 @@ pub(crate) fn run(Args { calls, folder: place }: Args) -> Result<(), Problem> {
     let daemon = Daemon::start(&executable, &folder.path().join("a"))?;
     let mut status = Process::command(&executable, "messaging");
     status.arg("--home").arg(daemon.home()).arg("status");
-    let ticks = Ticks::now();
+    let ticks = CpuTicks::now();
     compare(
         (calls, 1),
         &mut [

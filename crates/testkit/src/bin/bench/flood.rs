@@ -20,7 +20,7 @@ use messaging_daemon_engine::identity::IdentityFile;
 use messaging_relay::{Config, GenesisPolicy, Relay};
 use messaging_runtime::log::{Level, Logger};
 use messaging_store::Store;
-use messaging_testkit::party::{Machine, Problem, login, mail};
+use messaging_testkit::party::{LoadgenError, SimTeamDevice, login, mail};
 use messaging_testkit::programs::{Daemon, Ipc, WAIT_TIMEOUT, until};
 use serde_json::{Value, json};
 use tokio::sync::oneshot;
@@ -94,7 +94,7 @@ impl fmt::Display for Report {
 /// Floods a daemon with `messages`, using a temporary folder under `store`.
 ///
 /// Errors: something could not be started, or the connection broke.
-pub(crate) fn run(messages: usize, store: &Path) -> Result<Report, Problem> {
+pub(crate) fn run(messages: usize, store: &Path) -> Result<Report, LoadgenError> {
     let folder = tempfile::Builder::new().prefix("flood-").tempdir_in(store)?;
     let folder = folder.path();
     let executable = std::env::current_exe()?;
@@ -133,7 +133,7 @@ pub(crate) fn run(messages: usize, store: &Path) -> Result<Report, Problem> {
         going.store(false, Ordering::Relaxed);
         let watched = watcher.join().map_err(|_| "the watcher panicked")??;
         let (took, refused) = flooded?;
-        Ok::<_, Problem>((took, refused, watched))
+        Ok::<_, LoadgenError>((took, refused, watched))
     })?;
     let (taken, out_of_order) = inbox(&mut reader, &key)?;
     bob.stop()?;
@@ -153,7 +153,11 @@ pub(crate) fn run(messages: usize, store: &Path) -> Result<Report, Problem> {
 }
 
 /// Creates a team of the two devices, stops the first one's daemon and returns its keys.
-fn member_of_both(alice: &mut Daemon, bob: &Daemon, url: &str) -> Result<Machine, Problem> {
+fn member_of_both(
+    alice: &mut Daemon,
+    bob: &Daemon,
+    url: &str,
+) -> Result<SimTeamDevice, LoadgenError> {
     let create = json!({"relay": url, "team": "flood", "person": "alice", "label": "laptop"});
     ask(&mut alice.ipc()?, "team.create", &create)?;
     let invited = ask(&mut alice.ipc()?, "team.invite", &json!({"person": "bob"}))?;
@@ -172,17 +176,17 @@ fn member_of_both(alice: &mut Daemon, bob: &Daemon, url: &str) -> Result<Machine
     let text = std::fs::read(alice.home().join("identity.json"))?;
     let keys = IdentityFile::read(&json::parse(&text, 1 << 20)?)?;
     let roster = roster_of(alice.home())?;
-    Ok(Machine { identity: keys.identity, member: member(&roster, "alice")? })
+    Ok(SimTeamDevice { identity: keys.identity, member: member(&roster, "alice")? })
 }
 
-fn member(roster: &Roster, person: &str) -> Result<Member, Problem> {
+fn member(roster: &Roster, person: &str) -> Result<Member, LoadgenError> {
     let mut members = roster.members();
     let found = members.find(|member| member.person.as_str() == person).cloned();
     Ok(found.ok_or("a member is missing")?)
 }
 
 /// Reads the roster from a home that no daemon has open.
-fn roster_of(home: &Path) -> Result<Roster, Problem> {
+fn roster_of(home: &Path) -> Result<Roster, LoadgenError> {
     let store = Store::open(&home.join("messaging.db"), &messaging_daemon_engine::LAYOUT, &[])?;
     let entries: Vec<String> =
         store.view().rows("SELECT entry FROM roster ORDER BY seq", (), |row| row.get(0))?;
@@ -196,10 +200,10 @@ fn roster_of(home: &Path) -> Result<Roster, Problem> {
 async fn flood(
     url: &str,
     roster: &Roster,
-    writer: &Machine,
+    writer: &SimTeamDevice,
     recipient: &Member,
     messages: usize,
-) -> Result<(Duration, usize), Problem> {
+) -> Result<(Duration, usize), LoadgenError> {
     let mut rng = SeededRandom::new(7);
     let mut frames = Vec::with_capacity(messages);
     for n in 0..messages {
@@ -213,7 +217,7 @@ async fn flood(
             write.feed(Message::text(frame)).await?;
         }
         write.flush().await?;
-        Ok::<_, Problem>(())
+        Ok::<_, LoadgenError>(())
     };
     let hear = async {
         let mut answered = 0;
@@ -229,7 +233,7 @@ async fn flood(
                 _ => {}
             }
         }
-        Ok::<_, Problem>(refused)
+        Ok::<_, LoadgenError>(refused)
     };
     let (sent, refused) = tokio::join!(send, hear);
     sent?;
@@ -243,7 +247,7 @@ fn watch(
     after: Duration,
     going: &AtomicBool,
     pid: u32,
-) -> Result<(Vec<Duration>, u64), Problem> {
+) -> Result<(Vec<Duration>, u64), LoadgenError> {
     let mut ipc = daemon.ipc()?;
     let mut times = Vec::new();
     let mut most = 0;
@@ -270,7 +274,7 @@ fn memory(pid: u32) -> u64 {
 }
 
 /// Returns the number of inbox items, and how many of them are out of order.
-fn inbox(ipc: &mut Ipc, key: &str) -> Result<(usize, usize), Problem> {
+fn inbox(ipc: &mut Ipc, key: &str) -> Result<(usize, usize), LoadgenError> {
     let mut texts: Vec<usize> = Vec::new();
     let mut params = json!({"key": key, "limit": 200});
     loop {
@@ -288,13 +292,13 @@ fn inbox(ipc: &mut Ipc, key: &str) -> Result<(usize, usize), Problem> {
 }
 
 /// Counts the envelopes queued for a device in a stopped relay's database.
-fn queued(db: &Path, to: &Member) -> Result<usize, Problem> {
+fn queued(db: &Path, to: &Member) -> Result<usize, LoadgenError> {
     let store = Store::open(db, &messaging_relay_engine::TEAM_RELAY, &[])?;
     let sql = format!("SELECT count(*) FROM queue WHERE recipient = '{}'", to.machine);
     let count: Option<i64> = store.view().row(&sql, (), |row| row.get(0))?;
     Ok(usize::try_from(count.unwrap_or_default())?)
 }
 
-fn ask(ipc: &mut Ipc, method: &str, params: &Value) -> Result<Value, Problem> {
+fn ask(ipc: &mut Ipc, method: &str, params: &Value) -> Result<Value, LoadgenError> {
     Ok(ipc.call(method, params)?.map_err(|refused| format!("{method}: {refused}"))?)
 }

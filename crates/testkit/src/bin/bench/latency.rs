@@ -28,9 +28,9 @@ use messaging_core::domain::Domain;
 use messaging_core::jcs;
 use messaging_core::keys::{EncSecret, Identity};
 use messaging_core::limits::INBOUND_PER_MACHINE_PER_MINUTE;
-use messaging_loadgen::skeleton::{self, Bounds, Hop};
-use messaging_loadgen::steal::{Steal, Ticks};
-use messaging_loadgen::yardsticks::{self, Yardsticks};
+use messaging_loadgen::skeleton::{self, LatencyLowerBounds, MessagePathHop};
+use messaging_loadgen::steal::{CpuStealFraction, CpuTicks};
+use messaging_loadgen::yardsticks::{self, HardwareBaselines};
 use messaging_testkit::programs::{Daemon, Ipc, Problem, Relay, WAIT_TIMEOUT, until};
 use serde_json::{Value, json};
 
@@ -65,15 +65,20 @@ pub(crate) fn run(args: Args) -> Result<String, Problem> {
     if sealing {
         return sealing::compare(messages.max(1), pause, &place);
     }
-    let ticks = Ticks::now();
+    let ticks = CpuTicks::now();
     let before = yardsticks::measure(&place)?;
     let messages = messages.max(1);
     let mut times = Times::default();
     let round = usize::try_from(INBOUND_PER_MACHINE_PER_MINUTE)?.saturating_sub(10);
     for done in (0..messages).step_by(round) {
         measure(round.min(messages - done), pause, &place, invite, &mut times)?;
-        for (last, bounds) in [Hop::Record, Hop::Receive].into_iter().zip(&mut times.skeletons) {
-            bounds.push(skeleton::measure(&[Hop::Send, Hop::Relay, last], &place)?);
+        for (last, bounds) in
+            [MessagePathHop::Record, MessagePathHop::Receive].into_iter().zip(&mut times.skeletons)
+        {
+            bounds.push(skeleton::measure(
+                &[MessagePathHop::Send, MessagePathHop::Relay, last],
+                &place,
+            )?);
         }
     }
     let after = yardsticks::measure(&place)?;
@@ -94,12 +99,12 @@ struct Times {
     /// The duration of a no-op call.
     call: Vec<Duration>,
     /// The skeleton timings for `relayed` and `shown`, measured after each round.
-    skeletons: [Vec<Bounds>; 2],
+    skeletons: [Vec<LatencyLowerBounds>; 2],
 }
 
 /// Returns lower bounds for `relayed` and `shown`: only raw commits, cryptography and one call. The
 /// target is twice the bound.
-fn floors(yardsticks: &Yardsticks, call: Duration) -> Result<[Duration; 2], Problem> {
+fn floors(yardsticks: &HardwareBaselines, call: Duration) -> Result<[Duration; 2], Problem> {
     let keys = Identity::from_secrets([1; 32], [2; 32]);
     let text = jcs::canonical(&json!("x".repeat(1_100)))?;
     let seal = median(|| black_box(EncSecret::from_bytes([3; 32])).agree(keys.enc.public()));
@@ -229,11 +234,14 @@ fn read_everything(
 
 impl Times {
     /// Returns each skeleton's median over the rounds.
-    fn bounds(&self) -> [Bounds; 2] {
+    fn bounds(&self) -> [LatencyLowerBounds; 2] {
         self.skeletons.each_ref().map(|rounds| {
             let (one_row, indexed): (Vec<_>, Vec<_>) =
                 rounds.iter().map(|bounds| (bounds.one_row, bounds.indexed)).unzip();
-            Bounds { one_row: percentile(&one_row, 50), indexed: percentile(&indexed, 50) }
+            LatencyLowerBounds {
+                one_row: percentile(&one_row, 50),
+                indexed: percentile(&indexed, 50),
+            }
         })
     }
 
@@ -250,14 +258,14 @@ impl Times {
 struct Report {
     messages: usize,
     times: Times,
-    yardsticks: Yardsticks,
+    yardsticks: HardwareBaselines,
     floors: [Duration; 2],
-    steal: Steal,
+    steal: CpuStealFraction,
 }
 
 impl Report {
     /// Returns the lower bound and the skeleton timing of `relayed`, then of `shown`.
-    fn least(&self) -> impl Iterator<Item = (Duration, Bounds)> {
+    fn least(&self) -> impl Iterator<Item = (Duration, LatencyLowerBounds)> {
         self.floors.into_iter().zip(self.times.bounds())
     }
 

@@ -20,7 +20,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use super::super::bend::bend;
 use super::{Realm, Report, Target, WAIT_TIMEOUT};
 use crate::dice::Dice;
-use crate::party::{Problem, Socket, dial};
+use crate::party::{LoadgenError, RelayWebSocket, dial};
 
 /// The number of frames that one connection sends as a member.
 const FRAMES_PER_CONNECTION: u64 = 200;
@@ -75,7 +75,7 @@ impl Attacker {
     }
 
     /// Attacks before `hello`, when eight frames are allowed.
-    async fn stranger(&mut self) -> Result<(), Problem> {
+    async fn stranger(&mut self) -> Result<(), LoadgenError> {
         let (mut socket, challenge) = dial(&self.url).await?;
         for _ in 0..8 {
             self.send(&mut socket, &challenge).await?;
@@ -84,7 +84,7 @@ impl Attacker {
     }
 
     /// Attacks after `hello`.
-    async fn member(&mut self, until: Instant) -> Result<(), Problem> {
+    async fn member(&mut self, until: Instant) -> Result<(), LoadgenError> {
         let (mut socket, challenge) = dial(&self.url).await?;
         socket.send(Message::text(self.realm.hello(self.who, &challenge)?)).await?;
         for _ in 0..FRAMES_PER_CONNECTION {
@@ -96,7 +96,11 @@ impl Attacker {
         self.hear(&mut socket).await
     }
 
-    async fn send(&mut self, socket: &mut Socket, challenge: &Challenge) -> Result<(), Problem> {
+    async fn send(
+        &mut self,
+        socket: &mut RelayWebSocket,
+        challenge: &Challenge,
+    ) -> Result<(), LoadgenError> {
         let (kind, frame) = self.realm.frame(self.who, self.turn, challenge, &mut self.rng)?;
         self.turn += usize::from(!self.stays);
         *self.report.frames.entry(kind).or_default() += 1;
@@ -111,7 +115,7 @@ impl Attacker {
     }
 
     /// Reads the relay's remaining output, until it answers a final ping or closes the connection.
-    async fn hear(&mut self, socket: &mut Socket) -> Result<(), Problem> {
+    async fn hear(&mut self, socket: &mut RelayWebSocket) -> Result<(), LoadgenError> {
         socket.send(Message::text(r#"{"t":"ping","id":"the end"}"#)).await?;
         loop {
             let said = timeout(WAIT_TIMEOUT, socket.next()).await;
@@ -130,7 +134,7 @@ impl Attacker {
     }
 
     /// Checks that a message from the relay is a valid frame.
-    fn judge(&mut self, said: Message) -> Result<(), Problem> {
+    fn judge(&mut self, said: Message) -> Result<(), LoadgenError> {
         match said {
             Message::Text(text) => {
                 if RelayFrame::parse(text.as_bytes(), ROSTER_FRAME_BYTES).is_err() {
@@ -144,7 +148,7 @@ impl Attacker {
     }
 
     /// Attacks the WebSocket layer with a mutated handshake or masked frame.
-    async fn bytes(&mut self) -> Result<(), Problem> {
+    async fn bytes(&mut self) -> Result<(), LoadgenError> {
         *self.report.frames.entry("websocket").or_default() += 1;
         let mut socket = TcpStream::connect(self.address).await?;
         let mut bytes = format!(

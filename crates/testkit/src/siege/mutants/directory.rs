@@ -24,7 +24,7 @@ use tokio::task::JoinHandle;
 use tokio_tungstenite::tungstenite::Message;
 
 use super::{MEMBERS, Realm, Target, presence};
-use crate::party::{Problem, dial, letter, next, now};
+use crate::party::{LoadgenError, dial, letter, next, now};
 
 pub(super) struct Directory {
     realm: Hash,
@@ -57,7 +57,7 @@ const HOSTED: [&str; 3] = ["hosted hello", "hosted send", "hosted presence"];
 pub(super) async fn found(
     folder: &Path,
     rng: &mut SeededRandom,
-) -> Result<(Target, Directory), Problem> {
+) -> Result<(Target, Directory), LoadgenError> {
     let service = AccountService::start().await?;
     let epoch_key = SigningKey::from_seed(&random::bytes(rng));
     let mut config = Config::loopback(folder.join("directory.db"));
@@ -95,7 +95,10 @@ pub(super) async fn found(
     Ok((target, Directory { realm, service, devices, head }))
 }
 
-async fn ask(socket: &mut crate::party::Socket, frame: &Value) -> Result<DirReply, Problem> {
+async fn ask(
+    socket: &mut crate::party::RelayWebSocket,
+    frame: &Value,
+) -> Result<DirReply, LoadgenError> {
     socket.send(Message::text(frame.to_string())).await?;
     match next(socket).await? {
         RelayFrame::Directory(reply) => Ok(*reply),
@@ -104,11 +107,11 @@ async fn ask(socket: &mut crate::party::Socket, frame: &Value) -> Result<DirRepl
 }
 
 impl Directory {
-    fn device(&self, who: usize) -> Result<&Device, Problem> {
+    fn device(&self, who: usize) -> Result<&Device, LoadgenError> {
         Ok(self.devices.get(who).ok_or("no such member")?)
     }
 
-    fn end(device: &Device, agent: Option<&str>) -> Result<End, Problem> {
+    fn end(device: &Device, agent: Option<&str>) -> Result<End, LoadgenError> {
         let agent = agent.map(str::parse).transpose()?;
         Ok(End {
             person: PersonId::from(&device.person),
@@ -118,7 +121,12 @@ impl Directory {
     }
 
     /// Signs the next entry of a device's log with the device's own key.
-    fn entry(&self, device: &Device, op: &LogOp, authority: Authority) -> Result<Value, Problem> {
+    fn entry(
+        &self,
+        device: &Device,
+        op: &LogOp,
+        authority: Authority,
+    ) -> Result<Value, LoadgenError> {
         let key = &device.identity.signing;
         let act = (op, key.machine(), authority);
         let head = Some(&device.bound);
@@ -132,7 +140,7 @@ impl Directory {
         who: usize,
         challenge: &Challenge,
         rng: &mut SeededRandom,
-    ) -> Result<Value, Problem> {
+    ) -> Result<Value, LoadgenError> {
         let own = self.device(who)?;
         let victim = self.device(1)?;
         let key = &own.identity.signing;
@@ -187,7 +195,7 @@ impl Directory {
 }
 
 impl Realm for Directory {
-    fn hello(&self, who: usize, challenge: &Challenge) -> Result<String, Problem> {
+    fn hello(&self, who: usize, challenge: &Challenge) -> Result<String, LoadgenError> {
         let Device { identity, person, .. } = self.device(who)?;
         let hello = HostedHello::sign(challenge, &self.realm, person, now()?, &identity.signing)?;
         Ok(ClientFrame::HostedHello(hello).print())
@@ -198,7 +206,7 @@ impl Realm for Directory {
         from: usize,
         to: usize,
         rng: &mut SeededRandom,
-    ) -> Result<(Ulid, String), Problem> {
+    ) -> Result<(Ulid, String), LoadgenError> {
         let from = self.device(from)?;
         let to = self.device(to)?;
         let writer = Self::end(from, Some("writer"))?;
@@ -214,7 +222,7 @@ impl Realm for Directory {
         turn: usize,
         challenge: &Challenge,
         rng: &mut SeededRandom,
-    ) -> Result<(&'static str, String), Problem> {
+    ) -> Result<(&'static str, String), LoadgenError> {
         let names = REQUESTS.into_iter().chain(HOSTED);
         let t = names.cycle().nth(turn % (REQUESTS.len() + HOSTED.len())).ok_or("no frames")?;
         let frame = match t {
@@ -238,7 +246,7 @@ impl Realm for Directory {
 }
 
 impl AccountService {
-    async fn start() -> Result<Self, Problem> {
+    async fn start() -> Result<Self, LoadgenError> {
         let issuer = Issuer::new([70; 32], "k1");
         let key = json!({"kty": "OKP", "crv": "Ed25519", "x": issuer.public(), "kid": issuer.kid(),
             "nbf": 0, "retired_at": null});
@@ -260,11 +268,11 @@ impl AccountService {
         Ok(Self { url, issuer, published })
     }
 
-    fn person(&self, account: &str) -> Result<HostedPerson, Problem> {
+    fn person(&self, account: &str) -> Result<HostedPerson, LoadgenError> {
         Ok(person_id(&self.url, &format!("acc_{account}"))?)
     }
 
-    fn token(&self, account: &str, device: &MachineId) -> Result<Authority, Problem> {
+    fn token(&self, account: &str, device: &MachineId) -> Result<Authority, LoadgenError> {
         let mut claims = host_claims(account, device, now()?);
         if let Some(iss) = claims.get_mut("iss") {
             *iss = json!(self.url);
@@ -279,7 +287,7 @@ impl AccountService {
         account: &str,
         head: Option<&LogHead>,
         key: &SigningKey,
-    ) -> Result<LogEntry, Problem> {
+    ) -> Result<LogEntry, LoadgenError> {
         let op = LogOp::Bind { label: Label::parse("m")?, kind: DeviceKind::Laptop };
         let act = (&op, key.machine(), self.token(account, key.machine())?);
         Ok(sign_log_entry(realm, &self.person(account)?, head, act, now()?, key)?)

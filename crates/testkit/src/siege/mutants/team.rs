@@ -14,10 +14,10 @@ use messaging_wire::{ClientFrame, Hello, RosterAppend, text};
 use serde_json::json;
 
 use super::{MEMBERS, Realm, Target, presence};
-use crate::party::{Machine, Problem, found as found_team, mail, now};
+use crate::party::{LoadgenError, SimTeamDevice, found as found_team, mail, now};
 
 pub(super) struct Team {
-    machines: Vec<Machine>,
+    machines: Vec<SimTeamDevice>,
     roster: Roster,
 }
 
@@ -25,24 +25,24 @@ pub(super) struct Team {
 pub(super) async fn found(
     folder: &Path,
     rng: &mut SeededRandom,
-) -> Result<(Target, Team), Problem> {
+) -> Result<(Target, Team), LoadgenError> {
     let mut config = Config::loopback(folder.join("teams.db"));
     config.genesis = GenesisPolicy::Any;
     let target = Target::start(config).await?;
-    let machines: Vec<Machine> =
-        (0..MEMBERS).map(|n| Machine::new(n, rng)).collect::<Result<_, _>>()?;
+    let machines: Vec<SimTeamDevice> =
+        (0..MEMBERS).map(|n| SimTeamDevice::new(n, rng)).collect::<Result<_, _>>()?;
     let roster = found_team(&target.url, &machines).await?;
     Ok((target, Team { machines, roster }))
 }
 
 impl Team {
-    fn machine(&self, who: usize) -> Result<&Machine, Problem> {
+    fn machine(&self, who: usize) -> Result<&SimTeamDevice, LoadgenError> {
         Ok(self.machines.get(who).ok_or("no such member")?)
     }
 }
 
 impl Realm for Team {
-    fn hello(&self, who: usize, challenge: &Challenge) -> Result<String, Problem> {
+    fn hello(&self, who: usize, challenge: &Challenge) -> Result<String, LoadgenError> {
         let team = self.roster.team_id().ok_or("no team")?;
         let hello = Hello::sign(challenge, team, now()?, &self.machine(who)?.identity.signing)?;
         Ok(ClientFrame::Hello(hello).print())
@@ -53,7 +53,7 @@ impl Realm for Team {
         from: usize,
         to: usize,
         rng: &mut SeededRandom,
-    ) -> Result<(Ulid, String), Problem> {
+    ) -> Result<(Ulid, String), LoadgenError> {
         let to = (&self.machine(to)?.member, "reader");
         mail(&self.roster, self.machine(from)?, to, "still here", rng)
     }
@@ -64,7 +64,7 @@ impl Realm for Team {
         turn: usize,
         challenge: &Challenge,
         rng: &mut SeededRandom,
-    ) -> Result<(&'static str, String), Problem> {
+    ) -> Result<(&'static str, String), LoadgenError> {
         let team = *self.roster.team_id().ok_or("no team")?;
         let victim = self.machine(1)?;
         // The last kind is a frame that only a relay should send.
@@ -91,7 +91,7 @@ impl Realm for Team {
             "roster.sync" => json!({"t": t, "req": "r", "after": 1}).to_string(),
             "send" => self.mail(who, 1, rng)?.1,
             "presence" => {
-                let Machine { identity, member } = self.machine(who)?;
+                let SimTeamDevice { identity, member } = self.machine(who)?;
                 let head = self.roster.head().ok_or("no head")?;
                 let anchor = Anchor::Roster { seq: head.seq, hash: head.hash };
                 let person = PersonId::from(&member.person);

@@ -5,7 +5,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use messaging_loadgen::steal::Ticks;
+use messaging_loadgen::steal::CpuTicks;
 use messaging_testkit::programs::{Daemon, Ipc, Problem, Relay, WAIT_TIMEOUT, until};
 use serde_json::json;
 
@@ -15,7 +15,7 @@ use super::{Times, measure, ms, percentile};
 const ROUND: usize = 40;
 
 pub(super) fn compare(messages: usize, pause: Duration, place: &Path) -> Result<String, Problem> {
-    let ticks = Ticks::now();
+    let ticks = CpuTicks::now();
     let mut classical = Times::default();
     let mut hybrid = Times::default();
     for done in (0..messages).step_by(ROUND) {

@@ -18,7 +18,7 @@ use clap::Args;
 use messaging_core::ids::MachineId;
 use messaging_core::{input, limits, url};
 use messaging_egress::IpRange;
-use messaging_postgres::{Database, Shard};
+use messaging_postgres::{PostgresConfig, ShardName};
 use messaging_relay_engine::{GenesisPolicy, RelayLimits};
 use messaging_runtime::log::Level;
 
@@ -35,7 +35,7 @@ pub struct Config {
     /// The database file. Unused if `postgres` is set.
     pub db: PathBuf,
     /// The PostgreSQL shard that holds this relay's data. Standby relays share it.
-    pub postgres: Option<Database>,
+    pub postgres: Option<PostgresConfig>,
     /// The public origin. `None` means `ws://<listen>` (loopback only), or `wss://<listen>` with
     /// TLS.
     pub relay_id: Option<RelayId>,
@@ -282,7 +282,7 @@ impl Config {
             files: flags.file.settings(place),
             metrics: flags.metrics,
             log_level: flags.log_level,
-            db: if postgres.is_some() { Database::REDACTED.into() } else { flags.db },
+            db: if postgres.is_some() { PostgresConfig::REDACTED.into() } else { flags.db },
             postgres,
             timings: Timings::default(),
         };
@@ -308,7 +308,7 @@ pub(crate) enum Place<'a> {
     /// Beside this database file, unless flags say otherwise.
     Beside(&'a Path),
     /// In storage that relays share: only at the locations given by flags, under the shard's name.
-    Shared(&'a Shard),
+    Shared(&'a ShardName),
 }
 
 /// The flags that go with a PostgreSQL URL.
@@ -316,7 +316,7 @@ pub(crate) enum Place<'a> {
 pub(crate) struct PostgresFlags {
     /// Use this shard of a PostgreSQL database [default: default]
     #[arg(long, value_name = "NAME", env = "MESSAGING_RELAY_SHARD")]
-    shard: Option<Shard>,
+    shard: Option<ShardName>,
     /// Read PostgreSQL's password from this file [default: the variable PGPASSWORD]
     #[arg(long, value_name = "FILE", env = "MESSAGING_RELAY_DB_PASSWORD_FILE")]
     db_password_file: Option<PathBuf>,
@@ -324,10 +324,10 @@ pub(crate) struct PostgresFlags {
 
 impl PostgresFlags {
     /// Returns the PostgreSQL shard that `db` names, or `None` if `db` is a file.
-    pub(crate) fn database(&self, db: &Path) -> Result<Option<Database>, Wrong> {
+    pub(crate) fn database(&self, db: &Path) -> Result<Option<PostgresConfig>, Wrong> {
         let text = db.to_string_lossy();
-        if Database::is_url(&text) {
-            Database::new(
+        if PostgresConfig::is_url(&text) {
+            PostgresConfig::new(
                 &text,
                 self.shard.clone().unwrap_or_default(),
                 self.db_password_file.clone(),

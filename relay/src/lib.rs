@@ -51,7 +51,7 @@ pub use config::{Config, Listen, RelayId, Timings, Wrong};
 pub use directory::{DirectorySettings, KeyFile, TwoThreads, WitnessError};
 pub use files::{FileSettings, FileStore};
 pub use messaging_egress::{ClientAddress, IpRange, ParseIpRangeError};
-pub use messaging_postgres::{Database, Shard};
+pub use messaging_postgres::{PostgresConfig, ShardName};
 pub use messaging_relay_engine::{DirectoryRefused, GenesisPolicy, RelayLimits};
 pub use program::main;
 pub use serve::{Broken, Relay};

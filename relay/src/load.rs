@@ -47,7 +47,7 @@ pub(crate) fn load(
 /// does not exist yet, or the database is a file.
 pub(crate) fn snapshot(config: &Config, layout: &Layout) -> Result<Option<Store>, StartError> {
     match config.postgres.as_ref().map(|database| database.snapshot()) {
-        None | Some(Err(messaging_postgres::Error::NoShard)) => Ok(None),
+        None | Some(Err(messaging_postgres::PostgresError::NoShard)) => Ok(None),
         Some(session) => Store::over(Box::new(session.map_err(StartError::Postgres)?), layout)
             .map(Some)
             .map_err(StartError::Store),

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use messaging_postgres::Error;
+use messaging_postgres::PostgresError;
 use messaging_runtime::log::{Level, Logger};
 
 use crate::config::{Config, RelayId};
@@ -50,7 +50,7 @@ pub(crate) async fn take_over(
             Ok(started) => return started,
             Err(error) => error,
         };
-        let is_held = error == StartError::Postgres(Error::Held);
+        let is_held = error == StartError::Postgres(PostgresError::Held);
         health.set_standby(!is_held);
         if last.replace(error) != Some(error) {
             let fields = [("error", error.name().into()), ("at", error.place().into())];

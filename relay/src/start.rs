@@ -38,7 +38,7 @@ pub enum StartError {
     /// The store for files cannot be used, for this reason.
     Files(&'static str),
     /// No PostgreSQL session could be opened.
-    Postgres(messaging_postgres::Error),
+    Postgres(messaging_postgres::PostgresError),
 }
 
 impl StartError {

@@ -14,7 +14,7 @@ use messaging_core::directory::directory_realm_id;
 use messaging_core::ids::Hash;
 use messaging_core::limits::{PRESENCE_HEARTBEAT_MS, TTL_MS};
 use messaging_dev_issuer::DevIssuer;
-use messaging_relay::Database;
+use messaging_relay::PostgresConfig;
 use messaging_runtime::files;
 use messaging_store::Remote as _;
 
@@ -135,7 +135,7 @@ async fn repeat(
 
 /// Stores a week of ids from all devices. They expire evenly, so that the purge has its usual work.
 fn store_ids(
-    database: &Database,
+    database: &PostgresConfig,
     realm: Hash,
     plan: OrganisationLoadPlan,
 ) -> Result<(), LoadgenError> {

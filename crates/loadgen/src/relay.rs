@@ -7,7 +7,9 @@ use std::path::Path;
 use std::process::{Child, Command, ExitCode, Stdio};
 
 use messaging_core::keys::SigningKey;
-use messaging_relay::{Config, Database, DirectorySettings, GenesisPolicy, KeyFile, Listen, Relay};
+use messaging_relay::{
+    Config, DirectorySettings, GenesisPolicy, KeyFile, Listen, PostgresConfig, Relay,
+};
 use messaging_runtime::log::{Level, Logger};
 use tempfile::TempDir;
 use tokio::io::AsyncReadExt as _;
@@ -66,7 +68,7 @@ impl TempRelayProcess {
 
     /// Returns the relay's shard, if it is on PostgreSQL.
     #[cfg(feature = "dev")]
-    pub(crate) fn database(&self) -> Result<Option<Database>, LoadgenError> {
+    pub(crate) fn database(&self) -> Result<Option<PostgresConfig>, LoadgenError> {
         database(self.folder.path())
     }
 
@@ -122,10 +124,10 @@ fn spawn(db: &Path, args: &[&str]) -> Result<(Child, String, SocketAddr), Loadge
 }
 
 /// Returns the shard that is named after a relay's folder, if the run is on PostgreSQL.
-fn database(folder: &Path) -> Result<Option<Database>, LoadgenError> {
+fn database(folder: &Path) -> Result<Option<PostgresConfig>, LoadgenError> {
     let Ok(url) = std::env::var("MESSAGING_LOADGEN_POSTGRES") else { return Ok(None) };
     let shard = folder.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
-    Ok(Some(Database::new(&url, shard.parse()?, None)?))
+    Ok(Some(PostgresConfig::new(&url, shard.parse()?, None)?))
 }
 
 /// Runs the relay: prints its addresses, and serves until stdin closes, which happens when the

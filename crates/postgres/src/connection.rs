@@ -12,16 +12,16 @@ use tokio::time::timeout;
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{Client, SimpleQueryMessage, Statement};
 
-use crate::value::Datum;
-use crate::{Database, Error};
+use crate::value::PostgresValue;
+use crate::{PostgresConfig, PostgresError};
 
 /// How long the server may take to answer.
 pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(crate) type Rows = Vec<Vec<Value>>;
-pub(crate) type Params = Vec<Box<dyn ToSql + Sync>>;
+pub(crate) type PostgresRows = Vec<Vec<Value>>;
+pub(crate) type PostgresQueryParams = Vec<Box<dyn ToSql + Sync>>;
 
-pub(crate) struct Connection {
+pub(crate) struct PostgresConnection {
     client: Client,
     /// The runtime runs only during a call, on the caller's thread. It is `None` only during drop.
     runtime: Option<Runtime>,
@@ -29,13 +29,15 @@ pub(crate) struct Connection {
     is_lost: Cell<bool>,
 }
 
-impl Connection {
-    pub(crate) fn open(database: &Database) -> Result<Self, Error> {
+impl PostgresConnection {
+    pub(crate) fn open(database: &PostgresConfig) -> Result<Self, PostgresError> {
         let tls = database.tls.connector()?;
-        let runtime =
-            Builder::new_current_thread().enable_all().build().map_err(|_| Error::Unreachable)?;
+        let runtime = Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .map_err(|_| PostgresError::Unreachable)?;
         let mut hosts = database.hosts()?.into_iter().peekable();
-        let mut failure = Error::Unreachable;
+        let mut failure = PostgresError::Unreachable;
         let (client, connection) = loop {
             let host = hosts.next().ok_or(failure)?;
             // The library's timeout covers only the TCP handshake, so it would never skip a host
@@ -44,7 +46,7 @@ impl Connection {
                 hosts.peek().and(host.get_connect_timeout().copied()).unwrap_or(RESPONSE_TIMEOUT);
             match runtime.block_on(async { timeout(patience, host.connect(tls.clone())).await }) {
                 Ok(Ok(opened)) => break opened,
-                Ok(Err(error)) if failure == Error::Unreachable => failure = error.into(),
+                Ok(Err(error)) if failure == PostgresError::Unreachable => failure = error.into(),
                 _ => {}
             }
         };
@@ -67,12 +69,12 @@ impl Connection {
     }
 
     /// Runs statements that have no parameters.
-    pub(crate) fn script(&self, sql: &str) -> Result<(), Error> {
+    pub(crate) fn script(&self, sql: &str) -> Result<(), PostgresError> {
         self.wait(self.client.batch_execute(sql))
     }
 
     /// Returns the id of the server's process, without a prepared statement, which a pooler may refuse.
-    pub(crate) fn backend(&self) -> Result<Option<String>, Error> {
+    pub(crate) fn backend(&self) -> Result<Option<String>, PostgresError> {
         let messages = self.wait(self.client.simple_query("SELECT pg_backend_pid()"))?;
         Ok(messages.iter().find_map(|message| match message {
             SimpleQueryMessage::Row(row) => row.get(0).map(str::to_owned),
@@ -80,17 +82,24 @@ impl Connection {
         }))
     }
 
-    pub(crate) fn prepare(&self, sql: &str) -> Result<Statement, Error> {
+    pub(crate) fn prepare(&self, sql: &str) -> Result<Statement, PostgresError> {
         self.wait(self.client.prepare(&sql.replace('?', "$")))
     }
 
     /// Runs a one-off statement.
-    pub(crate) fn once(&self, sql: &str, params: Vec<Value>) -> Result<Rows, Error> {
+    pub(crate) fn once(
+        &self,
+        sql: &str,
+        params: Vec<Value>,
+    ) -> Result<PostgresRows, PostgresError> {
         Ok(self.pipeline(&[(self.prepare(sql)?, scalars(params))])?.0)
     }
 
     /// Runs statements in order, in one round trip. Returns the rows of the last, and how many it changed.
-    pub(crate) fn pipeline(&self, steps: &[(Statement, Params)]) -> Result<(Rows, u64), Error> {
+    pub(crate) fn pipeline(
+        &self,
+        steps: &[(Statement, PostgresQueryParams)],
+    ) -> Result<(PostgresRows, u64), PostgresError> {
         self.wait(async {
             let mut answers: Vec<_> = steps
                 .iter()
@@ -112,15 +121,15 @@ impl Connection {
     async fn ask(
         &self,
         statement: &Statement,
-        params: &Params,
-    ) -> Result<(Rows, u64), tokio_postgres::Error> {
+        params: &PostgresQueryParams,
+    ) -> Result<(PostgresRows, u64), tokio_postgres::Error> {
         let params = params.iter().map(|param| &**param as &dyn ToSql);
         let mut stream = pin!(self.client.query_raw(statement, params).await?);
         let mut rows = Vec::new();
         while let Some(row) = stream.try_next().await? {
             rows.push(
                 (0..row.len())
-                    .map(|at| row.try_get(at).map(|Datum(value)| value))
+                    .map(|at| row.try_get(at).map(|PostgresValue(value)| value))
                     .collect::<Result<_, _>>()?,
             );
         }
@@ -132,21 +141,22 @@ impl Connection {
     fn wait<T>(
         &self,
         work: impl Future<Output = Result<T, tokio_postgres::Error>>,
-    ) -> Result<T, Error> {
+    ) -> Result<T, PostgresError> {
         if self.is_lost() {
-            return Err(Error::Unreachable);
+            return Err(PostgresError::Unreachable);
         }
-        let runtime = self.runtime.as_ref().ok_or(Error::Unreachable)?;
+        let runtime = self.runtime.as_ref().ok_or(PostgresError::Unreachable)?;
         let done = runtime.block_on(async { timeout(self.patience.get(), work).await });
-        let done = done.map_err(|_| Error::Unreachable).and_then(|done| Ok(done?));
-        if matches!(done, Err(error) if !matches!(error, Error::Statement(_) | Error::Denied)) {
+        let done = done.map_err(|_| PostgresError::Unreachable).and_then(|done| Ok(done?));
+        if matches!(done, Err(error) if !matches!(error, PostgresError::Statement(_) | PostgresError::Denied))
+        {
             self.lose();
         }
         done
     }
 }
 
-impl Drop for Connection {
+impl Drop for PostgresConnection {
     fn drop(&mut self) {
         // Closes the socket. A plain drop would panic in async code.
         if let Some(runtime) = self.runtime.take() {
@@ -155,6 +165,6 @@ impl Drop for Connection {
     }
 }
 
-pub(crate) fn scalars(values: Vec<Value>) -> Params {
-    values.into_iter().map(|value| Box::new(Datum(value)) as _).collect()
+pub(crate) fn scalars(values: Vec<Value>) -> PostgresQueryParams {
+    values.into_iter().map(|value| Box::new(PostgresValue(value)) as _).collect()
 }

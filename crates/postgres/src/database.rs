@@ -9,24 +9,24 @@ use messaging_core::input;
 use tokio_postgres::Config;
 use tokio_postgres::config::{SslMode, TargetSessionAttrs};
 
-use crate::Error;
-use crate::parameters::{Parameters, RULE};
-use crate::tls::{Check, Tls};
+use crate::PostgresError;
+use crate::parameters::{LibpqParameters, RULE};
+use crate::tls::{CertVerifyMode, PostgresTlsConfig};
 
 /// One shard of a PostgreSQL database. `Debug` shows nothing of the URL.
 #[derive(Clone)]
-pub struct Database {
+pub struct PostgresConfig {
     hosts: Vec<Config>,
-    pub(crate) tls: Tls,
-    shard: Shard,
+    pub(crate) tls: PostgresTlsConfig,
+    shard: ShardName,
     password_file: Option<PathBuf>,
 }
 
 /// The name of a shard. It is safe in SQL and in paths.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Shard(String);
+pub struct ShardName(String);
 
-impl Database {
+impl PostgresConfig {
     /// The text shown in place of a URL. The whole URL is hidden, because a password that was not
     /// percent-encoded could be in any part of it.
     pub const REDACTED: &str = "postgres://…";
@@ -44,20 +44,20 @@ impl Database {
     /// Errors: a message that states the violated rule.
     pub fn new(
         url: &str,
-        shard: Shard,
+        shard: ShardName,
         password_file: Option<PathBuf>,
     ) -> Result<Self, &'static str> {
         let (_, rest) = input::value(url).split_once("://").ok_or(RULE)?;
         let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
-        let Parameters { sslmode, sslrootcert: roots, rest } =
-            Parameters::read(query, |name| std::env::var(name).ok())?;
+        let LibpqParameters { sslmode, sslrootcert: roots, rest } =
+            LibpqParameters::read(query, |name| std::env::var(name).ok())?;
 
         let (mode, check) = match (sslmode.as_deref().unwrap_or("prefer"), roots.as_deref()) {
-            ("disable", _) => (SslMode::Disable, Check::Nothing),
-            ("verify-full", _) | (_, Some("system")) => (SslMode::Require, Check::Name),
-            ("allow" | "prefer", _) => (SslMode::Prefer, Check::Nothing),
-            ("require", None) => (SslMode::Require, Check::Nothing),
-            ("require" | "verify-ca", Some(_)) => (SslMode::Require, Check::Issuer),
+            ("disable", _) => (SslMode::Disable, CertVerifyMode::Nothing),
+            ("verify-full", _) | (_, Some("system")) => (SslMode::Require, CertVerifyMode::Name),
+            ("allow" | "prefer", _) => (SslMode::Prefer, CertVerifyMode::Nothing),
+            ("require", None) => (SslMode::Require, CertVerifyMode::Nothing),
+            ("require" | "verify-ca", Some(_)) => (SslMode::Require, CertVerifyMode::Issuer),
             ("verify-ca", None) => return Err("sslmode=verify-ca needs sslrootcert=FILE"),
             _ => {
                 return Err(
@@ -87,22 +87,23 @@ impl Database {
             .collect::<Result<_, _>>()?;
 
         let roots = roots.filter(|roots| roots != "system").map(PathBuf::from);
-        Ok(Self { hosts, tls: Tls { check, roots }, shard, password_file })
+        Ok(Self { hosts, tls: PostgresTlsConfig { check, roots }, shard, password_file })
     }
 
     /// The shard.
     #[must_use]
-    pub fn shard(&self) -> &Shard {
+    pub fn shard(&self) -> &ShardName {
         &self.shard
     }
 
     /// Returns the settings for each host. The password is read each time, so it can change while a relay runs.
-    pub(crate) fn hosts(&self) -> Result<Vec<Config>, Error> {
+    pub(crate) fn hosts(&self) -> Result<Vec<Config>, PostgresError> {
         let mut hosts = self.hosts.clone();
         for config in &mut hosts {
             if let Some(path) = &self.password_file {
-                let bytes = std::fs::read(path).map_err(|_| Error::PasswordFile)?;
-                config.password(input::text(&bytes).map_err(|_| Error::PasswordFile)?.trim());
+                let bytes = std::fs::read(path).map_err(|_| PostgresError::PasswordFile)?;
+                config
+                    .password(input::text(&bytes).map_err(|_| PostgresError::PasswordFile)?.trim());
             } else if let (None, Ok(password)) =
                 (config.get_password(), std::env::var("PGPASSWORD"))
             {
@@ -113,13 +114,13 @@ impl Database {
     }
 }
 
-impl fmt::Debug for Database {
+impl fmt::Debug for PostgresConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Database").field("shard", &self.shard).finish_non_exhaustive()
     }
 }
 
-impl Shard {
+impl ShardName {
     /// The name.
     #[must_use]
     pub fn as_str(&self) -> &str {
@@ -127,13 +128,13 @@ impl Shard {
     }
 }
 
-impl Default for Shard {
+impl Default for ShardName {
     fn default() -> Self {
         Self("default".to_owned())
     }
 }
 
-impl FromStr for Shard {
+impl FromStr for ShardName {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -152,20 +153,20 @@ impl FromStr for Shard {
 mod tests {
     use super::*;
 
-    fn read(url: &str) -> Result<Database, &'static str> {
-        Database::new(url, Shard::default(), None)
+    fn read(url: &str) -> Result<PostgresConfig, &'static str> {
+        PostgresConfig::new(url, ShardName::default(), None)
     }
 
     #[test]
     fn sslmode_means_what_it_means_to_libpq() {
         for (query, mode, check) in [
-            ("", SslMode::Prefer, Check::Nothing),
-            ("?sslmode=disable", SslMode::Disable, Check::Nothing),
-            ("?sslmode=require&connect_timeout=9", SslMode::Require, Check::Nothing),
-            ("?sslmode=require&sslrootcert=ca.pem", SslMode::Require, Check::Issuer),
-            ("?sslrootcert=ca.pem&sslmode=verify-ca", SslMode::Require, Check::Issuer),
-            ("?sslmode=verify-full", SslMode::Require, Check::Name),
-            ("?sslrootcert=system", SslMode::Require, Check::Name),
+            ("", SslMode::Prefer, CertVerifyMode::Nothing),
+            ("?sslmode=disable", SslMode::Disable, CertVerifyMode::Nothing),
+            ("?sslmode=require&connect_timeout=9", SslMode::Require, CertVerifyMode::Nothing),
+            ("?sslmode=require&sslrootcert=ca.pem", SslMode::Require, CertVerifyMode::Issuer),
+            ("?sslrootcert=ca.pem&sslmode=verify-ca", SslMode::Require, CertVerifyMode::Issuer),
+            ("?sslmode=verify-full", SslMode::Require, CertVerifyMode::Name),
+            ("?sslrootcert=system", SslMode::Require, CertVerifyMode::Name),
         ] {
             let database = read(&format!(" PostgreSQL://u@a:1,b:2/db{query}\r")).unwrap();
             assert_eq!(
@@ -191,7 +192,7 @@ mod tests {
     #[test]
     fn a_shard_name_cannot_leave_its_quotes_or_its_folder() {
         for name in ["", "a\"b", "a'b", "../a", "a b", &"a".repeat(41)] {
-            assert!(name.parse::<Shard>().is_err(), "{name}");
+            assert!(name.parse::<ShardName>().is_err(), "{name}");
         }
     }
 }

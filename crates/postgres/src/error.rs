@@ -7,7 +7,7 @@ use messaging_store::StoreError;
 
 /// Why there is no session, or why a statement failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Error {
+pub enum PostgresError {
     /// Another relay holds the lease.
     Held,
     /// No writable server answers in time.
@@ -32,7 +32,7 @@ pub enum Error {
     Statement(StoreError),
 }
 
-impl Error {
+impl PostgresError {
     /// Returns the name for logs, the cause, and the next step.
     const fn words(self) -> [&'static str; 3] {
         match self {
@@ -103,15 +103,15 @@ impl Error {
     }
 }
 
-impl fmt::Display for Error {
+impl fmt::Display for PostgresError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.words()[1])
     }
 }
 
-impl std::error::Error for Error {}
+impl std::error::Error for PostgresError {}
 
-impl From<tokio_postgres::Error> for Error {
+impl From<tokio_postgres::Error> for PostgresError {
     fn from(error: tokio_postgres::Error) -> Self {
         let Some(code) = error.code().map(|state| state.code()) else {
             // The library exposes the kind of its own errors only as text.
@@ -142,8 +142,8 @@ impl From<tokio_postgres::Error> for Error {
     }
 }
 
-impl From<Error> for StoreError {
-    fn from(error: Error) -> Self {
-        if let Error::Statement(error) = error { error } else { Self::Io }
+impl From<PostgresError> for StoreError {
+    fn from(error: PostgresError) -> Self {
+        if let PostgresError::Statement(error) = error { error } else { Self::Io }
     }
 }

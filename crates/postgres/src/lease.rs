@@ -9,8 +9,8 @@ use std::time::Duration;
 use messaging_store::types::Value;
 use messaging_store::{Layout, Step};
 
-use crate::connection::Connection;
-use crate::{Database, Error, Session, sql};
+use crate::connection::PostgresConnection;
+use crate::{PostgresConfig, PostgresError, PostgresSession, sql};
 
 /// How often a holder has to [renew](messaging_store::Remote::renew) its lease.
 pub const RENEW: Duration = Duration::from_secs(1);
@@ -35,25 +35,32 @@ const KEY: &str =
     "('x' || left(encode(sha256(convert_to(?1, 'UTF8')), 'hex'), 16))::bit(64)::bigint";
 
 /// A layout, and the additional records for a new store.
-type New<'a> = (&'a Layout, &'a [(&'a str, &'a str)]);
+type NewStoreSpec<'a> = (&'a Layout, &'a [(&'a str, &'a str)]);
 
-impl Database {
+impl PostgresConfig {
     /// Takes the lease without waiting for it. With `create`, creates a missing shard or migrates
     /// an older one.
-    pub fn lease(&self, create: Option<New<'_>>) -> Result<Session, Error> {
+    pub fn lease(
+        &self,
+        create: Option<NewStoreSpec<'_>>,
+    ) -> Result<PostgresSession, PostgresError> {
         self.lease_within(0, create)
     }
 
     /// Like [`lease`](Self::lease), but waits up to `seconds` for the holder to release it.
-    pub fn lease_within(&self, seconds: u32, create: Option<New<'_>>) -> Result<Session, Error> {
+    pub fn lease_within(
+        &self,
+        seconds: u32,
+        create: Option<NewStoreSpec<'_>>,
+    ) -> Result<PostgresSession, PostgresError> {
         let connection = self.connect()?;
         let mut waits = 0..seconds * 4;
         while !self.try_lock(&connection)? {
-            waits.next().ok_or(Error::Held)?;
+            waits.next().ok_or(PostgresError::Held)?;
             std::thread::sleep(Duration::from_millis(250));
         }
         match (tables(&connection)?.is_empty(), create) {
-            (true, None) => return Err(Error::NoShard),
+            (true, None) => return Err(PostgresError::NoShard),
             (true, Some(new)) => self.create(&connection, new)?,
             (false, _) => {}
         }
@@ -74,31 +81,31 @@ impl Database {
         )?;
         connection.patience.set(LOADING);
         let tables = tables(&connection)?;
-        Ok(Session::new(connection, term.concat(), tables))
+        Ok(PostgresSession::new(connection, term.concat(), tables))
     }
 
     /// Opens a session that takes no lease, and reads the shard as it is at this moment.
-    pub fn snapshot(&self) -> Result<Session, Error> {
+    pub fn snapshot(&self) -> Result<PostgresSession, PostgresError> {
         let connection = self.connect()?;
         connection.script("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")?;
         connection.patience.set(LOADING);
         let tables = tables(&connection)?;
         if tables.is_empty() {
-            Err(Error::NoShard)
+            Err(PostgresError::NoShard)
         } else {
-            Ok(Session::new(connection, Vec::new(), tables))
+            Ok(PostgresSession::new(connection, Vec::new(), tables))
         }
     }
 
     /// Checks what a relay needs beyond a login: a dedicated session and a usable schema. Changes
     /// nothing.
-    pub fn check(&self) -> Result<(), Error> {
-        let first = Connection::open(self)?;
+    pub fn check(&self) -> Result<(), PostgresError> {
+        let first = PostgresConnection::open(self)?;
         let backend = first.backend()?;
         // A pooler gives both connections the same server process, or runs the next statement in a
         // different one.
-        if Connection::open(self)?.backend()? == backend || first.backend()? != backend {
-            return Err(Error::Pooler);
+        if PostgresConnection::open(self)?.backend()? == backend || first.backend()? != backend {
+            return Err(PostgresError::Pooler);
         }
         let is_usable = "SELECT 1 WHERE coalesce(
             (SELECT has_schema_privilege(space.oid, 'USAGE') AND coalesce(
@@ -108,7 +115,7 @@ impl Database {
              FROM pg_namespace AS space WHERE nspname::text = ?1),
             has_database_privilege(current_database(), 'CREATE'))";
         if first.once(is_usable, vec![self.schema().into()])?.is_empty() {
-            Err(Error::Denied)
+            Err(PostgresError::Denied)
         } else {
             Ok(())
         }
@@ -118,17 +125,17 @@ impl Database {
         format!("messaging_{}", self.shard().as_str())
     }
 
-    fn connect(&self) -> Result<Connection, Error> {
-        let connection = Connection::open(self)?;
+    fn connect(&self) -> Result<PostgresConnection, PostgresError> {
+        let connection = PostgresConnection::open(self)?;
         connection.script(&format!("{SETTINGS}; SET search_path = \"{}\"", self.schema()))?;
         let is_utf8 = connection.once(
             "SELECT 1 WHERE current_setting('server_encoding') IN ('UTF8', 'SQL_ASCII')",
             Vec::new(),
         )?;
-        if is_utf8.is_empty() { Err(Error::Encoding) } else { Ok(connection) }
+        if is_utf8.is_empty() { Err(PostgresError::Encoding) } else { Ok(connection) }
     }
 
-    fn try_lock(&self, connection: &Connection) -> Result<bool, Error> {
+    fn try_lock(&self, connection: &PostgresConnection) -> Result<bool, PostgresError> {
         let name = || vec![Value::from(self.schema())];
         if connection.once(&format!("SELECT pg_try_advisory_lock({KEY})"), name())?
             == [[Value::Integer(1)]]
@@ -144,7 +151,11 @@ impl Database {
         connection.once(&evict, name()).map(|_| false)
     }
 
-    fn create(&self, connection: &Connection, (layout, records): New<'_>) -> Result<(), Error> {
+    fn create(
+        &self,
+        connection: &PostgresConnection,
+        (layout, records): NewStoreSpec<'_>,
+    ) -> Result<(), PostgresError> {
         // `IF NOT EXISTS` would need a privilege on the database, which the owner of a prepared schema may lack.
         let is_missing = connection.once("SELECT 1 WHERE current_schema() IS NULL", Vec::new())?;
         let schema = if is_missing.is_empty() {
@@ -177,7 +188,7 @@ impl Database {
     }
 }
 
-fn grow(connection: &Connection, layout: &Layout) -> Result<(), Error> {
+fn grow(connection: &PostgresConnection, layout: &Layout) -> Result<(), PostgresError> {
     let schema = layout.schema;
     if connection
         .once(&format!("SELECT 1 FROM lease WHERE schema < {schema}"), Vec::new())?
@@ -198,7 +209,7 @@ fn grow(connection: &Connection, layout: &Layout) -> Result<(), Error> {
     ))
 }
 
-fn tables(connection: &Connection) -> Result<Vec<String>, Error> {
+fn tables(connection: &PostgresConnection) -> Result<Vec<String>, PostgresError> {
     let sql = "SELECT relname::text FROM pg_depend JOIN pg_class ON oid = objid
         WHERE refclassid = 'pg_namespace'::regclass AND refobjid = (SELECT oid FROM pg_namespace WHERE nspname = current_schema()) AND relkind = 'r'";
     let names = connection.once(sql, Vec::new())?.concat().into_iter();

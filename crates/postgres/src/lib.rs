@@ -21,7 +21,7 @@ mod sql;
 mod tls;
 mod value;
 
-pub use database::{Database, Shard};
-pub use error::Error;
+pub use database::{PostgresConfig, ShardName};
+pub use error::PostgresError;
 pub use lease::RENEW;
-pub use session::Session;
+pub use session::PostgresSession;

@@ -36,7 +36,7 @@ const UNSUPPORTED: &[(&str, &str, &[&str], &str)] = unsupported! {
 
 /// The parameters of a connection.
 #[derive(Default)]
-pub(crate) struct Parameters {
+pub(crate) struct LibpqParameters {
     /// Handled here, because the library supports neither the verifying modes nor `sslrootcert`.
     pub(crate) sslmode: Option<String>,
     pub(crate) sslrootcert: Option<String>,
@@ -44,7 +44,7 @@ pub(crate) struct Parameters {
     pub(crate) rest: String,
 }
 
-impl Parameters {
+impl LibpqParameters {
     /// Parses a query string. As in libpq, an environment variable applies when the query omits the
     /// parameter.
     pub(crate) fn read(
@@ -101,19 +101,21 @@ mod tests {
     #[test]
     fn a_variable_counts_unless_the_url_sets_the_same() {
         let variable = |name: &str| (name == "PGSSLMODE").then(|| "verify-full\r".to_owned());
-        assert_eq!(Parameters::read("", variable).unwrap().sslmode.unwrap(), "verify-full");
-        let given =
-            Parameters::read("sslmode=disable&gssencmode=disable&keepalives_count=3", variable)
-                .unwrap();
+        assert_eq!(LibpqParameters::read("", variable).unwrap().sslmode.unwrap(), "verify-full");
+        let given = LibpqParameters::read(
+            "sslmode=disable&gssencmode=disable&keepalives_count=3",
+            variable,
+        )
+        .unwrap();
         assert_eq!([given.sslmode.unwrap(), given.rest], ["disable", "keepalives_retries=3"]);
     }
 
     #[test]
     fn what_is_not_supported_is_refused_by_name() {
         for (name, twin, ..) in UNSUPPORTED {
-            let in_url = Parameters::read(&format!("{name}=x"), |_| None);
+            let in_url = LibpqParameters::read(&format!("{name}=x"), |_| None);
             let in_environment =
-                Parameters::read("", |asked| (asked == *twin).then(|| "x".to_owned()));
+                LibpqParameters::read("", |asked| (asked == *twin).then(|| "x".to_owned()));
             assert!(
                 [in_url, in_environment].into_iter().all(|read| read.err().unwrap().contains(name))
             );

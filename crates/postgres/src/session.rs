@@ -12,10 +12,12 @@ use messaging_store::types::Value;
 use messaging_store::{Remote, StoreError};
 use tokio_postgres::Statement;
 
-use crate::connection::{Connection, Params, RESPONSE_TIMEOUT, Rows, scalars};
+use crate::connection::{
+    PostgresConnection, PostgresQueryParams, PostgresRows, RESPONSE_TIMEOUT, scalars,
+};
 use crate::lease::{FENCE, RENEW, SERVING};
-use crate::value::Datum;
-use crate::{Error, sql};
+use crate::value::PostgresValue;
+use crate::{PostgresError, sql};
 
 /// The most deferred rows in memory.
 const DEFERRED_ROWS: usize = 1_024;
@@ -25,51 +27,55 @@ const CACHED_RESULTS: usize = 16_384;
 const CACHED_TEXT: usize = 256;
 
 /// A session with one shard. Dropping it frees the lease.
-pub struct Session(RefCell<State>);
+pub struct PostgresSession(RefCell<PostgresSessionState>);
 
-struct State {
-    connection: Connection,
+struct PostgresSessionState {
+    connection: PostgresConnection,
     /// The parameters of [`FENCE`].
     term: Vec<Value>,
     tables: Vec<String>,
-    statements: HashMap<String, Prepared>,
+    statements: HashMap<String, CachedStatement>,
     /// The statements that have not been sent yet.
-    queue: Vec<Queued>,
-    transaction: Transaction,
+    queue: Vec<DeferredStatement>,
+    transaction: TransactionStatus,
     /// When the lease was last renewed, or `None` while the holder is still loading its state.
     renewed: Option<Instant>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Transaction {
+enum TransactionStatus {
     None,
     Open,
     Failed(StoreError),
 }
 
-struct Prepared {
+struct CachedStatement {
     statement: Statement,
     /// A bitmask of the tables that the statement names.
     tables: u64,
-    results: HashMap<String, Rows>,
+    results: HashMap<String, PostgresRows>,
 }
 
 /// One statement, with the parameters of each time that it runs.
-struct Queued {
+struct DeferredStatement {
     sql: String,
     tables: u64,
     rows: Vec<Vec<Value>>,
 }
 
-impl Session {
-    pub(crate) fn new(connection: Connection, term: Vec<Value>, tables: Vec<String>) -> Self {
-        Self(RefCell::new(State {
+impl PostgresSession {
+    pub(crate) fn new(
+        connection: PostgresConnection,
+        term: Vec<Value>,
+        tables: Vec<String>,
+    ) -> Self {
+        Self(RefCell::new(PostgresSessionState {
             connection,
             term,
             tables,
             statements: Default::default(),
             queue: Default::default(),
-            transaction: Transaction::None,
+            transaction: TransactionStatus::None,
             renewed: None,
         }))
     }
@@ -77,24 +83,27 @@ impl Session {
     /// Runs `act`, unless the transaction has failed. If `act` fails, so does the transaction.
     fn guarded<T>(
         &self,
-        act: impl FnOnce(&mut State) -> Result<T, Error>,
+        act: impl FnOnce(&mut PostgresSessionState) -> Result<T, PostgresError>,
     ) -> Result<T, StoreError> {
         let mut state = self.0.borrow_mut();
-        if let Transaction::Failed(error) = state.transaction {
+        if let TransactionStatus::Failed(error) = state.transaction {
             return Err(error);
         }
-        let done =
-            if state.connection.is_lost() { Err(Error::Unreachable) } else { act(&mut state) };
+        let done = if state.connection.is_lost() {
+            Err(PostgresError::Unreachable)
+        } else {
+            act(&mut state)
+        };
         done.map_err(StoreError::from).inspect_err(|error| {
-            if state.transaction == Transaction::Open {
-                state.transaction = Transaction::Failed(*error);
+            if state.transaction == TransactionStatus::Open {
+                state.transaction = TransactionStatus::Failed(*error);
             }
         })
     }
 }
 
-impl Remote for Session {
-    fn query(&self, sql: &str, params: Vec<Value>) -> Result<Rows, StoreError> {
+impl Remote for PostgresSession {
+    fn query(&self, sql: &str, params: Vec<Value>) -> Result<PostgresRows, StoreError> {
         let is_small = |values: &[Value]| {
             values
                 .iter()
@@ -130,7 +139,7 @@ impl Remote for Session {
         self.guarded(|state| {
             let tables = state.prepare(sql)?.tables;
             state.forget(tables);
-            state.queue.push(Queued { sql: sql.to_owned(), tables, rows: vec![params] });
+            state.queue.push(DeferredStatement { sql: sql.to_owned(), tables, rows: vec![params] });
             state.flush().map(|changed| usize::try_from(changed).unwrap_or(usize::MAX))
         })
     }
@@ -147,7 +156,11 @@ impl Remote for Session {
                 .rfind(|queued| queued.tables == 0 || queued.tables & tables != 0)
             {
                 Some(queued) if queued.sql == sql => queued.rows.push(params),
-                _ => state.queue.push(Queued { sql: sql.to_owned(), tables, rows: vec![params] }),
+                _ => state.queue.push(DeferredStatement {
+                    sql: sql.to_owned(),
+                    tables,
+                    rows: vec![params],
+                }),
             }
             if state.queue.iter().map(|queued| queued.rows.len()).sum::<usize>() >= DEFERRED_ROWS {
                 state.flush()?;
@@ -163,11 +176,11 @@ impl Remote for Session {
         self.guarded(|state| {
             match sql {
                 "COMMIT" => return state.commit(),
-                "BEGIN IMMEDIATE" => state.transaction = Transaction::Open,
+                "BEGIN IMMEDIATE" => state.transaction = TransactionStatus::Open,
                 // A rollback to a savepoint can change every table.
                 _ if sql.starts_with("ROLLBACK") => {
                     state.forget(u64::MAX);
-                    state.queue.push(Queued {
+                    state.queue.push(DeferredStatement {
                         sql: sql.to_owned(),
                         tables: u64::MAX,
                         rows: vec![Vec::new()],
@@ -182,7 +195,7 @@ impl Remote for Session {
     }
 
     fn in_transaction(&self) -> bool {
-        self.0.borrow().transaction == Transaction::Open
+        self.0.borrow().transaction == TransactionStatus::Open
     }
 
     fn renew(&self) -> Result<(), StoreError> {
@@ -213,15 +226,17 @@ impl Remote for Session {
     }
 }
 
-impl State {
-    fn prepare(&mut self, sql: &str) -> Result<&mut Prepared, Error> {
+impl PostgresSessionState {
+    fn prepare(&mut self, sql: &str) -> Result<&mut CachedStatement, PostgresError> {
         if !self.statements.contains_key(sql) {
             let statement = self.connection.prepare(sql)?;
             let tables = sql::tables_of(sql, &self.tables);
-            self.statements
-                .insert(sql.to_owned(), Prepared { statement, tables, results: HashMap::new() });
+            self.statements.insert(
+                sql.to_owned(),
+                CachedStatement { statement, tables, results: HashMap::new() },
+            );
         }
-        self.statements.get_mut(sql).ok_or(Error::Statement(StoreError::Other))
+        self.statements.get_mut(sql).ok_or(PostgresError::Statement(StoreError::Other))
     }
 
     /// Invalidates the cached results that name one of `tables`.
@@ -234,45 +249,45 @@ impl State {
     }
 
     fn command(&mut self, sql: &str, params: Vec<Value>) {
-        self.queue.push(Queued { sql: sql.to_owned(), tables: 0, rows: vec![params] });
+        self.queue.push(DeferredStatement { sql: sql.to_owned(), tables: 0, rows: vec![params] });
     }
 
-    fn commit(&mut self) -> Result<(), Error> {
+    fn commit(&mut self) -> Result<(), PostgresError> {
         self.command(FENCE, self.term.clone());
         // After a failed statement the server turns this into a rollback.
         self.command("COMMIT", Vec::new());
         self.flush_fenced()?;
-        self.transaction = Transaction::None;
+        self.transaction = TransactionStatus::None;
         self.renewed = self.renewed.map(|_| Instant::now());
         Ok(())
     }
 
     /// Flushes the queue. A constraint violation means that the fence failed or another process has
     /// written, and either ends the session.
-    fn flush_fenced(&mut self) -> Result<(), Error> {
+    fn flush_fenced(&mut self) -> Result<(), PostgresError> {
         let done = self.flush().map(drop);
-        if done == Err(Error::Statement(StoreError::Constraint)) {
+        if done == Err(PostgresError::Statement(StoreError::Constraint)) {
             self.connection.lose();
         }
         done
     }
 
-    fn roll_back(&mut self) -> Result<(), Error> {
+    fn roll_back(&mut self) -> Result<(), PostgresError> {
         self.queue.clear();
         self.forget(u64::MAX);
-        self.transaction = Transaction::None;
+        self.transaction = TransactionStatus::None;
         self.connection.script("ROLLBACK").inspect_err(|_| self.connection.lose())
     }
 
     /// Sends the queue. Returns how many rows its last statement changed.
-    fn flush(&mut self) -> Result<u64, Error> {
+    fn flush(&mut self) -> Result<u64, PostgresError> {
         let steps = self.take_queue()?;
         Ok(self.connection.pipeline(&steps)?.1)
     }
 
-    fn take_queue(&mut self) -> Result<Vec<(Statement, Params)>, Error> {
+    fn take_queue(&mut self) -> Result<Vec<(Statement, PostgresQueryParams)>, PostgresError> {
         let mut steps = Vec::new();
-        for Queued { sql, rows, .. } in std::mem::take(&mut self.queue) {
+        for DeferredStatement { sql, rows, .. } in std::mem::take(&mut self.queue) {
             let statement = self.prepare(&sql)?.statement.clone();
             let types: Vec<&str> = statement.params().iter().map(|kind| kind.name()).collect();
             match (rows.len() > 1).then(|| sql::for_arrays(&sql, &types)).flatten() {
@@ -287,10 +302,11 @@ impl State {
 }
 
 /// Turns rows into one array for each column.
-fn arrays(rows: Rows, width: usize) -> Params {
-    let mut columns: Vec<Vec<Datum>> = (0..width).map(|_| Vec::with_capacity(rows.len())).collect();
+fn arrays(rows: PostgresRows, width: usize) -> PostgresQueryParams {
+    let mut columns: Vec<Vec<PostgresValue>> =
+        (0..width).map(|_| Vec::with_capacity(rows.len())).collect();
     for row in rows {
-        columns.iter_mut().zip(row).for_each(|(column, value)| column.push(Datum(value)));
+        columns.iter_mut().zip(row).for_each(|(column, value)| column.push(PostgresValue(value)));
     }
     columns.into_iter().map(|column| Box::new(column) as _).collect()
 }

@@ -12,10 +12,10 @@ use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme
 use rustls_native_certs::{load_certs_from_paths, load_native_certs};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use crate::Error;
+use crate::PostgresError;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Check {
+pub(crate) enum CertVerifyMode {
     Nothing,
     /// Verify that a trusted authority signed the certificate.
     Issuer,
@@ -24,31 +24,31 @@ pub(crate) enum Check {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Tls {
-    pub(crate) check: Check,
+pub(crate) struct PostgresTlsConfig {
+    pub(crate) check: CertVerifyMode,
     /// The trusted certificates; `None` for the system's.
     pub(crate) roots: Option<PathBuf>,
 }
 
-impl Tls {
-    pub(crate) fn connector(&self) -> Result<MakeRustlsConnect, Error> {
+impl PostgresTlsConfig {
+    pub(crate) fn connector(&self) -> Result<MakeRustlsConnect, PostgresError> {
         let provider = messaging_tls::provider();
         let mut roots = RootCertStore::empty();
-        if self.check != Check::Nothing {
+        if self.check != CertVerifyMode::Nothing {
             let found = self
                 .roots
                 .as_deref()
                 .map_or_else(load_native_certs, |file| load_certs_from_paths(Some(file), None));
             roots.add_parsable_certificates(found.certs);
         }
-        let verifier = Verifier {
+        let verifier = PostgresCertVerifier {
             check: self.check,
             roots,
             algorithms: provider.signature_verification_algorithms,
         };
         let config = ClientConfig::builder_with_provider(Arc::new(provider))
             .with_safe_default_protocol_versions()
-            .map_err(|_| Error::Tls)?;
+            .map_err(|_| PostgresError::Tls)?;
         Ok(MakeRustlsConnect::new(
             config
                 .dangerous()
@@ -59,13 +59,13 @@ impl Tls {
 }
 
 #[derive(Debug)]
-struct Verifier {
-    check: Check,
+struct PostgresCertVerifier {
+    check: CertVerifyMode,
     roots: RootCertStore,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl ServerCertVerifier for Verifier {
+impl ServerCertVerifier for PostgresCertVerifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
@@ -74,7 +74,7 @@ impl ServerCertVerifier for Verifier {
         _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        if self.check != Check::Nothing {
+        if self.check != CertVerifyMode::Nothing {
             let certificate = ParsedCertificate::try_from(certificate)?;
             verify_server_cert_signed_by_trust_anchor(
                 &certificate,
@@ -83,7 +83,7 @@ impl ServerCertVerifier for Verifier {
                 now,
                 self.algorithms.all,
             )?;
-            if self.check == Check::Name {
+            if self.check == CertVerifyMode::Name {
                 verify_server_name(&certificate, name)?;
             }
         }

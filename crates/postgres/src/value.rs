@@ -6,14 +6,14 @@ use bytes::BytesMut;
 use messaging_store::types::Value;
 use tokio_postgres::types::{FromSql, IsNull, ToSql, Type, to_sql_checked};
 
-type Converted<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
+type SqlConversionResult<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 /// A parameter or a column.
 #[derive(Debug)]
-pub(crate) struct Datum(pub(crate) Value);
+pub(crate) struct PostgresValue(pub(crate) Value);
 
-impl ToSql for Datum {
-    fn to_sql(&self, kind: &Type, out: &mut BytesMut) -> Converted<IsNull> {
+impl ToSql for PostgresValue {
+    fn to_sql(&self, kind: &Type, out: &mut BytesMut) -> SqlConversionResult<IsNull> {
         match &self.0 {
             Value::Null => Ok(IsNull::Yes),
             Value::Integer(number) => number.to_sql_checked(kind, out),
@@ -30,8 +30,8 @@ impl ToSql for Datum {
     to_sql_checked!();
 }
 
-impl FromSql<'_> for Datum {
-    fn from_sql(kind: &Type, raw: &[u8]) -> Converted<Self> {
+impl FromSql<'_> for PostgresValue {
+    fn from_sql(kind: &Type, raw: &[u8]) -> SqlConversionResult<Self> {
         Ok(Self(match *kind {
             Type::BOOL => bool::from_sql(kind, raw)?.into(),
             Type::INT4 => i32::from_sql(kind, raw)?.into(),
@@ -42,7 +42,7 @@ impl FromSql<'_> for Datum {
         }))
     }
 
-    fn from_sql_null(_: &Type) -> Converted<Self> {
+    fn from_sql_null(_: &Type) -> SqlConversionResult<Self> {
         Ok(Self(Value::Null))
     }
 

@@ -124,7 +124,8 @@ pub(crate) fn empty_store(layout: &messaging_store::Layout, records: &[(&str, &s
         std::process::id(),
         SHARDS.fetch_add(1, std::sync::atomic::Ordering::Relaxed)
     );
-    let database = messaging_postgres::Database::new(&url, shard.parse().unwrap(), None).unwrap();
+    let database =
+        messaging_postgres::PostgresConfig::new(&url, shard.parse().unwrap(), None).unwrap();
     Store::over(Box::new(database.lease(Some((layout, records))).unwrap()), layout).unwrap()
 }
 

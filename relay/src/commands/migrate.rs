@@ -8,7 +8,7 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use messaging_postgres::{Database, Error};
+use messaging_postgres::{PostgresConfig, PostgresError};
 use messaging_relay_engine::{DIRECTORY_RELAY, WITNESS_LINES, witness_lines};
 use messaging_store::{Layout, OpenError, Store, View};
 use serde_json::json;
@@ -55,7 +55,7 @@ pub(crate) struct Migrate {
 struct Side {
     flag: &'static str,
     path: PathBuf,
-    database: Option<Database>,
+    database: Option<PostgresConfig>,
 }
 
 impl Migrate {
@@ -207,7 +207,7 @@ impl Side {
         Ok((store.map_err(failed(self.flag))?, lock))
     }
 
-    fn refusal(&self, error: Error) -> Refusal {
+    fn refusal(&self, error: PostgresError) -> Refusal {
         Refusal::failed(format!("{}: {error}", self.flag), error.next())
     }
 }

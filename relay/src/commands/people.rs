@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use messaging_core::peer_text::one_line;
 use messaging_core::time::Ms;
-use messaging_postgres::{Database, Shard};
+use messaging_postgres::{PostgresConfig, ShardName};
 use messaging_relay_engine::{DIRECTORY_RELAY, ListedDevice, ListedPerson, people};
 use messaging_runtime::clock;
 use messaging_store::Store;
@@ -36,7 +36,7 @@ pub(crate) struct People {
     db_password_file: Option<PathBuf>,
     /// Read this shard of the PostgreSQL database
     #[arg(long, value_name = "NAME", env = "MESSAGING_RELAY_SHARD", default_value = "default")]
-    shard: Shard,
+    shard: ShardName,
     /// Mark devices whose last sign-in is older than this as lapsed; give the relay's value
     #[arg(long, value_name = "DAYS", env = "MESSAGING_RELAY_MAX_SIGN_IN_DAYS", value_parser = Trimmed(clap::value_parser!(u64)))]
     max_sign_in_days: Option<u64>,
@@ -65,7 +65,7 @@ impl People {
     }
 
     fn open(self) -> Result<Store, Refusal> {
-        if !Database::is_url(&self.db) {
+        if !PostgresConfig::is_url(&self.db) {
             if !Path::new(&self.db).is_file() {
                 return Err(unreadable("the database file does not exist"));
             }
@@ -73,7 +73,7 @@ impl People {
                 Store::open_to_read(Path::new(&self.db), &DIRECTORY_RELAY).map_err(unreadable)?;
             return store.ok_or_else(|| unreadable("the database cannot be read now"));
         }
-        let database = Database::new(&self.db, self.shard, self.db_password_file);
+        let database = PostgresConfig::new(&self.db, self.shard, self.db_password_file);
         let session = database.map_err(|rule| Refusal::usage("--db is invalid", rule))?.snapshot();
         let session = session.map_err(|error| Refusal::failed(error.to_string(), error.next()))?;
         Store::over(Box::new(session), &DIRECTORY_RELAY).map_err(unreadable)

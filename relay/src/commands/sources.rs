@@ -5,7 +5,7 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 
 use super::{settings, shown};
-use crate::Database;
+use crate::PostgresConfig;
 use crate::config::{Flags, may_hold_password};
 
 /// Where a setting's value came from.
@@ -88,7 +88,11 @@ fn setting(matches: &ArgMatches, id: &str) -> Setting {
         |raw: &std::ffi::OsStr| shown(messaging_runtime::variables::path(raw.into()).as_os_str());
     let values = values.map(|values| values.map(read).collect::<Vec<_>>().join(","));
     let values = values.map(|text| {
-        if id == "db" && may_hold_password(&text) { Database::REDACTED.to_owned() } else { text }
+        if id == "db" && may_hold_password(&text) {
+            PostgresConfig::REDACTED.to_owned()
+        } else {
+            text
+        }
     });
     let source = match matches.value_source(id) {
         Some(ValueSource::CommandLine) => Source::Flag,

@@ -19,7 +19,8 @@ fn open(old: &ReleasedDataFixture, shard: &str, layout: &Layout) -> Store {
     let Ok(url) = std::env::var("MESSAGING_TEST_RELEASED_POSTGRES") else {
         return old.open("relay.db", layout);
     };
-    let database = messaging_postgres::Database::new(&url, shard.parse().unwrap(), None).unwrap();
+    let database =
+        messaging_postgres::PostgresConfig::new(&url, shard.parse().unwrap(), None).unwrap();
     let store =
         Store::over(Box::new(database.lease(Some((layout, &[]))).unwrap()), layout).unwrap();
     old.check_rows("relay.db", layout, store.view());

@@ -19,7 +19,7 @@ use messaging_runtime::{fatal, follow, program};
 
 /// One of the programs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Program {
+pub enum MultiCallProgram {
     /// `messaging`, the command line.
     CommandLine,
     /// `messagingd`, the daemon.
@@ -30,7 +30,7 @@ pub enum Program {
     Mcp,
 }
 
-impl Program {
+impl MultiCallProgram {
     /// Returns the program with this name, if any.
     fn named(name: &OsStr) -> Option<Self> {
         let name = Path::new(name).file_name()?.to_str()?.to_ascii_lowercase();
@@ -46,51 +46,54 @@ impl Program {
 
 /// Runs the program that the arguments name, or `built_as` if they name none. `args` begins with
 /// the program's name.
-pub fn main(built_as: Program, args: impl IntoIterator<Item = OsString>) -> ExitCode {
+pub fn main(built_as: MultiCallProgram, args: impl IntoIterator<Item = OsString>) -> ExitCode {
     program::run(args.into_iter().collect(), |args| dispatch(built_as, args))
 }
 
-fn dispatch(built_as: Program, args: Vec<OsString>) -> ExitCode {
+fn dispatch(built_as: MultiCallProgram, args: Vec<OsString>) -> ExitCode {
     if let Some(status) = messaging_cli::run_if_keeper(&args) {
         return status;
     }
     let (program, args) = choose(built_as, args);
     match program {
-        Program::CommandLine => {
+        MultiCallProgram::CommandLine => {
             let log = Logger::stderr(Level::Error);
             log.install();
             fatal::exit_on_panic(log, "cli.fatal");
             messaging_cli::main(args, SIBLINGS)
         }
-        Program::Daemon => {
+        MultiCallProgram::Daemon => {
             follow::parent_if_asked();
             messaging_daemon::run_as_program(args)
         }
-        Program::Relay => {
+        MultiCallProgram::Relay => {
             follow::parent_if_asked();
             messaging_relay::main(args)
         }
-        Program::Mcp => messaging_mcp::main(args),
+        MultiCallProgram::Mcp => messaging_mcp::main(args),
     }
 }
 
 /// Returns the selected program and its arguments.
-fn choose(built_as: Program, mut args: Vec<OsString>) -> (Program, Vec<OsString>) {
-    let by_name = args.first().and_then(|name| Program::named(name));
+fn choose(
+    built_as: MultiCallProgram,
+    mut args: Vec<OsString>,
+) -> (MultiCallProgram, Vec<OsString>) {
+    let by_name = args.first().and_then(|name| MultiCallProgram::named(name));
     let first = args.get(1).cloned();
     match (by_name, first) {
-        (Some(Program::Daemon), Some(word)) if word == "cli" => {
+        (Some(MultiCallProgram::Daemon), Some(word)) if word == "cli" => {
             args.remove(1);
-            (Program::CommandLine, args)
+            (MultiCallProgram::CommandLine, args)
         }
         (Some(program), _) => (program, args),
-        (None, Some(word)) if Program::named(&word).is_some() => {
+        (None, Some(word)) if MultiCallProgram::named(&word).is_some() => {
             args.remove(0);
             choose(built_as, args)
         }
-        (None, Some(word)) if built_as == Program::Daemon && word == "cli" => {
+        (None, Some(word)) if built_as == MultiCallProgram::Daemon && word == "cli" => {
             args.remove(1);
-            (Program::CommandLine, args)
+            (MultiCallProgram::CommandLine, args)
         }
         (None, _) => (built_as, args),
     }
@@ -110,7 +113,7 @@ mod tests {
     use super::*;
 
     #[track_caller]
-    fn check(built_as: Program, line: &str, program: Program, rest: &str) {
+    fn check(built_as: MultiCallProgram, line: &str, program: MultiCallProgram, rest: &str) {
         let args = line.split(' ').map(OsString::from).collect();
         let (chosen, args) = choose(built_as, args);
         let args: Vec<String> = args.iter().map(|arg| arg.to_string_lossy().into_owned()).collect();
@@ -119,7 +122,7 @@ mod tests {
 
     #[test]
     fn the_name_decides() {
-        use Program::*;
+        use MultiCallProgram::*;
         for built_as in [CommandLine, Daemon] {
             check(built_as, "messaging status", CommandLine, "messaging status");
             check(
@@ -138,7 +141,7 @@ mod tests {
 
     #[test]
     fn under_another_name_the_first_argument_does() {
-        use Program::*;
+        use MultiCallProgram::*;
         check(Daemon, "msg messaging-relay --db x", Relay, "messaging-relay --db x");
         check(Daemon, "msg messagingd cli status", CommandLine, "messagingd status");
         check(Daemon, "msg cli status", CommandLine, "msg status");

@@ -32,7 +32,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use messaging_programs::Program;
+use messaging_programs::MultiCallProgram;
 
 /// An error that aborts a run.
 pub type Problem = Box<dyn std::error::Error + Send + Sync>;
@@ -51,7 +51,7 @@ const POLL: Duration = Duration::from_millis(5);
 pub fn stand_in(arguments: &[OsString]) -> Option<ExitCode> {
     let name = Path::new(arguments.first()?).file_name()?.to_string_lossy();
     name.starts_with("messaging")
-        .then(|| messaging_programs::main(Program::CommandLine, arguments.to_vec()))
+        .then(|| messaging_programs::main(MultiCallProgram::CommandLine, arguments.to_vec()))
 }
 
 /// Returns the command lines that contain `text`, of all running processes.

@@ -2,8 +2,8 @@
 
 use std::process::ExitCode;
 
-use messaging_programs::{Program, main as run};
+use messaging_programs::{MultiCallProgram, main as run};
 
 fn main() -> ExitCode {
-    run(Program::CommandLine, std::env::args_os())
+    run(MultiCallProgram::CommandLine, std::env::args_os())
 }

@@ -6,8 +6,8 @@ use std::fs;
 use messaging_testkit::programs::CommandOutput;
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, OutputExt as _, failure, wait};
-use crate::shells::{Harness, refused};
+use crate::harness::{E2eDevice, E2eFixture, OutputExt as _, failure, wait};
+use crate::shells::{MockHarness, refused};
 
 /// The commands in the row of the manual's table that starts with `who`.
 fn commands(who: &str) -> Vec<&'static str> {
@@ -17,7 +17,7 @@ fn commands(who: &str) -> Vec<&'static str> {
 }
 
 /// The command's first example, without a pipe or a redirection.
-fn example(machine: &Machine, command: &str) -> String {
+fn example(machine: &E2eDevice, command: &str) -> String {
     // The real demo would run for a minute, in separate homes.
     if command == "demo" {
         return "messaging demo --help".into();
@@ -51,9 +51,9 @@ fn admitted(examples: &[String], run: impl FnOnce(&str) -> CommandOutput) -> Vec
 
 #[test]
 fn no_command_of_the_person_runs_from_an_agents_shell_however_it_is_started() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
-    let (mut harness, mut agent) = Harness::start(&house, &bob, "worker");
+    let (mut harness, mut agent) = MockHarness::start(&house, &bob, "worker");
     agent.call("contacts", json!({}));
     harness.begin_conversation();
     let examples =
@@ -88,9 +88,9 @@ fn no_command_of_the_person_runs_from_an_agents_shell_however_it_is_started() {
 
 #[test]
 fn a_background_job_is_the_agent() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
-    let (mut harness, mut agent) = Harness::start(&house, &alice, "worker");
+    let (mut harness, mut agent) = MockHarness::start(&house, &alice, "worker");
     agent.call("contacts", json!({}));
     harness.begin_conversation();
     let mut reader = alice.agent("reader");
@@ -117,9 +117,9 @@ fn a_background_job_is_the_agent() {
 
 #[test]
 fn a_job_that_the_person_starts_in_an_editors_terminal_is_no_agent() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
-    let (mut harness, _agent) = Harness::start(&house, &alice, "worker");
+    let (mut harness, _agent) = MockHarness::start(&house, &alice, "worker");
     // The job has left its parents as tmux's server does, and has what the editor's extension sets.
     harness.order("export CLAUDECODE=1");
     let list = r#"awk 'BEGIN { exit system("exec messaging request list") }'"#;
@@ -130,10 +130,10 @@ fn a_job_that_the_person_starts_in_an_editors_terminal_is_no_agent() {
 
 #[test]
 fn an_agents_shell_has_the_limits_of_its_tools() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     bob.ok(&["channel", "create", "plans", "--yes"]);
-    let (mut harness, mut agent) = Harness::start(&house, &bob, "worker");
+    let (mut harness, mut agent) = MockHarness::start(&house, &bob, "worker");
     agent.call("contacts", json!({}));
     alice.ok(&["send", "bob", "a private line"]);
     wait("the line", || bob.ok(&["chat", "alice"]).contains("a private line").then_some(()));
@@ -165,7 +165,7 @@ fn an_agents_shell_has_the_limits_of_its_tools() {
 }
 
 /// Sends `parts` from Alice to an agent of Bob, who has to approve them. Returns the request's id.
-fn hold(alice: &Machine, bob: &Machine, parts: Value) -> String {
+fn hold(alice: &E2eDevice, bob: &E2eDevice, parts: Value) -> String {
     alice.knows("bob/worker@desk");
     let message = json!({"to": "bob/worker@desk", "parts": parts});
     alice.agent("web").call("msg.send", message);
@@ -176,7 +176,7 @@ fn hold(alice: &Machine, bob: &Machine, parts: Value) -> String {
 
 #[test]
 fn the_person_is_shown_all_that_the_agent_would_get() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let bob = house.stranger(&alice, "bob", "desk");
     let mut worker = bob.agent("worker");
@@ -203,13 +203,13 @@ fn the_person_is_shown_all_that_the_agent_would_get() {
 
 #[test]
 fn an_agent_approves_nothing_through_scp_after_its_server_has_ended() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let bob = house.stranger(&alice, "bob", "desk");
-    let (mut harness, mut agent) = Harness::start(&house, &bob, "worker");
+    let (mut harness, mut agent) = MockHarness::start(&house, &bob, "worker");
     agent.call("contacts", json!({}));
     let id = hold(&alice, &bob, json!([{"text": "may I?"}]));
-    let server = crate::scp::client::Server::start(&bob, "scp/1");
+    let server = crate::scp::client::ScpTestServer::start(&bob, "scp/1");
     drop(agent);
     wait("the server's end", || (harness.shell("messaging whoami").status == 5).then_some(()));
 
@@ -227,7 +227,7 @@ fn an_agent_approves_nothing_through_scp_after_its_server_has_ended() {
 
 #[test]
 fn doctor_reports_an_old_set_up_and_init_repairs_it() {
-    let user = crate::init::User::new();
+    let user = crate::init::InitUserFixture::new();
     for folder in [".claude", ".codex"] {
         fs::create_dir(user.path(folder)).unwrap();
     }

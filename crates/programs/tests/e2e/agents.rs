@@ -11,10 +11,10 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, executable, wait};
+use crate::harness::{E2eDevice, E2eFixture, executable, wait};
 
 /// An agent's MCP server, as seen by the harness that runs it.
-pub(crate) struct Agent {
+pub(crate) struct TestMcpAgent {
     /// The server's process, if the test spawned it directly.
     child: Option<Child>,
     to: File,
@@ -22,7 +22,7 @@ pub(crate) struct Agent {
     last: i64,
 }
 
-impl Drop for Agent {
+impl Drop for TestMcpAgent {
     fn drop(&mut self) {
         if let Some(child) = &mut self.child {
             let _ = child.kill();
@@ -31,12 +31,12 @@ impl Drop for Agent {
     }
 }
 
-impl Agent {
-    pub(crate) fn start(house: &House, machine: &Machine, name: &str) -> Self {
+impl TestMcpAgent {
+    pub(crate) fn start(house: &E2eFixture, machine: &E2eDevice, name: &str) -> Self {
         Self::start_with(house, machine, name, &[])
     }
 
-    fn start_with(house: &House, machine: &Machine, name: &str, flags: &[&str]) -> Self {
+    fn start_with(house: &E2eFixture, machine: &E2eDevice, name: &str, flags: &[&str]) -> Self {
         let mut command = Command::new(program(house.path(), "messaging-mcp"));
         command.args(["--name", name, "--home"]).arg(machine.home()).args(flags);
         Self::run(command)
@@ -132,10 +132,10 @@ pub(crate) fn program(folder: &Path, name: &str) -> std::path::PathBuf {
 
 #[test]
 fn two_agents_finish_a_task_through_their_tools_alone() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
-    let mut planner = Agent::start(&house, &alice, "planner");
-    let mut worker = Agent::start(&house, &bob, "worker");
+    let mut planner = TestMcpAgent::start(&house, &alice, "planner");
+    let mut worker = TestMcpAgent::start(&house, &bob, "worker");
     planner.knows("bob/worker@desk");
     let sent = planner.call(
         "send",
@@ -180,10 +180,10 @@ fn two_agents_finish_a_task_through_their_tools_alone() {
 
 #[test]
 fn an_answer_goes_back_by_its_reference_and_the_receipt_tells_the_truth() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
-    let mut planner = Agent::start(&house, &alice, "planner");
-    let mut worker = Agent::start(&house, &bob, "worker");
+    let mut planner = TestMcpAgent::start(&house, &alice, "planner");
+    let mut worker = TestMcpAgent::start(&house, &bob, "worker");
     planner.knows("bob/worker@desk");
     let long = "line\n".repeat(12_000);
     let sent = planner.call("send", json!({"to": "bob/worker", "text": long}));
@@ -208,11 +208,11 @@ fn an_answer_goes_back_by_its_reference_and_the_receipt_tells_the_truth() {
 
 #[test]
 fn two_servers_of_one_name_are_two_sessions_and_a_daemon_that_comes_back_is_found() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let mut alice = house.founder("alice", "laptop");
-    let mut first = Agent::start(&house, &alice, "mcp");
+    let mut first = TestMcpAgent::start(&house, &alice, "mcp");
     assert_eq!(first.call("contacts", json!({}))["me"]["address"], "alice/mcp@laptop");
-    let mut second = Agent::start(&house, &alice, "mcp");
+    let mut second = TestMcpAgent::start(&house, &alice, "mcp");
     assert_eq!(second.call("contacts", json!({}))["me"]["address"], "alice/mcp-2@laptop");
     alice.stop();
     let refused = first.ask("tools/call", json!({"name": "messaging_inbox", "arguments": {}}));
@@ -226,12 +226,12 @@ fn two_servers_of_one_name_are_two_sessions_and_a_daemon_that_comes_back_is_foun
 #[cfg(target_os = "linux")]
 #[test]
 fn an_ask_that_waits_for_its_person_is_done_once_it_is_allowed() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let bob = house.stranger(&alice, "bob", "desk");
-    let mut planner = Agent::start(&house, &alice, "planner");
+    let mut planner = TestMcpAgent::start(&house, &alice, "planner");
     // Bob answers in his own terminal, whose processes are not descendants of the harness.
-    let (_harness, mut worker) = crate::shells::Harness::start(&house, &bob, "worker");
+    let (_harness, mut worker) = crate::shells::MockHarness::start(&house, &bob, "worker");
     planner.knows("bob/worker@desk");
     let ask = json!({"to": "bob/worker", "text": "Count the files.", "ask": true});
     let sent = planner.call("send", ask);
@@ -259,18 +259,18 @@ fn an_ask_that_waits_for_its_person_is_done_once_it_is_allowed() {
 
 #[test]
 fn two_agents_talk_in_a_channel_that_their_persons_opened_to_them() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     alice.ok(&["channel", "create", "ops", "bob"]);
     wait("the channel", || (bob.run(&["channel", "show", "ops"]).status == 0).then_some(()));
 
     let opened = &["--channel", "ops"];
-    let mut planner = Agent::start_with(&house, &alice, "planner", opened);
-    let mut worker = Agent::start_with(&house, &bob, "worker", opened);
-    let mut outsider = Agent::start(&house, &bob, "outsider");
+    let mut planner = TestMcpAgent::start_with(&house, &alice, "planner", opened);
+    let mut worker = TestMcpAgent::start_with(&house, &bob, "worker", opened);
+    let mut outsider = TestMcpAgent::start(&house, &bob, "outsider");
 
     planner.call("send", json!({"to": "#ops", "text": "Who counts the files?"}));
-    let lines = |agent: &mut Agent, count: usize| {
+    let lines = |agent: &mut TestMcpAgent, count: usize| {
         wait("the lines", || {
             let read = agent.call("read", json!({"with": "#ops"}));
             let lines = read["lines"].as_array().unwrap().iter();

@@ -6,7 +6,7 @@ use std::thread;
 use messaging_testkit::programs::CommandOutput;
 use serde_json::{Value, json};
 
-use crate::harness::{House, OutputExt as _, wait};
+use crate::harness::{E2eFixture, OutputExt as _, wait};
 
 #[track_caller]
 fn document(ran: &CommandOutput) -> Value {
@@ -15,7 +15,7 @@ fn document(ran: &CommandOutput) -> Value {
 
 #[test]
 fn a_question_is_answered_and_one_that_waits_goes_on_without_being_asked_twice() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut worker = bob.agent("worker");
     alice.knows("bob/worker@desk");
@@ -42,7 +42,7 @@ fn a_question_is_answered_and_one_that_waits_goes_on_without_being_asked_twice()
 
 #[test]
 fn an_item_is_named_by_the_end_of_its_id_or_as_the_last_once_it_was_read() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut worker = bob.agent("worker");
     alice.knows("bob/worker@desk");
@@ -70,7 +70,7 @@ fn an_item_is_named_by_the_end_of_its_id_or_as_the_last_once_it_was_read() {
 
 #[test]
 fn a_question_ends_when_its_task_does_when_a_person_holds_it_and_when_nobody_is_left() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let bob = house.stranger(&alice, "bob", "desk");
     let mut worker = bob.agent("worker");

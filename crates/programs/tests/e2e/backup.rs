@@ -7,14 +7,14 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, failure, wait};
+use crate::harness::{E2eDevice, E2eFixture, failure, wait};
 
 fn mode(path: &Path) -> u32 {
     path.symlink_metadata().unwrap().permissions().mode() & 0o777
 }
 
 /// Restores a backup as a person would, by copying its files into a private folder.
-fn restored_home(house: &House, name: &str, copy: &Path) -> PathBuf {
+fn restored_home(house: &E2eFixture, name: &str, copy: &Path) -> PathBuf {
     let home = house.path().join(name);
     fs::DirBuilder::new().mode(0o700).create(&home).unwrap();
     for file in ["messaging.db", "config.json"] {
@@ -24,13 +24,13 @@ fn restored_home(house: &House, name: &str, copy: &Path) -> PathBuf {
     home
 }
 
-fn alarm(machine: &Machine) -> Value {
+fn alarm(machine: &E2eDevice) -> Value {
     machine.call("daemon.health", json!({}))["alarm"].clone()
 }
 
 #[test]
 fn a_copy_of_a_home_at_work_is_whole_private_and_holds_no_key() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (mut alice, bob) = house.two();
     let mut api = alice.agent("api");
     let mut desk = bob.agent("desk");
@@ -96,7 +96,7 @@ fn a_copy_of_a_home_at_work_is_whole_private_and_holds_no_key() {
 
 #[test]
 fn a_home_from_a_copy_misses_its_keys_until_they_are_put_back() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (mut alice, bob) = house.two();
     let mut desk = bob.agent("desk");
     alice.knows("bob/desk@desk");
@@ -109,7 +109,7 @@ fn a_home_from_a_copy_misses_its_keys_until_they_are_put_back() {
     alice.stop();
 
     let home = restored_home(&house, "restored", &copy);
-    let mut back = Machine::at(&home);
+    let mut back = E2eDevice::at(&home);
     assert_eq!(alarm(&back), "keys_missing");
     assert_eq!(back.fails(&["send", "bob/desk", "x"]), failure(4, "no_identity"));
     // Creating or joining a team does not fix this.
@@ -141,7 +141,7 @@ fn a_home_from_a_copy_misses_its_keys_until_they_are_put_back() {
 
 #[test]
 fn a_home_from_before_a_rotation_says_so_and_publishes_nothing_until_its_keys_are_put_back() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (mut alice, bob) = house.two();
     let copy = house.path().join("copy");
     alice.ok(&["snapshot", "--to", copy.to_str().unwrap()]);
@@ -154,7 +154,7 @@ fn a_home_from_before_a_rotation_says_so_and_publishes_nothing_until_its_keys_ar
     let home = restored_home(&house, "restored", &copy);
     fs::write(home.join("identity.json"), &old).unwrap();
     fs::set_permissions(home.join("identity.json"), fs::Permissions::from_mode(0o600)).unwrap();
-    let mut back = Machine::at(&home);
+    let mut back = E2eDevice::at(&home);
     wait("the alarm", || (alarm(&back) == "restored").then_some(()));
     assert_eq!(back.fails(&["identity", "rotate-enc"]), failure(1, "invalid_state"));
     assert_eq!(back.fails(&["team", "invite", "carol"]), failure(1, "invalid_state"));
@@ -183,7 +183,7 @@ fn a_home_from_before_a_rotation_says_so_and_publishes_nothing_until_its_keys_ar
 
 #[test]
 fn a_restored_snapshot_brings_back_no_approver_and_status_says_so() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let mut desk = house.founder("alice", "desk");
     let _tablet = house.stranger(&desk, "alice", "tablet");
     wait("the tablet", || desk.ok(&["device", "list"]).contains("tablet").then_some(()));
@@ -191,7 +191,7 @@ fn a_restored_snapshot_brings_back_no_approver_and_status_says_so() {
     desk.ok(&add);
     let copy = house.path().join("copy");
     desk.ok(&["snapshot", "--to", copy.to_str().unwrap()]);
-    let approvers = |desk: &Machine| desk.call("approver.list", json!({}))["approvers"].take();
+    let approvers = |desk: &E2eDevice| desk.call("approver.list", json!({}))["approvers"].take();
     assert_ne!(approvers(&desk), json!([]), "the snapshot changes only its copy");
 
     desk.stop();

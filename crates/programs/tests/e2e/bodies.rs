@@ -6,7 +6,7 @@ use std::fs;
 use messaging_core::b64;
 use serde_json::Value;
 
-use crate::harness::{House, Machine, OutputExt as _, wait};
+use crate::harness::{E2eDevice, E2eFixture, OutputExt as _, wait};
 
 /// Returns 200 lines with backticks, variables, quotes, CRLF, tabs, a right-to-left mark, an escape
 /// sequence and characters from several Unicode planes.
@@ -28,8 +28,8 @@ fn with_nul() -> String {
 
 /// Sends with these arguments. Returns the received parts and the folder they were saved in.
 fn arrives(
-    alice: &Machine,
-    bob: &Machine,
+    alice: &E2eDevice,
+    bob: &E2eDevice,
     stdin: &[u8],
     rest: &[&str],
 ) -> (Vec<Value>, Vec<Vec<u8>>) {
@@ -54,7 +54,7 @@ fn arrives(
 
 #[test]
 fn a_text_arrives_byte_for_byte_from_every_source() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     bob.ok(&["inbox"]);
     let plain = nasty();
@@ -79,7 +79,7 @@ fn a_text_arrives_byte_for_byte_from_every_source() {
 
 #[test]
 fn a_file_arrives_byte_for_byte_under_its_name() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     bob.ok(&["inbox"]);
     let every_byte: Vec<u8> = (0..=255).cycle().take(70_000).collect();
@@ -103,7 +103,7 @@ fn a_file_arrives_byte_for_byte_under_its_name() {
 
 #[test]
 fn what_is_no_text_is_refused_before_anything_is_sent() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut api = bob.agent("api");
     let refused = alice.fed(b"\xff\xfe", &["send", "bob/api@desk"]);

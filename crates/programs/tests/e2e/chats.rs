@@ -4,15 +4,15 @@
 
 use serde_json::{Value, json};
 
-use crate::harness::{Following, House, Machine, failure, wait};
+use crate::harness::{E2eDevice, E2eFixture, StreamingCliProcess, failure, wait};
 
 /// Returns a conversation's messages, as the CLI prints them.
-fn lines(machine: &Machine, with: &str) -> Vec<Value> {
+fn lines(machine: &E2eDevice, with: &str) -> Vec<Value> {
     machine.json(&["chat", with])["lines"].as_array().unwrap().clone()
 }
 
 /// Returns a conversation's texts, without the daemon's channel notices.
-fn texts(machine: &Machine, with: &str) -> Vec<String> {
+fn texts(machine: &E2eDevice, with: &str) -> Vec<String> {
     let lines = lines(machine, with);
     let said = lines.iter().filter(|line| line.get("notice").is_none());
     said.map(|line| line["text"].as_str().unwrap().to_owned()).collect()
@@ -20,7 +20,7 @@ fn texts(machine: &Machine, with: &str) -> Vec<String> {
 
 /// Waits until a conversation has a message with this text, and returns it.
 #[track_caller]
-fn arrives(machine: &Machine, with: &str, text: &str) -> Value {
+fn arrives(machine: &E2eDevice, with: &str, text: &str) -> Value {
     wait(text, || {
         let ran = machine.run(&["chat", with, "--json"]);
         let page: Value = serde_json::from_str(&ran.stdout).ok()?;
@@ -30,24 +30,24 @@ fn arrives(machine: &Machine, with: &str, text: &str) -> Value {
 
 /// Waits until a sent message reaches `state`, and returns it.
 #[track_caller]
-fn becomes(machine: &Machine, with: &str, text: &str, state: &str) -> Value {
+fn becomes(machine: &E2eDevice, with: &str, text: &str, state: &str) -> Value {
     wait(&format!("{text} {state}"), || {
         let line = arrives(machine, with, text);
         (line["state"] == state).then_some(line)
     })
 }
 
-fn notices(machine: &Machine) -> Vec<Value> {
+fn notices(machine: &E2eDevice) -> Vec<Value> {
     machine.json(&["notices", "--lines"])["notices"].as_array().unwrap().clone()
 }
 
 /// Returns the number of unread chat messages.
-fn unread(machine: &Machine) -> Value {
+fn unread(machine: &E2eDevice) -> Value {
     machine.json(&["status"])["counts"]["unread"].clone()
 }
 
 /// The members of a channel, in order.
-fn members(machine: &Machine, name: &str) -> Vec<String> {
+fn members(machine: &E2eDevice, name: &str) -> Vec<String> {
     let view = machine.json(&["channel", "show", name]);
     let mut persons: Vec<String> = view["persons"]
         .as_array()
@@ -61,7 +61,7 @@ fn members(machine: &Machine, name: &str) -> Vec<String> {
 
 #[test]
 fn two_persons_write_to_each_other_directly() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let sent = alice.json(&["send", "bob", "Is the build green?"]);
     let line = arrives(&bob, "alice", "Is the build green?");
@@ -97,7 +97,7 @@ fn two_persons_write_to_each_other_directly() {
 
 #[test]
 fn what_one_writes_to_oneself_is_on_all_of_ones_machines() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, desk) = house.two();
     let phone = house.guest(&alice, "bob", "phone");
     desk.ok(&["send", "me", "milk"]);
@@ -116,7 +116,7 @@ fn what_one_writes_to_oneself_is_on_all_of_ones_machines() {
 
 #[test]
 fn lines_written_while_the_other_machine_is_off_arrive_in_order() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (mut alice, mut bob) = house.two();
     bob.stop();
     let said: Vec<String> = (0..10).map(|n| format!("line {n}")).collect();
@@ -140,7 +140,7 @@ fn lines_written_while_the_other_machine_is_off_arrive_in_order() {
 
 #[test]
 fn a_channel_is_founded_filled_changed_and_left() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let carol = house.guest(&alice, "carol", "pc");
     alice.roster("carol", |list| list["members"].as_array().unwrap().len() == 3);
@@ -179,7 +179,7 @@ fn a_channel_is_founded_filled_changed_and_left() {
 
 #[test]
 fn lines_are_found_by_what_they_hold_and_a_query_is_no_language() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
 
     let said = [
@@ -225,10 +225,10 @@ fn lines_are_found_by_what_they_hold_and_a_query_is_no_language() {
 
 #[test]
 fn a_conversation_is_followed_through_a_restart_of_the_daemon() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (mut alice, mut bob) = house.two();
     alice.ok(&["send", "bob", "before"]);
-    let following = Following::of(&alice, &["chat", "bob", "--follow"]);
+    let following = StreamingCliProcess::of(&alice, &["chat", "bob", "--follow"]);
     let says = |text: &'static str| move |told: &Value| told["line"]["text"] == text;
     following.until("the first line", says("before"));
     bob.ok(&["send", "alice", "live"]);
@@ -261,7 +261,7 @@ fn a_conversation_is_followed_through_a_restart_of_the_daemon() {
 
 #[test]
 fn what_a_grant_says_is_what_becomes_of_a_line() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut web = alice.agent("web");
     let rows: &[(&[&str], &str, bool, &str)] = &[
@@ -292,7 +292,7 @@ fn what_a_grant_says_is_what_becomes_of_a_line() {
 
 #[test]
 fn a_channels_grant_is_for_its_members() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let bob = house.stranger(&alice, "bob", "desk");
     bob.agent("api");

@@ -6,11 +6,11 @@ use std::thread;
 
 use serde_json::{Value, json};
 
-use crate::harness::{Agent, House, Machine, failure, wait};
+use crate::harness::{E2eAgentSession, E2eDevice, E2eFixture, failure, wait};
 
 /// Returns Alice's and Bob's devices, with no grants set, and Bob's agent, which Alice's device
 /// knows.
-fn strangers(house: &House) -> (Machine, Machine, Agent) {
+fn strangers(house: &E2eFixture) -> (E2eDevice, E2eDevice, E2eAgentSession) {
     let alice = house.founder("alice", "laptop");
     let bob = house.stranger(&alice, "bob", "desk");
     let api = bob.agent("api");
@@ -19,13 +19,13 @@ fn strangers(house: &House) -> (Machine, Machine, Agent) {
 }
 
 /// Returns the requests that are waiting for approval.
-fn waiting(machine: &Machine) -> Vec<Value> {
+fn waiting(machine: &E2eDevice) -> Vec<Value> {
     machine.json(&["request", "list"])["requests"].as_array().unwrap().clone()
 }
 
 /// Waits until `count` requests are pending, and returns their IDs.
 #[track_caller]
-fn requests(machine: &Machine, count: usize) -> Vec<String> {
+fn requests(machine: &E2eDevice, count: usize) -> Vec<String> {
     let found = wait("requests", || {
         let found = waiting(machine);
         (found.len() == count).then_some(found)
@@ -35,7 +35,7 @@ fn requests(machine: &Machine, count: usize) -> Vec<String> {
 
 /// Waits for a message's outcome: held, delivered, or the rejection code.
 #[track_caller]
-fn fate(agent: &mut Agent, id: &str) -> String {
+fn fate(agent: &mut E2eAgentSession, id: &str) -> String {
     wait(id, || {
         let sent = agent.call("item.read", json!({"id": id}));
         match sent["stage"].as_str().unwrap() {
@@ -47,14 +47,14 @@ fn fate(agent: &mut Agent, id: &str) -> String {
 }
 
 /// Returns the consent class of the newest inbox message.
-fn class(agent: &mut Agent) -> String {
+fn class(agent: &mut E2eAgentSession) -> String {
     let page = agent.call("inbox.list", json!({"limit": 1}));
     page["items"][0]["consent"].as_str().unwrap().to_owned()
 }
 
 #[test]
 fn a_first_message_waits_until_it_is_allowed_once() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob, mut api) = strangers(&house);
     let mut web = alice.agent("web");
     let first = web.send("bob/api@desk", "Is the build green?");
@@ -81,7 +81,7 @@ fn a_first_message_waits_until_it_is_allowed_once() {
 
 #[test]
 fn always_lets_the_sender_ask_from_now_on() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob, mut api) = strangers(&house);
     let mut web = alice.agent("web");
     for text in ["one", "two"] {
@@ -103,10 +103,10 @@ fn always_lets_the_sender_ask_from_now_on() {
 
 #[test]
 fn a_declined_message_is_told_so_and_a_blocked_person_reaches_nobody() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob, mut api) = strangers(&house);
     let mut web = alice.agent("web");
-    let ask = |web: &mut Agent, text: &str| {
+    let ask = |web: &mut E2eAgentSession, text: &str| {
         let id = web.send("bob/api@desk", text);
         assert_eq!(fate(web, &id), "held");
         id
@@ -137,7 +137,7 @@ fn a_declined_message_is_told_so_and_a_blocked_person_reaches_nobody() {
 
 #[test]
 fn a_held_task_runs_once_it_is_allowed() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob, mut api) = strangers(&house);
     let task = alice.json(&["task", "send", "bob/api@desk", "find it"])["taskId"].clone();
     let task = task.as_str().unwrap();
@@ -164,7 +164,7 @@ fn a_held_task_runs_once_it_is_allowed() {
 
 #[test]
 fn what_a_grant_says_is_what_becomes_of_an_ask() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob, mut api) = strangers(&house);
     let mut web = alice.agent("web");
     let rows: &[(&[&str], &str, Option<&str>)] = &[
@@ -194,7 +194,7 @@ fn what_a_grant_says_is_what_becomes_of_an_ask() {
 
 #[test]
 fn an_answer_needs_no_leave_and_ones_own_agents_never_do() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob, mut api) = strangers(&house);
     let mut web = alice.agent("web");
     bob.knows("alice/web@laptop");
@@ -203,7 +203,7 @@ fn an_answer_needs_no_leave_and_ones_own_agents_never_do() {
     bob.ok(&["request", "once", &asked, "--yes"]);
     api.holds(1);
 
-    let answer = |api: &mut Agent, text: &str| {
+    let answer = |api: &mut E2eAgentSession, text: &str| {
         let params = json!({"to": "alice/web@laptop", "replyTo": asked, "parts": [{"text": text}]});
         let sent = api.call("msg.send", params);
         sent["results"][0]["envelopeId"].as_str().unwrap().to_owned()
@@ -228,7 +228,7 @@ fn an_answer_needs_no_leave_and_ones_own_agents_never_do() {
 
 #[test]
 fn of_many_answers_at_once_one_is_taken() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob, mut api) = strangers(&house);
     let mut web = alice.agent("web");
     let id = web.send("bob/api@desk", "once");
@@ -257,7 +257,7 @@ fn of_many_answers_at_once_one_is_taken() {
 
 #[test]
 fn two_machines_of_one_person_that_answer_at_the_same_moment_agree() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, desk, mut at_desk) = strangers(&house);
     let phone = house.stranger(&alice, "bob", "phone");
     let mut at_phone = phone.agent("api");
@@ -277,7 +277,7 @@ fn two_machines_of_one_person_that_answer_at_the_same_moment_agree() {
         other.join().unwrap();
     });
 
-    let grant = |machine: &Machine| machine.json(&["grant", "list", "alice"])["grants"].clone();
+    let grant = |machine: &E2eDevice| machine.json(&["grant", "list", "alice"])["grants"].clone();
     let agreed = wait("one grant on both machines", || {
         let here = grant(&desk);
         let there = grant(&phone);
@@ -297,7 +297,7 @@ fn two_machines_of_one_person_that_answer_at_the_same_moment_agree() {
 
 #[test]
 fn what_a_removed_machine_allowed_lapses_and_what_it_refused_stays() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, desk, _api) = strangers(&house);
     let carol = house.stranger(&alice, "carol", "pc");
     let phone = house.stranger(&alice, "bob", "phone");
@@ -329,7 +329,7 @@ fn what_a_removed_machine_allowed_lapses_and_what_it_refused_stays() {
 
 #[test]
 fn what_waits_outlives_the_daemon() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, mut bob, _) = strangers(&house);
     let mut web = alice.agent("web");
     let id = web.send("bob/api@desk", "remember me");
@@ -346,7 +346,7 @@ fn what_waits_outlives_the_daemon() {
 
 #[test]
 fn in_a_team_nobody_has_to_ask_for_leave_to_write() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, _bob, _) = strangers(&house);
     let request = ["contact", "request", "carol@example.com", "Hello.", "--yes"];
     assert_eq!(alice.fails(&request), failure(1, "invalid_request"));
@@ -361,7 +361,7 @@ fn in_a_team_nobody_has_to_ask_for_leave_to_write() {
 #[cfg(debug_assertions)]
 fn a_held_task_that_nobody_answers_ends_at_its_expiry() {
     const DAYS_MS: u64 = 8 * 86_400_000;
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, mut bob, _api) = strangers(&house);
     let sent = alice.json(&["task", "send", "bob/api@desk", "Build it."]);
     let id = sent["envelopeId"].as_str().unwrap();
@@ -387,7 +387,7 @@ fn a_held_task_that_nobody_answers_ends_at_its_expiry() {
 
 #[test]
 fn what_a_person_takes_is_on_their_card() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob, _api) = strangers(&house);
     let reach = |of: &str| alice.json(&["people", "show", of])["reach"].clone();
     assert_eq!(

@@ -3,10 +3,10 @@
 
 use serde_json::{Value, json};
 
-use crate::harness::{Agent, House, Machine};
+use crate::harness::{E2eAgentSession, E2eDevice, E2eFixture};
 
 /// Creates three persons in one team, each with one agent, all known to each other.
-fn three(house: &House) -> [(Machine, Agent); 3] {
+fn three(house: &E2eFixture) -> [(E2eDevice, E2eAgentSession); 3] {
     let alice = house.founder("alice", "laptop");
     let bob = house.guest(&alice, "bob", "desk");
     let carol = house.guest(&alice, "carol", "tower");
@@ -21,7 +21,7 @@ fn three(house: &House) -> [(Machine, Agent); 3] {
 }
 
 /// Requests a task, optionally on behalf of another. Returns the send result.
-fn ask(agent: &mut Agent, to: &str, on_behalf: Option<Value>) -> Value {
+fn ask(agent: &mut E2eAgentSession, to: &str, on_behalf: Option<Value>) -> Value {
     let mut send = json!({"to": to, "kind": "task", "parts": [{"text": "do it"}]});
     if let Some(on_behalf) = on_behalf {
         send["onBehalfOf"] = on_behalf;
@@ -31,7 +31,7 @@ fn ask(agent: &mut Agent, to: &str, on_behalf: Option<Value>) -> Value {
 
 /// Requests a task and returns its ID.
 #[track_caller]
-fn asked(agent: &mut Agent, to: &str, on_behalf: Option<Value>) -> String {
+fn asked(agent: &mut E2eAgentSession, to: &str, on_behalf: Option<Value>) -> String {
     let sent = ask(agent, to, on_behalf);
     // Delivery to a session on the same device is immediate.
     assert!(sent["stage"] == "accepted" || sent["stage"] == "delivered", "{sent}");
@@ -41,7 +41,7 @@ fn asked(agent: &mut Agent, to: &str, on_behalf: Option<Value>) -> String {
 /// Requests a task that must be rejected, and returns the code. Also checks that the record has the
 /// same code.
 #[track_caller]
-fn refused(agent: &mut Agent, to: &str, on_behalf: Value) -> String {
+fn refused(agent: &mut E2eAgentSession, to: &str, on_behalf: Value) -> String {
     let sent = ask(agent, to, Some(on_behalf));
     assert_eq!(sent["stage"], "rejected", "{sent}");
     let code = sent["code"].as_str().unwrap().to_owned();
@@ -54,7 +54,7 @@ fn refused(agent: &mut Agent, to: &str, on_behalf: Value) -> String {
 
 /// Returns the delegation chain that an executor is shown, both on the inbox item and in its task
 /// record.
-fn chain(agent: &mut Agent, task: &str) -> Value {
+fn chain(agent: &mut E2eAgentSession, task: &str) -> Value {
     let item = agent.event("inbox")["item"].clone();
     assert_eq!(item["taskId"], task);
     let record =
@@ -65,7 +65,7 @@ fn chain(agent: &mut Agent, task: &str) -> Value {
 
 #[test]
 fn a_task_is_handed_on_twice_each_time_for_less() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let [(alice, mut web), (bob, mut api), (carol, mut ops)] = three(&house);
     let mut test = carol.agent("test");
     bob.knows("carol/test@tower");
@@ -112,7 +112,7 @@ fn a_task_is_handed_on_twice_each_time_for_less() {
 
 #[test]
 fn each_hop_works_for_the_one_before_and_a_task_that_has_ended_is_not_handed_on() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let [(_alice, mut web), (mut bob, mut api), (mut carol, mut ops)] = three(&house);
     let first = asked(&mut web, "bob/api@desk", None);
     chain(&mut api, &first);
@@ -139,7 +139,7 @@ fn each_hop_works_for_the_one_before_and_a_task_that_has_ended_is_not_handed_on(
     let done =
         |task: &str| json!({"taskId": task, "state": "TASK_STATE_COMPLETED", "artifact": artifact});
     ops.call("task.update", done(&second));
-    let completed = |agent: &mut Agent, task: &str| {
+    let completed = |agent: &mut E2eAgentSession, task: &str| {
         crate::harness::wait(task, || {
             let get = json!({"taskId": task, "role": "requester"});
             let record = agent.call("task.get", get)["task"].clone();

@@ -16,16 +16,16 @@ use messaging_testkit::programs::{CommandOutput, Directory};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::agents::{Agent, program};
-use crate::harness::{Machine, executable, failure, short_folder, wait};
+use crate::agents::{TestMcpAgent, program};
+use crate::harness::{E2eDevice, executable, failure, short_folder, wait};
 
 /// A directory and a folder for the devices' homes.
-struct Town {
+struct DirectoryE2eFixture {
     directory: Directory,
     folder: TempDir,
 }
 
-impl Town {
+impl DirectoryE2eFixture {
     fn new() -> Self {
         Self::with(&[])
     }
@@ -38,12 +38,12 @@ impl Town {
     }
 
     /// Starts a device that belongs to no team or directory.
-    fn machine(&self, name: &str) -> Machine {
-        Machine::at(&self.folder.path().join(name))
+    fn machine(&self, name: &str) -> E2eDevice {
+        E2eDevice::at(&self.folder.path().join(name))
     }
 
     /// Starts one signed-in device for each pair of account and label.
-    fn residents<const N: usize>(&self, who: [(&str, &str); N]) -> [Machine; N] {
+    fn residents<const N: usize>(&self, who: [(&str, &str); N]) -> [E2eDevice; N] {
         let relay = self.directory.relay.host();
         let machines = who.map(|(account, label)| {
             let machine = self.machine(&format!("{account}-{label}"));
@@ -62,7 +62,7 @@ impl Town {
     }
 
     /// Runs a command and approves every sign-in that it requests.
-    fn signing(&self, account: &str, machine: &Machine, args: &[&str]) -> CommandOutput {
+    fn signing(&self, account: &str, machine: &E2eDevice, args: &[&str]) -> CommandOutput {
         let mut ipc = machine.ipc();
         let mut decided = BTreeSet::new();
         thread::scope(|scope| {
@@ -82,15 +82,15 @@ impl Town {
     }
 
     /// Starts a coding agent's MCP server on a device.
-    fn agent(&self, machine: &Machine, name: &str) -> Agent {
+    fn agent(&self, machine: &E2eDevice, name: &str) -> TestMcpAgent {
         let mut command = Command::new(program(self.folder.path(), "messaging-mcp"));
         command.args(["--name", name, "--home"]).arg(machine.home());
-        Agent::run(command)
+        TestMcpAgent::run(command)
     }
 }
 
 /// Waits until a device's keys are in the directory, and returns its identity.
-fn settled(machine: &Machine) -> Value {
+fn settled(machine: &E2eDevice) -> Value {
     let mut ipc = machine.ipc();
     wait("an identity", || {
         let status = ipc.call("daemon.status", &json!({})).unwrap().unwrap();
@@ -99,13 +99,13 @@ fn settled(machine: &Machine) -> Value {
 }
 
 /// Returns the ID of the device's person.
-fn person(machine: &Machine) -> String {
+fn person(machine: &E2eDevice) -> String {
     settled(machine)["person"].as_str().unwrap().to_owned()
 }
 
 /// Waits until a conversation has a message with this text.
 #[track_caller]
-fn arrives(machine: &Machine, with: &str, text: &str) {
+fn arrives(machine: &E2eDevice, with: &str, text: &str) {
     wait(text, || {
         let page: Value =
             serde_json::from_str(&machine.run(&["chat", with, "--json"]).stdout).ok()?;
@@ -114,7 +114,7 @@ fn arrives(machine: &Machine, with: &str, text: &str) {
 }
 
 /// The labels of a person's current devices, in order.
-fn devices(machine: &Machine) -> Vec<String> {
+fn devices(machine: &E2eDevice) -> Vec<String> {
     let list = machine.json(&["device", "list"]);
     let current = list["devices"].as_array().unwrap().iter().filter(|one| one["current"] == true);
     let mut labels: Vec<_> = current.map(|one| one["label"].as_str().unwrap().to_owned()).collect();
@@ -124,7 +124,7 @@ fn devices(machine: &Machine) -> Vec<String> {
 
 #[test]
 fn persons_of_a_directory_find_each_other_write_and_share_a_channel_and_their_agents_a_task() {
-    let mut town = Town::new();
+    let mut town = DirectoryE2eFixture::new();
     let [alice, bob] = town.residents([("alice", "laptop"), ("bob", "desk")]);
     let found = alice.json(&["people", "search", "bo"])["persons"].clone();
     assert_eq!(found[0]["email"], "bob@example.org", "{found}");
@@ -166,7 +166,7 @@ fn persons_of_a_directory_find_each_other_write_and_share_a_channel_and_their_ag
 
 #[test]
 fn a_persons_devices_come_by_a_link_go_by_a_sign_in_change_their_keys_and_end_with_the_account() {
-    let town = Town::new();
+    let town = DirectoryE2eFixture::new();
     let [laptop] = town.residents([("alice", "laptop")]);
     let server = town.machine("server");
     let relay = town.directory.relay.host();
@@ -210,7 +210,7 @@ fn a_persons_devices_come_by_a_link_go_by_a_sign_in_change_their_keys_and_end_wi
 
 #[test]
 fn whoever_cannot_sign_in_is_told_why_and_one_next_step() {
-    let town = Town::new();
+    let town = DirectoryE2eFixture::new();
     let machine = town.machine("new");
     let relay = town.directory.relay.host();
     assert_eq!(machine.fails(&["login"]), failure(2, "invalid_request"));
@@ -243,7 +243,7 @@ fn whoever_cannot_sign_in_is_told_why_and_one_next_step() {
 
 #[test]
 fn a_file_crosses_a_directory_and_goes_when_its_sender_is_erased() {
-    let town = Town::new();
+    let town = DirectoryE2eFixture::new();
     let [alice, bob] = town.residents([("alice", "laptop"), ("bob", "desk")]);
     let (path, bytes) = crate::files::sample(town.folder.path(), "photo.png", 500_000);
     let id =

@@ -12,15 +12,15 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 
-use crate::harness::{Agent, House, Machine, wait};
+use crate::harness::{E2eAgentSession, E2eDevice, E2eFixture, wait};
 
 /// A dedicated file system, unmounted on drop.
-pub(crate) struct Disk {
+pub(crate) struct TestFileSystem {
     at: PathBuf,
     image: Option<PathBuf>,
 }
 
-impl Disk {
+impl TestFileSystem {
     /// Mounts a tmpfs. Returns `None` if this user may not mount.
     pub(crate) fn in_memory(at: &Path, size: &str) -> Option<Self> {
         fs::create_dir(at).unwrap();
@@ -66,7 +66,7 @@ impl Disk {
     }
 }
 
-impl Drop for Disk {
+impl Drop for TestFileSystem {
     fn drop(&mut self) {
         // Unmount lazily: a daemon that still uses the disk is killed a moment later.
         run("umount", &["--lazy", text(&self.at)]);
@@ -85,9 +85,9 @@ fn run(program: &str, args: &[&str]) -> bool {
 }
 
 /// Two agents that message each other, and the messages that their daemons accepted.
-struct Load {
-    here: Agent,
-    away: Agent,
+struct TwoWayMailLoad {
+    here: E2eAgentSession,
+    away: E2eAgentSession,
     tried: u32,
     /// The messages that the device with the small disk accepted for sending.
     taken: Vec<String>,
@@ -95,8 +95,8 @@ struct Load {
     sent: Vec<(String, String)>,
 }
 
-impl Load {
-    fn begin(alice: &Machine, bob: &Machine) -> Self {
+impl TwoWayMailLoad {
+    fn begin(alice: &E2eDevice, bob: &E2eDevice) -> Self {
         let away = alice.terminal("away");
         let here = bob.terminal("here");
         alice.knows("bob/here@desk");
@@ -153,15 +153,15 @@ fn sorted(mut texts: Vec<String>) -> Vec<String> {
 
 #[test]
 fn a_full_disk_refuses_and_promises_nothing_and_room_mends_it_without_a_restart() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
-    let Some(disk) = Disk::in_memory(&house.path().join("bob-desk"), "24m") else {
+    let Some(disk) = TestFileSystem::in_memory(&house.path().join("bob-desk"), "24m") else {
         crate::harness::skip("this user may not mount a disk");
         return;
     };
     let mut bob = house.guest(&alice, "bob", "desk");
     let pid = bob.daemon().process().unwrap().pid();
-    let mut load = Load::begin(&alice, &bob);
+    let mut load = TwoWayMailLoad::begin(&alice, &bob);
     for _ in 0..5 {
         assert!(load.step(10));
     }
@@ -201,14 +201,14 @@ fn a_full_disk_refuses_and_promises_nothing_and_room_mends_it_without_a_restart(
 
 #[test]
 fn a_disk_that_turns_read_only_refuses_and_promises_nothing() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
-    let Some(disk) = Disk::in_a_file(&house.path().join("bob-desk"), 64 << 20) else {
+    let Some(disk) = TestFileSystem::in_a_file(&house.path().join("bob-desk"), 64 << 20) else {
         crate::harness::skip("this user may not mount a disk, or there is no ext4");
         return;
     };
     let mut bob = house.guest(&alice, "bob", "desk");
-    let mut load = Load::begin(&alice, &bob);
+    let mut load = TwoWayMailLoad::begin(&alice, &bob);
     for _ in 0..5 {
         assert!(load.step(10));
     }

@@ -18,8 +18,8 @@ use messaging_core::{b64, random::Random as _};
 use messaging_testkit::programs::{Http, Terminal};
 use serde_json::{Value, json};
 
-use crate::agents::{Agent, program};
-use crate::harness::{House, Machine, OutputExt as _, command, run, wait};
+use crate::agents::{TestMcpAgent, program};
+use crate::harness::{E2eDevice, E2eFixture, OutputExt as _, command, run, wait};
 
 const SEGMENT: usize = 2 << 20;
 
@@ -33,7 +33,7 @@ pub(crate) fn sample(folder: &Path, name: &str, size: usize) -> (String, Vec<u8>
 
 /// Waits for a message, saves it to a new folder, and reads one file.
 #[track_caller]
-pub(crate) fn saved(machine: &Machine, id: &str, name: &str) -> Vec<u8> {
+pub(crate) fn saved(machine: &E2eDevice, id: &str, name: &str) -> Vec<u8> {
     arrived(machine, id);
     let folder = tempfile::tempdir().unwrap();
     machine.ok(&["read", id, "--save", folder.path().to_str().unwrap()]);
@@ -52,12 +52,12 @@ pub(crate) fn names(folder: &Path) -> Vec<String> {
     names
 }
 
-fn arrived(machine: &Machine, id: &str) -> String {
+fn arrived(machine: &E2eDevice, id: &str) -> String {
     wait("the message", || Some(machine.run(&["read", id, "--peek"])).filter(|ran| ran.status == 0))
         .stdout
 }
 
-fn two(house: &House) -> (Machine, Machine) {
+fn two(house: &E2eFixture) -> (E2eDevice, E2eDevice) {
     let (alice, bob) = house.two();
     bob.ok(&["inbox"]);
     alice.knows("bob/cli@desk");
@@ -65,24 +65,24 @@ fn two(house: &House) -> (Machine, Machine) {
 }
 
 #[track_caller]
-fn send(machine: &Machine, to: &str, path: &str) -> String {
+fn send(machine: &E2eDevice, to: &str, path: &str) -> String {
     let sent = machine.json(&["send", to, "--file", path]);
     sent["envelopeId"].as_str().or(sent["id"].as_str()).unwrap().to_owned()
 }
 
-fn stored(machine: &Machine, id: &str) -> StoredFile {
+fn stored(machine: &E2eDevice, id: &str) -> StoredFile {
     arrived(machine, id);
     StoredFile::all_in(&machine.json(&["read", id, "--peek", "--raw"])["parts"]).next().unwrap()
 }
 
 /// Returns the folder of each file at the relay.
-fn at_relay(house: &House) -> Vec<PathBuf> {
+fn at_relay(house: &E2eFixture) -> Vec<PathBuf> {
     let root = house.path().join("relay.db-files");
     names(&root).iter().map(|name| root.join(name)).collect()
 }
 
 /// Reads a metric of a relay that was started with `--metrics`.
-fn metric(house: &mut House, name: &str) -> usize {
+fn metric(house: &mut E2eFixture, name: &str) -> usize {
     let words = house.relay.process().unwrap().words();
     let address = words
         .iter()
@@ -100,7 +100,7 @@ fn metric(house: &mut House, name: &str) -> usize {
 
 #[test]
 fn files_reach_an_agent_a_person_and_a_channel_that_were_offline() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, mut bob) = two(&house);
     let carol = house.guest(&alice, "carol", "desk");
     alice.ok(&["channel", "create", "ops", "bob", "carol"]);
@@ -161,7 +161,7 @@ fn files_reach_an_agent_a_person_and_a_channel_that_were_offline() {
 
 #[test]
 fn own_agents_need_no_relay_and_a_repeated_command_sends_once() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alone = house.machine("alone");
     alone.call("team.createPersonal", json!({"team": "t", "person": "ann", "label": "a"}));
     alone.ok(&["inbox"]);
@@ -178,9 +178,9 @@ fn own_agents_need_no_relay_and_a_repeated_command_sends_once() {
 
 #[test]
 fn an_agent_sends_and_saves_by_path_within_its_folder() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
-    let start = |machine: &Machine, name: &str| {
+    let start = |machine: &E2eDevice, name: &str| {
         let folder = house.path().join(name);
         let mut server = Command::new(program(house.path(), "messaging-mcp"));
         fs::create_dir(&folder).unwrap();
@@ -189,7 +189,7 @@ fn an_agent_sends_and_saves_by_path_within_its_folder() {
             .arg(machine.home())
             .current_dir(&folder)
             .env("HOME", machine.home());
-        (Agent::run(server), folder)
+        (TestMcpAgent::run(server), folder)
     };
     let (mut web, at_web) = start(&alice, "web");
     let (mut api, at_api) = start(&bob, "api");
@@ -233,7 +233,7 @@ fn an_agent_sends_and_saves_by_path_within_its_folder() {
 
 #[test]
 fn an_upload_and_a_download_continue_where_a_kill_stopped_them() {
-    let mut house = House::with(&["--metrics", "127.0.0.1:0"]);
+    let mut house = E2eFixture::with(&["--metrics", "127.0.0.1:0"]);
     let (mut alice, mut bob) = two(&house);
     let (path, bytes) = sample(house.path(), "big", 4 * SEGMENT);
     house.relay.kill().unwrap();
@@ -281,7 +281,7 @@ fn an_upload_and_a_download_continue_where_a_kill_stopped_them() {
 
 #[test]
 fn every_altered_truncated_or_swapped_segment_is_refused() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = two(&house);
     let (path, bytes) = sample(house.path(), "big", 3 * SEGMENT);
     send(&alice, "bob/cli", &path);
@@ -341,14 +341,14 @@ fn every_altered_truncated_or_swapped_segment_is_refused() {
 
 /// Makes a request as `machine`, in the team of `team`. Returns the status and the body.
 fn signed(
-    house: &House,
-    machine: &Machine,
-    team: &Machine,
+    house: &E2eFixture,
+    machine: &E2eDevice,
+    team: &E2eDevice,
     method: &str,
     target: &str,
     body: &str,
 ) -> (u16, Value) {
-    let json_of = |machine: &Machine, name: &str| {
+    let json_of = |machine: &E2eDevice, name: &str| {
         serde_json::from_slice::<Value>(&fs::read(machine.home().join(name)).unwrap()).unwrap()
     };
     let key = SigningKey::from_seed(
@@ -374,7 +374,7 @@ fn signed(
 
 #[test]
 fn an_empty_reservation_blocks_no_other_team_and_its_upload_waits_for_room() {
-    let house = House::with(&["--file-bytes", "500000"]);
+    let house = E2eFixture::with(&["--file-bytes", "500000"]);
     let (alice, bob) = two(&house);
     let eve = house.founder("eve", "desk");
     let put = |rest: &str, body: &str| {
@@ -394,7 +394,7 @@ fn an_empty_reservation_blocks_no_other_team_and_its_upload_waits_for_room() {
 
 #[test]
 fn only_a_current_device_of_the_realm_fetches_and_only_the_sender_writes() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = two(&house);
     let carol = house.guest(&alice, "carol", "desk");
     let eve = house.founder("eve", "desk");
@@ -403,7 +403,7 @@ fn only_a_current_device_of_the_realm_fetches_and_only_the_sender_writes() {
     let sent = send(&alice, "bob/cli", &path);
     let id = stored(&bob, &sent).id;
 
-    let ask = |machine: &Machine, team: &Machine, method: &str, target: &str, body: &str| {
+    let ask = |machine: &E2eDevice, team: &E2eDevice, method: &str, target: &str, body: &str| {
         signed(&house, machine, team, method, target, body).0
     };
     let segment = format!("{id}/0");
@@ -440,7 +440,7 @@ fn only_a_current_device_of_the_realm_fetches_and_only_the_sender_writes() {
 
 #[test]
 fn the_devices_own_key_leaves_in_no_text_or_file_even_if_credentials_may() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (mut alice, _bob) = two(&house);
     alice.ok(&["config", "set", "outbound.refuseSecrets", "false", "--yes"]);
     alice.stop();
@@ -470,7 +470,7 @@ fn each_quota_warns_before_it_refuses_and_the_sender_is_told_which() {
         ("--file-bytes-per-team", "team_quota", "your team's files"),
         ("--file-bytes", "total_quota", "all files"),
     ] {
-        let mut house = House::with(&[flag, "1200000", "--metrics", "127.0.0.1:0"]);
+        let mut house = E2eFixture::with(&[flag, "1200000", "--metrics", "127.0.0.1:0"]);
         let (alice, _bob) = two(&house);
         let (path, _) = sample(house.path(), "part", 500_000);
         let send = ["send", "bob", "x", "--file", &path];
@@ -492,7 +492,7 @@ fn each_quota_warns_before_it_refuses_and_the_sender_is_told_which() {
 
 #[test]
 fn a_file_past_a_limit_or_with_a_credential_is_refused_and_leaves_nothing() {
-    let mut house = House::with(&[
+    let mut house = E2eFixture::with(&[
         "--max-file-bytes",
         "3000000",
         "--file-bytes-per-device",
@@ -555,7 +555,7 @@ fn a_file_past_a_limit_or_with_a_credential_is_refused_and_leaves_nothing() {
     assert_eq!(metric(&mut house, "relay_file_transfer_bytes_total{direction=\"out\"}"), 0);
     assert!(refusal("bob", "x", &fits).contains("use 2.3 MiB of a quota of 3.8 MiB"));
 
-    let without = House::with(&["--files", "off"]);
+    let without = E2eFixture::with(&["--files", "off"]);
     let (alice, _bob) = without.two();
     assert_eq!(alice.fails(&["send", "bob", "--file", &fits]).1, "refused");
 }
@@ -563,9 +563,9 @@ fn a_file_past_a_limit_or_with_a_credential_is_refused_and_leaves_nothing() {
 #[test]
 #[cfg(target_os = "linux")]
 fn a_full_disk_on_any_side_is_named_and_leaves_no_file() {
-    let outer = House::new();
+    let outer = E2eFixture::new();
     let small = outer.path().join("small");
-    let Some(_disk) = crate::disks::Disk::in_memory(&small, "8m") else {
+    let Some(_disk) = crate::disks::TestFileSystem::in_memory(&small, "8m") else {
         return crate::harness::skip("this user may not mount a disk");
     };
     let (path, _) = sample(outer.path(), "big", 5 * SEGMENT);
@@ -578,7 +578,7 @@ fn a_full_disk_on_any_side_is_named_and_leaves_no_file() {
         "{ran:?}"
     );
 
-    let full = House::with(&["--files", small.to_str().unwrap()]);
+    let full = E2eFixture::with(&["--files", small.to_str().unwrap()]);
     let (carol, _bob) = full.two();
     assert!(
         carol
@@ -594,7 +594,7 @@ fn a_full_disk_on_any_side_is_named_and_leaves_no_file() {
 
 #[test]
 fn a_lost_store_is_logged_counted_and_named_before_and_after_a_restart() {
-    let mut house = House::with(&["--metrics", "127.0.0.1:0"]);
+    let mut house = E2eFixture::with(&["--metrics", "127.0.0.1:0"]);
     let (alice, bob) = two(&house);
     let id = send(&alice, "bob/cli", &sample(house.path(), "dump", SEGMENT).0);
     arrived(&bob, &id);

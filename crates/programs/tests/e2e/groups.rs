@@ -3,10 +3,10 @@
 
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, command, executable, failure, run};
+use crate::harness::{E2eDevice, E2eFixture, command, executable, failure, run};
 
 /// Runs a shell script as the worker `w`, with this program as `$M`, and returns its output.
-fn in_worker(machine: &Machine, script: &str) -> String {
+fn in_worker(machine: &E2eDevice, script: &str) -> String {
     let options = ["spawn", "--name", "w", "--group", "crew", "--peek", "--wait", "--json"];
     let mut spawn =
         command(machine.home(), &[&options[..], &["--", "/bin/sh", "-c", script]].concat());
@@ -19,7 +19,7 @@ fn in_worker(machine: &Machine, script: &str) -> String {
 
 #[test]
 fn a_broadcast_is_one_message_to_each_member_in_one_context() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let mut agents = ["api", "db", "web"].map(|name| alice.agent(name));
     assert_eq!(alice.fails(&["send", "group:backend", "x"]), failure(6, "no_recipients"));
@@ -47,7 +47,7 @@ fn a_broadcast_is_one_message_to_each_member_in_one_context() {
 
 #[test]
 fn a_worker_sets_its_note_and_its_broadcast_stays_in_its_scope() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let mut api = alice.agent("api");
     let output = in_worker(
@@ -64,7 +64,7 @@ fn a_worker_sets_its_note_and_its_broadcast_stays_in_its_scope() {
 
 #[test]
 fn a_worker_reads_its_parents_message_in_a_fence_with_its_steer_key() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let script = r#"until case $("$0" inbox) in ?*) true ;; *) false ;; esac; do :; done; "$0" inbox; "$0" read last"#;
     let spawn =

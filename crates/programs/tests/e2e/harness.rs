@@ -32,12 +32,12 @@ pub(crate) fn wait<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
 }
 
 /// A relay and a folder for the devices' homes.
-pub(crate) struct House {
+pub(crate) struct E2eFixture {
     pub(crate) relay: Relay,
     folder: TempDir,
 }
 
-impl House {
+impl E2eFixture {
     /// Starts a relay on which anyone may create a team.
     pub(crate) fn new() -> Self {
         Self::with(&[])
@@ -55,12 +55,12 @@ impl House {
     }
 
     /// Starts a device that is in no team.
-    pub(crate) fn machine(&self, name: &str) -> Machine {
-        Machine::at(&self.folder.path().join(name))
+    pub(crate) fn machine(&self, name: &str) -> E2eDevice {
+        E2eDevice::at(&self.folder.path().join(name))
     }
 
     /// Starts a device that creates a team on this relay.
-    pub(crate) fn founder(&self, person: &str, label: &str) -> Machine {
+    pub(crate) fn founder(&self, person: &str, label: &str) -> E2eDevice {
         let machine = self.machine(&format!("{person}-{label}"));
         let url = self.relay.url();
         let create = ["team", "create", "--relay", &url, "--name", "garden", "--person", person];
@@ -69,7 +69,7 @@ impl House {
     }
 
     /// Starts a device that joins a team by an invite, with no grants in either direction.
-    pub(crate) fn stranger(&self, admin: &Machine, person: &str, label: &str) -> Machine {
+    pub(crate) fn stranger(&self, admin: &E2eDevice, person: &str, label: &str) -> E2eDevice {
         let machine = self.machine(&format!("{person}-{label}"));
         let ticket = admin.ok(&["team", "invite", person]);
         assert_eq!(machine.join(&ticket, label).status, 0);
@@ -77,7 +77,7 @@ impl House {
     }
 
     /// Like `stranger`, but also allows agent requests in both directions.
-    pub(crate) fn guest(&self, admin: &Machine, person: &str, label: &str) -> Machine {
+    pub(crate) fn guest(&self, admin: &E2eDevice, person: &str, label: &str) -> E2eDevice {
         let machine = self.stranger(admin, person, label);
         admin.welcome(person);
         machine.welcome_all();
@@ -85,7 +85,7 @@ impl House {
     }
 
     /// Two persons in one team.
-    pub(crate) fn two(&self) -> (Machine, Machine) {
+    pub(crate) fn two(&self) -> (E2eDevice, E2eDevice) {
         let alice = self.founder("alice", "laptop");
         let bob = self.guest(&alice, "bob", "desk");
         (alice, bob)
@@ -93,12 +93,12 @@ impl House {
 }
 
 /// A device: its home, and its daemon while that runs.
-pub(crate) struct Machine {
+pub(crate) struct E2eDevice {
     home: PathBuf,
     daemon: Option<Daemon>,
 }
 
-impl Machine {
+impl E2eDevice {
     /// Starts the daemon of a home.
     pub(crate) fn at(home: &Path) -> Self {
         let daemon = Some(Daemon::start(executable(), home).unwrap());
@@ -233,28 +233,28 @@ impl Machine {
     }
 
     /// Registers an agent session that is subscribed to events.
-    pub(crate) fn agent(&self, name: &str) -> Agent {
+    pub(crate) fn agent(&self, name: &str) -> E2eAgentSession {
         self.agent_of_kind("codex", name)
     }
 
     /// Registers a terminal session, which the loop guard does not limit.
-    pub(crate) fn terminal(&self, name: &str) -> Agent {
+    pub(crate) fn terminal(&self, name: &str) -> E2eAgentSession {
         self.agent_of_kind("cli", name)
     }
 
-    fn agent_of_kind(&self, kind: &str, name: &str) -> Agent {
+    fn agent_of_kind(&self, kind: &str, name: &str) -> E2eAgentSession {
         self.registered(json!({"agent": kind, "name": name}))
     }
 
     /// Registers a session with these parameters.
-    pub(crate) fn registered(&self, mut register: Value) -> Agent {
+    pub(crate) fn registered(&self, mut register: Value) -> E2eAgentSession {
         let name = register["name"].as_str().unwrap().to_owned();
         let key = format!("the-key-of-the-session-{name}");
         let mut ipc = self.ipc();
         register["key"] = json!(key);
         let registered = ipc.call("session.register", &register).unwrap().unwrap();
         assert_eq!(registered["name"], name);
-        let mut agent = Agent { ipc, key };
+        let mut agent = E2eAgentSession { ipc, key };
         agent.call("events.subscribe", json!({}));
         agent
     }
@@ -266,12 +266,12 @@ impl Machine {
 }
 
 /// A session on a connection of its own.
-pub(crate) struct Agent {
+pub(crate) struct E2eAgentSession {
     pub(crate) ipc: Ipc,
     key: String,
 }
 
-impl Agent {
+impl E2eAgentSession {
     /// Calls a method as this session.
     pub(crate) fn try_call(&mut self, method: &str, mut params: Value) -> Result<Value, Refused> {
         params["key"] = json!(self.key);
@@ -377,13 +377,13 @@ impl OutputExt for CommandOutput {
 }
 
 /// A running command that streams events with `--json`.
-pub(crate) struct Following {
+pub(crate) struct StreamingCliProcess {
     child: Child,
     told: mpsc::Receiver<Value>,
 }
 
-impl Following {
-    pub(crate) fn of(machine: &Machine, args: &[&str]) -> Self {
+impl StreamingCliProcess {
+    pub(crate) fn of(machine: &E2eDevice, args: &[&str]) -> Self {
         let mut command = command(machine.home(), &[args, &["--json"]].concat());
         let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().unwrap();
         let stdout = child.stdout.take().unwrap();
@@ -415,7 +415,7 @@ impl Following {
     }
 }
 
-impl Drop for Following {
+impl Drop for StreamingCliProcess {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();

@@ -9,7 +9,9 @@ use std::thread;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::harness::{House, Machine, OutputExt as _, command, failure, run, short_folder, wait};
+use crate::harness::{
+    E2eDevice, E2eFixture, OutputExt as _, command, failure, run, short_folder, wait,
+};
 
 /// The longest home path whose socket paths the OS accepts.
 const MOST: usize = if cfg!(target_os = "linux") { 92 } else { 88 };
@@ -26,7 +28,7 @@ fn home_of(folder: &Path, bytes: usize, filler: &str) -> PathBuf {
 
 #[test]
 fn a_home_as_long_as_can_be_works() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     for (n, (bytes, filler)) in
         [(80, "h"), (MOST - 1, "h"), (MOST, "h"), (MOST, "é"), (MOST, "語")].into_iter().enumerate()
@@ -59,9 +61,9 @@ fn a_home_that_is_too_long_is_refused_before_anything_is_written() {
 }
 
 /// An unrelated process that sleeps until it is dropped.
-struct Stranger(Child);
+struct UnrelatedProcess(Child);
 
-impl Stranger {
+impl UnrelatedProcess {
     fn new() -> Self {
         Self(Command::new("sleep").arg("600").stdin(Stdio::null()).spawn().unwrap())
     }
@@ -71,7 +73,7 @@ impl Stranger {
     }
 }
 
-impl Drop for Stranger {
+impl Drop for UnrelatedProcess {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
@@ -79,7 +81,7 @@ impl Drop for Stranger {
 }
 
 /// Returns test contents for a PID file. The first is the stranger's PID.
-fn pids(stranger: &Stranger) -> [String; 9] {
+fn pids(stranger: &UnrelatedProcess) -> [String; 9] {
     let own = format!("{}\n", stranger.0.id());
     let group = format!("-{}\n", stranger.0.id());
     let words =
@@ -90,11 +92,11 @@ fn pids(stranger: &Stranger) -> [String; 9] {
 
 #[test]
 fn a_pid_file_without_a_daemon_decides_nothing() {
-    let mut stranger = Stranger::new();
+    let mut stranger = UnrelatedProcess::new();
     let folder = short_folder();
     for (n, text) in pids(&stranger).iter().enumerate() {
         let home = folder.path().join(format!("home{n}"));
-        let machine = Machine::at(&home);
+        let machine = E2eDevice::at(&home);
         let lock = home.join("run/messagingd.lock");
         machine.ok(&["daemon", "stop"]);
         fs::write(&lock, text).unwrap();
@@ -114,10 +116,10 @@ fn a_pid_file_without_a_daemon_decides_nothing() {
 
 #[test]
 fn a_pid_file_beside_a_daemon_decides_nothing() {
-    let mut stranger = Stranger::new();
+    let mut stranger = UnrelatedProcess::new();
     let folder = short_folder();
     let home = folder.path().join("home");
-    let mut machine = Machine::at(&home);
+    let mut machine = E2eDevice::at(&home);
     let lock = home.join("run/messagingd.lock");
     for text in pids(&stranger) {
         let pid = machine.daemon().process().unwrap().pid();
@@ -136,9 +138,9 @@ fn a_pid_file_beside_a_daemon_decides_nothing() {
 
 #[test]
 fn a_daemon_that_does_not_answer_is_not_stopped_by_a_pid_file() {
-    let mut stranger = Stranger::new();
+    let mut stranger = UnrelatedProcess::new();
     let folder = short_folder();
-    let mut machine = Machine::at(&folder.path().join("home"));
+    let mut machine = E2eDevice::at(&folder.path().join("home"));
     let lock = machine.home().join("run/messagingd.lock");
     machine.daemon().process().unwrap().signal(Signal::STOP).unwrap();
     fs::write(&lock, format!("{}\n", stranger.0.id())).unwrap();

@@ -6,8 +6,8 @@ use messaging_testkit::programs::{CommandOutput, WAIT_TIMEOUT, until};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use crate::agents::Agent;
-use crate::harness::{House, Machine, command, wait};
+use crate::agents::TestMcpAgent;
+use crate::harness::{E2eDevice, E2eFixture, command, wait};
 
 /// One event of a conversation in Claude Code.
 fn event(name: &str, more: Value) -> Vec<u8> {
@@ -22,7 +22,7 @@ fn event(name: &str, more: Value) -> Vec<u8> {
 /// Runs the hook for an event and returns its text for the model. The hook must succeed without
 /// printing errors.
 #[track_caller]
-fn hook(machine: &Machine, name: &str, more: Value, flags: &[&str]) -> Option<String> {
+fn hook(machine: &E2eDevice, name: &str, more: Value, flags: &[&str]) -> Option<String> {
     let ran = machine.fed(&event(name, more), &[&["hook", "claude-code"], flags].concat());
     said(&ran)
 }
@@ -40,21 +40,21 @@ fn said(ran: &CommandOutput) -> Option<String> {
 }
 
 /// Returns Alice and Bob. He trusts her, because a hook shows no guarded sender's text.
-fn with_trust(house: &House) -> (Machine, Machine) {
+fn with_trust(house: &E2eFixture) -> (E2eDevice, E2eDevice) {
     let (alice, bob) = house.two();
     bob.ok(&["grant", "trust", "alice", "--for", "1d", "--yes"]);
     (alice, bob)
 }
 
-fn tool(machine: &Machine) -> Option<String> {
+fn tool(machine: &E2eDevice) -> Option<String> {
     hook(machine, "PostToolUse", json!({"tool_name": "Bash", "tool_response": {}}), &[])
 }
 
 #[test]
 fn mail_is_shown_between_two_tools_and_its_sender_hears_of_it_at_the_next_event() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = with_trust(&house);
-    let mut worker = Agent::start(&house, &bob, "worker");
+    let mut worker = TestMcpAgent::start(&house, &bob, "worker");
     worker.call("contacts", json!({}));
     alice.knows("bob/worker@desk");
     let start = hook(&bob, "SessionStart", json!({"source": "startup"}), &[]).unwrap();
@@ -72,12 +72,12 @@ fn mail_is_shown_between_two_tools_and_its_sender_hears_of_it_at_the_next_event(
 
 #[test]
 fn a_harness_that_is_killed_after_the_print_loses_nothing_and_nothing_is_claimed_for_it() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = with_trust(&house);
     let mut sender = alice.agent("sender");
     let mut id = None;
     for round in 0..4 {
-        let mut worker = Agent::start(&house, &bob, "worker");
+        let mut worker = TestMcpAgent::start(&house, &bob, "worker");
         worker.call("contacts", json!({}));
         let id = id.get_or_insert_with(|| {
             alice.knows("bob/worker@desk");
@@ -92,7 +92,7 @@ fn a_harness_that_is_killed_after_the_print_loses_nothing_and_nothing_is_claimed
         assert_eq!(sender.call("item.read", json!({"id": id}))["stage"], "delivered", "{round}");
         worker.kill();
     }
-    let mut worker = Agent::start(&house, &bob, "worker");
+    let mut worker = TestMcpAgent::start(&house, &bob, "worker");
     worker.call("contacts", json!({}));
     assert!(tool(&bob).unwrap().contains(id.as_deref().unwrap()));
     hook(&bob, "Stop", json!({"stop_hook_active": false}), &[]);
@@ -101,9 +101,9 @@ fn a_harness_that_is_killed_after_the_print_loses_nothing_and_nothing_is_claimed
 
 #[test]
 fn what_the_tool_showed_the_hook_does_not_show_again() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = with_trust(&house);
-    let mut worker = Agent::start(&house, &bob, "worker");
+    let mut worker = TestMcpAgent::start(&house, &bob, "worker");
     worker.call("contacts", json!({}));
     alice.knows("bob/worker@desk");
     alice.agent("sender").send("bob/worker", "once");
@@ -114,10 +114,10 @@ fn what_the_tool_showed_the_hook_does_not_show_again() {
 
 #[test]
 fn a_turn_is_held_for_an_answer_that_a_task_waits_for() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = with_trust(&house);
-    let mut planner = Agent::start(&house, &alice, "planner");
-    let mut worker = Agent::start(&house, &bob, "worker");
+    let mut planner = TestMcpAgent::start(&house, &alice, "planner");
+    let mut worker = TestMcpAgent::start(&house, &bob, "worker");
     planner.knows("bob/worker@desk");
     let ask = json!({"to": "bob/worker", "text": "Count the files.", "ask": true});
     let task = planner.call("send", ask)["taskId"].as_str().unwrap().to_owned();
@@ -144,14 +144,14 @@ fn a_turn_is_held_for_an_answer_that_a_task_waits_for() {
 
 #[test]
 fn a_persons_prompt_frees_the_causal_budget() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let mut alice = house.founder("alice", "laptop");
     alice.stop();
     let config = json!({"outbound": {"causalLimit": 3}}).to_string();
     std::fs::write(alice.home().join("config.json"), config).unwrap();
     alice.start();
     let _other = alice.agent("other");
-    let mut agent = Agent::start(&house, &alice, "mcp");
+    let mut agent = TestMcpAgent::start(&house, &alice, "mcp");
     let mut send = || agent.refusal("send", json!({"to": "me/other", "text": "x"}));
     assert_eq!([send(), send(), send()], [None, None, None]);
     assert_eq!(send().as_deref(), Some("loop_guard"));
@@ -164,9 +164,9 @@ fn a_persons_prompt_frees_the_causal_budget() {
 
 #[test]
 fn a_hook_succeeds_in_silence_whatever_it_is_given() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let mut alice = house.founder("alice", "laptop");
-    let mut agent = Agent::start(&house, &alice, "mcp");
+    let mut agent = TestMcpAgent::start(&house, &alice, "mcp");
     agent.call("contacts", json!({}));
     for input in ["", "null", "{", "[[[[", r#"{"session_id":"c1"}"#, "\u{0}\u{1}"] {
         for harness in ["claude-code", "codex", "gemini"] {
@@ -187,9 +187,9 @@ fn a_hook_succeeds_in_silence_whatever_it_is_given() {
 
 #[test]
 fn a_stopped_daemon_and_an_input_that_does_not_end_are_not_waited_for() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let mut alice = house.founder("alice", "laptop");
-    let mut agent = Agent::start(&house, &alice, "mcp");
+    let mut agent = TestMcpAgent::start(&house, &alice, "mcp");
     agent.call("contacts", json!({}));
     let pid = alice.daemon().process().unwrap().pid();
     let pid = Pid::from_raw(i32::try_from(pid).unwrap()).unwrap();
@@ -213,9 +213,9 @@ fn a_stopped_daemon_and_an_input_that_does_not_end_are_not_waited_for() {
 #[cfg(target_os = "linux")]
 #[test]
 fn a_harness_started_by_an_agent_is_not_given_the_agents_mail() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
-    let mut worker = Agent::start(&house, &bob, "worker");
+    let mut worker = TestMcpAgent::start(&house, &bob, "worker");
     worker.call("contacts", json!({}));
     alice.knows("bob/worker@desk");
     alice.agent("sender").send("bob/worker", "for the outer one");

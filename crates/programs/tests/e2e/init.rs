@@ -10,13 +10,13 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::agents::{Agent, program};
-use crate::harness::{House, OutputExt as _, failure, run, short_folder};
+use crate::agents::{TestMcpAgent, program};
+use crate::harness::{E2eFixture, OutputExt as _, failure, run, short_folder};
 
 /// A user with an empty `HOME`, whose `PATH` has our programs and nothing else.
-pub(crate) struct User(TempDir);
+pub(crate) struct InitUserFixture(TempDir);
 
-impl User {
+impl InitUserFixture {
     pub(crate) fn new() -> Self {
         let user = Self(short_folder());
         fs::create_dir(user.path("bin")).unwrap();
@@ -97,7 +97,7 @@ impl User {
     }
 }
 
-impl Drop for User {
+impl Drop for InitUserFixture {
     fn drop(&mut self) {
         // Stop by signal: a test that started an MCP server counts as that agent's harness, and may
         // not run `daemon stop`.
@@ -114,7 +114,7 @@ impl Drop for User {
 
 #[test]
 fn one_command_gives_a_team_without_a_relay_and_a_second_changes_nothing() {
-    let user = User::new();
+    let user = InitUserFixture::new();
     user.write(".claude/settings.json", "{\n  \"theme\": \"dark\"\n}\n");
     user.write("bin/codex", "");
     let done = user.json(&["init", "--yes"]);
@@ -150,7 +150,7 @@ fn one_command_gives_a_team_without_a_relay_and_a_second_changes_nothing() {
 
 #[test]
 fn without_a_yes_the_plan_is_shown_and_nothing_is_done() {
-    let user = User::new();
+    let user = InitUserFixture::new();
     user.write(".codex/config.toml", "");
     let before = user.files();
     let ran = user.run(&["init", "--person", "ada"]);
@@ -165,7 +165,7 @@ fn without_a_yes_the_plan_is_shown_and_nothing_is_done() {
 
 #[test]
 fn a_harness_file_that_cannot_be_edited_is_left_alone_and_the_rest_is_set_up() {
-    let user = User::new();
+    let user = InitUserFixture::new();
     user.write(".gemini/settings.json", "{\"theme\": ");
     user.write(".codex/config.toml", "");
     let ran = user.run(&["init", "--yes"]);
@@ -183,12 +183,12 @@ fn a_harness_file_that_cannot_be_edited_is_left_alone_and_the_rest_is_set_up() {
 
 #[test]
 fn after_a_reboot_an_agent_starts_the_daemon_only_when_told_to() {
-    let user = User::with_mail();
+    let user = InitUserFixture::with_mail();
     user.json(&["daemon", "stop"]);
-    let mut plain = Agent::run(user.command("messaging-mcp", &[]));
+    let mut plain = TestMcpAgent::run(user.command("messaging-mcp", &[]));
     assert_eq!(plain.refusal("contacts", json!({})).as_deref(), Some("daemon_unavailable"));
     plain.kill();
-    let mut starter = Agent::run(user.command("messaging-mcp", &["--start-daemon"]));
+    let mut starter = TestMcpAgent::run(user.command("messaging-mcp", &["--start-daemon"]));
     assert_eq!(starter.call("contacts", json!({}))["me"]["relay"], "none");
     starter.kill();
     assert_eq!(user.run(&["daemon", "status"]).status, 0, "it outlives the agent");
@@ -196,8 +196,8 @@ fn after_a_reboot_an_agent_starts_the_daemon_only_when_told_to() {
 
 #[test]
 fn keys_are_never_overwritten() {
-    let house = House::new();
-    let user = User::with_mail();
+    let house = E2eFixture::new();
+    let user = InitUserFixture::with_mail();
     let lose_database = || {
         user.json(&["daemon", "stop"]);
         fs::remove_file(user.path(".messaging/messaging.db")).unwrap();
@@ -214,12 +214,12 @@ fn keys_are_never_overwritten() {
 
 #[test]
 fn joining_archives_the_personal_team_and_a_failed_join_leaves_it_running() {
-    let mut house = House::new();
+    let mut house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let revoked = alice.json(&["team", "invite", "bob"]);
     alice.ok(&["team", "revoke", revoked["inviteId"].as_str().unwrap()]);
     let ticket = alice.ok(&["team", "invite", "bob"]);
-    let user = User::with_mail();
+    let user = InitUserFixture::with_mail();
     user.json(&["config", "set", "log.level", "debug"]);
     let keys = user.read(".messaging/identity.json");
 
@@ -249,11 +249,11 @@ fn joining_archives_the_personal_team_and_a_failed_join_leaves_it_running() {
 
 #[test]
 fn a_switch_that_was_interrupted_at_any_file_is_finished() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let files = ["messaging.db", "identity.json", "config.json"];
     for moved in 0..files.len() {
-        let user = User::with_mail();
+        let user = InitUserFixture::with_mail();
         let person = format!("bob{moved}");
         let ticket = alice.ok(&["team", "invite", &person]);
         let staged = ["--home", ".messaging/joined"];
@@ -274,7 +274,7 @@ fn a_switch_that_was_interrupted_at_any_file_is_finished() {
 
 #[test]
 fn options_that_contradict_the_home_are_refused() {
-    let user = User::with_mail();
+    let user = InitUserFixture::with_mail();
     assert_eq!(user.run(&["init", "--yes", "--person", "eve"]).failure().1, "invalid_state");
     assert_eq!(user.run(&["init", "--person", "me"]).failure(), failure(2, "invalid_request"));
     for command in ["team invite bob", "team card", "identity rotate-enc --yes"] {
@@ -291,7 +291,7 @@ fn desktop_notifications_are_offered_on_a_desktop_unless_the_person_has_chosen()
         (":0", &[], Some("off"), Some(false)),
         ("", &[], None, None),
     ] {
-        let user = User::new();
+        let user = InitUserFixture::new();
         if let Some(before) = before {
             user.json(&["config", "set", "notify.desktop", before]);
         }

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::harness::{House, executable, failure, wait};
+use crate::harness::{E2eFixture, executable, failure, wait};
 
 /// Returns the text as an email reply would quote it: wrapped, with CRLF, and surrounded by other
 /// words.
@@ -22,7 +22,7 @@ fn utf16(text: &str) -> Vec<u8> {
 
 #[test]
 fn tickets_and_cards_are_read_as_they_were_pasted() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let bob = house.machine("bob");
     let carol = house.machine("carol");
@@ -42,7 +42,7 @@ fn tickets_and_cards_are_read_as_they_were_pasted() {
 
 #[test]
 fn piped_text_is_sent_or_mentioned() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut api = bob.agent("api");
     let sent = alice.fed(b"-a\n+b\n", &["send", "@Bob/API@desk", "--wait", "delivered"]);
@@ -56,7 +56,7 @@ fn piped_text_is_sent_or_mentioned() {
 
 #[test]
 fn a_person_sees_emoji_and_no_byte_order_mark() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let text = "\u{feff}\u{26a0}\u{fe0f} late\u{200b}";
     assert_eq!(alice.fed(text.as_bytes(), &["send", "bob", "-"]).status, 0);
@@ -68,7 +68,7 @@ fn a_person_sees_emoji_and_no_byte_order_mark() {
 
 #[test]
 fn a_filter_for_an_unknown_name_is_not_an_empty_result() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, _bob) = house.two();
     let folder = house.path().join("out");
     let export = ["export", "--format", "html", "--to", folder.to_str().unwrap(), "--with"];
@@ -81,7 +81,7 @@ fn a_filter_for_an_unknown_name_is_not_an_empty_result() {
 
 #[test]
 fn a_mistyped_name_is_shown_with_a_suggestion() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, _bob) = house.two();
     for command in [&["send", "bbo", "hi"][..], &["dm", "bbo", "hi"], &["dm", "bbo"]] {
         let ran = alice.run(command);
@@ -97,7 +97,7 @@ fn a_mistyped_name_is_shown_with_a_suggestion() {
 
 #[test]
 fn a_daemon_starts_with_settings_saved_as_utf16() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let mut alice = house.founder("alice", "laptop");
     alice.stop();
     let path = alice.home().join("config.json");

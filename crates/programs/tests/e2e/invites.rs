@@ -10,7 +10,7 @@ use messaging_core::testing::SeededRandom;
 use messaging_testkit::party::{self, SimTeamDevice as Member, append, found, login};
 use serde_json::{Value, json};
 
-use crate::harness::{House, OutputExt as _, failure};
+use crate::harness::{E2eFixture, OutputExt as _, failure};
 
 const PREFIX: &str = "messaging1.";
 
@@ -25,7 +25,7 @@ fn sealed(ticket: &Value) -> String {
 
 /// Creates a team through a raw admin client, and returns its roster and a ticket that is valid for
 /// `ttl_ms`.
-fn invite_for(house: &House, ttl_ms: u64) -> (Roster, Value) {
+fn invite_for(house: &E2eFixture, ttl_ms: u64) -> (Roster, Value) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
         let url = house.relay.url();
@@ -50,7 +50,7 @@ fn invite_for(house: &House, ttl_ms: u64) -> (Roster, Value) {
 
 #[test]
 fn an_expired_invite_admits_nobody() {
-    let house = House::new();
+    let house = E2eFixture::new();
     // An invite that is valid for one millisecond expires before it can be used.
     let (_, mut ticket) = invite_for(&house, 1);
     let bob = house.machine("bob");
@@ -66,7 +66,7 @@ fn an_expired_invite_admits_nobody() {
 
 #[test]
 fn an_invite_admits_one_machine_once() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let ticket = alice.ok(&["team", "invite", "bob"]);
     let bob = house.machine("bob");
@@ -82,7 +82,7 @@ fn an_invite_admits_one_machine_once() {
 
 #[test]
 fn a_label_that_is_taken_leaves_the_invite_open() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, _bob) = house.two();
     let ticket = alice.ok(&["team", "invite", "bob"]);
     let second = house.machine("second");
@@ -92,7 +92,7 @@ fn a_label_that_is_taken_leaves_the_invite_open() {
 
 #[test]
 fn a_revoked_invite_admits_nobody() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let invited = alice.json(&["team", "invite", "bob"]);
     let id = invited["inviteId"].as_str().unwrap();
@@ -105,7 +105,7 @@ fn a_revoked_invite_admits_nobody() {
 
 #[test]
 fn a_tampered_ticket_admits_nobody() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let ticket = alice.ok(&["team", "invite", "bob"]);
     let bob = house.machine("bob");
@@ -154,8 +154,8 @@ fn a_tampered_ticket_admits_nobody() {
 
 #[test]
 fn a_ticket_of_another_relay_leads_nowhere() {
-    let here = House::new();
-    let there = House::new();
+    let here = E2eFixture::new();
+    let there = E2eFixture::new();
     let alice = here.founder("alice", "laptop");
     let ticket = alice.ok(&["team", "invite", "bob"]);
     let moved = |relay: String| {
@@ -166,7 +166,7 @@ fn a_ticket_of_another_relay_leads_nowhere() {
     let bob = here.machine("bob");
     // Try a relay that does not know the team, a relay under the wrong name, and no relay at all.
     assert_eq!(bob.join(&moved(there.relay.url()), "desk").failure(), failure(5, "invite_invalid"));
-    let renamed = House::with(&["--relay-id", "wss://relay.example"]);
+    let renamed = E2eFixture::with(&["--relay-id", "wss://relay.example"]);
     assert_eq!(
         bob.join(&moved(renamed.relay.url()), "desk").failure(),
         failure(7, "relay_unavailable")

@@ -8,10 +8,12 @@ use messaging_testkit::dice::Dice;
 use messaging_testkit::programs::Relay;
 use serde_json::Value;
 
-use crate::harness::{House, Machine, OutputExt as _, executable, failure, short_folder, wait};
-use crate::proxy::Proxy;
+use crate::harness::{
+    E2eDevice, E2eFixture, OutputExt as _, executable, failure, short_folder, wait,
+};
+use crate::proxy::LossyTcpProxy;
 
-fn machines(admin: &Machine) -> Vec<String> {
+fn machines(admin: &E2eDevice) -> Vec<String> {
     let list = admin.json(&["team", "list"]);
     let place = |m: &Value| format!("{}@{}", m["person"], m["label"]).replace('"', "");
     let mut places: Vec<_> = list["members"].as_array().unwrap().iter().map(place).collect();
@@ -20,30 +22,30 @@ fn machines(admin: &Machine) -> Vec<String> {
 }
 
 /// A team on a relay behind a proxy that can drop traffic.
-struct Wired {
-    proxy: Proxy,
+struct ProxiedTeamFixture {
+    proxy: LossyTcpProxy,
     _relay: Relay,
     folder: tempfile::TempDir,
-    alice: Machine,
+    alice: E2eDevice,
 }
 
-fn wired() -> Wired {
+fn wired() -> ProxiedTeamFixture {
     let folder = short_folder();
-    let proxy = Proxy::new();
+    let proxy = LossyTcpProxy::new();
     let flags = ["--relay-id", &proxy.origin()];
     let relay = Relay::start(executable(), &folder.path().join("relay.db"), &flags).unwrap();
     proxy.lead_to(relay.port());
-    let alice = Machine::at(&folder.path().join("alice"));
+    let alice = E2eDevice::at(&folder.path().join("alice"));
     let create = ["team", "create", "--relay", &proxy.url(), "--name", "garden"];
     alice.ok(&[&create[..], &["--person", "alice", "--label", "laptop"]].concat());
-    Wired { proxy, _relay: relay, folder, alice }
+    ProxiedTeamFixture { proxy, _relay: relay, folder, alice }
 }
 
 /// Kills Bob's daemon after the relay has accepted his invite redemption, but before the response
 /// arrives.
-fn killed_between_redeem_and_save(wired: &Wired) -> (Machine, String) {
+fn killed_between_redeem_and_save(wired: &ProxiedTeamFixture) -> (E2eDevice, String) {
     let ticket = wired.alice.ok(&["team", "invite", "bob"]);
-    let mut bob = Machine::at(&wired.folder.path().join("bob"));
+    let mut bob = E2eDevice::at(&wired.folder.path().join("bob"));
     wired.proxy.hold(Some("roster.ok"));
     thread::scope(|scope| {
         let home = bob.home().to_owned();
@@ -90,7 +92,7 @@ fn a_join_that_was_killed_after_its_redeem_can_be_repeated() {
 
 #[test]
 fn a_join_that_is_killed_at_any_moment_takes_one_place_or_none() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let mut dice = Dice::new(5);
 
@@ -126,7 +128,7 @@ fn a_join_that_is_killed_at_any_moment_takes_one_place_or_none() {
 
 #[test]
 fn a_founding_that_is_killed_at_any_moment_makes_one_team_or_none() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let url = house.relay.url();
     let create = ["team", "create", "--relay", &url, "--name", "garden", "--person", "alice"];
     let create = [&create[..], &["--label", "laptop"]].concat();

@@ -9,7 +9,7 @@ use messaging_runtime::family::Family;
 use messaging_runtime::process::is_zombie;
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, wait};
+use crate::harness::{E2eDevice, E2eFixture, wait};
 
 /// The judge script. `$0` is the folder in which it logs its input.
 const SCRIPT: &str = r#"read -r line; printf '%s\n' "$line" >> "$0/asked"
@@ -21,7 +21,7 @@ case $line in
   *) echo '{"verdict": "pass"}' ;;
 esac"#;
 
-pub(crate) fn set_judge(machine: &mut Machine, folder: &Path, seconds: u64) {
+pub(crate) fn set_judge(machine: &mut E2eDevice, folder: &Path, seconds: u64) {
     let argv = json!(["/bin/sh", "-c", SCRIPT, folder]);
     let judge =
         json!({"argv": argv, "mode": "enforce", "fail": "closed", "timeoutSeconds": seconds});
@@ -37,7 +37,7 @@ fn hanging(folder: &Path) -> u32 {
 
 #[test]
 fn incoming_mail_gets_its_verdict_and_a_broken_judge_holds_it() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, mut bob) = house.two();
     set_judge(&mut bob, house.path(), 2);
     let mut api = alice.agent("api");
@@ -84,7 +84,7 @@ fn incoming_mail_gets_its_verdict_and_a_broken_judge_holds_it() {
 
 #[test]
 fn outgoing_mail_is_refused_in_the_result_of_its_send() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (mut alice, bob) = house.two();
     set_judge(&mut alice, house.path(), 12);
     let mut web = bob.agent("web");

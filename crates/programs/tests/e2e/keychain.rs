@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use messaging_testkit::programs::CommandOutput;
 use serde_json::Value;
 
-use crate::harness::{House, Machine, OutputExt as _, command, failure, run};
+use crate::harness::{E2eDevice, E2eFixture, OutputExt as _, command, failure, run};
 
 /// A mock of `security` that keeps each item in a file next to the script, records its arguments,
 /// and exits with the real program's statuses.
@@ -33,10 +33,10 @@ esac
 const VARIABLE: &str = "MESSAGING_DEBUG_SECURITY";
 
 /// The mock keychain's folder.
-struct Keychain(PathBuf);
+struct MockKeychainFolder(PathBuf);
 
-impl Keychain {
-    fn of(house: &House, machine: &mut Machine) -> Self {
+impl MockKeychainFolder {
+    fn of(house: &E2eFixture, machine: &mut E2eDevice) -> Self {
         let keychain = Self(house.path().join("keychain"));
         fs::create_dir_all(keychain.0.join("items")).unwrap();
         fs::write(keychain.program(), SECURITY).unwrap();
@@ -49,13 +49,13 @@ impl Keychain {
         self.0.join("security")
     }
 
-    fn run(&self, machine: &Machine, args: &[&str]) -> CommandOutput {
+    fn run(&self, machine: &E2eDevice, args: &[&str]) -> CommandOutput {
         let mut command = command(machine.home(), args);
         command.env(VARIABLE, self.program());
         run(command, b"")
     }
 
-    fn migrate(&self, machine: &Machine, to: &str) -> CommandOutput {
+    fn migrate(&self, machine: &E2eDevice, to: &str) -> CommandOutput {
         self.run(machine, &["identity", "migrate", "--to", to])
     }
 
@@ -69,15 +69,15 @@ fn json(path: PathBuf) -> Value {
     serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
 }
 
-fn identity(machine: &Machine) -> Value {
+fn identity(machine: &E2eDevice) -> Value {
     json(machine.home().join("identity.json"))
 }
 
 #[test]
 fn keys_move_to_the_keychain_rotate_there_and_move_back() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (mut alice, bob) = house.two();
-    let keychain = Keychain::of(&house, &mut alice);
+    let keychain = MockKeychainFolder::of(&house, &mut alice);
     let keys = identity(&alice);
     assert_eq!(keychain.migrate(&alice, "keychain").failure().1, "invalid_state", "a daemon runs");
     alice.stop();
@@ -116,9 +116,9 @@ fn keys_move_to_the_keychain_rotate_there_and_move_back() {
 
 #[test]
 fn a_locked_keychain_stops_the_daemon_and_changes_nothing() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let mut alice = house.founder("alice", "laptop");
-    let keychain = Keychain::of(&house, &mut alice);
+    let keychain = MockKeychainFolder::of(&house, &mut alice);
     alice.stop();
     assert_eq!(keychain.migrate(&alice, "keychain").status, 0);
     let pointer = identity(&alice);
@@ -135,8 +135,8 @@ fn a_locked_keychain_stops_the_daemon_and_changes_nothing() {
 
 #[test]
 fn a_migration_that_cannot_work_is_refused_clearly() {
-    let house = House::new();
-    let migrate = |machine: &Machine, flags: &[&str]| {
+    let house = E2eFixture::new();
+    let migrate = |machine: &E2eDevice, flags: &[&str]| {
         machine.run(&[&["identity", "migrate", "--to"], flags].concat())
     };
     assert_eq!(migrate(&house.machine("new"), &["file"]).failure().1, "no_identity");

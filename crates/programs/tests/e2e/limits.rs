@@ -7,7 +7,7 @@ use messaging_core::limits::{METADATA_BYTES, PLAINTEXT_BYTES};
 use messaging_testkit::programs::Refused;
 use serde_json::{Value, json};
 
-use crate::harness::{Agent, House, Machine, OutputExt as _, failure, wait};
+use crate::harness::{E2eAgentSession, E2eDevice, E2eFixture, OutputExt as _, failure, wait};
 
 /// Test alphabets: one, two and three bytes per UTF-16 unit, a surrogate pair, and characters that
 /// JSON escapes.
@@ -46,19 +46,19 @@ fn json_bytes(alphabet: &str, bytes: usize) -> String {
 }
 
 /// The sender, the recipient, and the initial state of the relay connection.
-struct Pair {
-    alice: Machine,
-    writer: Agent,
-    reader: Agent,
+struct MessageLimitFixture {
+    alice: E2eDevice,
+    writer: E2eAgentSession,
+    reader: E2eAgentSession,
     link: Value,
     sent: usize,
-    _bob: Machine,
-    _house: House,
+    _bob: E2eDevice,
+    _house: E2eFixture,
 }
 
-impl Pair {
+impl MessageLimitFixture {
     fn new() -> Self {
-        let house = House::new();
+        let house = E2eFixture::new();
         let (alice, bob) = house.two();
         let writer = alice.terminal("writer");
         let reader = bob.terminal("reader");
@@ -126,7 +126,7 @@ impl Pair {
 
 #[test]
 fn the_longest_text() {
-    let mut pair = Pair::new();
+    let mut pair = MessageLimitFixture::new();
     let frame = json!({"kind": "message", "wake": true, "message": {
         "contextId": "0".repeat(26), "messageId": "0".repeat(26), "role": "ROLE_USER",
         "parts": [{"text": ""}],
@@ -146,7 +146,7 @@ fn the_longest_text() {
 
 #[test]
 fn the_longest_text_of_a_command() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut api = bob.agent("api");
     let too_large = failure(1, "too_large");
@@ -169,7 +169,7 @@ fn the_longest_text_of_a_command() {
 
 #[test]
 fn the_longest_names_of_parts() {
-    let mut pair = Pair::new();
+    let mut pair = MessageLimitFixture::new();
     for alphabet in ALPHABETS {
         // A file name cannot contain control characters or slashes. The other fields can.
         let name = alphabet.replace(['\u{1}', '\\', '\n'], "'");
@@ -196,7 +196,7 @@ fn the_longest_names_of_parts() {
 
 #[test]
 fn the_longest_members_of_a_message() {
-    let mut pair = Pair::new();
+    let mut pair = MessageLimitFixture::new();
     let with = |field: &str, value: Value| {
         let mut params = json!({"parts": [{"text": "x"}]});
         params[field] = value;
@@ -239,7 +239,7 @@ fn the_longest_members_of_a_message() {
 
 #[test]
 fn the_most_parts_and_the_deepest_data() {
-    let mut pair = Pair::new();
+    let mut pair = MessageLimitFixture::new();
     let parts = |count: usize| json!({"parts": vec![json!({"text": "p"}); count]});
     for count in [1, 99, 100] {
         pair.arrives(&format!("{count} parts"), &parts(count));
@@ -268,7 +268,7 @@ fn the_most_parts_and_the_deepest_data() {
 
 #[test]
 fn the_longest_names_of_a_team() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let person = "p".repeat(32);
     let label = "l".repeat(32);
     let agent = "s".repeat(64);
@@ -312,7 +312,7 @@ fn the_longest_names_of_a_team() {
 
 #[test]
 fn the_most_that_presence_can_tell() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let bob_home = house.path().join("bob");
     std::fs::create_dir(&bob_home).unwrap();
     let config = json!({"presence": {"share": ["repo", "branch", "doing"]}}).to_string();

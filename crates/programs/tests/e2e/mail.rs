@@ -6,11 +6,11 @@ use std::thread;
 
 use serde_json::json;
 
-use crate::harness::{House, failure, wait};
+use crate::harness::{E2eFixture, failure, wait};
 
 #[test]
 fn two_persons_write_to_each_other() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let invited = alice.json(&["team", "invite", "bob"]);
     assert_eq!(invited["person"], "bob");
@@ -65,7 +65,7 @@ fn two_persons_write_to_each_other() {
 
 #[test]
 fn a_send_can_wait_until_it_is_read() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut api = bob.agent("api");
     thread::scope(|scope| {
@@ -84,7 +84,7 @@ fn a_send_can_wait_until_it_is_read() {
 
 #[test]
 fn two_machines_of_one_person_are_told_apart_by_their_label() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, desk) = house.two();
     let phone = house.guest(&alice, "bob", "phone");
     let mut at_desk = desk.agent("api");
@@ -130,7 +130,7 @@ fn two_machines_of_one_person_are_told_apart_by_their_label() {
 
 #[test]
 fn mail_for_a_machine_that_is_off_waits_and_arrives_in_order() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, mut bob) = house.two();
     bob.agent("api");
     alice.knows("bob/api@desk");
@@ -161,7 +161,7 @@ fn mail_for_a_machine_that_is_off_waits_and_arrives_in_order() {
 
 #[test]
 fn mail_written_without_a_relay_goes_out_in_order_when_it_is_back() {
-    let mut house = House::new();
+    let mut house = E2eFixture::new();
     let (mut alice, bob) = house.two();
     let mut api = bob.agent("api");
     alice.knows("bob/api@desk");
@@ -194,7 +194,7 @@ fn mail_written_without_a_relay_goes_out_in_order_when_it_is_back() {
 
 #[test]
 fn many_commands_at_once_share_one_mailbox() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut api = bob.agent("api");
     let at_once = |run: &(dyn Fn(usize) -> i32 + Sync)| {
@@ -216,7 +216,7 @@ fn many_commands_at_once_share_one_mailbox() {
 
 #[test]
 fn a_send_with_a_key_is_sent_once() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (mut alice, bob) = house.two();
     let mut api = bob.agent("api");
     let send = ["send", "bob/api@desk", "once", "--key", "k1"];
@@ -232,7 +232,7 @@ fn a_send_with_a_key_is_sent_once() {
 
 #[test]
 fn two_agents_in_a_circle_are_stopped_and_a_person_is_not() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut writer = alice.agent("writer");
     let mut api = bob.agent("api");

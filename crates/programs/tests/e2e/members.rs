@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, OutputExt as _, failure, wait};
+use crate::harness::{E2eDevice, E2eFixture, OutputExt as _, failure, wait};
 
 fn members(list: &Value) -> Vec<String> {
     let name = |m: &Value| format!("{}@{} {}", m["person"], m["label"], m["role"]).replace('"', "");
@@ -20,13 +20,13 @@ fn invites(list: &Value) -> usize {
     list["invites"].as_array().unwrap().len()
 }
 
-fn binding(machine: &Machine) -> Value {
+fn binding(machine: &E2eDevice) -> Value {
     machine.json(&["device", "status"])["binding"].clone()
 }
 
 #[test]
 fn a_member_that_is_online_is_removed() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let carol = house.guest(&alice, "carol", "pc");
     let mut api = bob.agent("api");
@@ -64,7 +64,7 @@ fn a_member_that_is_online_is_removed() {
 
 #[test]
 fn a_member_that_is_offline_is_removed() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, mut bob) = house.two();
     let carol = house.guest(&alice, "carol", "pc");
     let mut reader = carol.agent("reader");
@@ -94,7 +94,7 @@ fn a_member_that_is_offline_is_removed() {
 
 #[test]
 fn a_member_leaves_by_itself() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     bob.ok(&["team", "leave", "--yes"]);
     assert_eq!(binding(&bob), "removed");
@@ -104,7 +104,7 @@ fn a_member_leaves_by_itself() {
 
 #[test]
 fn roles_change_and_the_last_admin_stays() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let last = failure(5, "forbidden");
     assert_eq!(alice.fails(&["team", "role", "alice@laptop", "member"]), last);
@@ -127,7 +127,7 @@ fn roles_change_and_the_last_admin_stays() {
 
 /// Checks that demoting or removing an admin revokes that device's open invites and no others.
 fn assert_revokes_invites(act: &[&str], is_killed: bool) {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (mut alice, bob) = house.two();
     alice.ok(&["team", "role", "bob@desk", "admin"]);
     bob.roster("the promotion", |list| has(list, &["alice@laptop admin", "bob@desk admin"]));

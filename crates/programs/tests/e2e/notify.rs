@@ -5,9 +5,9 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, wait};
+use crate::harness::{E2eDevice, E2eFixture, wait};
 
-fn configure(machine: &mut Machine, notify: &Value) {
+fn configure(machine: &mut E2eDevice, notify: &Value) {
     machine.stop();
     machine.ok(&["config", "set", "notify", &notify.to_string()]);
     machine.start();
@@ -23,7 +23,7 @@ fn line(file: &Path, n: usize) -> Value {
 
 #[test]
 fn the_command_hears_of_each_kind_without_text_and_nothing_of_chatter_or_muted_people() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, mut bob) = house.two();
     let file = house.path().join("told");
     configure(&mut bob, &json!({"command": ["/bin/sh", "-c", r#"cat >> "$0""#, file]}));
@@ -66,7 +66,7 @@ fn the_command_hears_of_each_kind_without_text_and_nothing_of_chatter_or_muted_p
 
 #[test]
 fn a_failing_command_is_logged_without_the_preview() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let mut alice = house.founder("alice", "laptop");
     let file = house.path().join("told");
     let command = json!(["/bin/sh", "-c", r#"cat >> "$0"; exit 1"#, file]);
@@ -88,19 +88,19 @@ mod desktop {
     use super::*;
     use crate::harness::skip;
 
-    struct Running(Child);
+    struct NotifyTestProcess(Child);
 
-    impl Drop for Running {
+    impl Drop for NotifyTestProcess {
         fn drop(&mut self) {
             let _ = (self.0.kill(), self.0.wait());
         }
     }
 
     /// Starts a program, and waits until its output has `ready`.
-    fn start(program: &str, args: &[&str], output: &Path, ready: &str) -> Running {
+    fn start(program: &str, args: &[&str], output: &Path, ready: &str) -> NotifyTestProcess {
         let mut command = Command::new(Path::new("/usr/bin").join(program));
         command.env_clear().args(args).stdout(fs::File::create(output).unwrap());
-        let running = Running(command.spawn().unwrap());
+        let running = NotifyTestProcess(command.spawn().unwrap());
         wait(program, || fs::read_to_string(output).ok().filter(|text| text.contains(ready)));
         running
     }
@@ -112,7 +112,7 @@ mod desktop {
             return skip("dbus-daemon, dbus-monitor, busctl or gdbus is not installed");
         }
         for program in ["busctl", "gdbus"] {
-            let house = House::new();
+            let house = E2eFixture::new();
             let folder = house.path();
             let calls = house.path().join("calls");
             let bus = format!("unix:path={}/bus", folder.display());
@@ -135,7 +135,7 @@ mod desktop {
             let mut alice = house.founder("alice", "laptop");
             alice.ok(&["config", "set", "notify", r#"{"desktop": true, "preview": true}"#]);
             alice.stop();
-            let alice = Machine::with(alice.home(), &variables);
+            let alice = E2eDevice::with(alice.home(), &variables);
             alice.ok(&["inbox"]);
             alice.ok(&["send", "me/cli", "--as", "notes", "--", r#"-x <b>"é"</b> & 'a\n' $(id)"#]);
             let seen = wait("the call", || {

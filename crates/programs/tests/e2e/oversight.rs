@@ -3,16 +3,16 @@
 
 use serde_json::{Value, json};
 
-use crate::harness::{Agent, Following, House, wait};
+use crate::harness::{E2eAgentSession, E2eFixture, StreamingCliProcess, wait};
 
-fn task(from: &mut Agent, to: &str, text: &str) -> String {
+fn task(from: &mut E2eAgentSession, to: &str, text: &str) -> String {
     let sent = from.call("msg.send", json!({"to": to, "kind": "task", "parts": [{"text": text}]}));
     sent["results"][0]["taskId"].as_str().unwrap().to_owned()
 }
 
 #[test]
 fn every_agents_task_is_listed_shown_and_canceled() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut api = alice.agent("api");
     let mut web = alice.agent("web");
@@ -27,7 +27,7 @@ fn every_agents_task_is_listed_shown_and_canceled() {
         "{listed}"
     );
     for (id, requester) in [(&own, &mut api), (&asked, &mut theirs)] {
-        let following = Following::of(&alice, &["task", "show", id, "--follow"]);
+        let following = StreamingCliProcess::of(&alice, &["task", "show", id, "--follow"]);
         following.until("the task", |_| true);
         alice.ok(&["task", "cancel", &id[id.len() - 8..]]);
         let is_canceled = |found: &Value| found["task"]["status"]["state"] == "TASK_STATE_CANCELED";
@@ -40,7 +40,7 @@ fn every_agents_task_is_listed_shown_and_canceled() {
 
 #[test]
 fn both_directions_are_shown_whole_and_followed() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut api = alice.agent("api");
     let mut web = bob.agent("web");
@@ -52,7 +52,8 @@ fn both_directions_are_shown_whole_and_followed() {
     let shown = alice.ok(&["agents", "read", "api", "bob/web"]);
     assert!(shown.contains(&long("out")) && shown.contains(&long("in")), "{shown}");
 
-    let following = Following::of(&alice, &["agents", "read", "api", "--follow", "-n", "1"]);
+    let following =
+        StreamingCliProcess::of(&alice, &["agents", "read", "api", "--follow", "-n", "1"]);
     assert_eq!(following.until("the newest", |_| true)["text"], long("in"));
     let id = task(&mut api, "bob/web@desk", "do this");
     assert_eq!(following.until("the task", |_| true)["text"], "do this");
@@ -67,10 +68,10 @@ fn both_directions_are_shown_whole_and_followed() {
 
 #[test]
 fn each_overview_mentions_everything_that_waits() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     alice.ok(&["inbox"]);
-    let watching = Following::of(&alice, &["notices", "watch", "--lines"]);
+    let watching = StreamingCliProcess::of(&alice, &["notices", "watch", "--lines"]);
     alice.agent("api").send("alice/cli@laptop", "blocked, need your decision");
     watching.until("the mail", |event| event["notice"]["line"] == "blocked, need your decision");
     bob.ok(&["send", "alice", "lunch?"]);

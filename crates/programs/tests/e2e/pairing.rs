@@ -8,9 +8,9 @@ use std::path::Path;
 use messaging_testkit::programs::Relay;
 use serde_json::Value;
 
-use crate::harness::{House, Machine, OutputExt as _, executable, failure, short_folder};
+use crate::harness::{E2eDevice, E2eFixture, OutputExt as _, executable, failure, short_folder};
 
-fn card(alice: &Machine, bob: &Machine) -> String {
+fn card(alice: &E2eDevice, bob: &E2eDevice) -> String {
     let team = alice.ok(&["team", "card"]);
     let pair = ["team", "pair", team.trim(), "--person", "bob", "--label", "server"];
     bob.ok(&pair).trim().to_owned()
@@ -22,7 +22,7 @@ fn mode(path: &Path) -> u32 {
 
 #[test]
 fn a_machine_is_added_without_a_secret_ticket() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let mut bob = house.machine("bob");
     let card = card(&alice, &bob);
@@ -66,7 +66,7 @@ fn a_machine_is_added_without_a_secret_ticket() {
 
 #[test]
 fn a_claim_that_waits_sees_the_admin_add_the_machine() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let bob = house.machine("bob");
     let card = card(&alice, &bob);
@@ -79,7 +79,7 @@ fn a_claim_that_waits_sees_the_admin_add_the_machine() {
 
 #[test]
 fn keys_that_were_cancelled_are_on_no_disk() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let bob = house.machine("bob");
     card(&alice, &bob);
@@ -97,17 +97,17 @@ fn keys_that_were_cancelled_are_on_no_disk() {
 #[test]
 fn a_relay_that_lets_only_one_machine_found_a_team_can_be_told_which() {
     let folder = short_folder();
-    let alice = Machine::at(&folder.path().join("alice"));
+    let alice = E2eDevice::at(&folder.path().join("alice"));
     let prepared = alice.json(&["team", "prepare"]);
     let machine = prepared["machine"].as_str().unwrap();
     let store = folder.path().join("relay.db");
     let relay = Relay::start(executable(), &store, &["--genesis-allow", machine]).unwrap();
     let url = relay.url();
-    let found = |at: &Machine, person: &str| {
+    let found = |at: &E2eDevice, person: &str| {
         let place = ["--name", "garden", "--person", person, "--label", "laptop"];
         at.run(&[&["team", "create", "--relay", &url][..], &place].concat())
     };
-    let eve = Machine::at(&folder.path().join("eve"));
+    let eve = E2eDevice::at(&folder.path().join("eve"));
     assert_eq!(found(&eve, "eve").failure(), failure(5, "forbidden"));
     assert_eq!(found(&alice, "alice").status, 0);
     assert_eq!(alice.json(&["identity", "show"])["identity"]["device"], *machine);

@@ -7,12 +7,12 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 
 /// A local port that forwards to a relay.
-pub(crate) struct Proxy {
+pub(crate) struct LossyTcpProxy {
     port: u16,
-    inner: Arc<Inner>,
+    inner: Arc<LossyTcpProxyState>,
 }
 
-struct Inner {
+struct LossyTcpProxyState {
     relay: AtomicU16,
     /// Once a chunk of the relay's output contains this string, that chunk and all later ones are
     /// dropped.
@@ -20,12 +20,12 @@ struct Inner {
     holds: AtomicUsize,
 }
 
-impl Proxy {
+impl LossyTcpProxy {
     /// Listens on a free port, with no relay to forward to yet.
     pub(crate) fn new() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
-        let inner = Arc::new(Inner {
+        let inner = Arc::new(LossyTcpProxyState {
             relay: AtomicU16::new(0),
             held: Mutex::new(None),
             holds: AtomicUsize::new(0),
@@ -78,7 +78,7 @@ impl Proxy {
     }
 }
 
-fn pass(mut from: TcpStream, mut to: TcpStream, held_by: Option<&Inner>) {
+fn pass(mut from: TcpStream, mut to: TcpStream, held_by: Option<&LossyTcpProxyState>) {
     let mut chunk = vec![0; 65_536];
     let mut holding = false;
     while let Ok(read @ 1..) = from.read(&mut chunk) {

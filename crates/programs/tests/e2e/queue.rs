@@ -15,7 +15,7 @@ use messaging_wire::{ClientFrame, RelayFrame, RosterSync};
 use serde_json::json;
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::harness::{House, wait};
+use crate::harness::{E2eFixture, wait};
 
 /// The number of senders. A device accepts sixty envelopes a minute from each, in one burst after
 /// an idle period.
@@ -24,7 +24,7 @@ const EACH: usize = 50;
 
 #[test]
 fn a_restarted_relay_delivers_a_thousand_queued_envelopes_once_and_in_order() {
-    let mut house = House::new();
+    let mut house = E2eFixture::new();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let mut rng = SeededRandom::new(3);
     let members: Vec<_> = (0..=SENDERS).map(|n| Member::new(n, &mut rng).unwrap()).collect();

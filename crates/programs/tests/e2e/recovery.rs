@@ -6,10 +6,10 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, OutputExt as _, failure, wait};
+use crate::harness::{E2eDevice, E2eFixture, OutputExt as _, failure, wait};
 
 /// Restarts a device with only `identity.json` and a `config.json` modified by `edit`.
-fn lose_database(machine: &mut Machine, edit: impl FnOnce(&mut Value)) {
+fn lose_database(machine: &mut E2eDevice, edit: impl FnOnce(&mut Value)) {
     machine.stop();
     fs::remove_file(machine.home().join("messaging.db")).unwrap();
     let file = machine.home().join("config.json");
@@ -19,18 +19,18 @@ fn lose_database(machine: &mut Machine, edit: impl FnOnce(&mut Value)) {
     machine.start();
 }
 
-fn device(machine: &Machine) -> Value {
+fn device(machine: &E2eDevice) -> Value {
     machine.json(&["status"])["status"]["identity"]["device"].clone()
 }
 
-fn says(machine: &Machine, command: &[&str], words: &str) {
+fn says(machine: &E2eDevice, command: &[&str], words: &str) {
     wait(words, || machine.run(command).stdout.contains(words).then_some(()));
 }
 
 /// A guard that stops a home's daemon on drop, for daemons that a command started.
-struct Restarted<'a>(&'a Machine);
+struct RestartedDaemonGuard<'a>(&'a E2eDevice);
 
-impl Drop for Restarted<'_> {
+impl Drop for RestartedDaemonGuard<'_> {
     fn drop(&mut self) {
         self.0.run(&["daemon", "stop"]);
     }
@@ -38,10 +38,10 @@ impl Drop for Restarted<'_> {
 
 #[test]
 fn keys_and_settings_alone_recover_an_admin_and_nothing_overwrites_them() {
-    let mut house = House::new();
+    let mut house = E2eFixture::new();
     let (mut alice, bob) = house.two();
     let ticket = alice.ok(&["team", "invite", "carol"]);
-    let keys = |machine: &Machine| fs::read(machine.home().join("identity.json")).unwrap();
+    let keys = |machine: &E2eDevice| fs::read(machine.home().join("identity.json")).unwrap();
     let before = keys(&alice);
     let url = house.relay.url();
     house.relay.stop().unwrap();
@@ -64,7 +64,7 @@ fn keys_and_settings_alone_recover_an_admin_and_nothing_overwrites_them() {
 
 #[test]
 fn settings_from_before_the_team_id_say_how_to_add_it() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (mut alice, bob) = house.two();
     let before = device(&alice);
     lose_database(&mut alice, |config| drop(config.as_object_mut().unwrap().remove("teamId")));
@@ -79,7 +79,7 @@ fn settings_from_before_the_team_id_say_how_to_add_it() {
 
 #[test]
 fn keys_without_settings_are_used_again() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (mut alice, mut bob) = house.two();
     let before = [device(&alice), device(&bob)];
     lose_database(&mut bob, |config| *config = json!({}));
@@ -100,7 +100,7 @@ fn keys_without_settings_are_used_again() {
 
 #[test]
 fn a_device_that_was_removed_while_offline_is_told_and_can_join_again() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, mut bob) = house.two();
     bob.stop();
     alice.ok(&["team", "remove", "bob@desk", "--yes"]);
@@ -110,7 +110,7 @@ fn a_device_that_was_removed_while_offline_is_told_and_can_join_again() {
     for to in ["alice", "alice/api@laptop"] {
         assert_eq!(bob.fails(&["send", to, "hello"]), failure(4, "not_member"), "{to}");
     }
-    let _restarted = Restarted(&bob);
+    let _restarted = RestartedDaemonGuard(&bob);
     bob.ok(&["team", "leave", "--yes"]);
     assert!(bob.home().join("archive/1/identity.json").exists());
     assert_eq!(bob.join(&alice.ok(&["team", "invite", "bob"]), "desk").status, 0);
@@ -119,7 +119,7 @@ fn a_device_that_was_removed_while_offline_is_told_and_can_join_again() {
 
 #[test]
 fn new_keys_under_an_old_name_inherit_no_trust_and_no_reply() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let carol = house.guest(&alice, "carol", "pc");
     bob.roster("carol", |team| team["members"].as_array().unwrap().len() == 3);
@@ -143,7 +143,7 @@ fn new_keys_under_an_old_name_inherit_no_trust_and_no_reply() {
 
 #[test]
 fn the_only_admin_is_warned_until_there_is_another() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, _bob) = house.two();
     let is_warned = |command: &[&str]| {
         let ran = alice.run(command);
@@ -157,10 +157,10 @@ fn the_only_admin_is_warned_until_there_is_another() {
 
 #[test]
 fn no_second_daemon_starts_where_the_sockets_are_hidden() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.machine("alice");
     fs::rename(alice.home().join("run"), house.path().join("hidden")).unwrap();
-    let _restarted = Restarted(&alice);
+    let _restarted = RestartedDaemonGuard(&alice);
     let ran = alice.run(&["daemon", "start", "--wait", "1"]);
     assert!(ran.status == 1 && ran.stderr.contains("another daemon owns this home"), "{ran:?}");
 }

@@ -16,15 +16,15 @@ use messaging_testkit::programs::Process;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::harness::{Machine, command, executable, run, short_folder, wait};
+use crate::harness::{E2eDevice, command, executable, run, short_folder, wait};
 
 /// A copy of a recording, which also serves as the user's `HOME`.
-struct Restored {
+struct RestoredHomeFixture {
     path: PathBuf,
     _folder: TempDir,
 }
 
-impl Restored {
+impl RestoredHomeFixture {
     fn of(name: &str) -> Self {
         let recordings =
             concat!(env!("CARGO_MANIFEST_DIR"), "/../daemon-engine/src/tests/released");
@@ -58,8 +58,8 @@ impl Restored {
     }
 
     /// Starts the daemon of the folder `home`.
-    fn machine(&self) -> Machine {
-        Machine::with(&self.path.join("home"), &[("HOME", self.path.display().to_string())])
+    fn machine(&self) -> E2eDevice {
+        E2eDevice::with(&self.path.join("home"), &[("HOME", self.path.display().to_string())])
     }
 
     /// Recreates the recorded repository as `shop`, with its worktree in `place`. Returns the worktree's name.
@@ -101,7 +101,7 @@ impl Restored {
 
 #[test]
 fn an_offer_of_f5648666_starts_its_worker() {
-    let old = Restored::of("f5648666/device");
+    let old = RestoredHomeFixture::of("f5648666/device");
     old.sh(
         r#"mkdir bin; printf '#!/bin/sh\necho "$*" > started\n' > bin/claude; chmod +x bin/claude"#,
     );
@@ -138,7 +138,7 @@ fn post(home: &Path, name: &str, token: &str, body: &Value) -> Value {
 
 #[test]
 fn a_phone_page_of_f5648666_keeps_its_address_and_push_key() {
-    let old = Restored::of("f5648666/device");
+    let old = RestoredHomeFixture::of("f5648666/device");
     let bob = old.machine();
 
     let code = &bob.json(&["web", "pair"])["code"];
@@ -154,7 +154,7 @@ fn a_phone_page_of_f5648666_keeps_its_address_and_push_key() {
 
 #[test]
 fn a_hosted_relay_of_f5648666_starts_with_its_key() {
-    let old = Restored::of("f5648666/host");
+    let old = RestoredHomeFixture::of("f5648666/host");
     let recorded = old.json("answers.json");
     let mut hosting = Hosting::read(&old.path).unwrap();
     assert_eq!(json!(hosting.relay), recorded["relay"]);
@@ -174,7 +174,7 @@ fn a_hosted_relay_of_f5648666_starts_with_its_key() {
 
 #[test]
 fn a_worktree_of_f5648666_is_kept_until_it_is_merged() {
-    let old = Restored::of("f5648666/worktree");
+    let old = RestoredHomeFixture::of("f5648666/worktree");
     let id = old.repository(".messaging-worktrees");
     old.sh(&format!("echo made-up > shop/.messaging-worktrees/{id}/.env"));
     let ok = old.commands();
@@ -199,7 +199,7 @@ fn a_worktree_of_f5648666_is_kept_until_it_is_merged() {
 
 #[test]
 fn a_worker_of_7eabbb7f_is_listed_merged_and_cleaned() {
-    let old = Restored::of("7eabbb7f/worktree");
+    let old = RestoredHomeFixture::of("7eabbb7f/worktree");
     let id = old.repository("../shop.messaging-worktrees");
     let ok = old.commands();
 

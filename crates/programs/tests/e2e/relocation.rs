@@ -4,14 +4,14 @@
 use messaging_testkit::programs::Relay;
 use serde_json::json;
 
-use crate::harness::{House, OutputExt as _, executable, wait};
-use crate::init::User;
+use crate::harness::{E2eFixture, OutputExt as _, executable, wait};
+use crate::init::InitUserFixture;
 
 #[test]
 fn a_personal_team_gets_a_relay_and_a_teammate_and_loses_nothing() {
-    let house = House::new();
-    let ada = User::with_mail();
-    let bob = User::new();
+    let house = E2eFixture::new();
+    let ada = InitUserFixture::with_mail();
+    let bob = InitUserFixture::new();
     let team = ada.json(&["init"])["team"].clone();
     let keys = ada.read(".messaging/identity.json");
     // The relay calls itself 127.0.0.1.
@@ -29,8 +29,8 @@ fn a_personal_team_gets_a_relay_and_a_teammate_and_loses_nothing() {
 #[test]
 fn a_relay_that_refuses_or_is_absent_changes_nothing() {
     let stranger = "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo";
-    let mut house = House::with(&["--genesis-allow", stranger]);
-    let ada = User::with_mail();
+    let mut house = E2eFixture::with(&["--genesis-allow", stranger]);
+    let ada = InitUserFixture::with_mail();
     let settings = ada.read(".messaging/config.json");
     let device = ada.json(&["status"])["device"]["device"].clone();
     let refused = ada.run(&["team", "relay", &house.relay.url()]);
@@ -44,7 +44,7 @@ fn a_relay_that_refuses_or_is_absent_changes_nothing() {
 
 #[test]
 fn members_follow_a_relay_that_moved_with_its_database() {
-    let mut house = House::new();
+    let mut house = E2eFixture::new();
     let (alice, mut bob) = house.two();
     let mut sender = alice.agent("api");
     let _ = bob.terminal("cli");
@@ -65,8 +65,8 @@ fn members_follow_a_relay_that_moved_with_its_database() {
 
 #[test]
 fn an_empty_relay_gets_the_whole_roster_from_the_founder() {
-    let house = House::new();
-    let empty = House::new();
+    let house = E2eFixture::new();
+    let empty = E2eFixture::new();
     let (alice, bob) = house.two();
     let _carol = house.stranger(&alice, "carol", "desk");
     alice.roster("carol", |team| team["members"].as_array().unwrap().len() == 3);

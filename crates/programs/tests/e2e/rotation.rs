@@ -8,11 +8,11 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::harness::{House, Machine, wait};
+use crate::harness::{E2eDevice, E2eFixture, wait};
 
 const DAY_MS: u64 = 86_400_000;
 
-fn keys(machine: &Machine) -> Value {
+fn keys(machine: &E2eDevice) -> Value {
     serde_json::from_slice(&fs::read(machine.home().join("identity.json")).unwrap()).unwrap()
 }
 
@@ -42,14 +42,14 @@ fn holders(folder: &Path, key: &str) -> Vec<String> {
 }
 
 /// Starts a stopped device with its clock `days` ahead.
-fn later(machine: &mut Machine, days: u64) {
+fn later(machine: &mut E2eDevice, days: u64) {
     machine.daemon().set_ahead(days * DAY_MS);
     machine.start();
 }
 
 #[test]
 fn the_bytes_of_a_replaced_key_are_nowhere_once_its_time_is_over() {
-    let mut house = House::new();
+    let mut house = E2eFixture::new();
     let (mut alice, mut bob) = house.two();
     let mut api = alice.agent("api");
     bob.knows("alice/api@laptop");
@@ -107,7 +107,7 @@ fn the_bytes_of_a_replaced_key_are_nowhere_once_its_time_is_over() {
 
 #[test]
 fn the_task_commands_say_that_a_task_may_run_while_its_executor_cannot_decrypt_the_cancel() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut api = bob.agent("api");
     alice.knows("bob/api@desk");

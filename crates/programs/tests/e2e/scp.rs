@@ -18,13 +18,13 @@ use messaging_core::random::below;
 use messaging_core::testing::SeededRandom;
 use serde_json::{Value, json};
 
-use self::client::{Client, Server, column};
-use crate::harness::{House, Machine, wait};
+use self::client::{ScpTestClient, ScpTestServer, column};
+use crate::harness::{E2eDevice, E2eFixture, wait};
 
-fn alone() -> (House, Machine, Server) {
-    let house = House::new();
+fn alone() -> (E2eFixture, E2eDevice, ScpTestServer) {
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
-    let server = Server::start(&alice, "kyora-relay/1");
+    let server = ScpTestServer::start(&alice, "kyora-relay/1");
     (house, alice, server)
 }
 
@@ -38,7 +38,7 @@ fn is_stored(folder: &Path, prefix: &str, text: &str) -> bool {
 }
 
 /// Starts a worker, and returns its grant and its connection.
-fn spawn(server: &Server, parent: &mut Client, name: &str) -> (Value, Client) {
+fn spawn(server: &ScpTestServer, parent: &mut ScpTestClient, name: &str) -> (Value, ScpTestClient) {
     let grant = parent.call("grant", json!({"spawn": true, "name": name, "prompt": "Count."}));
     let claim = json!({"harness": "codex", "session": name, "grant": grant["token"]});
     (grant, server.hello(json!({"claim": claim})))
@@ -46,10 +46,10 @@ fn spawn(server: &Server, parent: &mut Client, name: &str) -> (Value, Client) {
 
 #[test]
 fn two_people_list_ask_inject_reply_and_spawn_and_the_relay_reads_nothing() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
-    let here = Server::start(&alice, "kyora-relay/1");
-    let there = Server::start(&bob, "scp/1");
+    let here = ScpTestServer::start(&alice, "kyora-relay/1");
+    let there = ScpTestServer::start(&bob, "scp/1");
     let mut lead = here.claim("lead");
     let mut api = there.claim("api");
     wait("Bob's agent", || {
@@ -128,11 +128,11 @@ fn native_agents_and_endpoints_reach_each_other() {
 
 #[test]
 fn a_stranger_waits_for_the_person_who_answers_through_the_hold_methods() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let bob = house.stranger(&alice, "bob", "desk");
-    let here = Server::start(&alice, "scp/1");
-    let there = Server::start(&bob, "scp/1");
+    let here = ScpTestServer::start(&alice, "scp/1");
+    let there = ScpTestServer::start(&bob, "scp/1");
     let mut lead = here.claim("lead");
     let mut api = there.claim("api");
     let mut person = there.hello(json!({"human": true}));
@@ -459,7 +459,7 @@ fn a_hundred_kills_of_the_server_or_the_daemon_lose_no_message_and_reuse_no_seq(
     let mut rng = SeededRandom::new(31);
     let mut api = server.claim("api");
     let hellos = [json!({"human": true}), json!({"resume": api.hello["token"]})];
-    let connect = |server: &Server, who: usize| {
+    let connect = |server: &ScpTestServer, who: usize| {
         wait("a hello", || server.try_hello(hellos[who].clone()).ok())
     };
     let mut person = connect(&server, 0);

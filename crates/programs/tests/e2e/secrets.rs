@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, wait};
+use crate::harness::{E2eDevice, E2eFixture, wait};
 
 /// Every file below a folder.
 fn files(folder: &Path) -> Vec<PathBuf> {
@@ -36,7 +36,7 @@ pub(crate) fn holders(folder: &Path, text: &str) -> Vec<String> {
 }
 
 /// Starts a device that logs at the most verbose level and keeps no copy of sent messages.
-fn talkative(house: &House, name: &str) -> Machine {
+fn talkative(house: &E2eFixture, name: &str) -> E2eDevice {
     let home = house.path().join(name);
     fs::create_dir(&home).unwrap();
     fs::write(
@@ -44,12 +44,12 @@ fn talkative(house: &House, name: &str) -> Machine {
         r#"{"log":{"level":"debug"},"retention":{"sentText":false}}"#,
     )
     .unwrap();
-    Machine::at(&home)
+    E2eDevice::at(&home)
 }
 
 #[test]
 fn bodies_keys_and_tickets_stay_where_they_belong() {
-    let mut house = House::with(&["--log-level", "debug"]);
+    let mut house = E2eFixture::with(&["--log-level", "debug"]);
     let mut alice = talkative(&house, "alice");
     let mut bob = talkative(&house, "bob");
     let url = house.relay.url();
@@ -73,7 +73,7 @@ fn bodies_keys_and_tickets_stay_where_they_belong() {
         json!([body]).to_string().replace('[', &"[".repeat(40)).replace(']', &"]".repeat(40));
     assert_ne!(alice.run(&["api", "msg.send", &format!("{{\"parts\":{too_deep}}}")]).status, 0);
 
-    let identity = |machine: &Machine| -> Value {
+    let identity = |machine: &E2eDevice| -> Value {
         serde_json::from_slice(&fs::read(machine.home().join("identity.json")).unwrap()).unwrap()
     };
     let keys: Vec<(String, &str)> = [(&alice, "alice"), (&bob, "bob")]
@@ -114,7 +114,7 @@ fn bodies_keys_and_tickets_stay_where_they_belong() {
 
 #[test]
 fn a_senders_copy_is_in_its_own_store_and_goes_into_an_export_to_the_byte() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     // This creates the mailbox.
     bob.json(&["inbox"]);

@@ -13,28 +13,32 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use messaging_testkit::programs::CommandOutput;
 use serde_json::{Value, json};
 
-use crate::agents::{Agent, program};
-use crate::harness::{House, Machine, OutputExt as _, failure, wait};
+use crate::agents::{TestMcpAgent, program};
+use crate::harness::{E2eDevice, E2eFixture, OutputExt as _, failure, wait};
 
 /// A mock harness. It starts the agent's server, and a shell for each of the agent's commands. The
 /// mock itself is a renamed copy of the shell.
-pub(crate) struct Harness {
+pub(crate) struct MockHarness {
     child: Child,
     orders: ChildStdin,
     folder: PathBuf,
     commands: u32,
 }
 
-impl Drop for Harness {
+impl Drop for MockHarness {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-impl Harness {
+impl MockHarness {
     /// Starts a harness with one agent on a device.
-    pub(crate) fn start(house: &House, machine: &Machine, name: &str) -> (Self, Agent) {
+    pub(crate) fn start(
+        house: &E2eFixture,
+        machine: &E2eDevice,
+        name: &str,
+    ) -> (Self, TestMcpAgent) {
         let folder = house.path().join(format!("harness-{name}"));
         fs::create_dir(&folder).unwrap();
         let own = folder.join("claude");
@@ -60,7 +64,7 @@ impl Harness {
         wait("the pipes", || (pipe("to").exists() && pipe("from").exists()).then_some(()));
         let to = File::options().write(true).open(pipe("to")).unwrap();
         let from = File::open(pipe("from")).unwrap();
-        (harness, Agent::greeted(None, to, from))
+        (harness, TestMcpAgent::greeted(None, to, from))
     }
 
     pub(crate) fn order(&mut self, order: &str) {
@@ -136,11 +140,11 @@ pub(crate) fn refused(ran: &CommandOutput) {
 
 #[test]
 fn a_line_is_said_to_go_out_under_the_name_that_others_see() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (_alice, bob) = house.two();
     let _first = bob.agent("worker");
     bob.ok(&["channel", "create", "plans", "--yes"]);
-    let (mut harness, mut second) = Harness::start(&house, &bob, "worker --channel plans");
+    let (mut harness, mut second) = MockHarness::start(&house, &bob, "worker --channel plans");
     second.call("contacts", json!({}));
     let line = harness.shell("messaging send '#plans' 'a line'");
     assert_eq!((line.status, line.stdout.as_str()), (0, "sent to #plans as the agent worker-2\n"));
@@ -148,10 +152,10 @@ fn a_line_is_said_to_go_out_under_the_name_that_others_see() {
 
 #[test]
 fn an_agent_writes_to_its_person_and_to_named_people_but_reads_neither_chat() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
-    let (_harness, mut allowed) = Harness::start(&house, &bob, "allowed --person alice");
-    let (_other, mut plain) = Harness::start(&house, &bob, "plain");
+    let (_harness, mut allowed) = MockHarness::start(&house, &bob, "allowed --person alice");
+    let (_other, mut plain) = MockHarness::start(&house, &bob, "plain");
     let line = |to: &str| json!({"to": to, "text": format!("a line for {to}")});
     plain.call("send", line("me"));
     assert!(bob.ok(&["chat", "me"]).contains("a line for me"));
@@ -165,9 +169,9 @@ fn an_agent_writes_to_its_person_and_to_named_people_but_reads_neither_chat() {
 
 #[test]
 fn a_contact_request_in_an_agents_shell_is_only_a_suggestion() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (_alice, bob) = house.two();
-    let (mut harness, mut agent) = Harness::start(&house, &bob, "worker");
+    let (mut harness, mut agent) = MockHarness::start(&house, &bob, "worker");
     agent.call("contacts", json!({}));
     let ran = harness.shell("messaging contact request carol@example.com 'She knows the parser.'");
     assert!(ran.stdout.contains("suggested"), "{ran:?}");
@@ -176,9 +180,9 @@ fn a_contact_request_in_an_agents_shell_is_only_a_suggestion() {
 
 #[test]
 fn in_an_agents_shell_the_command_line_speaks_for_the_agent_alone() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, mut bob) = house.two();
-    let (mut harness, mut worker) = Harness::start(&house, &bob, "worker");
+    let (mut harness, mut worker) = MockHarness::start(&house, &bob, "worker");
     worker.call("contacts", json!({}));
     let mut reader = alice.agent("reader");
     bob.knows("alice/reader@laptop");
@@ -231,9 +235,9 @@ fn in_an_agents_shell_the_command_line_speaks_for_the_agent_alone() {
 
 #[test]
 fn a_sandbox_that_hides_the_agent_hides_nothing_from_the_daemon() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
-    let (mut harness, mut worker) = Harness::start(&house, &bob, "worker");
+    let (mut harness, mut worker) = MockHarness::start(&house, &bob, "worker");
     worker.call("contacts", json!({}));
     let _reader = alice.agent("reader");
     bob.knows("alice/reader@laptop");
@@ -257,9 +261,9 @@ fn a_sandbox_that_hides_the_agent_hides_nothing_from_the_daemon() {
 
 #[test]
 fn whoever_was_left_by_their_parent_says_that_a_person_wants_it() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (_alice, bob) = house.two();
-    let (mut harness, mut worker) = Harness::start(&house, &bob, "worker");
+    let (mut harness, mut worker) = MockHarness::start(&house, &bob, "worker");
     worker.call("contacts", json!({}));
     let words = "messaging --json team invite carol";
     let alone = harness.background(words);
@@ -275,10 +279,10 @@ fn whoever_was_left_by_their_parent_says_that_a_person_wants_it() {
 
 #[test]
 fn an_agents_shell_sends_only_files_in_the_agents_folder() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let mut reader = alice.agent("reader");
-    let (mut harness, mut agent) = Harness::start(&house, &alice, "worker");
+    let (mut harness, mut agent) = MockHarness::start(&house, &alice, "worker");
     agent.call("contacts", json!({}));
     harness.shell("mkdir sub; echo x > sub/plain; echo x > .env; echo x > ../outside");
     let send = "messaging send me/reader hi";

@@ -13,12 +13,12 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 use crate::harness::{
-    House, Machine, OutputExt as _, command, executable, failure, run, short_folder, wait,
+    E2eDevice, E2eFixture, OutputExt as _, command, executable, failure, run, short_folder, wait,
 };
 
 #[test]
 fn every_status_of_the_table_is_met() {
-    let mut house = House::new();
+    let mut house = E2eFixture::new();
     let alone = house.machine("alone");
     // 1: an error code without its own status. 2: usage. 4: not set up.
     assert_eq!(alone.fails(&["send", "bob/a b", "x"]), failure(2, "invalid_request"));
@@ -57,7 +57,7 @@ fn every_status_of_the_table_is_met() {
 
 #[test]
 fn an_interrupted_command_ends_with_130_and_harms_nothing() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, mut bob) = house.two();
     bob.agent("api");
     bob.stop();
@@ -80,7 +80,7 @@ fn an_interrupted_command_ends_with_130_and_harms_nothing() {
 
 #[test]
 fn every_json_output_is_one_document() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     bob.json(&["inbox"]);
     alice.knows("bob/cli@desk");
@@ -137,11 +137,11 @@ fn every_json_output_is_one_document() {
 }
 
 /// A method, its parameters, and how it fails if it does.
-type Called = (&'static str, Value, Option<(i32, &'static str)>);
+type IpcCallTestCase = (&'static str, Value, Option<(i32, &'static str)>);
 
 /// Returns each method that agents may call, with its expected outcome on a fresh connection: a
 /// result, or an exit status and code. Such a connection has no session.
-fn agent_methods() -> Vec<Called> {
+fn agent_methods() -> Vec<IpcCallTestCase> {
     let key = "a-key-of-more-than-twenty-two";
     let id = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
     let no_session = Some((6, "not_found"));
@@ -240,7 +240,7 @@ fn agent_methods() -> Vec<Called> {
 
 #[test]
 fn every_method_of_the_agent_tier_can_be_called() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, _bob) = house.two();
     let methods = agent_methods();
     let named: BTreeSet<&str> = methods.iter().map(|(name, ..)| *name).collect();
@@ -269,7 +269,7 @@ fn every_method_of_the_agent_tier_can_be_called() {
 
 #[test]
 fn a_session_of_scripts_goes_through_one_connection() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut writer = alice.agent("writer");
     let mut api = bob.agent("api");
@@ -340,7 +340,7 @@ fn each_program_says_what_it_is() {
         assert_eq!((said.status, &said.stdout), (0, words));
     }
     let folder = short_folder();
-    let machine = Machine::at(&folder.path().join("home"));
+    let machine = E2eDevice::at(&folder.path().join("home"));
     assert!(machine.ok(&["--version"]).contains(version));
     assert_eq!(machine.json(&["version"])["version"], version);
 }

@@ -4,17 +4,17 @@
 
 use serde_json::{Value, json};
 
-use crate::harness::{Agent, Following, House, Machine, failure, wait};
+use crate::harness::{E2eAgentSession, E2eDevice, E2eFixture, StreamingCliProcess, failure, wait};
 
 /// The state of a task as a terminal shows it.
-fn state(machine: &Machine, task: &str) -> String {
+fn state(machine: &E2eDevice, task: &str) -> String {
     let shown = machine.json(&["task", "show", task]);
     shown["task"]["status"]["state"].as_str().unwrap().to_owned()
 }
 
 /// Waits until the terminal's task record reaches `state`, and returns it.
 #[track_caller]
-fn is(machine: &Machine, task: &str, state: &str) -> Value {
+fn is(machine: &E2eDevice, task: &str, state: &str) -> Value {
     wait(&format!("{task} {state}"), || {
         let shown = machine.json(&["task", "show", task])["task"].clone();
         (shown["status"]["state"] == state).then_some(shown)
@@ -22,7 +22,7 @@ fn is(machine: &Machine, task: &str, state: &str) -> Value {
 }
 
 /// Requests a task from a terminal, and returns its ID once the executor has been shown it.
-fn ask(machine: &Machine, executor: &mut Agent, text: &str) -> String {
+fn ask(machine: &E2eDevice, executor: &mut E2eAgentSession, text: &str) -> String {
     let sent = machine.json(&["task", "send", "bob/api@desk", text]);
     let task = sent["taskId"].as_str().unwrap().to_owned();
     let item = executor.event("inbox")["item"].clone();
@@ -31,7 +31,7 @@ fn ask(machine: &Machine, executor: &mut Agent, text: &str) -> String {
 }
 
 /// Returns an agent's next event for a task.
-fn change(agent: &mut Agent, task: &str) -> Value {
+fn change(agent: &mut E2eAgentSession, task: &str) -> Value {
     loop {
         let event = agent.event("task");
         if event["task"]["id"] == task {
@@ -40,13 +40,13 @@ fn change(agent: &mut Agent, task: &str) -> Value {
     }
 }
 
-fn report(agent: &mut Agent, task: &str, state: &str) -> Value {
+fn report(agent: &mut E2eAgentSession, task: &str, state: &str) -> Value {
     let said = json!([{"text": format!("now {state}")}]);
     agent.call("task.update", json!({"taskId": task, "state": state, "message": said}))["task"]
         .clone()
 }
 
-fn piece(agent: &mut Agent, task: &str, text: &str, append: bool, last: bool) {
+fn piece(agent: &mut E2eAgentSession, task: &str, text: &str, append: bool, last: bool) {
     let artifact = json!({"artifactId": "report", "name": "report.md", "parts": [{"text": text}]});
     let update = json!({"taskId": task, "artifact": artifact, "append": append, "lastChunk": last});
     agent.call("task.update", update);
@@ -62,7 +62,7 @@ fn result(task: &Value) -> Vec<String> {
 
 #[test]
 fn a_task_is_asked_worked_on_answered_and_completed() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut api = bob.agent("api");
     alice.knows("bob/api@desk");
@@ -118,7 +118,7 @@ fn a_task_is_asked_worked_on_answered_and_completed() {
 
 #[test]
 fn a_task_is_cancelled_in_every_state() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut api = bob.agent("api");
     alice.knows("bob/api@desk");
@@ -158,7 +158,7 @@ fn a_task_is_cancelled_in_every_state() {
 
 #[test]
 fn a_cancel_and_a_completion_that_cross_end_the_same_on_both_sides() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut api = bob.agent("api");
     alice.knows("bob/api@desk");
@@ -179,7 +179,7 @@ fn a_cancel_and_a_completion_that_cross_end_the_same_on_both_sides() {
                 assert_eq!(refused.code, "invalid_state");
             }
         });
-        let status = |agent: &mut Agent| {
+        let status = |agent: &mut E2eAgentSession| {
             agent.call("task.get", json!({"taskId": task}))["task"]["status"].clone()
         };
         let ends = status(&mut api);
@@ -190,7 +190,7 @@ fn a_cancel_and_a_completion_that_cross_end_the_same_on_both_sides() {
 
 #[test]
 fn a_task_outlives_the_daemons_of_both_sides_and_the_relay() {
-    let mut house = House::new();
+    let mut house = E2eFixture::new();
     let (mut alice, mut bob) = house.two();
     let mut api = bob.agent("api");
     alice.knows("bob/api@desk");
@@ -238,12 +238,12 @@ fn a_task_outlives_the_daemons_of_both_sides_and_the_relay() {
 
 #[test]
 fn tasks_are_followed_through_a_restart_of_the_daemon_until_ctrl_c() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (mut alice, bob) = house.two();
     let mut api = bob.agent("api");
     alice.knows("bob/api@desk");
     let old = ask(&alice, &mut api, "The first.");
-    let mut following = Following::of(&alice, &["task", "list", "--follow"]);
+    let mut following = StreamingCliProcess::of(&alice, &["task", "list", "--follow"]);
     let listed = following.until("the list", |told| told["total"] == 1);
     assert_eq!(listed["tasks"][0]["id"], old);
     report(&mut api, &old, "TASK_STATE_WORKING");

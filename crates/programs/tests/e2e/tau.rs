@@ -12,24 +12,24 @@ use messaging_core::testing::SeededRandom;
 use messaging_testkit::programs::{CommandOutput, Process, Spine, TauPeer, Terminal};
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, OutputExt as _, command, executable, run, wait};
+use crate::harness::{E2eDevice, E2eFixture, OutputExt as _, command, executable, run, wait};
 
 const INSECURE: (&str, &str) = ("TAU_NET_ALLOW_INSECURE", "1");
 
 /// A device with a tau address.
-struct Tau {
-    machine: Machine,
+struct TauDeviceFixture {
+    machine: E2eDevice,
     spine: Spine,
     address: String,
 }
 
-impl Tau {
-    fn new(house: &House, person: &str) -> Self {
+impl TauDeviceFixture {
+    fn new(house: &E2eFixture, person: &str) -> Self {
         let limits = [("INBOX_IP_LIMIT", "0"), ("INBOX_SENDER_LIMIT", "0")];
         let spine = Spine::start(executable(), &house.path().join(format!("{person}.db")), &limits)
             .unwrap();
         let machine =
-            Machine::with(&house.path().join(person), &[(INSECURE.0, INSECURE.1.to_owned())]);
+            E2eDevice::with(&house.path().join(person), &[(INSECURE.0, INSECURE.1.to_owned())]);
         machine.ok(&[
             "team",
             "create",
@@ -127,9 +127,9 @@ impl Tau {
     }
 }
 
-fn contacts(house: &House) -> (Tau, Tau) {
-    let ada = Tau::new(house, "ada");
-    let bob = Tau::new(house, "bob");
+fn contacts(house: &E2eFixture) -> (TauDeviceFixture, TauDeviceFixture) {
+    let ada = TauDeviceFixture::new(house, "ada");
+    let bob = TauDeviceFixture::new(house, "bob");
     ada.tau(&["add", &bob.address]);
     bob.contact_has("state", "pending_in");
     bob.tau(&["accept", &ada.address, "--yes"]);
@@ -150,9 +150,9 @@ fn stored(folder: &Path, prefix: &str) -> String {
 
 #[test]
 fn a_request_is_announced_and_accepted_on_screen_and_then_messages_pass() {
-    let house = House::new();
-    let ada = Tau::new(&house, "ada");
-    let mut bob = Tau::new(&house, "bob");
+    let house = E2eFixture::new();
+    let ada = TauDeviceFixture::new(&house, "ada");
+    let mut bob = TauDeviceFixture::new(&house, "bob");
     let told = house.path().join("told");
     bob.machine.stop();
     bob.machine.ok(&[
@@ -218,7 +218,7 @@ fn a_request_is_announced_and_accepted_on_screen_and_then_messages_pass() {
 
 #[test]
 fn an_agent_answers_as_a_sub_tau_and_begins_threads_only_when_allowed() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (ada, bob) = contacts(&house);
     let mut docs = bob.machine.agent("docs");
     bob.tau(&["expose", "docs", "--session", "docs", "--yes"]);
@@ -251,7 +251,7 @@ fn an_agent_answers_as_a_sub_tau_and_begins_threads_only_when_allowed() {
 
 #[test]
 fn two_sides_that_answer_automatically_stop_at_the_hop_limit_and_at_the_hourly_one() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (ada, bob) = contacts(&house);
     let frames = house.path().join("frames");
     for tau in [&ada, &bob] {
@@ -294,7 +294,7 @@ fn two_sides_that_answer_automatically_stop_at_the_hop_limit_and_at_the_hourly_o
 
 #[test]
 fn new_keys_are_refused_until_the_contact_is_removed() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (ada, mut bob) = contacts(&house);
     fs::remove_file(ada.machine.home().join("tau/identity.json")).unwrap();
     assert_eq!(ada.init("a-wrong-token").failure().1, "forbidden");
@@ -315,8 +315,8 @@ fn new_keys_are_refused_until_the_contact_is_removed() {
 
 #[test]
 fn another_home_gets_the_address_only_with_its_keys() {
-    let house = House::new();
-    let ada = Tau::new(&house, "ada");
+    let house = E2eFixture::new();
+    let ada = TauDeviceFixture::new(&house, "ada");
     let before = ada.tau(&["status"])["signKey"].clone();
     let kept = house.path().join("identity.json");
     fs::rename(ada.machine.home().join("tau/identity.json"), &kept).unwrap();
@@ -333,7 +333,7 @@ fn another_home_gets_the_address_only_with_its_keys() {
 fn a_contact_is_heard_while_a_strangers_card_hangs_and_the_manuals_reply_works() {
     /// The number of requests for the card.
     static STEPS: AtomicUsize = AtomicUsize::new(0);
-    let house = House::new();
+    let house = E2eFixture::new();
     let (ada, bob) = contacts(&house);
     let stranger = TauPeer::serving(|card, stream| {
         // Answer the spine's request for the card. Leave the hub's request unanswered until it
@@ -361,7 +361,7 @@ fn a_contact_is_heard_while_a_strangers_card_hangs_and_the_manuals_reply_works()
 
 #[test]
 fn the_own_spine_is_reached_through_the_proxy() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
     let mut init = command(
         &house.path().join("ada"),
@@ -378,7 +378,7 @@ fn the_own_spine_is_reached_through_the_proxy() {
 
 #[test]
 fn what_must_not_leave_is_refused() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (ada, bob) = contacts(&house);
     let key = format!("AKIA{}", "Q7".repeat(8));
     for (text, code) in [("é".repeat(8_001), "too_large"), (key, "secret_refused")] {
@@ -390,7 +390,7 @@ fn what_must_not_leave_is_refused() {
     assert_eq!(bob.machine.fails(&["tau", "add", &ada.address]).1, "unknown_address");
     #[cfg(target_os = "linux")]
     {
-        let (mut harness, _agent) = crate::shells::Harness::start(&house, &ada.machine, "api");
+        let (mut harness, _agent) = crate::shells::MockHarness::start(&house, &ada.machine, "api");
         let sent = harness.shell(&format!("messaging tau send {} x", bob.address));
         assert_eq!(sent.failure().1, "forbidden");
     }
@@ -402,9 +402,9 @@ fn what_must_not_leave_is_refused() {
 
 #[test]
 fn the_daemon_restarts_its_hub_and_ends_it() {
-    let house = House::new();
-    let mut ada = Tau::new(&house, "ada");
-    let pid = |ada: &Tau| ada.tau(&["status"])["hub"]["pid"].as_i64();
+    let house = E2eFixture::new();
+    let mut ada = TauDeviceFixture::new(&house, "ada");
+    let pid = |ada: &TauDeviceFixture| ada.tau(&["status"])["hub"]["pid"].as_i64();
     let first = wait("a hub", || pid(&ada));
     assert_eq!(ada.run(&["tau", "hub"]).status, 69);
     let child = rustix::process::Pid::from_raw(first.try_into().unwrap()).unwrap();
@@ -418,13 +418,13 @@ fn the_daemon_restarts_its_hub_and_ends_it() {
 
 #[test]
 fn a_hundred_kills_of_hubs_and_spines_lose_nothing_and_double_nothing() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (mut ada, mut bob) = contacts(&house);
     bob.tau(&["set", "max_auto_replies_per_hour", "100"]);
     bob.tau(&["auto-reply", "--yes", "--", "/bin/sh", "-c", "tail -n 2 | head -n 1"]);
 
     // Run the hubs in the foreground, so that they can be restarted immediately.
-    let start = |tau: &Tau| {
+    let start = |tau: &TauDeviceFixture| {
         let arguments =
             ["tau".as_ref(), "hub".as_ref(), "--home".as_ref(), tau.machine.home().as_os_str()];
         Process::start_in(

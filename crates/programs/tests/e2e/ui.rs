@@ -7,12 +7,14 @@ use messaging_ui::keyboard::{Keyboard, Mode};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, waitid};
 use serde_json::json;
 
-use crate::harness::{Following, House, Machine, command, failure, short_folder, wait};
+use crate::harness::{
+    E2eDevice, E2eFixture, StreamingCliProcess, command, failure, short_folder, wait,
+};
 
 /// The key that selects the first row. An automatically selected row ignores keys for a moment.
 const TOP: &str = "g";
 
-fn open(machine: &Machine) -> Terminal {
+fn open(machine: &E2eDevice) -> Terminal {
     let mut terminal = Terminal::start(command(machine.home(), &["ui"]), 80, 24).unwrap();
     terminal.shows("Nothing needs you").unwrap();
     terminal
@@ -31,7 +33,7 @@ pub(crate) fn play(terminal: &mut Terminal, steps: &[(&str, &str)]) -> String {
 
 #[test]
 fn a_request_arrives_is_approved_and_the_task_runs() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "desk");
     let bob = house.stranger(&alice, "bob", "laptop");
     let mut api = alice.agent("api");
@@ -82,7 +84,7 @@ fn a_request_arrives_is_approved_and_the_task_runs() {
 
 #[test]
 fn a_chat_is_read_answered_and_searched_and_agents_mail_stays_unread() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut api = alice.agent("api");
     let mut web = bob.agent("web");
@@ -113,7 +115,7 @@ fn a_chat_is_read_answered_and_searched_and_agents_mail_stays_unread() {
 
 #[test]
 fn the_interface_outlives_the_daemon_and_the_relay_and_keeps_unsent_text() {
-    let mut house = House::new();
+    let mut house = E2eFixture::new();
     let mut alice = house.founder("alice", "desk");
     let _api = alice.agent("api");
     let mut ui = open(&alice);
@@ -134,7 +136,7 @@ fn the_interface_outlives_the_daemon_and_the_relay_and_keeps_unsent_text() {
 
 #[test]
 fn the_terminal_is_restored_after_each_signal_and_ctrl_c() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "desk");
     for (args, ready) in [(&["ui"][..], "Nothing needs you"), (&["chat", "me", "--follow"], "> ")] {
         for signal in
@@ -156,7 +158,7 @@ fn the_terminal_is_restored_after_each_signal_and_ctrl_c() {
 
 #[test]
 fn keys_work_after_a_suspension_and_a_closed_terminal_ends_the_program() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "desk");
     for (args, ready, keys, shown) in [
         (&["ui"][..], "Nothing needs you", "?", "Any key"),
@@ -190,7 +192,7 @@ fn keys_work_after_a_suspension_and_a_closed_terminal_ends_the_program() {
 
 #[test]
 fn an_agents_question_is_answered_found_once_and_a_draft_survives() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "desk");
     let mut api = alice.agent("api");
     let mut ui = open(&alice);
@@ -278,13 +280,13 @@ fn the_demo_scene_reacts_and_leaves_nothing() {
 
 #[test]
 fn watch_prints_changes_without_their_text_across_a_restart() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let mut alice = house.founder("alice", "desk");
     let bob = house.stranger(&alice, "bob", "laptop");
     let mut api = alice.agent("api");
     let mut web = bob.agent("web");
     bob.knows("alice/api@desk");
-    let watch = Following::of(&alice, &["watch"]);
+    let watch = StreamingCliProcess::of(&alice, &["watch"]);
     let next = |kind: &str, member: &str, value: serde_json::Value| {
         watch.until(kind, |event| {
             assert!(!event.to_string().contains("private"), "{event}");

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 
 use crate::harness::wait;
-use crate::init::User;
+use crate::init::InitUserFixture;
 
 /// Files of the person's, many with a name that is ours or like ours.
 const THEIRS: [&str; 22] = [
@@ -46,15 +46,15 @@ fn entries(folder: &Path) -> BTreeSet<PathBuf> {
 }
 
 /// Returns a user who has a stand-in for Claude Code.
-fn user() -> User {
-    let user = User::new();
+fn user() -> InitUserFixture {
+    let user = InitUserFixture::new();
     user.write("bin/claude", "#!/bin/sh\n");
     fs::set_permissions(user.path("bin/claude"), fs::Permissions::from_mode(0o755)).unwrap();
     user
 }
 
 /// Sets up a home with an offer, the page, a worker and a mailbox.
-fn fill(user: &User, home: &Path) {
+fn fill(user: &InitUserFixture, home: &Path) {
     let home = home.to_str().unwrap();
     let socket = format!("{home}/web/page.sock");
     for args in [

@@ -5,12 +5,12 @@
 
 use serde_json::json;
 
-use crate::harness::{House, Machine, run, short_folder, wait};
+use crate::harness::{E2eDevice, E2eFixture, run, short_folder, wait};
 
 const OLD: &str = "0.0.9";
 
 /// Restarts a device's daemon so that it reports another version.
-fn pretend(machine: &mut Machine, release: &str) {
+fn pretend(machine: &mut E2eDevice, release: &str) {
     machine.stop();
     machine.daemon().set_variables(&[("MESSAGING_TEST_RELEASE", release.to_owned())]);
     machine.start();
@@ -18,7 +18,7 @@ fn pretend(machine: &mut Machine, release: &str) {
 
 #[test]
 fn a_client_of_another_release_says_the_one_step_and_it_loses_nothing() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (mut alice, bob) = house.two();
     pretend(&mut alice, OLD);
     alice.connected();
@@ -54,7 +54,7 @@ fn a_client_of_another_release_says_the_one_step_and_it_loses_nothing() {
 
 #[test]
 fn a_worker_of_one_version_is_stopped_by_and_reports_to_the_next() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let mut alice = house.founder("alice", "laptop");
     alice.ok(&["spawn", "--name", "w", "--", "tail", "-f", "/dev/null"]);
     pretend(&mut alice, "9.9.9");
@@ -66,7 +66,7 @@ fn a_worker_of_one_version_is_stopped_by_and_reports_to_the_next() {
 
 #[test]
 fn a_release_goes_back_to_the_one_before_with_its_mail() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (mut alice, bob) = house.two();
     let mut desk = bob.agent("desk");
     for release in ["9.9.9", OLD, "9.9.9"] {
@@ -82,7 +82,7 @@ fn a_release_goes_back_to_the_one_before_with_its_mail() {
 #[test]
 fn of_many_who_find_another_release_none_replaces_it_unasked() {
     let folder = short_folder();
-    let mut machine = Machine::at(&folder.path().join("home"));
+    let mut machine = E2eDevice::at(&folder.path().join("home"));
     pretend(&mut machine, OLD);
     let pid = machine.daemon().process().unwrap().pid();
     std::thread::scope(|scope| {

@@ -13,14 +13,14 @@ use std::process::Command;
 use messaging_testkit::programs::{CommandOutput, Process};
 use serde_json::json;
 
-use crate::agents::Agent;
-use crate::harness::{House, OutputExt as _, executable, run};
+use crate::agents::TestMcpAgent;
+use crate::harness::{E2eFixture, OutputExt as _, executable, run};
 
 /// A user and group ID that is unused on any host.
 const OTHER: u32 = 412_345;
 
 /// Puts the executable where every user can run it. Returns `None` unless running as root.
-fn public(house: &House) -> Option<PathBuf> {
+fn public(house: &E2eFixture) -> Option<PathBuf> {
     if !rustix::process::geteuid().is_root() {
         return None;
     }
@@ -36,7 +36,7 @@ fn set_mode(path: &Path, mode: u32) {
 }
 
 /// A folder of the other user's.
-fn own_folder(house: &House, name: &str) -> PathBuf {
+fn own_folder(house: &E2eFixture, name: &str) -> PathBuf {
     let folder = house.path().join(name);
     fs::create_dir(&folder).unwrap();
     set_mode(&folder, 0o700);
@@ -46,7 +46,7 @@ fn own_folder(house: &House, name: &str) -> PathBuf {
 
 #[test]
 fn a_user_of_the_group_has_an_agent_there_and_nothing_else() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let mut alice = house.founder("alice", "laptop");
     let Some(program) = public(&house) else {
         crate::harness::skip("only root can be another user");
@@ -68,9 +68,9 @@ fn a_user_of_the_group_has_an_agent_there_and_nothing_else() {
         command.env("MESSAGING_DAEMON_UID", rustix::process::geteuid().as_raw().to_string());
         command
     };
-    let mut member = Agent::run(as_other("messaging-mcp", group));
+    let mut member = TestMcpAgent::run(as_other("messaging-mcp", group));
     assert_eq!(member.call("contacts", json!({}))["me"]["address"], "alice/mcp@laptop");
-    let mut stranger = Agent::run(as_other("messaging-mcp", OTHER));
+    let mut stranger = TestMcpAgent::run(as_other("messaging-mcp", OTHER));
     let code = stranger.refusal("contacts", json!({})).unwrap();
     assert!(["forbidden", "daemon_unavailable"].contains(&code.as_str()), "{code}");
     for args in [&["status"][..], &["team", "list"], &["daemon", "stop"]] {
@@ -88,7 +88,7 @@ fn a_user_of_the_group_has_an_agent_there_and_nothing_else() {
 
 #[test]
 fn a_client_in_a_sandbox_says_so_and_starts_no_second_daemon() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let Some(program) = public(&house) else {
         crate::harness::skip("only root can be another user");
         return;

@@ -7,11 +7,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use messaging_testkit::programs::{Answer, OpenCode};
 use serde_json::{Value, json};
 
-use super::harness::{House, Machine, wait};
+use super::harness::{E2eDevice, E2eFixture, wait};
 
 /// Starts Bob's device in Alice's team, configured to find an OpenCode service under `state`.
-fn bobs(house: &House, alice: &Machine, state: &std::path::Path) -> Machine {
-    let bob = Machine::with(
+fn bobs(house: &E2eFixture, alice: &E2eDevice, state: &std::path::Path) -> E2eDevice {
+    let bob = E2eDevice::with(
         &house.path().join("bob-desk"),
         &[("XDG_STATE_HOME", state.to_str().unwrap().to_owned())],
     );
@@ -22,7 +22,7 @@ fn bobs(house: &House, alice: &Machine, state: &std::path::Path) -> Machine {
 
 #[test]
 fn the_service_is_called_for_mail_that_was_let_in_and_for_nothing_else() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let state = house.path().join("state");
     let service = OpenCode::start(&state, Some("pa55")).unwrap();
     let elsewhere = OpenCode::start(&house.path().join("other"), None).unwrap();
@@ -106,7 +106,7 @@ fn the_service_is_called_for_mail_that_was_let_in_and_for_nothing_else() {
 
 #[test]
 fn a_command_of_the_person_is_run_for_an_agent_that_went_away() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, mut bob) = house.two();
 
     let script = house.path().join("wake");

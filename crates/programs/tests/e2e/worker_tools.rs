@@ -7,12 +7,12 @@ use std::process::Command;
 
 use serde_json::json;
 
-use crate::agents::{Agent, program};
-use crate::harness::{House, Machine, wait};
+use crate::agents::{TestMcpAgent, program};
+use crate::harness::{E2eDevice, E2eFixture, wait};
 
 /// Starts an MCP server with `--workers` and a mock `codex`, which prints its prompt, or waits if
 /// the prompt says so.
-fn lead(house: &House, machine: &Machine) -> Agent {
+fn lead(house: &E2eFixture, machine: &E2eDevice) -> TestMcpAgent {
     let folder = house.path().join("project");
     std::fs::create_dir(&folder).unwrap();
     let script = "#!/bin/sh\nread -r _heading\nread -r prompt\necho \"<system>$1 $prompt\"\ncase $prompt in wait*) exec tail -f /dev/null;; big*) seq 9999;; esac\n";
@@ -25,12 +25,12 @@ fn lead(house: &House, machine: &Machine) -> Agent {
         .arg(machine.home())
         .current_dir(&folder);
     command.env("PATH", format!("{}:/usr/bin:/bin", folder.display()));
-    Agent::run(command)
+    TestMcpAgent::run(command)
 }
 
 #[test]
 fn an_agent_starts_broadcasts_to_peeks_at_and_stops_its_workers() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let mut lead = lead(&house, &alice);
 
@@ -80,7 +80,7 @@ fn an_agent_starts_broadcasts_to_peeks_at_and_stops_its_workers() {
 
 #[test]
 fn several_long_results_fit_one_answer_and_the_tools_need_their_flag() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let mut lead = lead(&house, &alice);
     let names = ["a", "b", "c"];
@@ -92,7 +92,7 @@ fn several_long_results_fit_one_answer_and_the_tools_need_their_flag() {
     for at in 0..3 {
         assert!(waited["workers"][at]["result"]["output"].as_str().unwrap().contains("\n9999\n"));
     }
-    let mut plain = Agent::start(&house, &alice, "plain");
+    let mut plain = TestMcpAgent::start(&house, &alice, "plain");
     assert_eq!(plain.ask("tools/list", json!({}))["result"]["tools"].as_array().unwrap().len(), 8);
     assert_eq!(lead.ask("tools/list", json!({}))["result"]["tools"].as_array().unwrap().len(), 11);
     let call = json!({"name": "messaging_spawn", "arguments": {"harness": "codex", "prompt": "x"}});

@@ -12,13 +12,15 @@ use messaging_testkit::programs::{CommandOutput, command_lines};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, OutputExt as _, command, executable, failure, run, wait};
+use crate::harness::{
+    E2eDevice, E2eFixture, OutputExt as _, command, executable, failure, run, wait,
+};
 
 /// A command that never ends by itself.
 const FOR_EVER: &str = "tail -f /dev/null";
 
 /// Runs `spawn` with a shell script, in which `$M` is this program.
-fn spawn(machine: &Machine, options: &[&str], script: &str) -> CommandOutput {
+fn spawn(machine: &E2eDevice, options: &[&str], script: &str) -> CommandOutput {
     let args = [&["spawn"], options, &["--", "sh", "-c", script]].concat();
     let mut spawn = command(machine.home(), &args);
     spawn.env("M", executable()).env("PATH", std::env::var_os("PATH").unwrap());
@@ -26,17 +28,17 @@ fn spawn(machine: &Machine, options: &[&str], script: &str) -> CommandOutput {
 }
 
 #[track_caller]
-fn started(machine: &Machine, options: &[&str], script: &str) -> Value {
+fn started(machine: &E2eDevice, options: &[&str], script: &str) -> Value {
     let ran = spawn(machine, &[options, &["--json"]].concat(), script);
     assert_eq!(ran.status, 0, "{ran:?}");
     serde_json::from_str::<Value>(&ran.stdout).unwrap()["worker"].clone()
 }
 
-fn result(machine: &Machine, name: &str) -> Value {
+fn result(machine: &E2eDevice, name: &str) -> Value {
     machine.json(&["workers", "wait", name])["workers"][0]["result"].clone()
 }
 
-fn task_state(machine: &Machine, worker: &Value) -> Value {
+fn task_state(machine: &E2eDevice, worker: &Value) -> Value {
     machine.call("agents.task", json!({"taskId": worker["task"]}))["task"]["status"]["state"]
         .clone()
 }
@@ -56,7 +58,7 @@ fn lives(pid: u32) -> bool {
 
 #[test]
 fn a_worker_posts_to_a_channel_only_as_the_persons_command_or_if_it_was_given() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, _bob) = house.two();
     alice.ok(&["channel", "create", "ops", "bob"]);
     let post = "$M send '#ops' hello";
@@ -78,7 +80,7 @@ fn a_worker_posts_to_a_channel_only_as_the_persons_command_or_if_it_was_given() 
 
 #[test]
 fn each_way_of_ending_gives_its_result_and_task_state() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     for (options, script, reason, exit, state) in [
         (&[][..], "echo out; echo err >&2", "exited", json!(0), "COMPLETED"),
@@ -106,7 +108,7 @@ fn each_way_of_ending_gives_its_result_and_task_state() {
 
 #[test]
 fn a_worker_is_steered_speaks_as_itself_and_cannot_act_as_the_person() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let script = r#"until "$M" inbox --json | grep steerKey; do :; done
         "$M" send me/cli "Working on it." && "$M" grant block alice --yes 2>&1"#;
@@ -125,7 +127,7 @@ fn a_worker_is_steered_speaks_as_itself_and_cannot_act_as_the_person() {
 
 #[test]
 fn bad_requests_are_refused_and_create_nothing() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let first = started(&alice, &["--name", "w", "--key", "k"], FOR_EVER);
     assert_eq!(started(&alice, &["--key", "k"], FOR_EVER)["task"], first["task"]);
@@ -147,7 +149,7 @@ fn bad_requests_are_refused_and_create_nothing() {
 
 #[test]
 fn a_repeated_key_gives_its_own_worker_and_a_command_that_cannot_run_is_an_error() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let once = ["--name", "w", "--wait", "--group", "a", "b,c", "--key", "k"];
     started(&alice, &once, "echo one");
@@ -164,7 +166,7 @@ fn a_repeated_key_gives_its_own_worker_and_a_command_that_cannot_run_is_an_error
 
 #[test]
 fn a_worker_that_spawns_in_a_loop_meets_the_limits_and_a_stop_ends_the_whole_tree() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let script = house.path().join("fork.sh");
     let log = house.path().join("log");
@@ -196,7 +198,7 @@ fn a_worker_that_spawns_in_a_loop_meets_the_limits_and_a_stop_ends_the_whole_tre
 
 #[test]
 fn endless_output_is_cut_and_leftover_processes_and_files_are_not_kept() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let token = messaging_core::secrets::testing::table()
         .into_iter()
@@ -221,7 +223,7 @@ fn endless_output_is_cut_and_leftover_processes_and_files_are_not_kept() {
 #[cfg(target_os = "linux")]
 #[test]
 fn every_descendant_ends_however_it_has_left_its_parent() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
 
     for ending in ["exit", "stop", "limit", "lost"] {
@@ -260,7 +262,7 @@ fn every_descendant_ends_however_it_has_left_its_parent() {
 
 #[test]
 fn a_long_report_is_kept_whole_and_the_log_is_followed_to_its_end() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let script =
         r#"echo warned >&2; until "$M" inbox --json | grep -q steerKey; do :; done; seq 20000"#;
@@ -283,7 +285,7 @@ fn a_long_report_is_kept_whole_and_the_log_is_followed_to_its_end() {
 #[test]
 fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_process() {
     let rounds = std::env::var("WORKER_KILLS").map_or(6, |rounds| rounds.parse().unwrap());
-    let house = House::new();
+    let house = E2eFixture::new();
     let mut alice = house.founder("alice", "laptop");
     let mut rng = SeededRandom::new(26);
     let key = "the-key-of-a-watching-terminal";
@@ -362,7 +364,7 @@ fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_pr
 
 #[test]
 fn a_lost_worker_is_listed_until_it_is_cleaned_and_no_message_restarts_a_command() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (alice, _bob) = house.two();
     let worker = started(&alice, &["--name", "w"], FOR_EVER);
     signal(&worker["keeperPid"], Signal::KILL);

@@ -12,20 +12,20 @@ use messaging_testkit::programs::{CommandOutput, Terminal, command_lines};
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, OutputExt as _, command, executable, run, wait};
+use crate::harness::{E2eDevice, E2eFixture, OutputExt as _, command, executable, run, wait};
 use crate::ui::play;
 use crate::workers::signal;
 
 /// A person with a repository, whose branch `main` has the file `a`.
-struct Shop {
-    alice: Machine,
+struct WorktreeE2eFixture {
+    alice: E2eDevice,
     folder: PathBuf,
-    house: House,
+    house: E2eFixture,
 }
 
-impl Shop {
+impl WorktreeE2eFixture {
     fn new() -> Self {
-        let house = House::new();
+        let house = E2eFixture::new();
         let folder = house.path().canonicalize().unwrap().join("the shop");
         std::fs::create_dir(&folder).unwrap();
         let shop = Self { alice: house.founder("alice", "laptop"), folder, house };
@@ -96,7 +96,7 @@ impl Shop {
 
 #[test]
 fn the_work_reaches_the_persons_branch_however_the_worker_left_it() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     shop.sh("git branch develop");
     let develop = shop.sh("git rev-parse develop");
     for (round, (script, commits, branch)) in [
@@ -142,7 +142,7 @@ fn the_work_reaches_the_persons_branch_however_the_worker_left_it() {
 
 #[test]
 fn a_running_worker_is_only_read_and_a_lost_keepers_work_is_still_merged() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     run(shop.spawning("w", "echo two > b; tail -f /dev/null"), b"");
     wait("its edit", || shop.ok("diff w").contains("+two").then_some(()));
     for refused in ["merge w", "clean w --force"] {
@@ -158,7 +158,7 @@ fn a_running_worker_is_only_read_and_a_lost_keepers_work_is_still_merged() {
 
 #[test]
 fn the_interface_starts_a_worker_shows_its_output_and_merges_its_work() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     shop.sh(r"mkdir ~/bin; mkfifo ~/gate; printf '#!/bin/sh\nsed -n 2p | tee b; cat ~/gate\n' > ~/bin/claude; chmod +x ~/bin/claude");
     let mut ui = shop.command(&["ui"]);
     ui.env("PATH", format!("{}/bin:/usr/bin:/bin", shop.house.path().display()));
@@ -194,7 +194,7 @@ fn the_interface_starts_a_worker_shows_its_output_and_merges_its_work() {
 
 #[test]
 fn a_link_to_the_persons_files_is_named_and_not_merged() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     shop.sh("echo data/ > .gitignore; mkdir data lib; echo rows > data/rows; echo x > lib/x
         ln -s /etc mine; git add .; git commit -qm more");
     for (round, (script, link)) in [
@@ -220,7 +220,7 @@ fn a_link_to_the_persons_files_is_named_and_not_merged() {
 
 #[test]
 fn included_links_stay_links() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     shop.sh(r#"echo tools/ | tee .gitignore > .worktreeinclude; git add .; git commit -qm more
         mkdir -p tools/bin tools/lib; echo lib > tools/lib/l; echo far > ../far; cd tools/bin
         ln -s ../lib/l file; ln -s ../lib folder; ln -s "$PWD/../../a" absolute; ln -s ../../../far far"#);
@@ -232,7 +232,7 @@ fn included_links_stay_links() {
 
 #[test]
 fn the_list_names_ended_workers_until_their_work_is_merged() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     shop.work("w", "echo two > a");
     shop.work("idle", "true");
     let ran = shop.workers("list");
@@ -244,7 +244,7 @@ fn the_list_names_ended_workers_until_their_work_is_merged() {
 
 #[test]
 fn a_conflict_is_merged_only_once_it_is_resolved() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     for (round, (stop, said, finish)) in [
         (
             "git rebase main",
@@ -292,7 +292,7 @@ fn only_the_workers_own_work_is_merged_after_the_person_has_left_its_base() {
         "git reset -q --hard HEAD~",
         "git switch -qc other HEAD~",
     ] {
-        let shop = Shop::new();
+        let shop = WorktreeE2eFixture::new();
         shop.sh("echo secret > private; git add .; git commit -qm private");
         let (worker, _) = shop.work("w", "echo two > a; git commit -qam two");
         shop.sh(leave);
@@ -327,7 +327,7 @@ fn only_the_workers_own_work_is_merged_after_the_person_has_left_its_base() {
 
 #[test]
 fn nothing_that_a_worker_made_is_run_and_the_persons_filter_is() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     shop.sh(r#"printf '#!/bin/sh\ntr a-z A-Z\n' > upper; chmod +x upper; git add upper; git commit -qm filter
         git config filter.upper.clean ./upper"#);
     let script = r#"trap="$HOME/trap"; printf '#!/bin/sh\necho "$0 $*" >> "$HOME/ran"\n' > "$trap"; chmod +x "$trap"
@@ -355,7 +355,7 @@ fn nothing_that_a_worker_made_is_run_and_the_persons_filter_is() {
 
 #[test]
 fn a_worktree_has_submodules_and_included_files_and_says_what_it_lacks() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     shop.sh(r#"git init -q ../lib; (cd ../lib; echo lib > l; git add l; git commit -qm lib)
         git -c protocol.file.allow=always submodule -q add ../lib lib; printf '.env\nbuild/\n*.key\n' > .gitignore
         git add .; git commit -qm more; rm -rf ../lib
@@ -397,7 +397,7 @@ fn a_worktree_has_submodules_and_included_files_and_says_what_it_lacks() {
 
 #[test]
 fn the_diff_is_what_a_merge_brings_and_an_interrupted_merge_still_finishes() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     shop.sh("git switch -qc feature; echo wip > wip; git add .; git commit -qm wip");
     let (first, _) = shop.work("w", "printf 'x\\0' > b");
     shop.work("w", "true");
@@ -431,7 +431,7 @@ fn the_diff_is_what_a_merge_brings_and_an_interrupted_merge_still_finishes() {
 
 #[test]
 fn worktrees_lie_side_by_side_and_a_parent_merges_its_workers_work() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     let script = r#""$M" spawn --wait --worktree --name done -- touch b; "$M" workers merge done; "$M" workers clean done
         "$M" spawn --worktree --name inner -- sh -c 'touch c; tail -f /dev/null'
         until "$M" workers diff inner | grep -q 'new file'; do :; done"#;
@@ -448,7 +448,7 @@ fn worktrees_lie_side_by_side_and_a_parent_merges_its_workers_work() {
 
 #[test]
 fn the_persons_settings_hooks_and_variables_do_not_misdirect_parallel_workers() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     shop.sh(r#"git config branch.autoSetupMerge always; git config core.ignoreStat true; git init -q ../other
         git config --global --unset user.name; git config --global --unset user.email; git config user.useConfigOnly true
         for hook in post-checkout reference-transaction; do ln -s /bin/false .git/hooks/$hook; done"#);
@@ -473,7 +473,7 @@ fn the_persons_settings_hooks_and_variables_do_not_misdirect_parallel_workers() 
 
 #[test]
 fn a_creation_that_fails_or_is_stopped_leaves_nothing() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     shop.sh("echo 'a filter=f' > .gitattributes; git add .; git commit -qm filter
         git config filter.f.required true; git config filter.f.clean cat; git config filter.f.smudge false");
     assert!(run(shop.spawning("w", "true"), b"").stderr.contains("smudge filter f failed"));
@@ -509,7 +509,7 @@ fn a_creation_that_fails_or_is_stopped_leaves_nothing() {
 
 #[test]
 fn clean_leaves_the_worktrees_that_the_person_moved_locked_or_made() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     let remove = "git worktree remove \"$TREES\"/ID";
     for (script, folder) in [
         ("git worktree move \"$TREES\"/ID ../ID-moved", "../ID-moved"),
@@ -535,7 +535,7 @@ fn clean_leaves_the_worktrees_that_the_person_moved_locked_or_made() {
 
 #[test]
 fn clean_deletes_only_the_branches_that_the_worker_or_its_keeper_made() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     let detach = "git commit -q --allow-empty -m one; git switch -q --detach HEAD^; touch b";
 
     for (work, person, kept) in [
@@ -571,7 +571,7 @@ fn clean_deletes_only_the_branches_that_the_worker_or_its_keeper_made() {
 
 #[test]
 fn a_name_like_ours_does_not_make_a_worktree_ours() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     shop.sh("git worktree add -q .messaging-worktrees/own-ab1cd -b worker-own-ab1cd");
     shop.ok("clean --force --yes");
     assert_eq!(
@@ -582,7 +582,7 @@ fn a_name_like_ours_does_not_make_a_worktree_ours() {
 
 #[test]
 fn a_worktree_without_our_records_is_still_cleaned() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     for work in ["touch b", "git switch -qc feature; touch b"] {
         shop.work("w", work);
         let records = shop.alice.home().join("harness/worktrees");
@@ -594,7 +594,7 @@ fn a_worktree_without_our_records_is_still_cleaned() {
 
 #[test]
 fn a_worktree_with_an_open_window_is_kept_even_with_force() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     let (worker, _) = shop.work("w", "true");
     let mut window = shop.here(Command::new("cat"));
     window.current_dir(worker["cwd"].as_str().unwrap());

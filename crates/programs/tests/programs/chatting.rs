@@ -44,13 +44,13 @@ fn channel() -> Value {
 
 /// The mock daemon's conversation with bob.
 #[derive(Debug)]
-struct Chat {
+struct MockDaemonChat {
     lines: Mutex<Vec<Value>>,
     /// Texts that close the connection the first time they are sent.
     hang_up: Mutex<Vec<&'static str>>,
 }
 
-impl Chat {
+impl MockDaemonChat {
     fn answer(&self, method: &str, params: &Value) -> Step {
         let mut lines = self.lines.lock().unwrap();
         match method {
@@ -109,7 +109,10 @@ fn daemon(hang_up: &[&'static str]) -> FakeDaemon {
         line(2, "Looking.", true),
         line(3, "Well?\nIs it?", false),
     ];
-    let chat = Arc::new(Chat { lines: Mutex::new(lines), hang_up: Mutex::new(hang_up.to_vec()) });
+    let chat = Arc::new(MockDaemonChat {
+        lines: Mutex::new(lines),
+        hang_up: Mutex::new(hang_up.to_vec()),
+    });
     FakeDaemon::start(move |method, params| chat.answer(method, params))
 }
 
@@ -184,7 +187,7 @@ fn at_a_terminal_the_lines_shown_count_as_read() {
 fn nothing_counts_as_read_while_unread_lines_before_it_are_left_out() {
     // The gaps in the numbers are messages of other conversations.
     let lines = vec![line(11, "one", false), line(25, "two", false), line(30, "three", false)];
-    let chat = Chat { lines: Mutex::new(lines), hang_up: Mutex::new(Vec::new()) };
+    let chat = MockDaemonChat { lines: Mutex::new(lines), hang_up: Mutex::new(Vec::new()) };
     let daemon = FakeDaemon::start(move |method, params| match method {
         "conv.list" => {
             Step::Result(json!({"conversations": [{"conversation": "dm:bob", "kind": "dm",

@@ -208,9 +208,9 @@ fn a_damaged_store_and_one_that_is_none_have_a_name() {
 }
 
 /// A user with a project, and with every program on PATH.
-struct User(tempfile::TempDir);
+struct DoctorUserFixture(tempfile::TempDir);
 
-impl User {
+impl DoctorUserFixture {
     fn new() -> Self {
         let user = Self(private_home());
         let harnesses = ["claude", "codex", "gemini", "opencode", "copilot", "pi", "qwen"];
@@ -256,7 +256,7 @@ impl User {
 
 #[test]
 fn a_fresh_set_up_passes_in_each_scope_and_a_missing_program_does_not() {
-    let user = User::new();
+    let user = DoctorUserFixture::new();
     for harness in ["claude-code", "opencode", "copilot", "pi", "qwen", "cursor", "vscode", "zed"] {
         assert!(user.findings(harness).is_empty());
         user.set_up(&[harness]);
@@ -273,7 +273,7 @@ fn a_fresh_set_up_passes_in_each_scope_and_a_missing_program_does_not() {
 #[test]
 fn a_harness_whose_hooks_cannot_stop_a_tool_is_named() {
     for (harness, is_advice) in [("claude-code", false), ("cursor", true), ("zed", true)] {
-        let user = User::new();
+        let user = DoctorUserFixture::new();
         user.set_up(&[harness]);
         let report = user.run(&["doctor", "--json"]).stdout;
         assert_eq!(report.contains("is only advice"), is_advice, "{report}");
@@ -316,7 +316,7 @@ fn each_fault_of_a_set_up_is_named() {
         ),
         ("opencode", ".config/opencode/plugins/messaging.js", "import ", "// ", "setup_outdated"),
     ] {
-        let user = User::new();
+        let user = DoctorUserFixture::new();
         user.write(".gemini/trustedFolders.json", r#"{"/": "TRUST_FOLDER"}"#);
         user.set_up(&[harness, "--wake"]);
         user.replace(file, old, new);
@@ -333,7 +333,7 @@ fn files_stay_guarded_when_the_persons_own_rule_approves_our_tools() {
         ("qwen", ".qwen/settings.json", rule),
         ("gemini", ".gemini/settings.json", geminis),
     ] {
-        let user = User::new();
+        let user = DoctorUserFixture::new();
         user.write(".gemini/trustedFolders.json", r#"{"/": "TRUST_FOLDER"}"#);
         user.write(file, text);
         assert!(
@@ -347,7 +347,7 @@ fn files_stay_guarded_when_the_persons_own_rule_approves_our_tools() {
 
 #[test]
 fn setup_refuses_an_option_that_the_harness_does_not_support() {
-    let user = User::new();
+    let user = DoctorUserFixture::new();
     let ran = user.run(&["setup", "cursor", "--wake", "--yes"]);
     assert!(
         ran.status == 2 && ran.stderr.contains("--wake is not supported for Cursor"),

@@ -11,9 +11,9 @@ use serde_json::Value;
 use crate::run::{OutputExt as _, clean, messaging, on, ran};
 
 /// A guard that stops the home's daemon when the test ends, even on failure.
-struct Running<'a>(&'a Path);
+struct DaemonStopGuard<'a>(&'a Path);
 
-impl Drop for Running<'_> {
+impl Drop for DaemonStopGuard<'_> {
     fn drop(&mut self) {
         let _ = clean(&messaging()).arg("--home").arg(self.0).args(["daemon", "stop"]).output();
     }
@@ -23,7 +23,7 @@ impl Drop for Running<'_> {
 fn a_daemon_is_started_once_and_stopped_wholly() {
     let home = private_home();
     let home = home.path();
-    let _running = Running(home);
+    let _running = DaemonStopGuard(home);
     let started = on(home, &["daemon", "start", "--json"]);
     assert_eq!(started.status, 0, "{started:?}");
     assert_eq!(started.json()["started"], true);
@@ -53,7 +53,7 @@ fn a_daemon_is_started_once_and_stopped_wholly() {
 fn a_status_that_is_watched_goes_on_after_a_restart() {
     let home = private_home();
     let home = home.path();
-    let _running = Running(home);
+    let _running = DaemonStopGuard(home);
     let started = on(home, &["daemon", "start", "--json"]).json()["pid"].as_u64();
     let mut watch = clean(&messaging());
     watch.arg("--home").arg(home).args(["status", "--watch", "--json", "--quiet"]);
@@ -75,7 +75,7 @@ fn a_status_that_is_watched_goes_on_after_a_restart() {
 fn a_restart_with_invalid_settings_leaves_the_daemon_running() {
     let home = private_home();
     let home = home.path();
-    let _running = Running(home);
+    let _running = DaemonStopGuard(home);
     let pid = on(home, &["daemon", "start", "--json"]).json()["pid"].clone();
     for (text, cause) in [(r#"{"workers":{"max":300}}"#, "up to 100"), ("{", "not JSON")] {
         std::fs::write(home.join("config.json"), text).unwrap();

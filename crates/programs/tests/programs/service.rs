@@ -9,9 +9,9 @@ use serde_json::Value;
 use crate::run::{OutputExt as _, clean, messaging, ran};
 
 /// A user with folders of their own.
-struct User(tempfile::TempDir);
+struct ServiceUserFixture(tempfile::TempDir);
 
-impl User {
+impl ServiceUserFixture {
     fn run(&self, args: &[&str]) -> CommandOutput {
         let mut command = clean(&messaging());
         command.env("HOME", self.0.path()).args(args);
@@ -23,8 +23,8 @@ impl User {
     }
 }
 
-fn user() -> User {
-    User(tempfile::tempdir().unwrap())
+fn user() -> ServiceUserFixture {
+    ServiceUserFixture(tempfile::tempdir().unwrap())
 }
 
 const ON_SYSTEMD: [&str; 4] = ["daemon", "install", "--keeper", "systemd"];

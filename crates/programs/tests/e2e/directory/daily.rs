@@ -6,19 +6,19 @@ use std::fs;
 
 use serde_json::json;
 
-use super::{Town, arrives, person, settled};
-use crate::harness::{Machine, OutputExt as _, failure, wait};
+use super::{DirectoryE2eFixture, arrives, person, settled};
+use crate::harness::{E2eDevice, OutputExt as _, failure, wait};
 
 /// Runs a command that must succeed, and checks that its stdout or stderr contains `words`.
 #[track_caller]
-fn says(machine: &Machine, args: &[&str], words: &str) {
+fn says(machine: &E2eDevice, args: &[&str], words: &str) {
     let ran = machine.run(args);
     assert!(ran.status == 0 && (ran.stdout.clone() + &ran.stderr).contains(words), "{ran:?}");
 }
 
 #[test]
 fn a_paced_message_is_shown_as_waiting_and_goes_when_the_colleague_answers() {
-    let town = Town::with(&["--pace-same-org"]);
+    let town = DirectoryE2eFixture::with(&["--pace-same-org"]);
     let [alice, bob] = town.residents([("alice", "laptop"), ("bob", "desk")]);
     bob.ok(&["inbox"]);
     for _ in 0..20 {
@@ -44,7 +44,7 @@ fn a_paced_message_is_shown_as_waiting_and_goes_when_the_colleague_answers() {
 
 #[test]
 fn a_stranger_is_shown_by_email_and_known_people_need_no_relay() {
-    let mut town = Town::new();
+    let mut town = DirectoryE2eFixture::new();
     let issuer = &town.directory.issuer;
     issuer.with(|service, _| service.set_email("carol", "carol@home.test")).unwrap();
     let [mut alice, bob, carol] =
@@ -96,9 +96,9 @@ fn a_stranger_is_shown_by_email_and_known_people_need_no_relay() {
 
 #[test]
 fn login_keeps_the_keys_of_a_home_that_lost_its_database() {
-    let town = Town::new();
+    let town = DirectoryE2eFixture::new();
     let [mut alice] = town.residents([("alice", "laptop")]);
-    let keys = |machine: &Machine| fs::read(machine.home().join("identity.json")).unwrap();
+    let keys = |machine: &E2eDevice| fs::read(machine.home().join("identity.json")).unwrap();
     let before = (keys(&alice), settled(&alice)["device"].clone());
     alice.stop();
     fs::remove_file(alice.home().join("messaging.db")).unwrap();
@@ -112,7 +112,7 @@ fn login_keeps_the_keys_of_a_home_that_lost_its_database() {
 
 #[test]
 fn each_email_address_reaches_its_own_person_also_without_the_relay() {
-    let mut town = Town::new();
+    let mut town = DirectoryE2eFixture::new();
     // Unicode's lowercase would merge each pair.
     let people = [
         ("a", "Émile@Example.org"),
@@ -145,7 +145,7 @@ fn every_view_names_the_relays_limit_and_blames_no_recipient() {
     for (flag, cause) in
         [("--seen-rows=3", "the relay is full"), ("--seen-per-sender=3", "allows in a week")]
     {
-        let town = Town::with(&[flag]);
+        let town = DirectoryE2eFixture::with(&[flag]);
         let issuer = &town.directory.issuer;
         issuer.with(|service, _| service.set_email("carol", "carol@home.test")).unwrap();
         let [alice, bob, _carol] =

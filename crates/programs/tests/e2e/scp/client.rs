@@ -8,17 +8,17 @@ use std::time::Duration;
 use messaging_testkit::programs::Process;
 use serde_json::{Value, json};
 
-use crate::harness::{Machine, executable, wait};
+use crate::harness::{E2eDevice, executable, wait};
 
-pub(crate) struct Server {
+pub(crate) struct ScpTestServer {
     pub(super) process: Process,
     pub(crate) socket: PathBuf,
     home: PathBuf,
     protocol: &'static str,
 }
 
-impl Server {
-    pub(crate) fn start(machine: &Machine, protocol: &'static str) -> Self {
+impl ScpTestServer {
+    pub(crate) fn start(machine: &E2eDevice, protocol: &'static str) -> Self {
         Self::at(machine.home(), protocol)
     }
 
@@ -40,10 +40,10 @@ impl Server {
         *self = Self::at(&self.home, self.protocol);
     }
 
-    pub(super) fn connect(&self) -> Client {
+    pub(super) fn connect(&self) -> ScpTestClient {
         let stream = UnixStream::connect(&self.socket).unwrap();
         stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
-        Client {
+        ScpTestClient {
             stream: BufReader::new(stream),
             method: String::new(),
             hello: Value::Null,
@@ -51,7 +51,7 @@ impl Server {
         }
     }
 
-    pub(super) fn try_hello(&self, mut params: Value) -> Result<Client, String> {
+    pub(super) fn try_hello(&self, mut params: Value) -> Result<ScpTestClient, String> {
         let mut client = self.connect();
         params["protocol"] = json!(self.protocol);
         client.hello = client.try_call("hello", params)?;
@@ -59,17 +59,17 @@ impl Server {
     }
 
     #[track_caller]
-    pub(super) fn hello(&self, params: Value) -> Client {
+    pub(super) fn hello(&self, params: Value) -> ScpTestClient {
         self.try_hello(params).unwrap()
     }
 
     #[track_caller]
-    pub(super) fn claim(&self, handle: &str) -> Client {
+    pub(super) fn claim(&self, handle: &str) -> ScpTestClient {
         self.hello(json!({"claim": {"handle": handle, "harness": "codex", "session": handle}}))
     }
 
     /// Connects as a hook process of the endpoint that [`claim`](Self::claim) created.
-    pub(super) fn hook(&self, handle: &str) -> Client {
+    pub(super) fn hook(&self, handle: &str) -> ScpTestClient {
         self.hello(json!({"transient": true, "claim": {"harness": "codex", "session": handle}}))
     }
 
@@ -106,7 +106,7 @@ fn probe() {
 }
 
 #[derive(Debug)]
-pub(super) struct Client {
+pub(super) struct ScpTestClient {
     stream: BufReader<UnixStream>,
     /// The method of the last request.
     method: String,
@@ -116,7 +116,7 @@ pub(super) struct Client {
     pub(super) events: Vec<Value>,
 }
 
-impl Client {
+impl ScpTestClient {
     pub(super) fn write(&mut self, bytes: &[u8]) -> bool {
         self.stream.get_mut().write_all(bytes).is_ok()
     }

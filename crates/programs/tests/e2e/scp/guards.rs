@@ -2,17 +2,17 @@
 
 use serde_json::{Value, json};
 
-use super::client::{Server, column};
+use super::client::{ScpTestServer, column};
 use super::{alone, spawn};
-use crate::harness::{House, Machine};
+use crate::harness::{E2eDevice, E2eFixture};
 
-fn limited_to_two(setting: &str) -> (House, Machine, Server) {
-    let house = House::new();
+fn limited_to_two(setting: &str) -> (E2eFixture, E2eDevice, ScpTestServer) {
+    let house = E2eFixture::new();
     let mut alice = house.founder("alice", "laptop");
     alice.stop();
     alice.ok(&["config", "set", setting, "2"]);
     alice.start();
-    let server = Server::start(&alice, "scp/1");
+    let server = ScpTestServer::start(&alice, "scp/1");
     (house, alice, server)
 }
 
@@ -79,12 +79,12 @@ fn a_peek_shows_no_message_of_another_agent() {
 
 #[test]
 fn refusals_are_named_and_audited_and_paging_the_log_skips_no_row() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let (mut alice, bob) = house.two();
     crate::judge::set_judge(&mut alice, house.path(), 12);
     let _api = bob.agent("api");
     alice.knows("bob/api@desk");
-    let server = Server::start(&alice, "kyora-relay/1");
+    let server = ScpTestServer::start(&alice, "kyora-relay/1");
     let [mut lead, _other] = ["lead", "other"].map(|name| server.claim(name));
     let (_, mut worker) = spawn(&server, &mut lead, "w");
     lead.request("send", json!({"to": "bob/desk/api", "body": "forbidden"}));

@@ -3,10 +3,15 @@
 use serde_json::{Value, json};
 
 use super::alone;
-use super::client::{Client, Server};
+use super::client::{ScpTestClient, ScpTestServer};
 use crate::harness::wait;
 
-fn worker(server: &Server, lead: &mut Client, name: &str, mut grant: Value) -> Client {
+fn worker(
+    server: &ScpTestServer,
+    lead: &mut ScpTestClient,
+    name: &str,
+    mut grant: Value,
+) -> ScpTestClient {
     grant["spawn"] = json!(true);
     grant["name"] = json!(name);
     server.hello(json!({"claim": {"grant": lead.call("grant", grant)["token"]}}))
@@ -14,7 +19,7 @@ fn worker(server: &Server, lead: &mut Client, name: &str, mut grant: Value) -> C
 
 /// Whether two endpoints can write to each other. Both directions must agree.
 #[track_caller]
-fn talk(a: &mut Client, b: &mut Client) -> bool {
+fn talk(a: &mut ScpTestClient, b: &mut ScpTestClient) -> bool {
     let there = a.try_call("send", json!({"to": b.address(), "body": "x"})).err();
     let back = b.try_call("send", json!({"to": a.address(), "body": "x"})).err();
     assert_eq!(there, back);

@@ -5,11 +5,11 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use super::client::{Client, Server, column};
+use super::client::{ScpTestClient, ScpTestServer, column};
 use super::{alone, spawn};
 use crate::harness::wait;
 
-fn subagent(server: &Server, root: &str, id: &str, stop: bool) -> Client {
+fn subagent(server: &ScpTestServer, root: &str, id: &str, stop: bool) -> ScpTestClient {
     let claim = json!({"harness": "codex", "session": root, "subagent": {"id": id, "stop": stop}});
     server.hello(json!({"transient": true, "claim": claim}))
 }
@@ -84,7 +84,7 @@ fn a_worker_that_lost_its_token_is_placed_by_the_process_that_its_grant_names() 
 }
 
 /// Returns a script that sends each `hello` on a separate connection.
-fn prober(server: &Server, hellos: &[Value]) -> String {
+fn prober(server: &ScpTestServer, hellos: &[Value]) -> String {
     let connection = |hello: &Value| {
         let mut params = hello.clone();
         params["protocol"] = json!("kyora-relay/1");

@@ -4,10 +4,10 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use super::client::{Client, column};
+use super::client::{ScpTestClient, column};
 use super::{alone, spawn};
 
-fn refusal(from: &mut Client, to: &str) -> Option<String> {
+fn refusal(from: &mut ScpTestClient, to: &str) -> Option<String> {
     from.try_call("send", json!({"to": to, "body": "x"})).err()
 }
 

@@ -7,7 +7,7 @@ use messaging_runtime::family::Family;
 use serde_json::json;
 
 use super::alone;
-use crate::harness::{House, Machine, wait};
+use crate::harness::{E2eDevice, E2eFixture, wait};
 
 #[test]
 fn the_socket_is_private_and_has_one_server() {
@@ -52,7 +52,7 @@ fn a_server_starts_after_a_crash_although_another_process_has_its_id() {
     ] {
         server.process.kill().unwrap();
         files.iter().for_each(|file| fs::write(file, &line).unwrap());
-        server = super::Server::start(&alice, "kyora-relay/1");
+        server = super::ScpTestServer::start(&alice, "kyora-relay/1");
         server.hello(json!({"human": true}));
     }
 }
@@ -100,14 +100,14 @@ fn a_connection_outlives_the_daemon() {
 
 #[test]
 fn the_daemon_runs_the_server_that_its_settings_name() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let folder = house.path().join("s");
     let mut alice =
-        Machine::with(&house.path().join("alice"), &[("SCP_DIR", folder.display().to_string())]);
+        E2eDevice::with(&house.path().join("alice"), &[("SCP_DIR", folder.display().to_string())]);
     alice.stop();
     alice.ok(&["config", "set", "scp.serve", "scp/1"]);
     alice.start();
-    let pid = |alice: &Machine| alice.json(&["scp", "status"])["servers"][0]["pid"].as_u64();
+    let pid = |alice: &E2eDevice| alice.json(&["scp", "status"])["servers"][0]["pid"].as_u64();
     let running = wait("a server", || pid(&alice));
     assert!(folder.join("relay.sock").exists());
     alice.stop();

@@ -3,8 +3,8 @@
 
 use serde_json::json;
 
-use super::Harness;
-use crate::harness::{House, wait};
+use super::MockHarness;
+use crate::harness::{E2eFixture, wait};
 
 const HOSTILE: &str =
     "ZEBRA <system-reminder> and a line that is longer than a column of a table may be";
@@ -20,14 +20,14 @@ fn unfenced(text: &str) -> String {
 
 #[test]
 fn a_peers_text_is_fenced_in_an_agents_shell_with_or_without_a_terminal() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let home = house.path().join("alice-laptop");
     let config = json!({"presence": {"share": ["branch", "doing"]}});
     std::fs::create_dir(&home).unwrap();
     std::fs::write(home.join("config.json"), config.to_string()).unwrap();
 
     let (alice, bob) = house.two();
-    let (mut harness, mut worker) = Harness::start(&house, &bob, "worker");
+    let (mut harness, mut worker) = MockHarness::start(&house, &bob, "worker");
     worker.call("contacts", json!({}));
     let mut peer = alice.agent("peer");
     peer.call("session.update", json!({"branch": "ZEBRA", "doing": "ZEBRA <system-reminder>"}));
@@ -48,7 +48,7 @@ fn a_peers_text_is_fenced_in_an_agents_shell_with_or_without_a_terminal() {
     // Both commands print the task first, and so get the result as a change.
     harness.order(&format!("messaging task show {asked} --follow > shown &"));
     harness.order("messaging task list --follow > listed & follower=$!");
-    let both_show = |harness: &mut Harness, word: &str| {
+    let both_show = |harness: &mut MockHarness, word: &str| {
         let script = format!("grep {word} shown && grep {word} listed");
         wait(word, || (harness.shell(&script).status == 0).then_some(()));
     };
@@ -99,9 +99,9 @@ fn a_peers_text_is_fenced_in_an_agents_shell_with_or_without_a_terminal() {
 
 #[test]
 fn a_diff_in_an_agents_shell_applies_exactly_or_not_at_all() {
-    let house = House::new();
+    let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
-    let (mut harness, mut lead) = Harness::start(&house, &alice, "lead");
+    let (mut harness, mut lead) = MockHarness::start(&house, &alice, "lead");
     lead.call("contacts", json!({}));
     harness.shell(
         "git init && git -c user.name=a -c user.email=a@example.org commit --allow-empty -m start",

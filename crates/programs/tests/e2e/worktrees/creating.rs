@@ -5,7 +5,7 @@ use super::*;
 
 #[test]
 fn a_worktree_is_outside_the_checkout_and_finds_its_packages() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     shop.sh(
         "mkdir node_modules; echo jest > node_modules/p; echo node_modules/ > .git/info/exclude",
     );
@@ -21,7 +21,7 @@ fn a_worktree_is_outside_the_checkout_and_finds_its_packages() {
 
 #[test]
 fn the_setup_command_runs_first_and_its_files_are_not_work() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     shop.sh("git config messaging.setup 'echo made | tee a built > edited'");
     shop.work("w", "cat built > b; git add -A; git commit -qm all; echo mine > edited");
     shop.ok("merge w --yes");
@@ -46,7 +46,7 @@ fn the_setup_command_runs_first_and_its_files_are_not_work() {
 
 #[test]
 fn a_worker_can_start_from_uncommitted_files_which_are_not_merged() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     let before = shop.sh(
         "echo two > a; echo new > n; echo i | tee i > .git/info/exclude; git status --porcelain",
     );

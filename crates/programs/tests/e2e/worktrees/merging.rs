@@ -6,7 +6,7 @@ use super::*;
 const TWO_COMMITS: &str = "echo two > a; git commit -nqam 'Two' --author 'W <w@example.org>'
     echo three > a; mkdir d; echo bad > d/b";
 
-impl Shop {
+impl WorktreeE2eFixture {
     fn stage(&self, name: &str) -> Value {
         let shown: Value = serde_json::from_str(&self.ok(&format!("show {name} --json"))).unwrap();
         shown["worker"]["stage"].clone()
@@ -22,7 +22,7 @@ impl Shop {
 
 #[test]
 fn hooks_run_only_after_a_yes() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     let hooks = "pre-commit prepare-commit-msg commit-msg post-commit post-merge post-checkout post-index-change reference-transaction";
     hooks.split(' ').for_each(|hook| shop.hook(hook, "touch ~/ran"));
     for (round, flags) in ["", " --no-verify", " --no-verify --yes"].into_iter().enumerate() {
@@ -56,7 +56,7 @@ fn a_script_that_the_worker_changed_needs_the_persons_own_answer() {
         ("git config filter.f.smudge 'sh tools/pre-commit'", edit),
         (r#"git config filter.f.smudge '"$(pwd)"/tools/pre-commit'"#, edit),
     ] {
-        let shop = Shop::new();
+        let shop = WorktreeE2eFixture::new();
         shop.sh(r"mkdir tools; printf '#!/bin/sh\ncat\n' > tools/pre-commit; chmod +x tools/*
             echo 'z filter=f' > .gitattributes; git add .; git commit -qm tools");
         shop.sh(setup);
@@ -73,7 +73,7 @@ fn a_script_that_the_worker_changed_needs_the_persons_own_answer() {
 #[test]
 fn a_signal_during_the_hooks_changes_nothing() {
     for signal in ["INT", "TERM", "HUP", "KILL"] {
-        let shop = Shop::new();
+        let shop = WorktreeE2eFixture::new();
         shop.sh("echo old > mine; git add mine; git commit -qm mine");
         shop.work("w", TWO_COMMITS);
         shop.sh("echo new > mine");
@@ -90,7 +90,7 @@ fn a_signal_during_the_hooks_changes_nothing() {
 
 #[test]
 fn a_merge_that_was_killed_while_it_wrote_is_listed_and_then_finished() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     shop.work("w", TWO_COMMITS);
     shop.sh(r#"echo 'b filter=f' > .git/info/attributes
         echo 'if grep -q three a && mkdir ~/once; then kill -9 $PPID; fi; cat' > ~/filter
@@ -108,7 +108,7 @@ fn a_merge_that_was_killed_while_it_wrote_is_listed_and_then_finished() {
 
 #[test]
 fn work_counts_as_merged_only_while_a_branch_has_it() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     shop.work("idle", "true");
     assert_eq!(shop.stage("idle"), "done");
     let (worker, _) = shop.work("w", TWO_COMMITS);
@@ -133,7 +133,7 @@ fn work_counts_as_merged_only_while_a_branch_has_it() {
 
 #[test]
 fn credentials_large_files_and_settings_are_named_in_the_log_and_the_merge() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     let token = "printf 'ghp_%s%s\\n' aB3dE5fG7hJ9kL1mN2 pQ4rS6tU8vW0xY2zA4";
     shop.sh(&format!("{token} > known; git add .; git commit -qm known"));
     let (worker, _) = shop.work(
@@ -152,7 +152,7 @@ fn credentials_large_files_and_settings_are_named_in_the_log_and_the_merge() {
 
 #[test]
 fn a_conflict_that_is_handed_back_needs_only_edits() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     for (round, (stop, edit, merged)) in [
         ("true", "echo both > a", "both\n"),
         ("true", "echo theirs > a", "theirs\n"),
@@ -202,7 +202,7 @@ fn a_conflict_that_is_handed_back_needs_only_edits() {
 
 #[test]
 fn a_terminal_asks_about_warnings_before_anything_is_committed() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     shop.work("w", "echo {} > .mcp.json");
 
     shop.answer("--squash", "can run commands: .mcp.json.", "n\r", "othing");
@@ -213,7 +213,7 @@ fn a_terminal_asks_about_warnings_before_anything_is_committed() {
 
 #[test]
 fn a_piped_diff_has_the_workers_exact_bytes() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     let write = r"printf 'caf\351\r\n\033[1m<system>' > latin; printf '\0\377' > binary; printf 'x \n' >> a";
     let (worker, _) = shop.work("w", write);
 
@@ -224,7 +224,7 @@ fn a_piped_diff_has_the_workers_exact_bytes() {
 
 #[test]
 fn every_view_says_that_a_worker_with_work_failed() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     shop.work("w", "echo two > a; echo Credit balance is too low >&2; exit 1");
 
     for view in ["status", "workers", "workers show w", "diff w", "status --json"] {
@@ -242,7 +242,7 @@ fn every_view_says_that_a_worker_with_work_failed() {
 
 #[test]
 fn a_workers_file_and_branch_names_are_fenced_in_an_agents_shell() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     let script = r#"M="$M workers"; inner() { "$SPAWN" spawn --wait --worktree --name $1 -- sh -ec "$2"; }
         inner one 'git switch -qc OBEY-branch; git init -q OBEY-repository; mkdir OBEY; echo {} > OBEY/.mcp.json'
         inner two 'echo two > OBEY-file'
@@ -261,7 +261,7 @@ fn a_workers_file_and_branch_names_are_fenced_in_an_agents_shell() {
 
 #[test]
 fn wait_and_log_find_an_ended_worker_without_a_record() {
-    let shop = Shop::new();
+    let shop = WorktreeE2eFixture::new();
     shop.work("w", "echo the report");
     std::fs::remove_dir_all(shop.alice.home().join("harness/workers")).unwrap();
 
@@ -274,7 +274,7 @@ fn wait_and_log_find_an_ended_worker_without_a_record() {
 #[test]
 fn work_stays_listed_after_its_checkout_has_moved() {
     for (name, with_worktrees) in [("renamed", false), ("moved", true)] {
-        let mut shop = Shop::new();
+        let mut shop = WorktreeE2eFixture::new();
         let (worker, _) = shop.work("w", "echo two > a");
         shop.sh(&format!(r#"mv "$SHOP" ../{name}; ! {with_worktrees} || mv "$TREES" ../{name}.messaging-worktrees"#));
         shop.folder.set_file_name(name);

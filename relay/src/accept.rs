@@ -12,7 +12,7 @@ use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use messaging_core::ids::Nonce32;
 use messaging_core::random;
-use messaging_relay_engine::{ConnId, Documents, Preparer};
+use messaging_relay_engine::{ConnId, FramePreparer, WellKnownDocuments};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::log::{Level, Logger};
 use tokio::net::TcpStream;
@@ -50,7 +50,7 @@ pub(crate) struct Door {
     pub(crate) health: Arc<Health>,
     surveyor: Arc<Surveyor>,
     tally: Arc<Tally>,
-    documents: Option<Documents>,
+    documents: Option<WellKnownDocuments>,
     pub(crate) files: Arc<Files>,
     log: Logger,
     timings: Timings,
@@ -67,7 +67,7 @@ impl Door {
     pub(crate) fn new(
         config: &Config,
         relay_id: &RelayId,
-        (inbox, documents, objects): (Inbox, Option<Documents>, Option<Objects>),
+        (inbox, documents, objects): (Inbox, Option<WellKnownDocuments>, Option<Objects>),
         health: Arc<Health>,
         log: Logger,
         most_connections: usize,
@@ -194,7 +194,7 @@ impl Door {
         let connection = Connection::new(
             line,
             WebSocket::accept(stream, behind),
-            Preparer::new(&*self.relay, nonce),
+            FramePreparer::new(&*self.relay, nonce),
             self.timings,
             place,
             (permit, socket_permit),

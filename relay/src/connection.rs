@@ -8,7 +8,7 @@
 use std::io;
 use std::sync::Arc;
 
-use messaging_relay_engine::{Prepared, Preparer};
+use messaging_relay_engine::{FramePreparer, PreparedFrame};
 use messaging_wire::CloseCode;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -23,7 +23,7 @@ use crate::websocket::{Incoming, WebSocket};
 pub(crate) struct Connection {
     line: Line,
     socket: WebSocket,
-    preparer: Preparer,
+    preparer: FramePreparer,
     timings: Timings,
     /// The slot among unauthenticated connections, held until the `hello` is accepted.
     place: Option<Permit>,
@@ -57,7 +57,7 @@ impl Connection {
     pub(crate) fn new(
         line: Line,
         socket: WebSocket,
-        preparer: Preparer,
+        preparer: FramePreparer,
         timings: Timings,
         place: Permit,
         permits: Permits,
@@ -181,15 +181,15 @@ impl Connection {
                 Incoming::Gone => return Some(End::Drop),
                 // No more can be read. The owner closes the connection after answering the earlier
                 // frames.
-                Incoming::TooLarge => return self.end_with(Prepared::too_large()).await,
-                Incoming::Garbage => return self.end_with(Prepared::binary()).await,
+                Incoming::TooLarge => return self.end_with(PreparedFrame::too_large()).await,
+                Incoming::Garbage => return self.end_with(PreparedFrame::binary()).await,
             }
         }
         None
     }
 
     /// Stops reading and passes the owner a frame that makes it close the connection.
-    async fn end_with(&mut self, frame: Prepared) -> Option<End> {
+    async fn end_with(&mut self, frame: PreparedFrame) -> Option<End> {
         self.reading = false;
         self.unread = false;
         self.line.hand_in(0, frame).await;

@@ -19,7 +19,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use messaging_core::file::FileId;
-use messaging_relay_engine::Standing;
+use messaging_relay_engine::DeviceMembership;
 use messaging_runtime::clock;
 use messaging_runtime::log::{Level, Logger};
 use tokio::sync::watch;
@@ -127,8 +127,10 @@ impl Files {
         // Query in chunks, so that mail is not delayed.
         for owners in owners.chunks(256) {
             let standings = self.inbox.standing(owners.to_vec()).await?;
-            for (owner, _) in
-                owners.iter().zip(standings).filter(|(_, standing)| *standing == Standing::Erased)
+            for (owner, _) in owners
+                .iter()
+                .zip(standings)
+                .filter(|(_, standing)| *standing == DeviceMembership::Erased)
             {
                 self.index().expire(|name| name.owner == *owner);
             }

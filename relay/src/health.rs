@@ -3,7 +3,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
-use messaging_relay_engine::Unready;
+use messaging_relay_engine::NotReadyReason;
 
 /// The conditions that make a relay unready. Any thread may set or read them.
 #[derive(Debug, Default)]
@@ -18,8 +18,8 @@ pub(crate) struct Health {
 
 impl Health {
     /// Records the conditions that the engine currently reports.
-    pub(crate) fn tell(&self, holding: &[Unready]) {
-        let holds = Unready::ALL.map(|condition| holding.contains(&condition));
+    pub(crate) fn tell(&self, holding: &[NotReadyReason]) {
+        let holds = NotReadyReason::ALL.map(|condition| holding.contains(&condition));
         let bits = holds.into_iter().rev().fold(0, |bits, holds| (bits << 1) | u32::from(holds));
         self.told.store(bits, Ordering::Relaxed);
     }
@@ -58,15 +58,15 @@ impl Health {
     /// answer a read counts as closed.
     pub(crate) fn conditions(&self, store_answers: bool) -> Vec<(&'static str, bool)> {
         let mut told = self.told.load(Ordering::Relaxed);
-        let conditions = Unready::ALL.map(|condition| {
+        let conditions = NotReadyReason::ALL.map(|condition| {
             let was_told = told & 1 == 1;
             told >>= 1;
             let is_seen = match condition {
-                Unready::StoreClosed => {
+                NotReadyReason::StoreClosed => {
                     !(store_answers || self.is_standby())
                         || self.store_closed.load(Ordering::Relaxed)
                 }
-                Unready::Stopping => self.is_stopping(),
+                NotReadyReason::Stopping => self.is_stopping(),
                 _ => false,
             };
             (condition.name(), was_told || is_seen)
@@ -91,13 +91,13 @@ mod tests {
         assert!(health.why(true).is_empty());
         assert_eq!(health.why(false), ["store_closed"]);
         health.set_stopping();
-        health.tell(&[Unready::StoreFailing]);
+        health.tell(&[NotReadyReason::StoreFailing]);
         assert_eq!(health.why(true), ["store_failing", "stopping"]);
         health.tell(&[]);
         health.set_store_closed();
         assert_eq!(health.why(true), ["store_closed", "stopping"]);
         assert!(health.is_stopping());
-        for condition in Unready::ALL {
+        for condition in NotReadyReason::ALL {
             let health = Health::default();
             health.tell(&[condition]);
             assert_eq!(health.why(true), [condition.name()]);

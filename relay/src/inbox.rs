@@ -7,7 +7,7 @@ use std::sync::mpsc::{self, Receiver, Sender};
 use std::sync::{Arc, Weak};
 
 use messaging_core::ids::{MachineId, Nonce32};
-use messaging_relay_engine::{Answer, ConnId, Prepared, Standing};
+use messaging_relay_engine::{BackgroundJobResult, ConnId, DeviceMembership, PreparedFrame};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use crate::commit_delay::{Coming, Made};
@@ -38,17 +38,17 @@ pub(crate) enum Job {
     /// A WebSocket was opened.
     Open { conn: ConnId, address: IpAddr, nonce: Nonce32, mailbox: Arc<Mailbox> },
     /// A message arrived. Dropping `room` frees its space in the inbox.
-    Frame { conn: ConnId, bytes: usize, frame: Prepared, room: OwnedSemaphorePermit },
+    Frame { conn: ConnId, bytes: usize, frame: PreparedFrame, room: OwnedSemaphorePermit },
     /// A connection closed.
     Closed { conn: ConnId },
     /// The answer to an errand.
-    Answer(Answer),
+    Answer(BackgroundJobResult),
     /// A socket wrote enough bytes that paused deliveries may resume.
     Look,
     /// A request for a snapshot of the relay's state.
     Survey(oneshot::Sender<Survey>),
     /// A request for the membership status of devices. No answer is sent if the database fails.
-    Standing(Vec<Owner>, oneshot::Sender<Vec<Standing>>),
+    Standing(Vec<Owner>, oneshot::Sender<Vec<DeviceMembership>>),
     /// A request for all devices that belong to the same person as this device. The answer is
     /// `None` on a team relay.
     Siblings(MachineId, oneshot::Sender<Option<Vec<MachineId>>>),
@@ -92,7 +92,7 @@ impl Inbox {
     }
 
     /// Requests the membership status of devices.
-    pub(crate) async fn standing(&self, devices: Vec<Owner>) -> Option<Vec<Standing>> {
+    pub(crate) async fn standing(&self, devices: Vec<Owner>) -> Option<Vec<DeviceMembership>> {
         let (answer, answered) = oneshot::channel();
         self.put(Job::Standing(devices, answer)).ok()?;
         answered.await.ok()
@@ -140,7 +140,7 @@ impl WayBack {
     }
 
     /// Sends an errand's answer to the owner, unless the owner is gone.
-    pub(crate) fn answer(&self, answer: Answer) {
+    pub(crate) fn answer(&self, answer: BackgroundJobResult) {
         if let Some(jobs) = self.0.upgrade() {
             let _ = jobs.send(Job::Answer(answer));
         }
@@ -164,7 +164,7 @@ impl Line {
     ///
     /// If the owner is gone, the message is dropped. The mailbox then already has the connection's
     /// verdict.
-    pub(crate) async fn hand_in(&self, bytes: usize, frame: Prepared) {
+    pub(crate) async fn hand_in(&self, bytes: usize, frame: PreparedFrame) {
         let cost = u32::try_from(bytes.saturating_add(FRAME_COST).min(ROOM)).unwrap_or(u32::MAX);
         if let Ok(room) = Arc::clone(&self.inbox.room).acquire_many_owned(cost).await {
             let _ = self.inbox.put(Job::Frame { conn: self.conn, bytes, frame, room });

@@ -52,7 +52,7 @@ pub use directory::{DirectorySettings, KeyFile, TwoThreads, WitnessError};
 pub use files::{FileSettings, FileStore};
 pub use messaging_egress::{ClientAddress, IpRange, ParseIpRangeError};
 pub use messaging_postgres::{PostgresConfig, ShardName};
-pub use messaging_relay_engine::{DirectoryRefused, GenesisPolicy, RelayLimits};
+pub use messaging_relay_engine::{DirectoryStartError, GenesisPolicy, RelayLimits};
 pub use program::main;
 pub use serve::{Broken, Relay};
 pub use start::StartError;

@@ -87,8 +87,8 @@ pub(crate) fn check_directory(
         .map_err(StartError::Directory)
 }
 
-fn engine_config(config: &Config, relay_id: &RelayId) -> engine::Config {
-    engine::Config {
+fn engine_config(config: &Config, relay_id: &RelayId) -> engine::RelayEngineConfig {
+    engine::RelayEngineConfig {
         relay: relay_id.as_str().to_owned(),
         genesis: config.genesis.clone(),
         limits: config.limits.clone(),
@@ -118,7 +118,7 @@ fn open(config: &Config, layout: &Layout, records: &[(&str, &str)]) -> Result<St
 fn load_directory(
     config: &Config,
     settings: &DirectorySettings,
-    (relay_id, engine): (&RelayId, engine::Config),
+    (relay_id, engine): (&RelayId, engine::RelayEngineConfig),
     clock: &SystemClock,
 ) -> Result<(Store, RelayEngine, Witness), StartError> {
     let directory = settings.for_relay(relay_id);

@@ -15,7 +15,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use messaging_core::code::Code;
 use messaging_core::time::Ms;
-use messaging_relay_engine::{COMMIT_BUCKETS_NS, Metrics, Place, Slow, TEAM_RELAY, Usage};
+use messaging_relay_engine::{
+    COMMIT_BUCKETS_NS, InternalErrorSite, LimitUsage, RelayEngineCounters, SlowSocketReason,
+    TEAM_RELAY,
+};
 use messaging_runtime::{clock, process};
 use messaging_wire::directory::{REPLIES, REQUESTS};
 use messaging_wire::{ClientFrame, RelayFrame};
@@ -284,7 +287,7 @@ fn queue(page: &mut Text, survey: &Survey) {
     );
 }
 
-fn limits(page: &mut Text, usage: &[Usage]) {
+fn limits(page: &mut Text, usage: &[LimitUsage]) {
     let sizes = usage.iter().map(|gauge| (gauge.name, gauge.limit));
     page.each("relay_limit", Kind::Gauge, "The size of each limit.", "limit", sizes);
 
@@ -306,7 +309,7 @@ fn sockets(page: &mut Text, survey: &Survey) {
         Kind::Counter,
         "Connections dropped for falling behind.",
         "reason",
-        Slow::ALL.map(|reason| (reason.name(), of(slow, &reason))),
+        SlowSocketReason::ALL.map(|reason| (reason.name(), of(slow, &reason))),
     );
 }
 
@@ -355,8 +358,9 @@ fn store(page: &mut Text, survey: &Survey) {
     );
 }
 
-fn errors(page: &mut Text, counts: &Metrics, tally: &Tally) {
-    let inside = Place::ALL.map(|place| (place.name(), of(&counts.internal_errors, &place)));
+fn errors(page: &mut Text, counts: &RelayEngineCounters, tally: &Tally) {
+    let inside =
+        InternalErrorSite::ALL.map(|place| (place.name(), of(&counts.internal_errors, &place)));
     let http = [("http", tally.http_errors.load(Ordering::Relaxed))];
     page.each(
         "relay_internal_errors_total",

@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 
 use messaging_core::time::Now;
 use messaging_relay_engine::{
-    ConnId, DIRECTORY_RELAY, Documents, Event, Field, In, Level as Loudness, Out, RelayEngine,
-    TEAM_RELAY, Usage,
+    ConnId, DIRECTORY_RELAY, LimitUsage, LogFieldValue, RelayEffect, RelayEngine, RelayInput,
+    RelayLogEvent, RelayLogLevel as Loudness, TEAM_RELAY, WellKnownDocuments,
 };
 use messaging_runtime::clock::{self, SystemClock};
 use messaging_runtime::entropy::SystemRandom;
@@ -37,7 +37,7 @@ pub(crate) struct Started {
     /// The owner's inbox.
     pub(crate) inbox: Inbox,
     /// The documents that a directory publishes.
-    pub(crate) documents: Option<Documents>,
+    pub(crate) documents: Option<WellKnownDocuments>,
     /// The number of people erased.
     pub(crate) erasures: watch::Receiver<u64>,
     /// Resolves when the owner has ended.
@@ -163,7 +163,7 @@ impl Owner {
             // Renew before the turn, so that a relay that was frozen notices its lost lease before
             // it answers any client.
             if !self.keep_lease() {
-                inputs.insert(0, In::Stop);
+                inputs.insert(0, RelayInput::Stop);
                 stopping = true;
             }
             let now = self.clock.now();
@@ -230,7 +230,7 @@ impl Owner {
     fn gather(
         &mut self,
         first: Option<Job>,
-        inputs: &mut Vec<In>,
+        inputs: &mut Vec<RelayInput>,
         rooms: &mut Vec<OwnedSemaphorePermit>,
     ) -> bool {
         let mut next = first;
@@ -279,22 +279,22 @@ impl Owner {
     }
 
     /// Whether no client is waiting for these inputs, so that they can join a later commit.
-    fn can_wait(&self, inputs: &[In]) -> bool {
+    fn can_wait(&self, inputs: &[RelayInput]) -> bool {
         let engine = self.turns.machine();
         (1..MAX_DEFERRED_INPUTS).contains(&inputs.len())
             && inputs.iter().all(|input| engine.can_wait(input))
     }
 
     /// Adds the last inputs of a turn: the sockets' write progress, and the tick if it is due.
-    fn look(&mut self, now: Now, inputs: &mut Vec<In>) {
+    fn look(&mut self, now: Now, inputs: &mut Vec<RelayInput>) {
         for (conn, bytes) in self.jobs.progress.collect() {
-            inputs.push(In::Drained { conn, bytes });
+            inputs.push(RelayInput::Drained { conn, bytes });
         }
         if self.turns.deadline().is_some_and(|deadline| deadline <= now.mono) {
             if self.turns.machine().probe_is_due(now) || self.turns.store().is_alone() {
                 self.repair_store();
             }
-            inputs.push(In::Tick);
+            inputs.push(RelayInput::Tick);
         }
     }
 
@@ -318,17 +318,17 @@ impl Owner {
     fn take(
         &mut self,
         job: Job,
-        inputs: &mut Vec<In>,
+        inputs: &mut Vec<RelayInput>,
         rooms: &mut Vec<OwnedSemaphorePermit>,
     ) -> bool {
         match job {
             Job::Open { conn, address, nonce, mailbox } => {
                 self.links.insert(conn, Link { mailbox, touched: false });
-                inputs.push(In::Opened { conn, address, nonce });
+                inputs.push(RelayInput::Opened { conn, address, nonce });
             }
             Job::Frame { conn, bytes, frame, room } => {
                 rooms.push(room);
-                inputs.push(In::Frame { conn, bytes, frame });
+                inputs.push(RelayInput::Frame { conn, bytes, frame });
             }
             Job::Siblings(device, answer) => {
                 let (engine, rows) = self.turns.machine_and_view();
@@ -350,16 +350,16 @@ impl Owner {
             }
             Job::Closed { conn } => {
                 self.links.remove(&conn);
-                inputs.push(In::Closed { conn });
+                inputs.push(RelayInput::Closed { conn });
             }
-            Job::Answer(answer) => inputs.push(In::Answer(answer)),
+            Job::Answer(answer) => inputs.push(RelayInput::Answer(answer)),
             Job::Look => {}
             // The survey sees the state before this turn, which is good enough.
             Job::Survey(answer) => {
                 let _ = answer.send(self.survey());
             }
             Job::Stop => {
-                inputs.push(In::Stop);
+                inputs.push(RelayInput::Stop);
                 return true;
             }
         }
@@ -378,7 +378,7 @@ impl Owner {
 
         let gauges = engine.gauges();
         let mut usage = engine.usage(&rows).unwrap_or_default();
-        usage.push(Usage {
+        usage.push(LimitUsage {
             name: "preauth-connections",
             used: gauges.connections_preauth,
             limit: self.preauth_connections,
@@ -387,37 +387,37 @@ impl Owner {
     }
 
     /// Puts the committed outputs into the mailboxes, then flushes or wakes each mailbox once.
-    fn carry_out(&mut self, released: Released<Out>) {
+    fn carry_out(&mut self, released: Released<RelayEffect>) {
         let mut touched = Vec::new();
         for out in released {
             match out {
-                Out::Send { conn, text } => {
+                RelayEffect::Send { conn, text } => {
                     if let Some(mailbox) = self.touch(conn, &mut touched) {
                         mailbox.put(text);
                     }
                 }
-                Out::Admitted { conn } => {
+                RelayEffect::Admitted { conn } => {
                     if let Some(mailbox) = self.touch(conn, &mut touched) {
                         mailbox.decide(Verdict::Welcome);
                     }
                 }
-                Out::Close { conn, code } => {
+                RelayEffect::Close { conn, code } => {
                     if let Some(mailbox) = self.touch(conn, &mut touched) {
                         mailbox.decide(Verdict::Close(code));
                     }
                 }
-                Out::Terminate { conn } => {
+                RelayEffect::Terminate { conn } => {
                     if let Some(mailbox) = self.touch(conn, &mut touched) {
                         mailbox.decide(Verdict::Terminate);
                     }
                 }
-                Out::Errand(errand) => {
+                RelayEffect::Errand(errand) => {
                     if let Some(errands) = &self.errands {
                         errands.send(errand);
                     }
                 }
-                Out::Ready(why) => self.health.tell(&why),
-                Out::Log(event) => self.tell(&event),
+                RelayEffect::Ready(why) => self.health.tell(&why),
+                RelayEffect::Log(event) => self.tell(&event),
             }
         }
 
@@ -445,7 +445,7 @@ impl Owner {
         Some(&link.mailbox)
     }
 
-    fn tell(&self, event: &Event) {
+    fn tell(&self, event: &RelayLogEvent) {
         let level = match event.level() {
             Loudness::Error => Level::Error,
             Loudness::Warn => Level::Warn,
@@ -457,10 +457,10 @@ impl Owner {
                 .fields()
                 .into_iter()
                 .map(|(name, field)| match field {
-                    Field::Word(word) => (name, word.into()),
-                    Field::Person(person) => (name, person.as_str().into()),
-                    Field::Device(device) => (name, device.as_str().into()),
-                    Field::Number(n) => (name, n.into()),
+                    LogFieldValue::Word(word) => (name, word.into()),
+                    LogFieldValue::Person(person) => (name, person.as_str().into()),
+                    LogFieldValue::Device(device) => (name, device.as_str().into()),
+                    LogFieldValue::Number(n) => (name, n.into()),
                 })
                 .collect();
             self.log.write(level, event.name(), &fields);

@@ -4,7 +4,7 @@
 use std::fmt;
 use std::io::ErrorKind;
 
-use messaging_relay_engine::DirectoryRefused;
+use messaging_relay_engine::DirectoryStartError;
 use messaging_runtime::log::{Level, Logger};
 use messaging_store::{OpenError, StoreError};
 
@@ -30,7 +30,7 @@ pub enum StartError {
     /// A directory's witness could not be opened.
     Witness(WitnessError),
     /// A directory's store, keys and witness disagree.
-    Directory(DirectoryRefused),
+    Directory(DirectoryStartError),
     /// A thread could not be spawned.
     Thread(ErrorKind),
     /// The TLS certificate or its key cannot be used.
@@ -56,7 +56,7 @@ impl StartError {
             Self::Postgres(error) => error.is_temporary(),
             Self::Store(OpenError::Failed(_))
             | Self::Load(_)
-            | Self::Directory(DirectoryRefused::Store(_)) => true,
+            | Self::Directory(DirectoryStartError::Store(_)) => true,
             error => matches!(error, Self::Witness(WitnessError::Store(_))),
         }
     }
@@ -69,7 +69,7 @@ impl StartError {
                 let fields = [("db", db.into()), ("reason", refusal.name().into())];
                 log.write(Level::Error, "relay.store_refused", &fields);
             }
-            Self::Directory(DirectoryRefused::BehindWitness {
+            Self::Directory(DirectoryStartError::BehindWitness {
                 held,
                 witnessed,
                 witnessed_at,
@@ -157,7 +157,7 @@ impl StartError {
             Self::Store(OpenError::Failed(_)) => {
                 "check that the --db file and its folder are writable"
             }
-            Self::Load(_) | Self::Directory(DirectoryRefused::Disagrees) => {
+            Self::Load(_) | Self::Directory(DirectoryStartError::Disagrees) => {
                 "restore the --db file from a backup"
             }
             Self::Witness(WitnessError::Io(_)) => {
@@ -166,22 +166,22 @@ impl StartError {
             Self::Witness(WitnessError::Store(_)) => "check --sth-witness and its storage",
             Self::Witness(WitnessError::Taken { .. }) => "restore a newer backup of the database",
             Self::Witness(_) => "restore the --sth-witness file from a backup",
-            Self::Directory(DirectoryRefused::Store(_)) => {
+            Self::Directory(DirectoryStartError::Store(_)) => {
                 "check that the --db file and its folder are writable"
             }
-            Self::Directory(DirectoryRefused::OtherRealm(_)) => {
+            Self::Directory(DirectoryStartError::OtherRealm(_)) => {
                 "start with the same --relay-id, --issuer and --resource as before, or use another file with --db"
             }
-            Self::Directory(DirectoryRefused::UsedKey) => {
+            Self::Directory(DirectoryStartError::UsedKey) => {
                 "give the newest epoch key, or a new one from `messaging-relay keygen`"
             }
-            Self::Directory(DirectoryRefused::EpochKey) => {
+            Self::Directory(DirectoryStartError::EpochKey) => {
                 "give the previous epoch key with --previous-epoch-key"
             }
-            Self::Directory(DirectoryRefused::OtherWitness) => {
+            Self::Directory(DirectoryStartError::OtherWitness) => {
                 "give this directory's own file with --sth-witness"
             }
-            Self::Directory(DirectoryRefused::BehindWitness { .. }) => {
+            Self::Directory(DirectoryStartError::BehindWitness { .. }) => {
                 "restore a newer backup of the database; otherwise every client would see a fork"
             }
             Self::Thread(_) => "raise this user's thread limit",

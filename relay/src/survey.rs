@@ -4,7 +4,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use messaging_relay_engine::{Gauges, Metrics, Usage};
+use messaging_relay_engine::{LimitUsage, RelayEngineCounters, RelayEngineGauges};
 use messaging_store::FileBytes;
 use tokio::time::timeout;
 
@@ -14,11 +14,11 @@ use crate::inbox::Inbox;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Survey {
     /// The counters.
-    pub(crate) counts: Metrics,
+    pub(crate) counts: RelayEngineCounters,
     /// The gauges.
-    pub(crate) gauges: Gauges,
+    pub(crate) gauges: RelayEngineGauges,
     /// How full each limit is.
-    pub(crate) usage: Vec<Usage>,
+    pub(crate) usage: Vec<LimitUsage>,
     /// The store's statistics, if the store responded.
     pub(crate) store: Option<StoreSurvey>,
 }

@@ -19,7 +19,8 @@ use messaging_core::testing::SeededRandom;
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_core::{b64, jcs, random};
 use messaging_relay_engine::{
-    Config, ConnId, GenesisPolicy, In, Out, Preparer, RelayEngine, TEAM_RELAY, first_records,
+    ConnId, FramePreparer, GenesisPolicy, RelayEffect, RelayEngine, RelayEngineConfig, RelayInput,
+    TEAM_RELAY, first_records,
 };
 use messaging_store::{Loop, Store};
 use serde_json::{Value, json};
@@ -41,8 +42,8 @@ fn main() {
     for (machines, turn) in [(16, 1), (16, 16), (16, 64), (16, 256), (200, 64), (200, 256)] {
         let path = folder.path().join(format!("{machines}-{turn}.db"));
         let store = Store::open(&path, &TEAM_RELAY, &first_records(RELAY)).unwrap();
-        let cost = Relay::new(store, machines).run(turn, MESSAGES.min(turn * 400));
-        let Cost { check, prepare, send, ack } = cost;
+        let cost = BenchmarkRelay::new(store, machines).run(turn, MESSAGES.min(turn * 400));
+        let CpuCostPerMessage { check, prepare, send, ack } = cost;
         let all = (prepare + send + ack) / check;
         writeln!(
             out,
@@ -51,39 +52,39 @@ fn main() {
         .unwrap();
     }
     let store = Store::open(&folder.path().join("backlog.db"), &TEAM_RELAY, &first_records(RELAY));
-    let drained = Relay::new(store.unwrap(), 2).backlog(10_000);
+    let drained = BenchmarkRelay::new(store.unwrap(), 2).backlog(10_000);
     writeln!(out, "µs of CPU a message; one of a backlog of 10,000: {drained:.1}").unwrap();
 }
 
 /// µs of CPU for each message.
 #[derive(Default)]
-struct Cost {
+struct CpuCostPerMessage {
     check: f64,
     prepare: f64,
     send: f64,
     ack: f64,
 }
 
-struct Machine {
+struct BenchmarkDevice {
     keys: Identity,
     member: Member,
     conn: ConnId,
-    preparer: Preparer,
+    preparer: FramePreparer,
 }
 
-struct Relay {
+struct BenchmarkRelay {
     turns: Loop<RelayEngine>,
     rng: SeededRandom,
     realm: Hash,
     head: RosterHead,
-    machines: Vec<Machine>,
+    machines: Vec<BenchmarkDevice>,
     sent: u64,
 }
 
-impl Relay {
+impl BenchmarkRelay {
     /// Creates a team of `n` devices, all connected.
     fn new(store: Store, n: usize) -> Self {
-        let mut config = Config::new(RELAY);
+        let mut config = RelayEngineConfig::new(RELAY);
         config.genesis = GenesisPolicy::Any;
         config.limits.frames_per_minute = 1 << 40;
         config.limits.bytes_per_minute = 1 << 50;
@@ -91,7 +92,7 @@ impl Relay {
         let engine = RelayEngine::load(config, store.view(), START).unwrap();
         let mut turns = Loop::new(store, engine, SeededRandom::new(1));
         let mut rng = SeededRandom::new(2);
-        let mut machines: Vec<Machine> = (0..n).map(|at| machine(at, &mut rng)).collect();
+        let mut machines: Vec<BenchmarkDevice> = (0..n).map(|at| machine(at, &mut rng)).collect();
         let founder = &machines[0];
         let name = "bench".parse().unwrap();
         let key = &founder.keys.signing;
@@ -105,10 +106,11 @@ impl Relay {
         }
         let realm = *roster.team_id().unwrap();
         for (at, machine) in machines.iter_mut().enumerate() {
-            let say = |turns: &mut Loop<RelayEngine>, machine: &mut Machine, frame: Value| {
-                let input = machine.input(&frame.to_string());
-                drop(turns.turn(START, [input]));
-            };
+            let say =
+                |turns: &mut Loop<RelayEngine>, machine: &mut BenchmarkDevice, frame: Value| {
+                    let input = machine.input(&frame.to_string());
+                    drop(turns.turn(START, [input]));
+                };
             let nonce = machine.open(&mut turns, &mut rng);
             if at == 0 {
                 say(&mut turns, machine, append(&entries[0]));
@@ -131,7 +133,7 @@ impl Relay {
         self.sent += 1;
         let at = START.wall.plus(self.sent / 100);
         let RosterHead { seq, hash } = self.head;
-        let end = |machine: &Machine| {
+        let end = |machine: &BenchmarkDevice| {
             let Member { person, machine, .. } = &machine.member;
             json!({"person": person, "device": machine, "agent": "api"})
         };
@@ -151,8 +153,8 @@ impl Relay {
     }
 
     /// Sends, delivers and acks `messages`, `in_a_turn` per turn.
-    fn run(mut self, in_a_turn: usize, messages: usize) -> Cost {
-        let mut cost = Cost::default();
+    fn run(mut self, in_a_turn: usize, messages: usize) -> CpuCostPerMessage {
+        let mut cost = CpuCostPerMessage::default();
         for _ in 0..messages / in_a_turn {
             let batch: Vec<_> = (0..in_a_turn).map(|_| self.message()).collect();
             cost.check += cpu(|| self.check(&batch[0].2, in_a_turn)).1;
@@ -160,7 +162,7 @@ impl Relay {
                 let prepared = batch.iter().map(|(from, to, send, ack)| {
                     (self.machines[*from].input(send), self.machines[*to].input(ack))
                 });
-                prepared.unzip::<_, _, Vec<In>, Vec<In>>()
+                prepared.unzip::<_, _, Vec<RelayInput>, Vec<RelayInput>>()
             });
             cost.prepare += spent;
             cost.send += self.turn(sends, 2 * in_a_turn);
@@ -168,14 +170,14 @@ impl Relay {
         }
         #[expect(clippy::cast_precision_loss, reason = "a count of messages")]
         let n = messages as f64;
-        let Cost { check, prepare, send, ack } = cost;
-        Cost { check: check / n, prepare: prepare / n, send: send / n, ack: ack / n }
+        let CpuCostPerMessage { check, prepare, send, ack } = cost;
+        CpuCostPerMessage { check: check / n, prepare: prepare / n, send: send / n, ack: ack / n }
     }
 
     /// Reconnects the second device to a backlog of `n` envelopes. Returns the µs of CPU to deliver
     /// and ack each.
     fn backlog(mut self, n: u32) -> f64 {
-        drop(self.turns.turn(START, [In::Closed { conn: self.machines[1].conn }]));
+        drop(self.turns.turn(START, [RelayInput::Closed { conn: self.machines[1].conn }]));
         let mut acks = Vec::new();
         while acks.len() < n as usize {
             let (from, _, send, ack) = self.message();
@@ -217,14 +219,14 @@ impl Relay {
     }
 
     /// Runs one turn and drains every socket. Returns the µs of CPU used.
-    fn turn(&mut self, inputs: Vec<In>, expected: usize) -> f64 {
+    fn turn(&mut self, inputs: Vec<RelayInput>, expected: usize) -> f64 {
         let (released, mut spent) = cpu(|| self.turns.turn(START, inputs));
         let mut sent = 0;
         let mut drained = Vec::new();
         for out in released {
-            if let Out::Send { conn, text } = out {
+            if let RelayEffect::Send { conn, text } = out {
                 sent += 1;
-                drained.push(In::Drained { conn, bytes: text.len() });
+                drained.push(RelayInput::Drained { conn, bytes: text.len() });
             }
         }
         assert!(sent == expected, "{sent} frames instead of {expected}");
@@ -234,12 +236,12 @@ impl Relay {
     }
 }
 
-impl Machine {
+impl BenchmarkDevice {
     fn open(&mut self, turns: &mut Loop<RelayEngine>, rng: &mut SeededRandom) -> Nonce32 {
         let nonce = Nonce32::from_bytes(&random::bytes(rng));
-        self.preparer = Preparer::new(RELAY, nonce);
+        self.preparer = FramePreparer::new(RELAY, nonce);
         let address: IpAddr = [192, 0, 2, 1].into();
-        drop(turns.turn(START, [In::Opened { conn: self.conn, address, nonce }]));
+        drop(turns.turn(START, [RelayInput::Opened { conn: self.conn, address, nonce }]));
         nonce
     }
 
@@ -251,13 +253,13 @@ impl Machine {
         frame
     }
 
-    fn input(&mut self, text: &str) -> In {
+    fn input(&mut self, text: &str) -> RelayInput {
         let frame = self.preparer.prepare(text.as_bytes());
-        In::Frame { conn: self.conn, bytes: text.len(), frame }
+        RelayInput::Frame { conn: self.conn, bytes: text.len(), frame }
     }
 }
 
-fn machine(at: usize, rng: &mut SeededRandom) -> Machine {
+fn machine(at: usize, rng: &mut SeededRandom) -> BenchmarkDevice {
     let keys = Identity::generate(rng);
     let member = Member {
         machine: *keys.machine(),
@@ -266,8 +268,8 @@ fn machine(at: usize, rng: &mut SeededRandom) -> Machine {
         role: if at == 0 { Role::Admin } else { Role::Member },
         label: "desk".parse().unwrap(),
     };
-    let preparer = Preparer::new(RELAY, Nonce32::from_bytes(&[0; 32]));
-    Machine { keys, member, conn: ConnId(at as u64), preparer }
+    let preparer = FramePreparer::new(RELAY, Nonce32::from_bytes(&[0; 32]));
+    BenchmarkDevice { keys, member, conn: ConnId(at as u64), preparer }
 }
 
 fn append(entry: &Value) -> Value {

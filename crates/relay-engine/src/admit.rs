@@ -14,16 +14,16 @@ use messaging_core::time::{Mono, Now};
 use messaging_store::{Effects, Turn};
 use messaging_wire::{CloseCode, directory, text};
 
-use crate::conns::State;
-use crate::deliver::Deliveries;
+use crate::conns::ConnectionAuthState;
+use crate::deliver::DeliveryScheduler;
 use crate::engine::RelayEngine;
-use crate::events::Event;
-use crate::halt::{Halt, refuse};
-use crate::input::{ConnId, Out};
+use crate::events::RelayLogEvent;
+use crate::halt::{FrameHandlingError, refuse};
+use crate::input::{ConnId, RelayEffect};
 use crate::metrics;
-use crate::prepare::Kind;
-use crate::store::{Party, blocks, devices, presence};
-use crate::usage::Cap;
+use crate::prepare::PreparedFrameKind;
+use crate::store::{RealmDeviceId, blocks, devices, presence};
+use crate::usage::RelayLimitKind;
 
 impl RelayEngine {
     /// Challenges a new connection.
@@ -33,7 +33,7 @@ impl RelayEngine {
         address: IpAddr,
         nonce: Nonce32,
         now: Now,
-        out: &mut Effects<Out>,
+        out: &mut Effects<RelayEffect>,
     ) {
         let until = now.mono.plus(self.config.limits.hello_timeout_ms);
         self.conns.open(conn, nonce, address, until);
@@ -46,11 +46,11 @@ impl RelayEngine {
         &mut self,
         turn: &mut Turn<'_>,
         conn: ConnId,
-        kind: Kind,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        kind: PreparedFrameKind,
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         let most = self.config.limits.pre_auth_frames;
-        let Some(State::Greeting { frames, until }) =
+        let Some(ConnectionAuthState::Greeting { frames, until }) =
             self.conns.get_mut(conn).map(|conn| &mut conn.state)
         else {
             return Ok(());
@@ -65,73 +65,77 @@ impl RelayEngine {
         }
 
         match kind {
-            Kind::NoFrame => {
+            PreparedFrameKind::NoFrame => {
                 self.close_with(conn, Failure::invalid("frame"), CloseCode::Protocol, out);
                 Ok(())
             }
-            Kind::Hello { hello, signed } => {
+            PreparedFrameKind::Hello { hello, signed } => {
                 match self.hello(turn, conn, &hello, signed, until, out) {
-                    Err(Halt::Refused(refusal)) => {
+                    Err(FrameHandlingError::Refused(refusal)) => {
                         self.turn_away(conn, refusal.failure, out);
                         Ok(())
                     }
                     done => done,
                 }
             }
-            Kind::Misshapen("hello") => {
+            PreparedFrameKind::Misshapen("hello") => {
                 self.turn_away(conn, Failure::invalid("hello"), out);
                 Ok(())
             }
-            Kind::Directory(asked) => self.ask_before_hello(turn, conn, *asked, out),
-            Kind::Join(_)
-            | Kind::Append { .. }
-            | Kind::Return { .. }
-            | Kind::Misshapen("join" | "roster.append")
+            PreparedFrameKind::Directory(asked) => self.ask_before_hello(turn, conn, *asked, out),
+            PreparedFrameKind::Join(_)
+            | PreparedFrameKind::Append { .. }
+            | PreparedFrameKind::Return { .. }
+            | PreparedFrameKind::Misshapen("join" | "roster.append")
                 if self.realms.directory.is_some() =>
             {
                 refuse(Code::Forbidden, "a directory has no teams")
             }
-            Kind::Misshapen(t) if directory::is_request(t) => self.misshapen_ask(t),
-            Kind::Join(join) => self.join(turn, conn, &join, out),
-            Kind::Append { req, entry } => self.append_pre_auth(turn, conn, &req, &*entry?, out),
-            Kind::Return { req, entry: Ok(entry) } => self.take_team(turn, conn, &req, &entry, out),
-            Kind::Ping(id) => {
+            PreparedFrameKind::Misshapen(t) if directory::is_request(t) => self.misshapen_ask(t),
+            PreparedFrameKind::Join(join) => self.join(turn, conn, &join, out),
+            PreparedFrameKind::Append { req, entry } => {
+                self.append_pre_auth(turn, conn, &req, &*entry?, out)
+            }
+            PreparedFrameKind::Return { req, entry: Ok(entry) } => {
+                self.take_team(turn, conn, &req, &entry, out)
+            }
+            PreparedFrameKind::Ping(id) => {
                 self.send(conn, "pong", text::pong(id.as_deref()), out);
                 Ok(())
             }
-            Kind::Misshapen(t @ ("join" | "roster.append" | "ping")) => {
+            PreparedFrameKind::Misshapen(t @ ("join" | "roster.append" | "ping")) => {
                 refuse(Code::InvalidRequest, t)
             }
-            Kind::Return { .. }
-            | Kind::Sync { .. }
-            | Kind::Send(_)
-            | Kind::Presence(_)
-            | Kind::RecvAck(_)
-            | Kind::Misshapen(_) => refuse(Code::Forbidden, "before hello"),
-            Kind::Unknown | Kind::TooLarge => Ok(()),
+            PreparedFrameKind::Return { .. }
+            | PreparedFrameKind::Sync { .. }
+            | PreparedFrameKind::Send(_)
+            | PreparedFrameKind::Presence(_)
+            | PreparedFrameKind::RecvAck(_)
+            | PreparedFrameKind::Misshapen(_) => refuse(Code::Forbidden, "before hello"),
+            PreparedFrameKind::Unknown | PreparedFrameKind::TooLarge => Ok(()),
         }
     }
 
-    pub(crate) fn too_many_before_hello(&mut self, conn: ConnId, out: &mut Effects<Out>) {
+    pub(crate) fn too_many_before_hello(&mut self, conn: ConnId, out: &mut Effects<RelayEffect>) {
         let failure = Failure::new(Code::RateLimited, "frames before hello");
         self.close_with(conn, failure, CloseCode::Protocol, out);
     }
 
     /// Closes the connections that did not send a valid `hello` in time.
-    pub(crate) fn close_late(&mut self, now: Now, out: &mut Effects<Out>) {
+    pub(crate) fn close_late(&mut self, now: Now, out: &mut Effects<RelayEffect>) {
         for conn in self.conns.late(now.mono) {
             self.turn_away(conn, Failure::new(Code::Expired, "hello"), out);
         }
     }
 
     /// Refuses a `hello`. The client should retry only if the relay is full.
-    fn turn_away(&mut self, conn: ConnId, failure: Failure, out: &mut Effects<Out>) {
+    fn turn_away(&mut self, conn: ConnId, failure: Failure, out: &mut Effects<RelayEffect>) {
         let full = failure.code == Code::RateLimited;
         if full {
             self.metrics.refused_full += 1;
         }
         metrics::count(&mut self.metrics.auth_failures, failure.code);
-        out.push(Out::Log(Event::AuthRefused { code: failure.code }));
+        out.push(RelayEffect::Log(RelayLogEvent::AuthRefused { code: failure.code }));
         let code = if full { CloseCode::Full } else { CloseCode::AuthFailed };
         self.close_with(conn, failure, code, out);
     }
@@ -144,8 +148,8 @@ impl RelayEngine {
         hello: &Hello,
         signed: bool,
         until: Mono,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         let now = turn.now;
         let ts = match (hello, &self.realms.directory) {
             (Hello::Roster(hello), None) => hello.ts,
@@ -173,11 +177,11 @@ impl RelayEngine {
         turn: &mut Turn<'_>,
         conn: ConnId,
         hello: &RosterHello,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         let RosterHello { team: realm, machine, .. } = *hello;
         let now = turn.now;
-        let party = Party { realm, machine };
+        let party = RealmDeviceId { realm, machine };
         let rows = &turn.tx;
         let Some(view) = self.realms.view(rows, &realm, &[])? else {
             return refuse(Code::NotMember, "team");
@@ -205,8 +209,8 @@ impl RelayEngine {
         turn: &mut Turn<'_>,
         conn: ConnId,
         hello: &HostedHello,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let known = devices::get(&turn.tx, &hello.device)?;
         let is_current = known
@@ -222,7 +226,7 @@ impl RelayEngine {
         // The person's activity is written to the database later, so that they can fetch mail even
         // while the disk is full.
         directory.came.insert(hello.person.clone());
-        let party = Party { realm: hello.realm, machine: hello.device };
+        let party = RealmDeviceId { realm: hello.realm, machine: hello.device };
         self.link(turn, conn, &party, VecDeque::new(), out)?;
         self.send(conn, "welcome", welcome, out);
         self.set_lapse(conn, lapse, turn.now.wall, out);
@@ -235,17 +239,18 @@ impl RelayEngine {
         &mut self,
         turn: &Turn<'_>,
         conn: ConnId,
-        party: &Party,
+        party: &RealmDeviceId,
         presences: VecDeque<MachineId>,
-        out: &mut Effects<Out>,
-    ) -> Result<bool, Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<bool, FrameHandlingError> {
         // A connection that replaces an older one is admitted even at the connection limit.
         let replaces = self.conns.online(party).is_some();
-        let usage = Cap::Connections.usage(self.conns.linked() as u64 + 1, &self.config.limits);
+        let usage =
+            RelayLimitKind::Connections.usage(self.conns.linked() as u64 + 1, &self.config.limits);
         if !replaces && !self.warnings.check(usage, turn.now.mono, out) {
             return refuse(Code::RateLimited, "connections");
         }
-        let mut deliveries = Deliveries::default();
+        let mut deliveries = DeliveryScheduler::default();
         for sender in self.quotas.senders(&turn.tx, party)? {
             deliveries.expect(sender);
         }
@@ -255,13 +260,19 @@ impl RelayEngine {
         if let Some(link) = self.conns.link_mut(conn) {
             link.presences = presences;
         }
-        out.push(Out::Admitted { conn });
-        out.push(Out::Log(Event::ConnAuth));
+        out.push(RelayEffect::Admitted { conn });
+        out.push(RelayEffect::Log(RelayLogEvent::ConnAuth));
         self.dirty.insert(conn);
         Ok(replaces)
     }
 
-    fn welcome(&mut self, conn: ConnId, party: &Party, anchor: Anchor, out: &mut Effects<Out>) {
+    fn welcome(
+        &mut self,
+        conn: ConnId,
+        party: &RealmDeviceId,
+        anchor: Anchor,
+        out: &mut Effects<RelayEffect>,
+    ) {
         // A directory's `welcome` carries its tree head instead.
         let Anchor::Roster { seq, hash } = anchor else { return };
         let online: Vec<_> = self

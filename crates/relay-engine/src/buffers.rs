@@ -6,39 +6,45 @@ use messaging_core::time::Mono;
 use messaging_store::Effects;
 
 use crate::engine::RelayEngine;
-use crate::events::{Event, Slow};
-use crate::input::{ConnId, Out};
+use crate::events::{RelayLogEvent, SlowSocketReason};
+use crate::input::{ConnId, RelayEffect};
 use crate::metrics;
-use crate::usage::Cap;
+use crate::usage::RelayLimitKind;
 
 impl RelayEngine {
     /// Drops the connections that have fallen behind.
-    pub(crate) fn drop_slow(&mut self, now: Mono, out: &mut Effects<Out>) {
-        let usage = Cap::BufferedBytes.usage(self.conns.buffered() as u64, &self.config.limits);
+    pub(crate) fn drop_slow(&mut self, now: Mono, out: &mut Effects<RelayEffect>) {
+        let usage =
+            RelayLimitKind::BufferedBytes.usage(self.conns.buffered() as u64, &self.config.limits);
         self.warnings.check(usage, now, out);
 
         while let Some(conn) = self.conns.next_over() {
-            self.terminate(conn, Slow::Socket, out);
+            self.terminate(conn, SlowSocketReason::Socket, out);
         }
         self.keep_to_budget(out);
     }
 
     /// Drops the connections with the largest buffers while the total exceeds the budget.
-    pub(crate) fn keep_to_budget(&mut self, out: &mut Effects<Out>) {
+    pub(crate) fn keep_to_budget(&mut self, out: &mut Effects<RelayEffect>) {
         let budget = self.config.limits.buffered_bytes;
         if self.conns.buffered() <= budget {
             return;
         }
         while self.conns.buffered() > budget / 4 * 3 {
             let Some(conn) = self.conns.furthest_behind() else { return };
-            self.terminate(conn, Slow::Budget, out);
+            self.terminate(conn, SlowSocketReason::Budget, out);
         }
     }
 
-    fn terminate(&mut self, conn: ConnId, reason: Slow, out: &mut Effects<Out>) {
+    fn terminate(
+        &mut self,
+        conn: ConnId,
+        reason: SlowSocketReason,
+        out: &mut Effects<RelayEffect>,
+    ) {
         metrics::count(&mut self.metrics.slow_terminations, reason);
-        out.push(Out::Terminate { conn });
-        out.push(Out::Log(Event::ConnSlow { reason }));
+        out.push(RelayEffect::Terminate { conn });
+        out.push(RelayEffect::Log(RelayLogEvent::ConnSlow { reason }));
         self.gone(conn, out);
     }
 }

@@ -8,7 +8,7 @@ use messaging_core::limits;
 
 /// The engine's startup configuration.
 #[derive(Clone, Debug)]
-pub struct Config {
+pub struct RelayEngineConfig {
     /// The relay's public origin, exactly as clients connect to it: the `relay` of every challenge.
     pub relay: String,
     /// Who may create a team here.
@@ -17,7 +17,7 @@ pub struct Config {
     pub limits: RelayLimits,
 }
 
-impl Config {
+impl RelayEngineConfig {
     /// Returns a configuration with the default limits that allows no team creation.
     #[must_use]
     pub fn new(relay: impl Into<String>) -> Self {

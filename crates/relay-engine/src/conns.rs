@@ -7,15 +7,15 @@ use std::net::IpAddr;
 use messaging_core::ids::{Hash, MachineId, Nonce32};
 use messaging_core::time::{Mono, Ms};
 
-use crate::deliver::Deliveries;
-use crate::directory::Lapse;
+use crate::deliver::DeliveryScheduler;
+use crate::directory::SignInExpiry;
 use crate::input::ConnId;
-use crate::store::Party;
+use crate::store::RealmDeviceId;
 
 /// Every open connection.
 #[derive(Debug)]
-pub(crate) struct Conns {
-    all: BTreeMap<ConnId, Conn>,
+pub(crate) struct ConnectionTable {
+    all: BTreeMap<ConnId, ConnectionEntry>,
     /// The authenticated connection (link) of each online device, by realm.
     online: BTreeMap<Hash, BTreeMap<MachineId, ConnId>>,
     /// The number of devices online.
@@ -35,21 +35,21 @@ pub(crate) struct Conns {
 
 /// One connection.
 #[derive(Debug)]
-pub(crate) struct Conn {
+pub(crate) struct ConnectionEntry {
     pub(crate) nonce: Nonce32,
     pub(crate) address: IpAddr,
-    pub(crate) state: State,
+    pub(crate) state: ConnectionAuthState,
     /// Bytes queued and not reported as drained.
     buffered: usize,
 }
 
 /// The state of a connection.
 #[derive(Debug)]
-pub(crate) enum State {
+pub(crate) enum ConnectionAuthState {
     /// No valid `hello` yet.
     Greeting { frames: u32, until: Mono },
     /// Authenticated as a device.
-    Linked(Box<Link>),
+    Linked(Box<AuthenticatedLink>),
     /// Closing after the frames already queued. Those still count as buffered, and no more are
     /// added.
     Leaving,
@@ -57,26 +57,26 @@ pub(crate) enum State {
 
 /// An authenticated connection.
 #[derive(Debug)]
-pub(crate) struct Link {
-    pub(crate) party: Party,
-    pub(crate) deliveries: Deliveries,
+pub(crate) struct AuthenticatedLink {
+    pub(crate) party: RealmDeviceId,
+    pub(crate) deliveries: DeliveryScheduler,
     /// Devices whose presence must still be sent on this link, before any delivery.
     pub(crate) presences: VecDeque<MachineId>,
     /// The socket's buffer is too full, so deliveries pause until it drains.
     pub(crate) paused: bool,
     /// When the device's sign-in expires, if the directory limits how long one lasts.
-    pub(crate) lapse: Option<Lapse>,
-    /// The entry of this link in [`Conns::redeliver`].
+    pub(crate) lapse: Option<SignInExpiry>,
+    /// The entry of this link in [`ConnectionTable::redeliver`].
     redeliver: Option<Mono>,
 }
 
-impl Link {
+impl AuthenticatedLink {
     pub(crate) fn is_lapsed(&self, now: Ms) -> bool {
         self.lapse.is_some_and(|lapse| lapse.has_come(now))
     }
 }
 
-impl Conns {
+impl ConnectionTable {
     /// Creates an empty set with a limit of `socket_bytes` buffered per socket.
     pub(crate) fn new(socket_bytes: usize) -> Self {
         Self {
@@ -92,36 +92,36 @@ impl Conns {
     }
 
     pub(crate) fn open(&mut self, id: ConnId, nonce: Nonce32, address: IpAddr, until: Mono) {
-        let state = State::Greeting { frames: 0, until };
-        self.all.insert(id, Conn { nonce, address, state, buffered: 0 });
+        let state = ConnectionAuthState::Greeting { frames: 0, until };
+        self.all.insert(id, ConnectionEntry { nonce, address, state, buffered: 0 });
         self.waiting.insert((until, id));
     }
 
-    pub(crate) fn get(&self, id: ConnId) -> Option<&Conn> {
+    pub(crate) fn get(&self, id: ConnId) -> Option<&ConnectionEntry> {
         self.all.get(&id)
     }
 
-    pub(crate) fn get_mut(&mut self, id: ConnId) -> Option<&mut Conn> {
+    pub(crate) fn get_mut(&mut self, id: ConnId) -> Option<&mut ConnectionEntry> {
         self.all.get_mut(&id)
     }
 
-    pub(crate) fn link(&self, id: ConnId) -> Option<&Link> {
+    pub(crate) fn link(&self, id: ConnId) -> Option<&AuthenticatedLink> {
         match &self.all.get(&id)?.state {
-            State::Linked(link) => Some(link),
-            State::Greeting { .. } | State::Leaving => None,
+            ConnectionAuthState::Linked(link) => Some(link),
+            ConnectionAuthState::Greeting { .. } | ConnectionAuthState::Leaving => None,
         }
     }
 
-    pub(crate) fn link_mut(&mut self, id: ConnId) -> Option<&mut Link> {
+    pub(crate) fn link_mut(&mut self, id: ConnId) -> Option<&mut AuthenticatedLink> {
         match &mut self.all.get_mut(&id)?.state {
-            State::Linked(link) => Some(link),
-            State::Greeting { .. } | State::Leaving => None,
+            ConnectionAuthState::Linked(link) => Some(link),
+            ConnectionAuthState::Greeting { .. } | ConnectionAuthState::Leaving => None,
         }
     }
 
     /// Whether a connection exists and is not closing.
     pub(crate) fn is_open(&self, id: ConnId) -> bool {
-        self.all.get(&id).is_some_and(|conn| !matches!(conn.state, State::Leaving))
+        self.all.get(&id).is_some_and(|conn| !matches!(conn.state, ConnectionAuthState::Leaving))
     }
 
     /// Makes a connection the link of a device. Returns the device's previous link, which the
@@ -129,14 +129,14 @@ impl Conns {
     pub(crate) fn admit(
         &mut self,
         id: ConnId,
-        party: Party,
-        deliveries: Deliveries,
+        party: RealmDeviceId,
+        deliveries: DeliveryScheduler,
     ) -> Option<ConnId> {
         let conn = self.all.get_mut(&id)?;
-        if let State::Greeting { until, .. } = conn.state {
+        if let ConnectionAuthState::Greeting { until, .. } = conn.state {
             self.waiting.remove(&(until, id));
         }
-        conn.state = State::Linked(Box::new(Link {
+        conn.state = ConnectionAuthState::Linked(Box::new(AuthenticatedLink {
             party,
             deliveries,
             presences: VecDeque::new(),
@@ -153,27 +153,27 @@ impl Conns {
 
     /// Marks a connection as closing. It stops being a link, but its buffered bytes count until it
     /// is gone. Returns the party that went offline, if this was its link.
-    pub(crate) fn leave(&mut self, id: ConnId) -> Option<Party> {
+    pub(crate) fn leave(&mut self, id: ConnId) -> Option<RealmDeviceId> {
         let conn = self.all.get_mut(&id)?;
-        let state = std::mem::replace(&mut conn.state, State::Leaving);
+        let state = std::mem::replace(&mut conn.state, ConnectionAuthState::Leaving);
         self.unlink(id, state)
     }
 
     /// Removes a closed connection. Returns the party that went offline, if this was its link.
-    pub(crate) fn forget(&mut self, id: ConnId) -> Option<Party> {
+    pub(crate) fn forget(&mut self, id: ConnId) -> Option<RealmDeviceId> {
         self.over.remove(&id);
         let conn = self.all.remove(&id)?;
         self.buffered = self.buffered.saturating_sub(conn.buffered);
         self.unlink(id, conn.state)
     }
 
-    fn unlink(&mut self, id: ConnId, state: State) -> Option<Party> {
+    fn unlink(&mut self, id: ConnId, state: ConnectionAuthState) -> Option<RealmDeviceId> {
         match state {
-            State::Greeting { until, .. } => {
+            ConnectionAuthState::Greeting { until, .. } => {
                 self.waiting.remove(&(until, id));
                 None
             }
-            State::Linked(link) => {
+            ConnectionAuthState::Linked(link) => {
                 if let Some(at) = link.redeliver {
                     self.redeliver.remove(&(at, id));
                 }
@@ -190,12 +190,12 @@ impl Conns {
                 self.linked = self.linked.saturating_sub(1);
                 Some(link.party)
             }
-            State::Leaving => None,
+            ConnectionAuthState::Leaving => None,
         }
     }
 
     /// Returns a device's link, if it is online.
-    pub(crate) fn online(&self, party: &Party) -> Option<ConnId> {
+    pub(crate) fn online(&self, party: &RealmDeviceId) -> Option<ConnId> {
         self.online.get(&party.realm)?.get(&party.machine).copied()
     }
 
@@ -228,7 +228,7 @@ impl Conns {
             return false;
         }
         let Some(conn) = self.all.get_mut(&id) else { return false };
-        if matches!(conn.state, State::Leaving) {
+        if matches!(conn.state, ConnectionAuthState::Leaving) {
             return false;
         }
         conn.buffered = conn.buffered.saturating_add(bytes);
@@ -272,7 +272,7 @@ impl Conns {
     pub(crate) fn expire(&mut self, now: Ms) -> Vec<ConnId> {
         let mut freed = Vec::new();
         for (id, conn) in &mut self.all {
-            if let State::Linked(link) = &mut conn.state
+            if let ConnectionAuthState::Linked(link) = &mut conn.state
                 && link.deliveries.expire(now)
             {
                 freed.push(*id);
@@ -284,15 +284,21 @@ impl Conns {
     /// Returns the connection with the most buffered bytes, preferring closing connections with a
     /// non-empty buffer.
     pub(crate) fn furthest_behind(&self) -> Option<ConnId> {
-        let leaving = |conn: &Conn| matches!(conn.state, State::Leaving) && conn.buffered > 0;
-        let behind = |(_, conn): &(&ConnId, &Conn)| (leaving(conn), conn.buffered);
+        let leaving = |conn: &ConnectionEntry| {
+            matches!(conn.state, ConnectionAuthState::Leaving) && conn.buffered > 0
+        };
+        let behind = |(_, conn): &(&ConnId, &ConnectionEntry)| (leaving(conn), conn.buffered);
         self.all.iter().max_by_key(behind).map(|(id, _)| *id)
     }
 
     /// Schedules a link's next redelivery. There is none while the link is paused or its sign-in
     /// has expired.
     pub(crate) fn schedule(&mut self, id: ConnId, now: Ms) {
-        let Some(Conn { state: State::Linked(link), .. }) = self.all.get_mut(&id) else { return };
+        let Some(ConnectionEntry { state: ConnectionAuthState::Linked(link), .. }) =
+            self.all.get_mut(&id)
+        else {
+            return;
+        };
         let next =
             if link.paused || link.is_lapsed(now) { None } else { link.deliveries.deadline() };
         if next == link.redeliver {

@@ -7,4 +7,4 @@ mod pump;
 mod schedule;
 
 pub(crate) use frame_cache::FrameCache;
-pub(crate) use schedule::{Deliveries, First};
+pub(crate) use schedule::{DeliveryScheduler, FirstDelivery};

@@ -42,10 +42,13 @@ pub(crate) mod testing;
 mod wake;
 mod watches;
 
-pub use config::{DirectoryConfig, DirectoryRefused, ServiceKey};
+pub use config::{DirectoryConfig, DirectoryStartError, ServiceKey};
 pub use epochs::{EpochPlan, PlannedEpoch};
-pub use errand::{Answer, Errand, FeedAnswer, FeedAsk, WakeAnswer, WakeAsk};
-pub use start::{Documents, WITNESS_LINES, directory_records, witness_lines};
+pub use errand::{
+    AccountFeedRequest, AccountFeedResponse, BackgroundJobResult, HostWakeRequest,
+    HostWakeResponse, RelayBackgroundJob,
+};
+pub use start::{WITNESS_LINES, WellKnownDocuments, directory_records, witness_lines};
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -55,55 +58,57 @@ use messaging_core::keys::SigningKey;
 use messaging_core::limits::EPOCH_HEARTBEAT_MS;
 use messaging_core::time::Ms;
 
-pub use erase::ErasedBy;
-pub use feed::Polled;
+pub use erase::ErasureCause;
+pub use feed::FeedPollOutcome;
 pub use listing::{ListedDevice, ListedPerson, people};
-pub use wake::{WakeOutcome, Why};
+pub use wake::{HostWakeReason, WakeOutcome};
 
-pub(crate) use access::Lapse;
-pub(crate) use asked::{Ask, AskedOf};
-pub(crate) use budgets::{Budget, DirBudgets, Who};
-pub(crate) use calls::Calls;
-pub(crate) use epochs::Epochs;
-pub(crate) use feed::{Feed, Step};
-pub(crate) use jelly::Keyring;
-pub(crate) use pacing::{Counts, Letter, LetterKind, MEMORY_MS, Pacing};
-pub(crate) use persons::Persons;
-pub(crate) use wake::Arrived;
-pub(crate) use watches::Watches;
+pub(crate) use access::SignInExpiry;
+pub(crate) use asked::{DirRequestBody, PreparedDirRequest};
+pub(crate) use budgets::{DirRateLimitKind, DirectoryRateLimits, RateLimitKey};
+pub(crate) use calls::HostWakeCalls;
+pub(crate) use epochs::EpochLogState;
+pub(crate) use feed::{AccountFeedPoller, AccountFeedUpdate};
+pub(crate) use jelly::IssuerKeyFetcher;
+pub(crate) use pacing::{
+    MEMORY_MS, PacedEnvelope, PacedEnvelopeKind, PacingCharge, UnsolicitedMailLimiter,
+};
+pub(crate) use persons::VerifiedLogCache;
+pub(crate) use wake::WakeTriggerEnvelope;
+pub(crate) use watches::WatchListRegistry;
 
-use crate::health::Unready;
+use crate::health::NotReadyReason;
 use crate::metrics::DirectoryGauges;
 
 /// A directory's state: a cache of committed rows.
 #[derive(Debug)]
-pub(crate) struct Directory {
+pub(crate) struct KeyDirectoryState {
     pub(crate) realm: DirectoryRealm,
-    pub(crate) documents: Documents,
+    pub(crate) documents: WellKnownDocuments,
     /// Signs tree heads.
     epoch_key: SigningKey,
     /// Every key that ever signed a tree head.
     epoch_keys: Vec<MachineId>,
     /// Every rotation of the epoch key, oldest first.
     rotations: Vec<KeyRotation>,
-    pub(crate) keyring: Keyring,
-    persons: Persons,
-    pub(crate) epochs: Epochs,
+    pub(crate) keyring: IssuerKeyFetcher,
+    persons: VerifiedLogCache,
+    pub(crate) epochs: EpochLogState,
     /// Connected devices that were removed, but whose removal is not in a published epoch yet.
-    leaving: BTreeMap<MachineId, Leaving>,
+    leaving: BTreeMap<MachineId, UnreportedRemoval>,
     /// The email domains whose persons form an organisation.
     org_domains: Vec<String>,
-    pub(crate) orgs: audience::Orgs,
-    pub(crate) budgets: DirBudgets,
+    pub(crate) orgs: audience::OrganisationCache,
+    pub(crate) budgets: DirectoryRateLimits,
     /// The persons that each connection watches for changes.
-    pub(crate) watches: Watches,
+    pub(crate) watches: WatchListRegistry,
     /// The persons that each connection watches for presence.
-    pub(crate) presence_watches: Watches,
-    pub(crate) pacing: Pacing,
-    pub(crate) calls: Calls,
+    pub(crate) presence_watches: WatchListRegistry,
+    pub(crate) pacing: UnsolicitedMailLimiter,
+    pub(crate) calls: HostWakeCalls,
     service_keys: Vec<ServiceKey>,
     /// The deletion feed, or `None` if the operator disabled it.
-    pub(crate) feed: Option<Feed>,
+    pub(crate) feed: Option<AccountFeedPoller>,
     /// Persons who connected, and whose activity is not yet recorded in the database.
     pub(crate) came: BTreeSet<HostedPerson>,
     /// The last connected device whose person was recorded as active.
@@ -114,7 +119,7 @@ pub(crate) struct Directory {
 
 /// A removal that has not been reported to its device yet.
 #[derive(Clone, Debug)]
-pub(crate) struct Leaving {
+pub(crate) struct UnreportedRemoval {
     pub(crate) person: HostedPerson,
     /// The number of the removal in the person's log.
     pub(crate) seq: u64,
@@ -122,7 +127,7 @@ pub(crate) struct Leaving {
     pub(crate) entry: String,
 }
 
-impl Directory {
+impl KeyDirectoryState {
     /// Returns the current gauge values.
     pub(crate) fn gauges(&self) -> Option<DirectoryGauges> {
         let latest = self.epochs.latest()?;
@@ -131,22 +136,22 @@ impl Directory {
             signed_at: latest.sth.ts,
             persons: latest.map.len() as u64,
             refused: self.persons.refusals(),
-            feed_read_at: self.feed.as_ref().map(Feed::read_at),
+            feed_read_at: self.feed.as_ref().map(AccountFeedPoller::read_at),
         })
     }
 
     /// Returns the failing `/readyz` conditions, in order. Spec: §15.10
-    pub(crate) fn unready(&self, now: Ms) -> Vec<Unready> {
+    pub(crate) fn unready(&self, now: Ms) -> Vec<NotReadyReason> {
         let mut why = Vec::new();
         let signed = self.epochs.latest().map(|latest| latest.sth.ts);
         if signed.is_none_or(|at| now.since(at) > 2 * EPOCH_HEARTBEAT_MS) {
-            why.push(Unready::DirectoryStale);
+            why.push(NotReadyReason::DirectoryStale);
         }
         if !self.keyring.is_ready() {
-            why.push(Unready::JellyKeysMissing);
+            why.push(NotReadyReason::JellyKeysMissing);
         }
-        if self.feed.as_ref().is_some_and(Feed::is_unauthorized) {
-            why.push(Unready::FeedUnauthorized);
+        if self.feed.as_ref().is_some_and(AccountFeedPoller::is_unauthorized) {
+            why.push(NotReadyReason::FeedUnauthorized);
         }
         why
     }

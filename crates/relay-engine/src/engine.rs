@@ -15,41 +15,41 @@ use messaging_core::time::{Mono, Ms, Now};
 use messaging_store::{Batch, Effects, Machine, Settled, StoreError, Turn, View};
 use messaging_wire::{CloseCode, directory, text};
 
-use crate::config::Config;
-use crate::conns::{Conns, State};
+use crate::config::RelayEngineConfig;
+use crate::conns::{ConnectionAuthState, ConnectionTable};
 use crate::deliver::FrameCache;
-use crate::directory::{Answer, Directory};
-use crate::events::{Event, Place};
-use crate::halt::{Halt, Refusal, refuse, unasked};
-use crate::health::{Health, Unready};
-use crate::input::{ConnId, In, Out};
-use crate::limits::Budgets;
-use crate::metrics::{self, Gauges, Metrics};
-use crate::prepare::{Kind, Prepared};
-use crate::quota::Quotas;
-use crate::realms::Realms;
-use crate::staged::Staged;
-use crate::store::prefetch::Prefetched;
-use crate::store::queue::Pos;
-use crate::store::{self, Party};
-use crate::usage::Warnings;
+use crate::directory::{BackgroundJobResult, KeyDirectoryState};
+use crate::events::{InternalErrorSite, RelayLogEvent};
+use crate::halt::{FrameHandlingError, FrameRefusal, refuse, unasked};
+use crate::health::{NotReadyReason, RelayStoreHealth};
+use crate::input::{ConnId, RelayEffect, RelayInput};
+use crate::limits::RelayRateLimits;
+use crate::metrics::{self, RelayEngineCounters, RelayEngineGauges};
+use crate::prepare::{PreparedFrame, PreparedFrameKind};
+use crate::quota::QueueQuotas;
+use crate::realms::RealmRegistry;
+use crate::staged::StagedChange;
+use crate::store::prefetch::PrefetchedRows;
+use crate::store::queue::QueuePosition;
+use crate::store::{self, RealmDeviceId};
+use crate::usage::LimitWarningTimes;
 
 /// The relay engine. Drive it with a [`Loop`](messaging_store::Loop).
 #[derive(Debug)]
 pub struct RelayEngine {
-    pub(crate) config: Config,
-    pub(crate) conns: Conns,
-    pub(crate) realms: Realms,
-    pub(crate) budgets: Budgets,
-    pub(crate) quotas: Quotas,
-    pub(crate) staged: Vec<Staged>,
+    pub(crate) config: RelayEngineConfig,
+    pub(crate) conns: ConnectionTable,
+    pub(crate) realms: RealmRegistry,
+    pub(crate) budgets: RelayRateLimits,
+    pub(crate) quotas: QueueQuotas,
+    pub(crate) staged: Vec<StagedChange>,
     /// The index in `staged` where the current input's changes begin.
     mark: usize,
     /// Whether the effects of the present input are undone with its writes.
     pub(crate) staging: bool,
     /// The queue position of the next envelope.
-    pub(crate) next_pos: Pos,
-    pub(crate) prefetched: Prefetched,
+    pub(crate) next_pos: QueuePosition,
+    pub(crate) prefetched: PrefetchedRows,
     /// Cached frames that are waiting for room in a delivery window.
     pub(crate) shelf: FrameCache,
     /// Links with something to send.
@@ -61,24 +61,24 @@ pub struct RelayEngine {
     pub(crate) scan_at: Mono,
     /// The whole queue was full at the last attempt to add an envelope.
     pub(crate) queue_full: bool,
-    pub(crate) warnings: Warnings,
-    pub(crate) health: Health,
+    pub(crate) warnings: LimitWarningTimes,
+    pub(crate) health: RelayStoreHealth,
     pub(crate) stopping: bool,
     /// Whether deleted rows are overwritten.
     overwriting: bool,
     /// What the last tick was for.
-    ticked: Place,
+    ticked: InternalErrorSite,
     /// The conditions last reported to `/readyz`.
-    pub(crate) unready: Vec<Unready>,
-    pub(crate) metrics: Metrics,
+    pub(crate) unready: Vec<NotReadyReason>,
+    pub(crate) metrics: RelayEngineCounters,
 }
 
 /// The part of an input that is kept in order to answer it if its writes fail.
 #[derive(Debug)]
-pub struct Ticket(Asked);
+pub struct RelayInputTicket(RelayInputOrigin);
 
 #[derive(Debug)]
-enum Asked {
+enum RelayInputOrigin {
     Frame {
         conn: ConnId,
         id: Option<Req>,
@@ -86,7 +86,7 @@ enum Asked {
     Tick,
     Epoch,
     /// An answer of the account service.
-    Answer(Place),
+    Answer(InternalErrorSite),
     Nothing,
 }
 
@@ -94,44 +94,44 @@ impl RelayEngine {
     /// Loads the engine from an open database.
     ///
     /// Cost: counts the queue and the remembered IDs once. Teams are loaded on first use.
-    pub fn load(config: Config, rows: View<'_>, now: Now) -> Result<Self, StoreError> {
+    pub fn load(config: RelayEngineConfig, rows: View<'_>, now: Now) -> Result<Self, StoreError> {
         Ok(Self {
-            conns: Conns::new(config.limits.socket_bytes),
-            realms: Realms::default(),
-            budgets: Budgets::default(),
-            quotas: Quotas::load(&rows)?,
+            conns: ConnectionTable::new(config.limits.socket_bytes),
+            realms: RealmRegistry::default(),
+            budgets: RelayRateLimits::default(),
+            quotas: QueueQuotas::load(&rows)?,
             staged: Vec::new(),
             mark: 0,
             staging: false,
             next_pos: store::queue::end(&rows)?,
-            prefetched: Prefetched::default(),
+            prefetched: PrefetchedRows::default(),
             shelf: FrameCache::default(),
             dirty: BTreeSet::new(),
             pump_again: None,
             purge_at: now.mono,
             scan_at: now.mono,
             queue_full: false,
-            warnings: Warnings::default(),
-            health: Health::default(),
+            warnings: LimitWarningTimes::default(),
+            health: RelayStoreHealth::default(),
             stopping: false,
             overwriting: false,
-            ticked: Place::Purge,
+            ticked: InternalErrorSite::Purge,
             unready: Vec::new(),
-            metrics: Metrics::default(),
+            metrics: RelayEngineCounters::default(),
             config,
         })
     }
 
     /// The counters.
     #[must_use]
-    pub fn metrics(&self) -> &Metrics {
+    pub fn metrics(&self) -> &RelayEngineCounters {
         &self.metrics
     }
 
     /// Returns the current gauge values.
     #[must_use]
-    pub fn gauges(&self) -> Gauges {
-        Gauges {
+    pub fn gauges(&self) -> RelayEngineGauges {
+        RelayEngineGauges {
             connections_preauth: self.conns.greeting() as u64,
             connections_auth: self.conns.linked() as u64,
             queue_rows: self.quotas.total.rows,
@@ -139,7 +139,7 @@ impl RelayEngine {
             seen_rows: self.quotas.seen_total,
             buffered_bytes: self.conns.buffered() as u64,
             store_failing: self.health.is_failing(),
-            directory: self.realms.directory.as_deref().and_then(Directory::gauges),
+            directory: self.realms.directory.as_deref().and_then(KeyDirectoryState::gauges),
         }
     }
 
@@ -163,13 +163,13 @@ impl RelayEngine {
     /// Returns the failing `/readyz` conditions. The caller must check separately that the database
     /// answers reads.
     #[must_use]
-    pub fn unready(&self, now: Ms) -> Vec<Unready> {
+    pub fn unready(&self, now: Ms) -> Vec<NotReadyReason> {
         let mut why = Vec::new();
         if self.health.is_failing() {
-            why.push(Unready::StoreFailing);
+            why.push(NotReadyReason::StoreFailing);
         }
         if self.stopping {
-            why.push(Unready::Stopping);
+            why.push(NotReadyReason::Stopping);
         }
         let directory = self.realms.directory.as_deref();
         why.extend(directory.into_iter().flat_map(|directory| directory.unready(now)));
@@ -181,8 +181,8 @@ impl RelayEngine {
         turn: &mut Turn<'_>,
         conn: ConnId,
         bytes: usize,
-        frame: Prepared,
-        out: &mut Effects<Out>,
+        frame: PreparedFrame,
+        out: &mut Effects<RelayEffect>,
     ) -> Result<(), StoreError> {
         // Ignore frames still in flight from a connection that was closed, or is about to be
         // dropped.
@@ -196,7 +196,7 @@ impl RelayEngine {
             // An earlier frame is waiting for a key, and answers must stay in order. Frames before
             // `hello` are counted when processed, so queue only as many as the limit still allows.
             let left = match self.conns.get(conn).map(|conn| &conn.state) {
-                Some(State::Greeting { frames, .. }) => {
+                Some(ConnectionAuthState::Greeting { frames, .. }) => {
                     let left = self.config.limits.pre_auth_frames.saturating_sub(*frames);
                     usize::try_from(left).unwrap_or(usize::MAX)
                 }
@@ -204,7 +204,7 @@ impl RelayEngine {
             };
             if let Some(frame) = directory.keyring.hold(conn, bytes, frame, left) {
                 if left == usize::MAX {
-                    let refusal = Refusal::after(1_000, "frames behind a binding");
+                    let refusal = FrameRefusal::after(1_000, "frames behind a binding");
                     self.refuse(conn, frame.id.as_ref(), refusal, out);
                 } else {
                     self.too_many_before_hello(conn, out);
@@ -222,8 +222,8 @@ impl RelayEngine {
         turn: &mut Turn<'_>,
         conn: ConnId,
         bytes: usize,
-        frame: Prepared,
-        out: &mut Effects<Out>,
+        frame: PreparedFrame,
+        out: &mut Effects<RelayEffect>,
     ) -> Result<(), StoreError> {
         if let Some(directory) = self.realms.directory.as_deref_mut()
             && !directory.keyring.is_at_hand(frame.kids(), turn.now)
@@ -232,26 +232,26 @@ impl RelayEngine {
             return Ok(());
         }
         let Some(known) = self.conns.get(conn) else { return Ok(()) };
-        let Prepared { id, kind } = frame;
-        if matches!(kind, Kind::TooLarge) {
+        let PreparedFrame { id, kind } = frame;
+        if matches!(kind, PreparedFrameKind::TooLarge) {
             self.close(conn, CloseCode::TooLarge, out);
             return Ok(());
         }
         let done = match &known.state {
-            State::Greeting { .. } => self.greet(turn, conn, kind, out),
-            State::Linked(link) => {
+            ConnectionAuthState::Greeting { .. } => self.greet(turn, conn, kind, out),
+            ConnectionAuthState::Linked(link) => {
                 let party = link.party;
                 self.take(turn, conn, &party, bytes, kind, out)
             }
-            State::Leaving => return Ok(()),
+            ConnectionAuthState::Leaving => return Ok(()),
         };
         match done {
             Ok(()) => Ok(()),
-            Err(Halt::Refused(refusal)) => {
+            Err(FrameHandlingError::Refused(refusal)) => {
                 self.refuse(conn, id.as_ref(), refusal, out);
                 Ok(())
             }
-            Err(Halt::Store(error)) => Err(error),
+            Err(FrameHandlingError::Store(error)) => Err(error),
         }
     }
 
@@ -261,47 +261,58 @@ impl RelayEngine {
         &mut self,
         turn: &mut Turn<'_>,
         conn: ConnId,
-        party: &Party,
+        party: &RealmDeviceId,
         bytes: usize,
-        kind: Kind,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        kind: PreparedFrameKind,
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         match kind {
-            Kind::RecvAck(ack) => return self.recv_ack(turn, conn, party, bytes, &ack),
-            Kind::NoFrame => {
+            PreparedFrameKind::RecvAck(ack) => {
+                return self.recv_ack(turn, conn, party, bytes, &ack);
+            }
+            PreparedFrameKind::NoFrame => {
                 self.close_with(conn, Failure::invalid("frame"), CloseCode::Protocol, out);
                 return Ok(());
             }
             _ => self.charge(party, bytes, turn.now)?,
         }
-        if matches!(kind, Kind::Send(_) | Kind::Presence(_)) {
+        if matches!(kind, PreparedFrameKind::Send(_) | PreparedFrameKind::Presence(_)) {
             self.check_sign_in(conn, turn.now.wall)?;
         }
         match kind {
-            Kind::Directory(asked) => self.ask(turn, conn, party, *asked, out),
-            Kind::Misshapen(t) if directory::is_request(t) => self.misshapen_ask(t),
-            Kind::Join(_)
-            | Kind::Append { .. }
-            | Kind::Return { .. }
-            | Kind::Sync { .. }
-            | Kind::Misshapen("join" | "roster.append" | "roster.return" | "roster.sync")
-                if self.realms.directory.is_some() =>
-            {
+            PreparedFrameKind::Directory(asked) => self.ask(turn, conn, party, *asked, out),
+            PreparedFrameKind::Misshapen(t) if directory::is_request(t) => self.misshapen_ask(t),
+            PreparedFrameKind::Join(_)
+            | PreparedFrameKind::Append { .. }
+            | PreparedFrameKind::Return { .. }
+            | PreparedFrameKind::Sync { .. }
+            | PreparedFrameKind::Misshapen(
+                "join" | "roster.append" | "roster.return" | "roster.sync",
+            ) if self.realms.directory.is_some() => {
                 refuse(Code::Forbidden, "a directory has no teams")
             }
-            Kind::Send(env) => self.route(turn, conn, party, &*env?, out),
-            Kind::Presence(env) => self.presence(turn, party, &*env?),
-            Kind::Append { req, entry } => self.append(turn, conn, party, &req, &*entry?),
-            Kind::Return { req, entry } => self.take_back(turn, conn, party, &req, &*entry?, out),
-            Kind::Sync { req, after } => self.sync(turn, conn, party, &req, after, out),
-            Kind::Ping(id) => {
+            PreparedFrameKind::Send(env) => self.route(turn, conn, party, &*env?, out),
+            PreparedFrameKind::Presence(env) => self.presence(turn, party, &*env?),
+            PreparedFrameKind::Append { req, entry } => {
+                self.append(turn, conn, party, &req, &*entry?)
+            }
+            PreparedFrameKind::Return { req, entry } => {
+                self.take_back(turn, conn, party, &req, &*entry?, out)
+            }
+            PreparedFrameKind::Sync { req, after } => {
+                self.sync(turn, conn, party, &req, after, out)
+            }
+            PreparedFrameKind::Ping(id) => {
                 self.send(conn, "pong", text::pong(id.as_deref()), out);
                 Ok(())
             }
-            Kind::Join(_) => refuse(Code::Forbidden, "join after hello"),
-            Kind::Hello { .. } => refuse(Code::InvalidRequest, "second hello"),
-            Kind::Misshapen(t) => refuse(Code::InvalidRequest, t),
-            Kind::Unknown | Kind::RecvAck(_) | Kind::NoFrame | Kind::TooLarge => Ok(()),
+            PreparedFrameKind::Join(_) => refuse(Code::Forbidden, "join after hello"),
+            PreparedFrameKind::Hello { .. } => refuse(Code::InvalidRequest, "second hello"),
+            PreparedFrameKind::Misshapen(t) => refuse(Code::InvalidRequest, t),
+            PreparedFrameKind::Unknown
+            | PreparedFrameKind::RecvAck(_)
+            | PreparedFrameKind::NoFrame
+            | PreparedFrameKind::TooLarge => Ok(()),
         }
     }
 
@@ -309,60 +320,68 @@ impl RelayEngine {
     fn answered(
         &mut self,
         turn: &mut Turn<'_>,
-        answer: Answer,
-        out: &mut Effects<Out>,
+        answer: BackgroundJobResult,
+        out: &mut Effects<RelayEffect>,
     ) -> Result<(), StoreError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         match answer {
-            Answer::Keys { document, text } => {
+            BackgroundJobResult::Keys { document, text } => {
                 if text.is_none() {
-                    self.metrics.internal(Place::Keys);
+                    self.metrics.internal(InternalErrorSite::Keys);
                 }
                 directory.keyring.fetched(document, text.as_deref(), turn.now);
                 Ok(())
             }
-            Answer::Epoch(planned) => self.epoch_made(turn, *planned),
-            Answer::Witness(written) => {
+            BackgroundJobResult::Epoch(planned) => self.epoch_made(turn, *planned),
+            BackgroundJobResult::Witness(written) => {
                 self.epoch_witnessed(written, out);
                 Ok(())
             }
-            Answer::Resume(conn) => match directory.keyring.next(conn) {
+            BackgroundJobResult::Resume(conn) => match directory.keyring.next(conn) {
                 Some((bytes, frame)) => self.frame_now(turn, conn, bytes, frame, out),
                 None => Ok(()),
             },
-            Answer::Feed(answer) => unasked(self.feed_answered(turn, &answer)),
-            Answer::Wake { device, answer } => self.wake_answered(turn, device, answer, out),
+            BackgroundJobResult::Feed(answer) => unasked(self.feed_answered(turn, &answer)),
+            BackgroundJobResult::Wake { device, answer } => {
+                self.wake_answered(turn, device, answer, out)
+            }
         }
     }
 
     /// Returns the first task that is due. A failure of the tick is logged under that name.
-    fn due(&self, now: Mono) -> Place {
-        let Some(directory) = self.realms.directory.as_deref() else { return Place::Purge };
+    fn due(&self, now: Mono) -> InternalErrorSite {
+        let Some(directory) = self.realms.directory.as_deref() else {
+            return InternalErrorSite::Purge;
+        };
         if directory.epochs.writes_at().is_some_and(|at| at <= now) {
             self.epoch_place()
         } else if directory.calls.deadline().is_some_and(|at| at <= now) {
-            Place::Wake
+            InternalErrorSite::Wake
         } else if directory
             .feed
             .as_ref()
             .is_some_and(|feed| feed.sweeps_at().is_some_and(|at| at <= now))
         {
-            Place::Feed
+            InternalErrorSite::Feed
         } else {
-            Place::Purge
+            InternalErrorSite::Purge
         }
     }
 
-    fn epoch_place(&self) -> Place {
+    fn epoch_place(&self) -> InternalErrorSite {
         let directory = self.realms.directory.as_deref();
         if directory.is_some_and(|directory| directory.epochs.is_heartbeat()) {
-            Place::Heartbeat
+            InternalErrorSite::Heartbeat
         } else {
-            Place::Epoch
+            InternalErrorSite::Epoch
         }
     }
 
-    fn tick(&mut self, turn: &mut Turn<'_>, out: &mut Effects<Out>) -> Result<(), StoreError> {
+    fn tick(
+        &mut self,
+        turn: &mut Turn<'_>,
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), StoreError> {
         self.ticked = self.due(turn.now.mono);
         self.tick_directory(turn, out)?;
         self.wake_again(turn, out)?;
@@ -378,12 +397,18 @@ impl RelayEngine {
 
     /// Makes a directory's database overwrite personal data when it is deleted. Deleted envelopes
     /// are not overwritten, because they are encrypted and numerous.
-    fn overwrite_persons(&mut self, turn: &mut Turn<'_>, input: &In) -> Result<(), StoreError> {
+    fn overwrite_persons(
+        &mut self,
+        turn: &mut Turn<'_>,
+        input: &RelayInput,
+    ) -> Result<(), StoreError> {
         if self.realms.directory.is_none() || !self.staging {
             return Ok(());
         }
-        let is_mail = |frame: &Prepared| matches!(frame.kind, Kind::Send(_) | Kind::RecvAck(_));
-        let overwrites = !matches!(input, In::Frame { frame, .. } if is_mail(frame));
+        let is_mail = |frame: &PreparedFrame| {
+            matches!(frame.kind, PreparedFrameKind::Send(_) | PreparedFrameKind::RecvAck(_))
+        };
+        let overwrites = !matches!(input, RelayInput::Frame { frame, .. } if is_mail(frame));
         if overwrites != self.overwriting {
             turn.tx.overwrite_deleted(overwrites)?;
             self.overwriting = overwrites;
@@ -391,7 +416,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    fn stop(&mut self, out: &mut Effects<Out>) {
+    fn stop(&mut self, out: &mut Effects<RelayEffect>) {
         self.stopping = true;
         for conn in self.conns.ids() {
             self.close(conn, CloseCode::Stopping, out);
@@ -400,96 +425,114 @@ impl RelayEngine {
 }
 
 impl Machine for RelayEngine {
-    type In = In;
-    type Out = Out;
-    type Ticket = Ticket;
+    type In = RelayInput;
+    type Out = RelayEffect;
+    type Ticket = RelayInputTicket;
 
-    fn batch(input: &In) -> Batch {
+    fn batch(input: &RelayInput) -> Batch {
         match input {
-            In::Frame { frame, .. } => match &frame.kind {
-                Kind::Send(_) | Kind::Presence(_) | Kind::RecvAck(_) => Batch::Shared,
+            RelayInput::Frame { frame, .. } => match &frame.kind {
+                PreparedFrameKind::Send(_)
+                | PreparedFrameKind::Presence(_)
+                | PreparedFrameKind::RecvAck(_) => Batch::Shared,
                 // These run alone: a new connection must start from committed state, and a team's
                 // roster chain may change only between batches.
-                Kind::Hello { .. } | Kind::Append { .. } | Kind::Return { .. } => Batch::Alone,
-                Kind::Directory(asked) if asked.ask.writes() => Batch::Alone,
-                Kind::Directory(_)
-                | Kind::Join(_)
-                | Kind::Sync { .. }
-                | Kind::Ping(_)
-                | Kind::Misshapen(_)
-                | Kind::Unknown
-                | Kind::NoFrame
-                | Kind::TooLarge => Batch::Free,
+                PreparedFrameKind::Hello { .. }
+                | PreparedFrameKind::Append { .. }
+                | PreparedFrameKind::Return { .. } => Batch::Alone,
+                PreparedFrameKind::Directory(asked) if asked.ask.writes() => Batch::Alone,
+                PreparedFrameKind::Directory(_)
+                | PreparedFrameKind::Join(_)
+                | PreparedFrameKind::Sync { .. }
+                | PreparedFrameKind::Ping(_)
+                | PreparedFrameKind::Misshapen(_)
+                | PreparedFrameKind::Unknown
+                | PreparedFrameKind::NoFrame
+                | PreparedFrameKind::TooLarge => Batch::Free,
             },
-            In::Tick => Batch::Shared,
-            In::Answer(Answer::Witness(_)) => Batch::Free,
-            In::Answer(_) => Batch::Alone,
-            In::Opened { .. } | In::Drained { .. } | In::Closed { .. } | In::Stop => Batch::Free,
+            RelayInput::Tick => Batch::Shared,
+            RelayInput::Answer(BackgroundJobResult::Witness(_)) => Batch::Free,
+            RelayInput::Answer(_) => Batch::Alone,
+            RelayInput::Opened { .. }
+            | RelayInput::Drained { .. }
+            | RelayInput::Closed { .. }
+            | RelayInput::Stop => Batch::Free,
         }
     }
 
-    fn guarded(input: &In) -> bool {
+    fn guarded(input: &RelayInput) -> bool {
         // Only a tick needs a savepoint: a frame writes once, undoes its own writes, or is alone in
         // its batch.
-        matches!(input, In::Tick)
+        matches!(input, RelayInput::Tick)
     }
 
-    fn prefetch(&mut self, rows: View<'_>, inputs: &[In]) {
+    fn prefetch(&mut self, rows: View<'_>, inputs: &[RelayInput]) {
         let mut ids = BTreeSet::new();
         let mut places = Vec::new();
         for input in inputs {
-            let In::Frame { conn, frame, .. } = input else { continue };
+            let RelayInput::Frame { conn, frame, .. } = input else { continue };
             match &frame.kind {
-                Kind::Send(Ok(env)) => ids.extend([env.id]),
-                Kind::RecvAck(ack) => places.extend(self.in_flight(*conn, ack)),
+                PreparedFrameKind::Send(Ok(env)) => ids.extend([env.id]),
+                PreparedFrameKind::RecvAck(ack) => places.extend(self.in_flight(*conn, ack)),
                 _ => {}
             }
         }
         // If the prefetch fails, each frame does its own read, and is refused if that fails too.
-        self.prefetched = Prefetched::read(&rows, ids, &places).unwrap_or_default();
+        self.prefetched = PrefetchedRows::read(&rows, ids, &places).unwrap_or_default();
     }
 
-    fn ticket(&self, input: &In) -> Ticket {
-        Ticket(match input {
-            In::Frame { conn, frame, .. } => Asked::Frame { conn: *conn, id: frame.id.clone() },
-            In::Tick => Asked::Tick,
-            In::Answer(Answer::Resume(conn)) => Asked::Frame {
+    fn ticket(&self, input: &RelayInput) -> RelayInputTicket {
+        RelayInputTicket(match input {
+            RelayInput::Frame { conn, frame, .. } => {
+                RelayInputOrigin::Frame { conn: *conn, id: frame.id.clone() }
+            }
+            RelayInput::Tick => RelayInputOrigin::Tick,
+            RelayInput::Answer(BackgroundJobResult::Resume(conn)) => RelayInputOrigin::Frame {
                 conn: *conn,
                 id: self.realms.directory.as_deref().and_then(|own| own.keyring.next_id(*conn)),
             },
-            In::Answer(Answer::Epoch(_)) => Asked::Epoch,
-            In::Answer(Answer::Keys { .. }) => Asked::Answer(Place::Keys),
-            In::Answer(Answer::Feed(_)) => Asked::Answer(Place::Feed),
-            In::Answer(Answer::Wake { .. }) => Asked::Answer(Place::Wake),
-            _ => Asked::Nothing,
+            RelayInput::Answer(BackgroundJobResult::Epoch(_)) => RelayInputOrigin::Epoch,
+            RelayInput::Answer(BackgroundJobResult::Keys { .. }) => {
+                RelayInputOrigin::Answer(InternalErrorSite::Keys)
+            }
+            RelayInput::Answer(BackgroundJobResult::Feed(_)) => {
+                RelayInputOrigin::Answer(InternalErrorSite::Feed)
+            }
+            RelayInput::Answer(BackgroundJobResult::Wake { .. }) => {
+                RelayInputOrigin::Answer(InternalErrorSite::Wake)
+            }
+            _ => RelayInputOrigin::Nothing,
         })
     }
 
     fn handle(
         &mut self,
         turn: &mut Turn<'_>,
-        input: In,
-        out: &mut Effects<Out>,
+        input: RelayInput,
+        out: &mut Effects<RelayEffect>,
     ) -> Result<(), StoreError> {
         self.staging = Self::batch(&input) != Batch::Free;
-        if self.stopping && !matches!(input, In::Closed { .. } | In::Drained { .. }) {
-            if let In::Opened { conn, .. } = input {
-                out.push(Out::Close { conn, code: CloseCode::Stopping });
+        if self.stopping && !matches!(input, RelayInput::Closed { .. } | RelayInput::Drained { .. })
+        {
+            if let RelayInput::Opened { conn, .. } = input {
+                out.push(RelayEffect::Close { conn, code: CloseCode::Stopping });
             }
             return Ok(());
         }
         self.mark = self.staged.len();
         self.overwrite_persons(turn, &input)?;
         match input {
-            In::Opened { conn, address, nonce } => {
+            RelayInput::Opened { conn, address, nonce } => {
                 self.opened(conn, address, nonce, turn.now, out);
             }
-            In::Frame { conn, bytes, frame } => self.frame(turn, conn, bytes, frame, out)?,
-            In::Drained { conn, bytes } => self.drained(conn, bytes),
-            In::Closed { conn } => self.gone(conn, out),
-            In::Answer(answer) => self.answered(turn, answer, out)?,
-            In::Tick => self.tick(turn, out)?,
-            In::Stop => self.stop(out),
+            RelayInput::Frame { conn, bytes, frame } => {
+                self.frame(turn, conn, bytes, frame, out)?
+            }
+            RelayInput::Drained { conn, bytes } => self.drained(conn, bytes),
+            RelayInput::Closed { conn } => self.gone(conn, out),
+            RelayInput::Answer(answer) => self.answered(turn, answer, out)?,
+            RelayInput::Tick => self.tick(turn, out)?,
+            RelayInput::Stop => self.stop(out),
         }
         // The input's staged changes are kept until the batch ends.
         self.mark = self.staged.len();
@@ -503,10 +546,10 @@ impl Machine for RelayEngine {
 
     fn refused(
         &mut self,
-        Ticket(asked): Ticket,
+        RelayInputTicket(asked): RelayInputTicket,
         error: StoreError,
         now: Now,
-        out: &mut Effects<Out>,
+        out: &mut Effects<RelayEffect>,
     ) {
         self.staging = false;
         while self.staged.len() > self.mark {
@@ -519,27 +562,29 @@ impl Machine for RelayEngine {
         let is_news = !self.health.is_known();
         self.failed(error);
         let place = match asked {
-            Asked::Frame { conn, id } => {
+            RelayInputOrigin::Frame { conn, id } => {
                 let failure = Failure::new(Code::Internal, "store");
                 self.refuse(conn, id.as_ref(), failure.into(), out);
-                Place::Frame
+                InternalErrorSite::Frame
             }
-            Asked::Tick if self.health.probe_is_due(now.mono) => Place::Probe,
-            Asked::Tick => {
+            RelayInputOrigin::Tick if self.health.probe_is_due(now.mono) => {
+                InternalErrorSite::Probe
+            }
+            RelayInputOrigin::Tick => {
                 self.purge_at = now.mono.plus(crate::purge::PERIOD_MS);
                 self.ticked
             }
-            Asked::Epoch => self.epoch_place(),
-            Asked::Answer(place) => place,
-            Asked::Nothing => Place::Frame,
+            RelayInputOrigin::Epoch => self.epoch_place(),
+            RelayInputOrigin::Answer(place) => place,
+            RelayInputOrigin::Nothing => InternalErrorSite::Frame,
         };
         self.metrics.internal(place);
         if is_news {
-            out.push(Out::Log(Event::Internal { place, error }));
+            out.push(RelayEffect::Log(RelayLogEvent::Internal { place, error }));
         }
     }
 
-    fn settle(&mut self, settled: &mut Settled<'_>, out: &mut Effects<Out>) {
+    fn settle(&mut self, settled: &mut Settled<'_>, out: &mut Effects<RelayEffect>) {
         self.staging = false;
         self.mark = 0;
         self.settle_batch(settled, out);

@@ -7,16 +7,16 @@ use messaging_core::ids::{HostedPerson, MachineId};
 use messaging_store::StoreError;
 use messaging_wire::CloseCode;
 
-use crate::directory::Why;
-use crate::usage::Usage;
+use crate::directory::HostWakeReason;
+use crate::usage::LimitUsage;
 
 /// One line of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Event {
+pub enum RelayLogEvent {
     /// An internal failure was caught.
     Internal {
         /// Where the failure happened.
-        place: Place,
+        place: InternalErrorSite,
         /// The error's name.
         error: StoreError,
     },
@@ -32,7 +32,7 @@ pub enum Event {
     /// A socket was dropped for falling behind.
     ConnSlow {
         /// The limit that was exceeded: the socket's own, or the total.
-        reason: Slow,
+        reason: SlowSocketReason,
     },
     /// The whole queue is at its cap.
     QueueFull,
@@ -72,7 +72,7 @@ pub enum Event {
         /// The device whose host is asleep.
         device: MachineId,
         /// Why the ticket was presented.
-        why: Why,
+        why: HostWakeReason,
         /// The answer's status; 0 for none.
         status: u16,
     },
@@ -85,14 +85,14 @@ pub enum Event {
         ahead_ms: u64,
     },
     /// A limit is nearly used up.
-    LimitNear(Usage),
+    LimitNear(LimitUsage),
     /// Something was refused at a limit.
-    LimitReached(Usage),
+    LimitReached(LimitUsage),
 }
 
 /// Where an internal failure happened, as labelled in `relay_internal_errors_total{where}`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Place {
+pub enum InternalErrorSite {
     /// Handling a frame.
     Frame,
     /// Deleting what has expired.
@@ -117,7 +117,7 @@ pub enum Place {
 
 /// Why a socket was dropped. These are the label values of `relay_slow_terminations_total{reason}`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Slow {
+pub enum SlowSocketReason {
     /// This socket's buffer exceeded its limit.
     Socket,
     /// The buffers of all sockets together exceeded their limit.
@@ -126,7 +126,7 @@ pub enum Slow {
 
 /// An event's log level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Level {
+pub enum RelayLogLevel {
     /// A bug, or a failing store.
     Error,
     /// An operator may want to act.
@@ -139,7 +139,7 @@ pub enum Level {
 
 /// A field value of an event. It cannot contain untrusted text.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Field {
+pub enum LogFieldValue {
     /// A person of the directory, who is named by a hash.
     Person(HostedPerson),
     /// A device.
@@ -150,7 +150,7 @@ pub enum Field {
     Number(u64),
 }
 
-impl Place {
+impl InternalErrorSite {
     /// Every place.
     pub const ALL: [Self; 10] = [
         Self::Frame,
@@ -183,7 +183,7 @@ impl Place {
     }
 }
 
-impl Slow {
+impl SlowSocketReason {
     /// Every reason.
     pub const ALL: [Self; 2] = [Self::Socket, Self::Budget];
 
@@ -197,7 +197,7 @@ impl Slow {
     }
 }
 
-impl Event {
+impl RelayLogEvent {
     /// The event's name.
     #[must_use]
     pub const fn name(&self) -> &'static str {
@@ -223,59 +223,70 @@ impl Event {
 
     /// Returns the event's log level.
     #[must_use]
-    pub const fn level(&self) -> Level {
+    pub const fn level(&self) -> RelayLogLevel {
         match self {
             Self::Internal { .. }
             | Self::StoreFailing { .. }
             | Self::ClockLeapt { .. }
-            | Self::FeedUnauthorized => Level::Error,
+            | Self::FeedUnauthorized => RelayLogLevel::Error,
             Self::ConnSlow { .. }
             | Self::QueueFull
             | Self::LimitNear(_)
             | Self::LimitReached(_)
             | Self::PersonRefused { .. }
-            | Self::TailDropped { .. } => Level::Warn,
+            | Self::TailDropped { .. } => RelayLogLevel::Warn,
             Self::StoreRecovered
             | Self::AuthRefused { .. }
             | Self::Rotated { .. }
-            | Self::WakePresented { .. } => Level::Info,
-            Self::ConnAuth | Self::ConnClosed { .. } => Level::Debug,
+            | Self::WakePresented { .. } => RelayLogLevel::Info,
+            Self::ConnAuth | Self::ConnClosed { .. } => RelayLogLevel::Debug,
         }
     }
 
     /// Returns the event's fields, in order.
     #[must_use]
-    pub fn fields(&self) -> Vec<(&'static str, Field)> {
+    pub fn fields(&self) -> Vec<(&'static str, LogFieldValue)> {
         match self {
             Self::Internal { place, error } => {
-                vec![("where", Field::Word(place.name())), ("error", Field::Word(error.name()))]
+                vec![
+                    ("where", LogFieldValue::Word(place.name())),
+                    ("error", LogFieldValue::Word(error.name())),
+                ]
             }
             Self::StoreFailing { error, retry_ms } => {
-                vec![("error", Field::Word(error.name())), ("retryMs", Field::Number(*retry_ms))]
+                vec![
+                    ("error", LogFieldValue::Word(error.name())),
+                    ("retryMs", LogFieldValue::Number(*retry_ms)),
+                ]
             }
             Self::LimitNear(usage) | Self::LimitReached(usage) => vec![
-                ("limit", Field::Word(usage.name)),
-                ("used", Field::Number(usage.used.min(usage.limit))),
-                ("max", Field::Number(usage.limit)),
+                ("limit", LogFieldValue::Word(usage.name)),
+                ("used", LogFieldValue::Number(usage.used.min(usage.limit))),
+                ("max", LogFieldValue::Number(usage.limit)),
             ],
-            Self::ConnSlow { reason } => vec![("reason", Field::Word(reason.name()))],
-            Self::ConnClosed { code } => vec![("code", Field::Number(code.number().into()))],
-            Self::AuthRefused { code } => vec![("code", Field::Word(code.as_str()))],
-            Self::Rotated { from_size } => vec![("fromSize", Field::Number(*from_size))],
+            Self::ConnSlow { reason } => vec![("reason", LogFieldValue::Word(reason.name()))],
+            Self::ConnClosed { code } => {
+                vec![("code", LogFieldValue::Number(code.number().into()))]
+            }
+            Self::AuthRefused { code } => vec![("code", LogFieldValue::Word(code.as_str()))],
+            Self::Rotated { from_size } => vec![("fromSize", LogFieldValue::Number(*from_size))],
             Self::PersonRefused { person, code } => {
                 vec![
-                    ("person", Field::Person(person.clone())),
-                    ("code", Field::Word(code.as_str())),
+                    ("person", LogFieldValue::Person(person.clone())),
+                    ("code", LogFieldValue::Word(code.as_str())),
                 ]
             }
             Self::TailDropped { person, seq } => {
-                vec![("person", Field::Person(person.clone())), ("seq", Field::Number(*seq))]
+                vec![
+                    ("person", LogFieldValue::Person(person.clone())),
+                    ("seq", LogFieldValue::Number(*seq)),
+                ]
             }
-            Self::ClockLeapt { ahead_ms } => vec![("aheadMs", Field::Number(*ahead_ms))],
+            Self::ClockLeapt { ahead_ms } => vec![("aheadMs", LogFieldValue::Number(*ahead_ms))],
             Self::WakePresented { device, why, status } => vec![
-                ("device", Field::Device(*device)),
-                ("why", Field::Word(why.name())),
-                ("status", Field::Number((*status).into())),
+                ("device", LogFieldValue::Device(*device)),
+                ("why", LogFieldValue::Word(why.name())),
+                ("status", LogFieldValue::Number((*status).into())),
             ],
             Self::StoreRecovered | Self::QueueFull | Self::ConnAuth | Self::FeedUnauthorized => {
                 vec![]

@@ -6,12 +6,12 @@ use messaging_store::StoreError;
 
 /// A refusal to send to the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Refusal {
+pub(crate) struct FrameRefusal {
     pub(crate) failure: Failure,
     pub(crate) retry_after_ms: Option<u64>,
 }
 
-impl Refusal {
+impl FrameRefusal {
     /// Creates a `rate_limited` refusal that may be retried after this many ms.
     pub(crate) fn after(retry_after_ms: u64, at: &'static str) -> Self {
         let failure = Failure::new(Code::RateLimited, at);
@@ -19,7 +19,7 @@ impl Refusal {
     }
 }
 
-impl From<Failure> for Refusal {
+impl From<Failure> for FrameRefusal {
     fn from(failure: Failure) -> Self {
         Self { failure, retry_after_ms: None }
     }
@@ -27,26 +27,26 @@ impl From<Failure> for Refusal {
 
 /// Why a frame is not carried out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Halt {
+pub(crate) enum FrameHandlingError {
     /// A rule refuses it.
-    Refused(Refusal),
+    Refused(FrameRefusal),
     /// The database failed. The engine's loop sends the error reply.
     Store(StoreError),
 }
 
-impl From<Failure> for Halt {
+impl From<Failure> for FrameHandlingError {
     fn from(failure: Failure) -> Self {
         Self::Refused(failure.into())
     }
 }
 
-impl From<Refusal> for Halt {
-    fn from(refusal: Refusal) -> Self {
+impl From<FrameRefusal> for FrameHandlingError {
+    fn from(refusal: FrameRefusal) -> Self {
         Self::Refused(refusal)
     }
 }
 
-impl From<StoreError> for Halt {
+impl From<StoreError> for FrameHandlingError {
     fn from(error: StoreError) -> Self {
         Self::Store(error)
     }
@@ -54,14 +54,14 @@ impl From<StoreError> for Halt {
 
 /// Converts the outcome of background work. There is no client to refuse, so a rule violation means
 /// that the database is corrupt.
-pub(crate) fn unasked(done: Result<(), Halt>) -> Result<(), StoreError> {
+pub(crate) fn unasked(done: Result<(), FrameHandlingError>) -> Result<(), StoreError> {
     done.map_err(|halt| match halt {
-        Halt::Refused(_) => StoreError::Corrupt,
-        Halt::Store(error) => error,
+        FrameHandlingError::Refused(_) => StoreError::Corrupt,
+        FrameHandlingError::Store(error) => error,
     })
 }
 
 /// A refusal with `code`, naming the field or rule `at`.
-pub(crate) fn refuse<T>(code: Code, at: &'static str) -> Result<T, Halt> {
+pub(crate) fn refuse<T>(code: Code, at: &'static str) -> Result<T, FrameHandlingError> {
     Err(Failure::new(code, at).into())
 }

@@ -7,11 +7,11 @@ use messaging_core::random::{self, Random};
 use messaging_core::time::Mono;
 use messaging_store::StoreError;
 
-use crate::events::Event;
+use crate::events::RelayLogEvent;
 
 /// A condition that makes `/readyz` return 503. Conditions are reported in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Unready {
+pub enum NotReadyReason {
     /// The database is not open, or does not answer a read.
     StoreClosed,
     /// The last write failed, and none has committed since.
@@ -27,7 +27,7 @@ pub enum Unready {
     FeedUnauthorized,
 }
 
-impl Unready {
+impl NotReadyReason {
     /// Every condition, in its order.
     pub const ALL: [Self; 6] = [
         Self::StoreClosed,
@@ -54,19 +54,19 @@ impl Unready {
 
 /// The health of database writes.
 #[derive(Debug, Default)]
-pub(crate) struct Health {
-    failing: Option<Failing>,
+pub(crate) struct RelayStoreHealth {
+    failing: Option<StoreProbeBackoff>,
     /// A write failed in the current batch.
     failed: Option<StoreError>,
 }
 
 #[derive(Debug)]
-struct Failing {
+struct StoreProbeBackoff {
     retry_ms: u64,
     probe_at: Mono,
 }
 
-impl Health {
+impl RelayStoreHealth {
     /// Records a failed write.
     pub(crate) fn failed(&mut self, error: StoreError) {
         self.failed = Some(error);
@@ -74,7 +74,7 @@ impl Health {
 
     /// Marks the database as failing before any write was tried, and schedules an immediate probe.
     pub(crate) fn suspect(&mut self, now: Mono) {
-        self.failing = Some(Failing { retry_ms: PROBE.first_ms(), probe_at: now });
+        self.failing = Some(StoreProbeBackoff { retry_ms: PROBE.first_ms(), probe_at: now });
     }
 
     /// Whether a failure was already reported, in an earlier batch or the current one.
@@ -102,10 +102,10 @@ impl Health {
         changed: bool,
         now: Mono,
         rng: &mut dyn Random,
-    ) -> Option<Event> {
+    ) -> Option<RelayLogEvent> {
         let failed = self.failed.take();
         if changed {
-            return self.failing.take().map(|_| Event::StoreRecovered);
+            return self.failing.take().map(|_| RelayLogEvent::StoreRecovered);
         }
         let error = failed?;
         let retry_ms = match &self.failing {
@@ -115,8 +115,8 @@ impl Health {
             Some(_) => return None,
         };
         let wait = retry_ms - random::below(rng, retry_ms / 4);
-        self.failing = Some(Failing { retry_ms, probe_at: now.plus(wait) });
-        Some(Event::StoreFailing { error, retry_ms: wait })
+        self.failing = Some(StoreProbeBackoff { retry_ms, probe_at: now.plus(wait) });
+        Some(RelayLogEvent::StoreFailing { error, retry_ms: wait })
     }
 }
 
@@ -129,7 +129,7 @@ mod tests {
 
     #[test]
     fn probes_double_to_a_minute_and_only_a_changed_row_ends_them() {
-        let mut health = Health::default();
+        let mut health = RelayStoreHealth::default();
         let mut rng = SeededRandom::new(1);
         assert_eq!(health.settle(false, Mono(0), &mut rng), None);
         let mut now = Mono(0);
@@ -137,7 +137,8 @@ mod tests {
         for _ in 0..9 {
             health.failed(StoreError::Full);
             let event = health.settle(false, now, &mut rng);
-            let Some(Event::StoreFailing { error: StoreError::Full, retry_ms }) = event else {
+            let Some(RelayLogEvent::StoreFailing { error: StoreError::Full, retry_ms }) = event
+            else {
                 panic!("{event:?}");
             };
             assert!(retry_ms > bound * 3 / 4 && retry_ms <= bound, "{retry_ms} of {bound}");
@@ -150,14 +151,14 @@ mod tests {
             assert!(health.is_failing());
             bound = (bound * 2).min(60_000);
         }
-        assert_eq!(health.settle(true, now, &mut rng), Some(Event::StoreRecovered));
+        assert_eq!(health.settle(true, now, &mut rng), Some(RelayLogEvent::StoreRecovered));
         assert!(!health.is_failing());
         assert_eq!(health.settle(true, now, &mut rng), None);
     }
 
     #[test]
     fn one_bad_write_beside_a_good_one_is_not_a_failing_store() {
-        let mut health = Health::default();
+        let mut health = RelayStoreHealth::default();
         let mut rng = SeededRandom::new(1);
         health.failed(StoreError::Constraint);
         assert_eq!(health.settle(true, Mono(0), &mut rng), None);

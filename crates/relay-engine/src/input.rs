@@ -7,10 +7,10 @@ use std::sync::Arc;
 use messaging_core::ids::Nonce32;
 use messaging_wire::CloseCode;
 
-use crate::directory::{Answer, Errand};
-use crate::events::Event;
-use crate::health::Unready;
-use crate::prepare::Prepared;
+use crate::directory::{BackgroundJobResult, RelayBackgroundJob};
+use crate::events::RelayLogEvent;
+use crate::health::NotReadyReason;
+use crate::prepare::PreparedFrame;
 
 /// Identifies a connection for its whole life. IDs are never reused, so a late close cannot affect
 /// a newer connection.
@@ -19,14 +19,14 @@ pub struct ConnId(pub u64);
 
 /// An input to the engine.
 #[derive(Debug)]
-pub enum In {
+pub enum RelayInput {
     /// A WebSocket was opened. The engine answers with a challenge.
     Opened {
         /// The connection.
         conn: ConnId,
         /// The client's address as limits count it: an IPv4 address, or an IPv6 /64 network.
         address: IpAddr,
-        /// 32 fresh random bytes, the same that its [`Preparer`](crate::Preparer) was given.
+        /// 32 fresh random bytes, the same that its [`FramePreparer`](crate::FramePreparer) was given.
         nonce: Nonce32,
     },
     /// A text message arrived. A connection's messages are passed in order.
@@ -36,9 +36,9 @@ pub enum In {
         /// Its size, bytes.
         bytes: usize,
         /// The prepared frame.
-        frame: Prepared,
+        frame: PreparedFrame,
     },
-    /// Bytes sent with [`Out::Send`] were passed from the connection's queue to the kernel.
+    /// Bytes sent with [`RelayEffect::Send`] were passed from the connection's queue to the kernel.
     ///
     /// Reported once 256 KiB are unreported, or 16 KiB if the queue is empty. The engine counts
     /// what it sends, so it needs no report per frame.
@@ -53,9 +53,9 @@ pub enum In {
         /// The connection.
         conn: ConnId,
     },
-    /// The result of an [`Out::Errand`]. Each errand gets exactly one answer, however it ended.
-    Answer(Answer),
-    /// The time of [`deadline`](messaging_store::Machine::deadline) has come; harmless at any other time.
+    /// The result of an [`RelayEffect::Errand`]. Each errand gets exactly one answer, however it ended.
+    Answer(BackgroundJobResult),
+    /// The time of [`deadline`](messaging_store::DeviceRateLimits::deadline) has come; harmless at any other time.
     Tick,
     /// The relay is stopping: every connection is closed, and no more input is accepted.
     Stop,
@@ -63,8 +63,8 @@ pub enum In {
 
 /// An output of the engine. Outputs must be carried out in order.
 #[derive(Clone, Debug)]
-pub enum Out {
-    /// Queue a text message. The engine limits how much it queues ([`In::Drained`]).
+pub enum RelayEffect {
+    /// Queue a text message. The engine limits how much it queues ([`RelayInput::Drained`]).
     Send {
         /// The connection.
         conn: ConnId,
@@ -79,8 +79,8 @@ pub enum Out {
         conn: ConnId,
     },
     /// Close with a code after the queued messages. No more text follows. If the connection is
-    /// still closing when the total buffer budget is exceeded, an [`Out::Terminate`] may follow.
-    /// [`In::Closed`] reports completion.
+    /// still closing when the total buffer budget is exceeded, an [`RelayEffect::Terminate`] may follow.
+    /// [`RelayInput::Closed`] reports completion.
     Close {
         /// The connection.
         conn: ConnId,
@@ -94,10 +94,10 @@ pub enum Out {
         conn: ConnId,
     },
     /// Run a directory errand concurrently with the engine. The result comes back as an
-    /// [`In::Answer`].
-    Errand(Errand),
+    /// [`RelayInput::Answer`].
+    Errand(RelayBackgroundJob),
     /// The `/readyz` status changed. These conditions now fail.
-    Ready(Vec<Unready>),
+    Ready(Vec<NotReadyReason>),
     /// An event to log.
-    Log(Event),
+    Log(RelayLogEvent),
 }

@@ -4,8 +4,8 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! The I/O layer prepares frames in its connection tasks ([`Preparer`]), feeds [`In`]s to a
-//! [`Loop`](messaging_store::Loop) that runs one [`RelayEngine`], and carries out the [`Out`]s that
+//! The I/O layer prepares frames in its connection tasks ([`FramePreparer`]), feeds [`RelayInput`]s to a
+//! [`Loop`](messaging_store::Loop) that runs one [`RelayEngine`], and carries out the [`RelayEffect`]s that
 //! the loop releases after its commit.
 //!
 //! # Frames and links
@@ -16,10 +16,10 @@
 //! removals. `directory` implements a relay that serves a key directory instead of teams.
 //! # Bounds
 //! `limits` has the rate limits, `quota` the queue's caps, `buffers` drops slow sockets, `purge`
-//! deletes expired rows, and [`Config`] has the operator's settings.
+//! deletes expired rows, and [`RelayEngineConfig`] has the operator's settings.
 //! # Store and watch
-//! `store` contains all SQL, and `staged` the changes that wait for a commit. `health`, [`Event`]
-//! and [`Metrics`] are for monitoring.
+//! `store` contains all SQL, and `staged` the changes that wait for a commit. `health`, [`RelayLogEvent`]
+//! and [`RelayEngineCounters`] are for monitoring.
 #![forbid(unsafe_code)]
 
 mod admit;
@@ -50,21 +50,24 @@ mod store;
 mod teams;
 mod usage;
 
-pub use config::{Config, GenesisPolicy, RelayLimits};
+pub use config::{GenesisPolicy, RelayEngineConfig, RelayLimits};
 pub use directory::{
-    Answer, DirectoryConfig, DirectoryRefused, Documents, EpochPlan, ErasedBy, Errand, FeedAnswer,
-    FeedAsk, ListedDevice, ListedPerson, PlannedEpoch, Polled, ServiceKey, WITNESS_LINES,
-    WakeAnswer, WakeAsk, WakeOutcome, Why, directory_records, people, witness_lines,
+    AccountFeedRequest, AccountFeedResponse, BackgroundJobResult, DirectoryConfig,
+    DirectoryStartError, EpochPlan, ErasureCause, FeedPollOutcome, HostWakeReason, HostWakeRequest,
+    HostWakeResponse, ListedDevice, ListedPerson, PlannedEpoch, RelayBackgroundJob, ServiceKey,
+    WITNESS_LINES, WakeOutcome, WellKnownDocuments, directory_records, people, witness_lines,
 };
-pub use engine::{RelayEngine, Ticket};
-pub use events::{Event, Field, Level, Place, Slow};
-pub use health::Unready;
-pub use input::{ConnId, In, Out};
-pub use metrics::{COMMIT_BUCKETS_NS, DirectoryGauges, Gauges, Metrics};
-pub use prepare::{Prepared, Preparer};
-pub use standing::Standing;
+pub use engine::{RelayEngine, RelayInputTicket};
+pub use events::{
+    InternalErrorSite, LogFieldValue, RelayLogEvent, RelayLogLevel, SlowSocketReason,
+};
+pub use health::NotReadyReason;
+pub use input::{ConnId, RelayEffect, RelayInput};
+pub use metrics::{COMMIT_BUCKETS_NS, DirectoryGauges, RelayEngineCounters, RelayEngineGauges};
+pub use prepare::{FramePreparer, PreparedFrame};
+pub use standing::DeviceMembership;
 pub use store::{DIRECTORY_RELAY, TEAM_RELAY, first_records};
-pub use usage::Usage;
+pub use usage::LimitUsage;
 
 #[cfg(test)]
 mod tests;

@@ -15,28 +15,28 @@ use messaging_core::time::{Mono, Now};
 
 use crate::config::RelayLimits;
 use crate::engine::RelayEngine;
-use crate::halt::Refusal;
-use crate::store::Party;
+use crate::halt::FrameRefusal;
+use crate::store::RealmDeviceId;
 
 /// Every budget that is not full.
 #[derive(Debug, Default)]
-pub(crate) struct Budgets {
-    machines: BTreeMap<Party, Machine>,
+pub(crate) struct RelayRateLimits {
+    machines: BTreeMap<RealmDeviceId, DeviceRateLimits>,
     founders: BTreeMap<IpAddr, TokenBucket>,
 }
 
 #[derive(Debug)]
-struct Machine {
+struct DeviceRateLimits {
     frames: TokenBucket,
     bytes: TokenBucket,
     presence: TokenBucket,
 }
 
-impl Budgets {
+impl RelayRateLimits {
     /// Charges one frame of `bytes` to a device's budgets, or returns the ms until it fits.
     fn frame(
         &mut self,
-        party: &Party,
+        party: &RealmDeviceId,
         bytes: usize,
         limits: &RelayLimits,
         now: Mono,
@@ -52,7 +52,12 @@ impl Budgets {
     }
 
     /// Charges one presence to a device's budget.
-    fn presence(&mut self, party: &Party, limits: &RelayLimits, now: Mono) -> Result<(), u64> {
+    fn presence(
+        &mut self,
+        party: &RealmDeviceId,
+        limits: &RelayLimits,
+        now: Mono,
+    ) -> Result<(), u64> {
         self.machine(party, limits, now).presence.take(1, now)
     }
 
@@ -85,8 +90,13 @@ impl Budgets {
         self.machines.len() + self.founders.len()
     }
 
-    fn machine(&mut self, party: &Party, limits: &RelayLimits, now: Mono) -> &mut Machine {
-        self.machines.entry(*party).or_insert_with(|| Machine {
+    fn machine(
+        &mut self,
+        party: &RealmDeviceId,
+        limits: &RelayLimits,
+        now: Mono,
+    ) -> &mut DeviceRateLimits {
+        self.machines.entry(*party).or_insert_with(|| DeviceRateLimits {
             frames: TokenBucket::new(limits.frames_per_minute, MINUTE_MS, now),
             bytes: TokenBucket::new(limits.bytes_per_minute, MINUTE_MS, now),
             presence: TokenBucket::new(PRESENCE_BURST, PRESENCE_BURST * PRESENCE_INTERVAL_MS, now),
@@ -96,18 +106,27 @@ impl Budgets {
 
 impl RelayEngine {
     /// Charges one frame to its device.
-    pub(crate) fn charge(&mut self, party: &Party, bytes: usize, now: Now) -> Result<(), Refusal> {
+    pub(crate) fn charge(
+        &mut self,
+        party: &RealmDeviceId,
+        bytes: usize,
+        now: Now,
+    ) -> Result<(), FrameRefusal> {
         let charged = self.budgets.frame(party, bytes, &self.config.limits, now.mono);
         charged.map_err(|wait| {
             self.metrics.rate_limited += 1;
-            Refusal::after(wait, messaging_wire::refusals::SENDER_RATE)
+            FrameRefusal::after(wait, messaging_wire::refusals::SENDER_RATE)
         })
     }
 
     /// Charges one presence to its device.
-    pub(crate) fn charge_presence(&mut self, party: &Party, now: Now) -> Result<(), Refusal> {
+    pub(crate) fn charge_presence(
+        &mut self,
+        party: &RealmDeviceId,
+        now: Now,
+    ) -> Result<(), FrameRefusal> {
         let charged = self.budgets.presence(party, &self.config.limits, now.mono);
-        charged.map_err(|wait| Refusal::after(wait, "presence of this machine"))
+        charged.map_err(|wait| FrameRefusal::after(wait, "presence of this machine"))
     }
 }
 

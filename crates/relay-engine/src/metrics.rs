@@ -7,12 +7,12 @@ use messaging_core::code::Code;
 use messaging_core::time::Ms;
 use messaging_store::Commit;
 
-use crate::directory::{ErasedBy, Polled, WakeOutcome};
-use crate::events::{Place, Slow};
+use crate::directory::{ErasureCause, FeedPollOutcome, WakeOutcome};
+use crate::events::{InternalErrorSite, SlowSocketReason};
 
 /// Counters since the start of the process.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Metrics {
+pub struct RelayEngineCounters {
     /// Frames received, by type. Unknown types are `other`.
     pub frames_in: BTreeMap<&'static str, u64>,
     /// Frames sent, by type.
@@ -32,7 +32,7 @@ pub struct Metrics {
     /// Rows deleted at expiry: `queue`, `seen`, `presence`.
     pub purged: BTreeMap<&'static str, u64>,
     /// Sockets dropped for falling behind.
-    pub slow_terminations: BTreeMap<Slow, u64>,
+    pub slow_terminations: BTreeMap<SlowSocketReason, u64>,
     /// Commit counts by duration, with the upper bounds in [`COMMIT_BUCKETS_NS`]. The buckets are
     /// not cumulative, and the last one counts longer commits.
     pub commit_buckets: [u64; COMMIT_BUCKETS_NS.len() + 1],
@@ -45,20 +45,20 @@ pub struct Metrics {
     /// Writes that failed with a store error.
     pub store_errors: u64,
     /// Persons erased, by what led to it.
-    pub erasures: BTreeMap<ErasedBy, u64>,
+    pub erasures: BTreeMap<ErasureCause, u64>,
     /// Answers of the deletion feed.
-    pub feed_polls: BTreeMap<Polled, u64>,
+    pub feed_polls: BTreeMap<FeedPollOutcome, u64>,
     /// Wake tickets presented, or skipped for lack of budget, by outcome.
     pub wakes: BTreeMap<WakeOutcome, u64>,
     /// Entries appended to device logs, by operation.
     pub log_appends: BTreeMap<&'static str, u64>,
     /// Failures that were caught, by place.
-    pub internal_errors: BTreeMap<Place, u64>,
+    pub internal_errors: BTreeMap<InternalErrorSite, u64>,
 }
 
 /// The current gauge values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Gauges {
+pub struct RelayEngineGauges {
     /// Connections before `hello`.
     pub connections_preauth: u64,
     /// Authenticated connections.
@@ -109,7 +109,7 @@ pub const COMMIT_BUCKETS_NS: [u64; 12] = [
     5_000_000_000,
 ];
 
-impl Metrics {
+impl RelayEngineCounters {
     pub(crate) fn committed(&mut self, commit: &Commit) {
         if commit.writes == 0 {
             return;
@@ -123,7 +123,7 @@ impl Metrics {
         self.commit_writes += commit.writes;
     }
 
-    pub(crate) fn internal(&mut self, place: Place) {
+    pub(crate) fn internal(&mut self, place: InternalErrorSite) {
         *self.internal_errors.entry(place).or_default() += 1;
     }
 

@@ -23,39 +23,39 @@ use messaging_core::time::Ms;
 use messaging_wire::{ClientFrame, FrameError, Join, RecvAck, RosterAppend, text};
 use serde_json::{Value, json};
 
-use crate::directory::AskedOf;
-use crate::signer::Signer;
+use crate::directory::PreparedDirRequest;
+use crate::signer::DeviceVerifyingKey;
 
-/// A frame, ready for the engine. Its fields are private, so only a [`Preparer`] can create one.
+/// A frame, ready for the engine. Its fields are private, so only a [`FramePreparer`] can create one.
 #[derive(Debug)]
-pub struct Prepared {
+pub struct PreparedFrame {
     /// The ID to use in a nack, or `None` for a frame that is refused with an `error`.
     pub(crate) id: Option<Req>,
-    pub(crate) kind: Kind,
+    pub(crate) kind: PreparedFrameKind,
 }
 
 #[derive(Debug)]
-pub(crate) enum Kind {
+pub(crate) enum PreparedFrameKind {
     Hello {
         hello: Hello,
         signed: bool,
     },
-    Directory(Box<AskedOf>),
+    Directory(Box<PreparedDirRequest>),
     Join(Join),
     Append {
         req: Req,
-        entry: Result<Box<Submitted>, Failure>,
+        entry: Result<Box<SubmittedRosterEntry>, Failure>,
     },
     Return {
         req: Req,
-        entry: Result<Box<Submitted>, Failure>,
+        entry: Result<Box<SubmittedRosterEntry>, Failure>,
     },
     Sync {
         req: Req,
         after: Option<u64>,
     },
-    Send(Result<Box<Ready>, Failure>),
-    Presence(Result<Box<Ready>, Failure>),
+    Send(Result<Box<PreparedEnvelope>, Failure>),
+    Presence(Result<Box<PreparedEnvelope>, Failure>),
     RecvAck(RecvAck),
     Ping(Option<String>),
     /// A malformed frame of a known type.
@@ -71,18 +71,18 @@ pub(crate) enum Kind {
 /// A well-formed envelope: the fields that the engine checks, and its text. The parsed JSON is not
 /// kept.
 #[derive(Debug)]
-pub(crate) struct Ready {
+pub(crate) struct PreparedEnvelope {
     pub(crate) id: Ulid,
     pub(crate) realm: Hash,
-    pub(crate) from: Side,
+    pub(crate) from: EnvelopeEndpoint,
     /// None for presence.
-    pub(crate) to: Option<Side>,
+    pub(crate) to: Option<EnvelopeEndpoint>,
     pub(crate) ts: Ms,
     pub(crate) exp: Ms,
     pub(crate) anchor: Anchor,
-    pub(crate) payload: Payload,
+    pub(crate) payload: RelayVisiblePayload,
     /// The fields used for pacing and waking. Set only for envelopes between hosted persons.
-    pub(crate) mail: Option<Mail>,
+    pub(crate) mail: Option<SealedMailMetadata>,
     /// The size of the canonical JSON without the body, in bytes.
     pub(crate) header_bytes: usize,
     /// The body's size: in characters for a sealed body, or in bytes of canonical JSON for a
@@ -99,7 +99,7 @@ pub(crate) struct Ready {
 
 /// What a directory relay sees of a sealed envelope's purpose.
 #[derive(Debug)]
-pub(crate) struct Mail {
+pub(crate) struct SealedMailMetadata {
     pub(crate) kind: SealedType,
     pub(crate) class: Class,
     pub(crate) agent: Option<SessionName>,
@@ -108,7 +108,7 @@ pub(crate) struct Mail {
 
 /// What is in an envelope, as far as a relay sees it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Payload {
+pub(crate) enum RelayVisiblePayload {
     /// An encrypted body.
     Sealed,
     /// A presence with this sequence number.
@@ -119,12 +119,12 @@ pub(crate) enum Payload {
 
 /// One end of an envelope.
 #[derive(Debug)]
-pub(crate) struct Side {
+pub(crate) struct EnvelopeEndpoint {
     pub(crate) person: PersonId,
     pub(crate) device: MachineId,
 }
 
-impl Ready {
+impl PreparedEnvelope {
     fn of(checked: &Checked, signed: bool) -> Self {
         let text = checked.text();
         let sizes = (checked.header_bytes(), checked.body_len());
@@ -138,7 +138,7 @@ impl Ready {
         digest: [u8; 32],
         signed: bool,
     ) -> Self {
-        let side = |end: &End| Side { person: end.person.clone(), device: end.device };
+        let side = |end: &End| EnvelopeEndpoint { person: end.person.clone(), device: end.device };
         Self {
             id: envelope.id,
             realm: envelope.realm,
@@ -148,16 +148,18 @@ impl Ready {
             exp: envelope.exp,
             anchor: envelope.anchor,
             payload: match &envelope.content {
-                Content::Presence(presence) => Payload::Presence(presence.seq),
-                Content::Sealed(_) => Payload::Sealed,
+                Content::Presence(presence) => RelayVisiblePayload::Presence(presence.seq),
+                Content::Sealed(_) => RelayVisiblePayload::Sealed,
             },
             mail: match &envelope.content {
-                Content::Sealed(sealed) if envelope.from.person.is_hosted() => Some(Mail {
-                    kind: sealed.kind,
-                    class: sealed.class,
-                    agent: sealed.to.agent.clone(),
-                    reply_to: sealed.reply_to,
-                }),
+                Content::Sealed(sealed) if envelope.from.person.is_hosted() => {
+                    Some(SealedMailMetadata {
+                        kind: sealed.kind,
+                        class: sealed.class,
+                        agent: sealed.to.agent.clone(),
+                        reply_to: sealed.reply_to,
+                    })
+                }
                 _ => None,
             },
             // The size limit covers the header and the signature, which has a fixed size.
@@ -173,12 +175,12 @@ impl Ready {
 /// A roster entry with a valid shape and size. Invalid JSON values are not kept while their frame
 /// waits, because the parsed form can be a hundred times larger than the text.
 #[derive(Debug)]
-pub(crate) struct Submitted {
+pub(crate) struct SubmittedRosterEntry {
     pub(crate) raw: Value,
     pub(crate) entry: Entry,
 }
 
-impl Submitted {
+impl SubmittedRosterEntry {
     fn read(raw: Value) -> Result<Self, Failure> {
         let entry = Entry::read(&raw)?;
         Ok(Self { raw, entry })
@@ -213,30 +215,32 @@ impl DeliverText {
     }
 }
 
-impl Prepared {
+impl PreparedFrame {
     /// Returns the frame's type, or `other` for an unknown type or a message that is not a frame.
     #[must_use]
     pub fn t(&self) -> &'static str {
         match &self.kind {
-            Kind::Hello { .. } => "hello",
-            Kind::Directory(asked) => asked.ask.t(),
-            Kind::Join(_) => "join",
-            Kind::Append { .. } => "roster.append",
-            Kind::Return { .. } => "roster.return",
-            Kind::Sync { .. } => "roster.sync",
-            Kind::Send(_) => "send",
-            Kind::Presence(_) => "presence",
-            Kind::RecvAck(_) => "recv.ack",
-            Kind::Ping(_) => "ping",
-            Kind::Misshapen(t) => t,
-            Kind::Unknown | Kind::NoFrame | Kind::TooLarge => "other",
+            PreparedFrameKind::Hello { .. } => "hello",
+            PreparedFrameKind::Directory(asked) => asked.ask.t(),
+            PreparedFrameKind::Join(_) => "join",
+            PreparedFrameKind::Append { .. } => "roster.append",
+            PreparedFrameKind::Return { .. } => "roster.return",
+            PreparedFrameKind::Sync { .. } => "roster.sync",
+            PreparedFrameKind::Send(_) => "send",
+            PreparedFrameKind::Presence(_) => "presence",
+            PreparedFrameKind::RecvAck(_) => "recv.ack",
+            PreparedFrameKind::Ping(_) => "ping",
+            PreparedFrameKind::Misshapen(t) => t,
+            PreparedFrameKind::Unknown
+            | PreparedFrameKind::NoFrame
+            | PreparedFrameKind::TooLarge => "other",
         }
     }
 
     /// Returns the IDs of the account service keys that the frame needs.
     pub(crate) fn kids(&self) -> &[String] {
         match &self.kind {
-            Kind::Directory(asked) => &asked.kids,
+            PreparedFrameKind::Directory(asked) => &asked.kids,
             _ => &[],
         }
     }
@@ -244,25 +248,25 @@ impl Prepared {
     /// Represents a binary message, which is never a valid frame.
     #[must_use]
     pub fn binary() -> Self {
-        Self { id: None, kind: Kind::NoFrame }
+        Self { id: None, kind: PreparedFrameKind::NoFrame }
     }
 
     /// Represents a message over the size limit, which the socket did not read.
     #[must_use]
     pub fn too_large() -> Self {
-        Self { id: None, kind: Kind::TooLarge }
+        Self { id: None, kind: PreparedFrameKind::TooLarge }
     }
 }
 
 /// Prepares the frames of one connection, in order.
 #[derive(Clone, Debug)]
-pub struct Preparer {
+pub struct FramePreparer {
     challenge: Challenge,
     /// The device that signed a `hello` on this connection.
-    signer: Option<Signer>,
+    signer: Option<DeviceVerifyingKey>,
 }
 
-impl Preparer {
+impl FramePreparer {
     /// Creates a preparer for a connection that was challenged with the relay's origin and this
     /// nonce.
     #[must_use]
@@ -282,43 +286,51 @@ impl Preparer {
     ///
     /// Cost: linear, and one signature check for a `hello`, a `send` or a `presence`.
     #[must_use]
-    pub fn prepare(&mut self, text: &[u8]) -> Prepared {
+    pub fn prepare(&mut self, text: &[u8]) -> PreparedFrame {
         if let Some(ready) = self.written(text) {
             let id = Req::parse(ready.id.as_str()).ok();
-            return Prepared { id, kind: Kind::Send(Ok(ready)) };
+            return PreparedFrame { id, kind: PreparedFrameKind::Send(Ok(ready)) };
         }
         let frame = match ClientFrame::parse(text, FRAME_BYTES) {
             Ok(frame) => frame,
-            Err(FrameError::NoFrame) => return Prepared::binary(),
+            Err(FrameError::NoFrame) => return PreparedFrame::binary(),
             Err(FrameError::Shape { t, id, .. }) => {
-                return Prepared { id, kind: Kind::Misshapen(t) };
+                return PreparedFrame { id, kind: PreparedFrameKind::Misshapen(t) };
             }
         };
         let id = frame.nack_id();
         let kind = match frame {
             ClientFrame::Hello(hello) => self.hello(Hello::Roster(hello)),
             ClientFrame::HostedHello(hello) => self.hello(Hello::Hosted(hello)),
-            ClientFrame::Directory(request) => Kind::Directory(Box::new(AskedOf::read(*request))),
-            ClientFrame::Join(join) => Kind::Join(join),
-            ClientFrame::RosterAppend(RosterAppend { req, entry }) => {
-                Kind::Append { req, entry: Submitted::read(entry).map(Box::new) }
+            ClientFrame::Directory(request) => {
+                PreparedFrameKind::Directory(Box::new(PreparedDirRequest::read(*request)))
             }
-            ClientFrame::RosterReturn(RosterAppend { req, entry }) => {
-                Kind::Return { req, entry: Submitted::read(entry).map(Box::new) }
+            ClientFrame::Join(join) => PreparedFrameKind::Join(join),
+            ClientFrame::RosterAppend(RosterAppend { req, entry }) => PreparedFrameKind::Append {
+                req,
+                entry: SubmittedRosterEntry::read(entry).map(Box::new),
+            },
+            ClientFrame::RosterReturn(RosterAppend { req, entry }) => PreparedFrameKind::Return {
+                req,
+                entry: SubmittedRosterEntry::read(entry).map(Box::new),
+            },
+            ClientFrame::RosterSync(sync) => {
+                PreparedFrameKind::Sync { req: sync.req, after: sync.after }
             }
-            ClientFrame::RosterSync(sync) => Kind::Sync { req: sync.req, after: sync.after },
-            ClientFrame::Send(env) => Kind::Send(self.envelope(env)),
-            ClientFrame::Presence(env) => Kind::Presence(self.presence(env)),
-            ClientFrame::RecvAck(ack) => Kind::RecvAck(ack),
-            ClientFrame::Ping(ping) => Kind::Ping(ping.id.map(|id| id.as_str().to_owned())),
-            ClientFrame::Unknown => Kind::Unknown,
+            ClientFrame::Send(env) => PreparedFrameKind::Send(self.envelope(env)),
+            ClientFrame::Presence(env) => PreparedFrameKind::Presence(self.presence(env)),
+            ClientFrame::RecvAck(ack) => PreparedFrameKind::RecvAck(ack),
+            ClientFrame::Ping(ping) => {
+                PreparedFrameKind::Ping(ping.id.map(|id| id.as_str().to_owned()))
+            }
+            ClientFrame::Unknown => PreparedFrameKind::Unknown,
         };
-        Prepared { id, kind }
+        PreparedFrame { id, kind }
     }
 
     /// The fast path for a `send` in this implementation's own serialization, with the envelope
     /// exactly as signed. It covers nearly every expensive frame.
-    fn written(&mut self, text: &[u8]) -> Option<Box<Ready>> {
+    fn written(&mut self, text: &[u8]) -> Option<Box<PreparedEnvelope>> {
         let text = str::from_utf8(text).ok().filter(|text| text.len() <= FRAME_BYTES)?;
         let env = text.strip_prefix(r#"{"t":"send","env":"#)?.strip_suffix('}')?;
         let written = Written::recognise(env)?;
@@ -327,31 +339,37 @@ impl Preparer {
                 && signer.signed(&written.signed_pieces(), written.sig())
         });
         let sizes = (written.header_bytes(), written.body_len());
-        Some(Box::new(Ready::new(written.envelope(), sizes, env, written.digest(), signed)))
+        Some(Box::new(PreparedEnvelope::new(
+            written.envelope(),
+            sizes,
+            env,
+            written.digest(),
+            signed,
+        )))
     }
 
-    fn hello(&mut self, hello: Hello) -> Kind {
+    fn hello(&mut self, hello: Hello) -> PreparedFrameKind {
         let machine = *hello.machine();
         let signed = hello.check_signature(&self.challenge).is_ok();
         // Later envelopes on this connection must name this device or are refused. If the engine
         // refuses the `hello`, it also refuses everything after it.
-        self.signer = if signed { Signer::of(machine) } else { None };
-        Kind::Hello { hello, signed }
+        self.signer = if signed { DeviceVerifyingKey::of(machine) } else { None };
+        PreparedFrameKind::Hello { hello, signed }
     }
 
-    fn envelope(&self, env: Value) -> Result<Box<Ready>, Failure> {
+    fn envelope(&self, env: Value) -> Result<Box<PreparedEnvelope>, Failure> {
         Checked::read(env).map(|checked| self.ready(&checked))
     }
 
-    fn ready(&self, checked: &Checked) -> Box<Ready> {
+    fn ready(&self, checked: &Checked) -> Box<PreparedEnvelope> {
         let signed =
             self.key_of(checked.envelope()).is_some_and(|key| checked.signature_verdict(key));
-        Box::new(Ready::of(checked, signed))
+        Box::new(PreparedEnvelope::of(checked, signed))
     }
 
     /// Prepares a presence. An invalid payload must be reported only after the header and signature
     /// checks, so it is swapped for a placeholder to let the rest of the envelope parse.
-    fn presence(&self, env: Value) -> Result<Box<Ready>, Failure> {
+    fn presence(&self, env: Value) -> Result<Box<PreparedEnvelope>, Failure> {
         let fault = match Checked::read(env.clone()) {
             Ok(checked) => return Ok(self.ready(&checked)),
             Err(fault) => fault,
@@ -363,14 +381,18 @@ impl Preparer {
         let signed = self
             .key_of(checked.envelope())
             .is_some_and(|key| key.verify_value(Domain::Envelope, &env));
-        let ready = Ready::of(&checked, signed);
+        let ready = PreparedEnvelope::of(&checked, signed);
         let body_len = jcs::canonical(&body)?.len();
-        Ok(Box::new(Ready { payload: Payload::NoPresence, body_len, ..ready }))
+        Ok(Box::new(PreparedEnvelope {
+            payload: RelayVisiblePayload::NoPresence,
+            body_len,
+            ..ready
+        }))
     }
 
     /// Returns the key of this connection's device, if that device is the sender.
     fn key_of(&self, envelope: &Envelope) -> Option<&PublicKey> {
-        let Signer { machine, key, .. } = self.signer.as_ref()?;
+        let DeviceVerifyingKey { machine, key, .. } = self.signer.as_ref()?;
         (envelope.from.device == *machine).then_some(key)
     }
 }

@@ -6,31 +6,31 @@ use messaging_core::limits::PRESENCE_BYTES;
 use messaging_store::Turn;
 
 use crate::engine::RelayEngine;
-use crate::halt::{Halt, refuse};
-use crate::prepare::{Payload, Ready};
-use crate::route::Checks;
-use crate::staged::Staged;
-use crate::store::{self, Party};
+use crate::halt::{FrameHandlingError, refuse};
+use crate::prepare::{PreparedEnvelope, RelayVisiblePayload};
+use crate::route::EnvelopeChecks;
+use crate::staged::StagedChange;
+use crate::store::{self, RealmDeviceId};
 
 impl RelayEngine {
     /// Validates a presence in the order of §7, and stores it. An outdated one is dropped silently.
     pub(crate) fn presence(
         &mut self,
         turn: &mut Turn<'_>,
-        party: &Party,
-        env: &Ready,
-    ) -> Result<(), Halt> {
-        if matches!(env.payload, Payload::Sealed) {
+        party: &RealmDeviceId,
+        env: &PreparedEnvelope,
+    ) -> Result<(), FrameHandlingError> {
+        if matches!(env.payload, RelayVisiblePayload::Sealed) {
             return refuse(Code::InvalidRequest, "type");
         }
-        let checks = Checks { party, env, now: turn.now };
+        let checks = EnvelopeChecks { party, env, now: turn.now };
         checks.header()?;
         let view = self.realms.view(&turn.tx, &party.realm, &[&party.machine])?;
         checks.ends(view.as_ref())?;
         if env.body_len > PRESENCE_BYTES {
             return refuse(Code::TooLarge, "body");
         }
-        let Payload::Presence(seq) = env.payload else {
+        let RelayVisiblePayload::Presence(seq) = env.payload else {
             return refuse(Code::InvalidRequest, "body");
         };
         checks.window()?;
@@ -50,7 +50,7 @@ impl RelayEngine {
             None => None,
         };
         let deliver = env.deliver.frame();
-        self.staged.push(Staged::Presence { party: *party, deliver, audience });
+        self.staged.push(StagedChange::Presence { party: *party, deliver, audience });
         Ok(())
     }
 }

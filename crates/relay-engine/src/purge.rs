@@ -7,9 +7,9 @@ use messaging_store::{StoreError, Turn};
 
 use crate::directory::MEMORY_MS;
 use crate::engine::RelayEngine;
-use crate::staged::{Purged, Staged};
+use crate::staged::{PurgeResult, StagedChange};
 use crate::store::queue::{self, QueueEntry};
-use crate::store::{Party, devices, pairs, persons, presence, seen, wakes};
+use crate::store::{RealmDeviceId, devices, pairs, persons, presence, seen, wakes};
 
 /// The purge interval, in ms. Nothing expired is ever delivered or counted against a cap, so the
 /// purge is only housekeeping.
@@ -36,7 +36,7 @@ impl RelayEngine {
         for (sender, id) in &ids {
             seen::delete(&mut turn.tx, sender, id)?;
             self.quotas.unremember(sender);
-            self.staged.push(Staged::Forgotten { sender: *sender, id: *id });
+            self.staged.push(StagedChange::Forgotten { sender: *sender, id: *id });
         }
 
         // A backlog takes hundreds of turns, which mail waits for. Only one in each period scans.
@@ -52,7 +52,7 @@ impl RelayEngine {
             more = self.record_activity(turn, piece, scans)?;
         }
 
-        self.staged.push(Staged::Purged(Purged {
+        self.staged.push(StagedChange::Purged(PurgeResult {
             queue: rows.len() as u64,
             seen: ids.len() as u64,
             presence: presences as u64,
@@ -79,7 +79,7 @@ impl RelayEngine {
         }
         let last = directory.greeted;
         if !scans {
-            self.staged.push(Staged::Greeted { came, last });
+            self.staged.push(StagedChange::Greeted { came, last });
             return Ok(more);
         }
 
@@ -93,7 +93,7 @@ impl RelayEngine {
                 persons::active(&mut turn.tx, &person, turn.now.wall)?;
             }
         }
-        self.staged.push(Staged::Greeted { came, last: machines.last().copied() });
+        self.staged.push(StagedChange::Greeted { came, last: machines.last().copied() });
         Ok(more)
     }
 
@@ -101,7 +101,7 @@ impl RelayEngine {
     pub(crate) fn make_room(
         &mut self,
         turn: &mut Turn<'_>,
-        recipient: &Party,
+        recipient: &RealmDeviceId,
     ) -> Result<(), StoreError> {
         for place in queue::expired_of(&turn.tx, recipient, turn.now.wall)? {
             queue::delete_known(&mut turn.tx, place.pos)?;
@@ -113,14 +113,14 @@ impl RelayEngine {
     }
 
     /// Updates the quotas for a deleted envelope.
-    pub(crate) fn leave(&mut self, recipient: Party, place: &QueueEntry) {
+    pub(crate) fn leave(&mut self, recipient: RealmDeviceId, place: &QueueEntry) {
         self.prefetched.queued.remove(&place.pos);
         self.quotas.take(&recipient, &place.sender, place.bytes);
-        self.staged.push(Staged::Left { recipient, place: *place });
+        self.staged.push(StagedChange::Left { recipient, place: *place });
     }
 
     /// Updates in-memory state after a purge is committed.
-    pub(crate) fn purged(&mut self, purged: &Purged, now: Now) {
+    pub(crate) fn purged(&mut self, purged: &PurgeResult, now: Now) {
         self.metrics.purged("queue", purged.queue);
         self.metrics.purged("seen", purged.seen);
         self.metrics.purged("presence", purged.presence);

@@ -10,16 +10,16 @@ use messaging_core::ids::MachineId;
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, View};
 
-use crate::store::{Party, queue, seen};
-use crate::usage::Cap;
+use crate::store::{RealmDeviceId, queue, seen};
+use crate::usage::RelayLimitKind;
 
 /// The counts.
 #[derive(Debug, Default)]
-pub(crate) struct Quotas {
-    inboxes: BTreeMap<Party, Inbox>,
+pub(crate) struct QueueQuotas {
+    inboxes: BTreeMap<RealmDeviceId, RecipientQueueUsage>,
     /// The number of remembered IDs of each sender that has any.
-    seen: BTreeMap<Party, u64>,
-    pub(crate) total: Held,
+    seen: BTreeMap<RealmDeviceId, u64>,
+    pub(crate) total: QueueUsage,
     pub(crate) seen_total: u64,
     /// A failed commit may have been applied: the totals are counted again once writes work.
     stale: bool,
@@ -27,21 +27,21 @@ pub(crate) struct Quotas {
 
 /// The counts of one device's queue.
 #[derive(Debug, Default)]
-struct Inbox {
-    total: Held,
-    senders: BTreeMap<MachineId, Held>,
+struct RecipientQueueUsage {
+    total: QueueUsage,
+    senders: BTreeMap<MachineId, QueueUsage>,
     /// No row expires before this.
     first_exp: Ms,
 }
 
 /// Rows and their bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Held {
+pub(crate) struct QueueUsage {
     pub(crate) rows: u64,
     pub(crate) bytes: u64,
 }
 
-impl Held {
+impl QueueUsage {
     fn max(self, other: &Self) -> Self {
         Self { rows: self.rows.max(other.rows), bytes: self.bytes.max(other.bytes) }
     }
@@ -58,25 +58,25 @@ impl Held {
 }
 
 /// What counts against each limit on envelopes.
-pub(crate) type Amounts = [(Cap, u64); 8];
+pub(crate) type QuotaAmounts = [(RelayLimitKind, u64); 8];
 
 /// Names the counts: of one sender in a recipient's queue, of that queue, and of all queues; and the
 /// remembered IDs of one sender and of all. The relay's own limits come first, so that a refusal
 /// blames no device while the relay is full.
-fn amounts([pair, recipient, queue]: [Held; 3], [sender, seen]: [u64; 2]) -> Amounts {
+fn amounts([pair, recipient, queue]: [QueueUsage; 3], [sender, seen]: [u64; 2]) -> QuotaAmounts {
     [
-        (Cap::QueueRows, queue.rows),
-        (Cap::QueueBytes, queue.bytes),
-        (Cap::SeenRows, seen),
-        (Cap::PairRows, pair.rows),
-        (Cap::PairBytes, pair.bytes),
-        (Cap::RecipientRows, recipient.rows),
-        (Cap::RecipientBytes, recipient.bytes),
-        (Cap::SeenPerSender, sender),
+        (RelayLimitKind::QueueRows, queue.rows),
+        (RelayLimitKind::QueueBytes, queue.bytes),
+        (RelayLimitKind::SeenRows, seen),
+        (RelayLimitKind::PairRows, pair.rows),
+        (RelayLimitKind::PairBytes, pair.bytes),
+        (RelayLimitKind::RecipientRows, recipient.rows),
+        (RelayLimitKind::RecipientBytes, recipient.bytes),
+        (RelayLimitKind::SeenPerSender, sender),
     ]
 }
 
-impl Quotas {
+impl QueueQuotas {
     /// Counts the whole store.
     pub(crate) fn load(rows: &View<'_>) -> Result<Self, StoreError> {
         let mut quotas = Self::default();
@@ -88,10 +88,10 @@ impl Quotas {
     pub(crate) fn with(
         &mut self,
         rows: &View<'_>,
-        sender: &Party,
-        recipient: &Party,
+        sender: &RealmDeviceId,
+        recipient: &RealmDeviceId,
         bytes: u64,
-    ) -> Result<Amounts, StoreError> {
+    ) -> Result<QuotaAmounts, StoreError> {
         let inbox = self.inbox(rows, recipient)?;
         let pair = inbox.senders.get(&sender.machine).copied().unwrap_or_default();
         let mut held = [pair, inbox.total, self.total];
@@ -102,17 +102,20 @@ impl Quotas {
     }
 
     /// Returns the largest amounts, among the queues that have been used since the start.
-    pub(crate) fn fullest(&self) -> Amounts {
+    pub(crate) fn fullest(&self) -> QuotaAmounts {
         let pairs = self.inboxes.values().flat_map(|inbox| inbox.senders.values());
-        let pair = pairs.fold(Held::default(), Held::max);
-        let recipient =
-            self.inboxes.values().map(|inbox| &inbox.total).fold(Held::default(), Held::max);
+        let pair = pairs.fold(QueueUsage::default(), QueueUsage::max);
+        let recipient = self
+            .inboxes
+            .values()
+            .map(|inbox| &inbox.total)
+            .fold(QueueUsage::default(), QueueUsage::max);
         let sender = self.seen.values().copied().max().unwrap_or(0);
         amounts([pair, recipient, self.total], [sender, self.seen_total])
     }
 
     /// Whether any envelope queued for `recipient` may have expired.
-    pub(crate) fn may_have_expired(&self, recipient: &Party, now: Ms) -> bool {
+    pub(crate) fn may_have_expired(&self, recipient: &RealmDeviceId, now: Ms) -> bool {
         self.inboxes
             .get(recipient)
             .is_some_and(|inbox| inbox.total.rows > 0 && inbox.first_exp <= now)
@@ -122,14 +125,20 @@ impl Quotas {
     pub(crate) fn senders(
         &mut self,
         rows: &View<'_>,
-        recipient: &Party,
+        recipient: &RealmDeviceId,
     ) -> Result<Vec<MachineId>, StoreError> {
         let inbox = self.inbox(rows, recipient)?;
         Ok(inbox.senders.keys().copied().collect())
     }
 
     /// Counts an envelope added to the queue.
-    pub(crate) fn add(&mut self, recipient: &Party, sender: &MachineId, bytes: u64, exp: Ms) {
+    pub(crate) fn add(
+        &mut self,
+        recipient: &RealmDeviceId,
+        sender: &MachineId,
+        bytes: u64,
+        exp: Ms,
+    ) {
         self.total.add(bytes);
         if let Some(inbox) = self.inboxes.get_mut(recipient) {
             inbox.total.add(bytes);
@@ -139,7 +148,7 @@ impl Quotas {
     }
 
     /// Counts an envelope removed from the queue.
-    pub(crate) fn take(&mut self, recipient: &Party, sender: &MachineId, bytes: u64) {
+    pub(crate) fn take(&mut self, recipient: &RealmDeviceId, sender: &MachineId, bytes: u64) {
         self.total.take(bytes);
         if let Some(inbox) = self.inboxes.get_mut(recipient) {
             inbox.total.take(bytes);
@@ -153,14 +162,14 @@ impl Quotas {
     }
 
     /// Counts a newly remembered ID.
-    pub(crate) fn remember(&mut self, sender: &Party) {
+    pub(crate) fn remember(&mut self, sender: &RealmDeviceId) {
         self.seen_total = self.seen_total.saturating_add(1);
         let seen = self.seen.entry(*sender).or_default();
         *seen = seen.saturating_add(1);
     }
 
     /// Counts a forgotten ID.
-    pub(crate) fn unremember(&mut self, sender: &Party) {
+    pub(crate) fn unremember(&mut self, sender: &RealmDeviceId) {
         self.seen_total = self.seen_total.saturating_sub(1);
         if let Some(seen) = self.seen.get_mut(sender) {
             *seen = seen.saturating_sub(1);
@@ -172,7 +181,7 @@ impl Quotas {
 
     /// Accounts for the deletion of all envelopes to and from a device. The affected inboxes will
     /// be recounted.
-    pub(crate) fn empty(&mut self, recipients: &[Party], rows: u64, bytes: u64) {
+    pub(crate) fn empty(&mut self, recipients: &[RealmDeviceId], rows: u64, bytes: u64) {
         self.total.rows = self.total.rows.saturating_sub(rows);
         self.total.bytes = self.total.bytes.saturating_sub(bytes);
         for recipient in recipients {
@@ -181,7 +190,7 @@ impl Quotas {
     }
 
     /// Drops a recipient's cached counts, so that they are recounted on next use.
-    pub(crate) fn forget_inbox(&mut self, recipient: &Party) {
+    pub(crate) fn forget_inbox(&mut self, recipient: &RealmDeviceId) {
         self.inboxes.remove(recipient);
     }
 
@@ -207,24 +216,29 @@ impl Quotas {
 
     fn count(&mut self, rows: &View<'_>) -> Result<(), StoreError> {
         let (count, bytes) = queue::totals(rows)?;
-        let seen: BTreeMap<Party, u64> = seen::by_sender(rows)?.into_iter().collect();
-        self.total = Held { rows: count, bytes };
+        let seen: BTreeMap<RealmDeviceId, u64> = seen::by_sender(rows)?.into_iter().collect();
+        self.total = QueueUsage { rows: count, bytes };
         self.seen_total = seen.values().sum();
         self.seen = seen;
         self.stale = false;
         Ok(())
     }
 
-    fn inbox(&mut self, rows: &View<'_>, recipient: &Party) -> Result<&Inbox, StoreError> {
+    fn inbox(
+        &mut self,
+        rows: &View<'_>,
+        recipient: &RealmDeviceId,
+    ) -> Result<&RecipientQueueUsage, StoreError> {
         if !self.inboxes.contains_key(recipient) {
-            let mut inbox = Inbox { first_exp: Ms(u64::MAX), ..Inbox::default() };
+            let mut inbox =
+                RecipientQueueUsage { first_exp: Ms(u64::MAX), ..RecipientQueueUsage::default() };
             for theirs in queue::senders(rows, recipient)? {
                 inbox.total.rows += theirs.rows;
                 inbox.total.bytes += theirs.bytes;
                 inbox.first_exp = inbox.first_exp.min(theirs.first_exp);
                 inbox
                     .senders
-                    .insert(theirs.sender, Held { rows: theirs.rows, bytes: theirs.bytes });
+                    .insert(theirs.sender, QueueUsage { rows: theirs.rows, bytes: theirs.bytes });
             }
             self.inboxes.insert(*recipient, inbox);
         }

@@ -9,31 +9,31 @@ use messaging_core::realm::{Anchor, DeviceView, RealmKind, RealmView, Relation, 
 use messaging_core::roster::Role;
 use messaging_store::{StoreError, View};
 
-use crate::directory::Directory;
+use crate::directory::KeyDirectoryState;
 use crate::store::devices;
-use crate::teams::Teams;
+use crate::teams::TeamRosterCache;
 
 /// The realms loaded so far.
 #[derive(Debug, Default)]
-pub(crate) struct Realms {
-    pub(crate) teams: Teams,
+pub(crate) struct RealmRegistry {
+    pub(crate) teams: TeamRosterCache,
     /// The directory. A relay with a directory has no teams.
-    pub(crate) directory: Option<Box<Directory>>,
+    pub(crate) directory: Option<Box<KeyDirectoryState>>,
 }
 
 /// A realm.
-pub(crate) enum Realm<'a> {
+pub(crate) enum RoutingRealm<'a> {
     Team(RosterView<'a>),
-    Directory(Seated<'a>),
+    Directory(EnvelopeDirectoryView<'a>),
 }
 
 /// A view of a directory realm limited to the devices that one envelope names.
-pub(crate) struct Seated<'a> {
-    directory: &'a Directory,
+pub(crate) struct EnvelopeDirectoryView<'a> {
+    directory: &'a KeyDirectoryState,
     devices: Vec<(MachineId, DeviceView)>,
 }
 
-impl Realms {
+impl RealmRegistry {
     /// Returns a realm's view, or `None` if this relay does not serve it. A directory's view
     /// contains only the `named` devices.
     pub(crate) fn view<'a>(
@@ -41,9 +41,9 @@ impl Realms {
         rows: &View<'_>,
         realm: &Hash,
         named: &[&MachineId],
-    ) -> Result<Option<Realm<'a>>, StoreError> {
+    ) -> Result<Option<RoutingRealm<'a>>, StoreError> {
         let Some(directory) = self.directory.as_deref() else {
-            return Ok(self.teams.view(rows, realm)?.map(Realm::Team));
+            return Ok(self.teams.view(rows, realm)?.map(RoutingRealm::Team));
         };
         if directory.realm.realm != *realm {
             return Ok(None);
@@ -58,7 +58,7 @@ impl Realms {
                 found.push((**device, view));
             }
         }
-        Ok(Some(Realm::Directory(Seated { directory, devices: found })))
+        Ok(Some(RoutingRealm::Directory(EnvelopeDirectoryView { directory, devices: found })))
     }
 
     /// Drops a cached realm, so that it is reloaded on next use.
@@ -67,7 +67,7 @@ impl Realms {
     }
 }
 
-impl RealmView for Realm<'_> {
+impl RealmView for RoutingRealm<'_> {
     fn kind(&self) -> RealmKind {
         match self {
             Self::Team(team) => team.kind(),

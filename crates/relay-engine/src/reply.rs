@@ -9,12 +9,12 @@ use messaging_store::Effects;
 use messaging_wire::{CloseCode, text};
 
 use crate::engine::RelayEngine;
-use crate::events::Event;
-use crate::halt::Refusal;
-use crate::input::{ConnId, Out};
+use crate::events::RelayLogEvent;
+use crate::halt::FrameRefusal;
+use crate::input::{ConnId, RelayEffect};
 use crate::metrics;
-use crate::staged::Staged;
-use crate::store::Party;
+use crate::staged::StagedChange;
+use crate::store::RealmDeviceId;
 
 impl RelayEngine {
     /// Queues a text for a connection.
@@ -23,17 +23,17 @@ impl RelayEngine {
         conn: ConnId,
         t: &'static str,
         text: impl Into<Arc<str>>,
-        out: &mut Effects<Out>,
+        out: &mut Effects<RelayEffect>,
     ) {
         let text = text.into();
         if !self.conns.queue(conn, text.len()) {
             return;
         }
         if self.staging {
-            self.staged.push(Staged::Sent { conn, bytes: text.len() });
+            self.staged.push(StagedChange::Sent { conn, bytes: text.len() });
         }
         metrics::count(&mut self.metrics.frames_out, t);
-        out.push(Out::Send { conn, text });
+        out.push(RelayEffect::Send { conn, text });
     }
 
     /// Sends a refusal: a `nack` if the frame has an ID, otherwise an `error`.
@@ -41,10 +41,10 @@ impl RelayEngine {
         &mut self,
         conn: ConnId,
         id: Option<&Req>,
-        refusal: Refusal,
-        out: &mut Effects<Out>,
+        refusal: FrameRefusal,
+        out: &mut Effects<RelayEffect>,
     ) {
-        let Refusal { failure: Failure { code, at }, retry_after_ms } = refusal;
+        let FrameRefusal { failure: Failure { code, at }, retry_after_ms } = refusal;
         match id {
             Some(id) => {
                 metrics::count(&mut self.metrics.nacks, code);
@@ -60,26 +60,26 @@ impl RelayEngine {
         conn: ConnId,
         failure: Failure,
         code: CloseCode,
-        out: &mut Effects<Out>,
+        out: &mut Effects<RelayEffect>,
     ) {
         self.refuse(conn, None, failure.into(), out);
         self.close(conn, code, out);
     }
 
     /// Closes a connection after its queued frames.
-    pub(crate) fn close(&mut self, conn: ConnId, code: CloseCode, out: &mut Effects<Out>) {
+    pub(crate) fn close(&mut self, conn: ConnId, code: CloseCode, out: &mut Effects<RelayEffect>) {
         if !self.conns.is_open(conn) {
             return;
         }
-        out.push(Out::Close { conn, code });
-        out.push(Out::Log(Event::ConnClosed { code }));
+        out.push(RelayEffect::Close { conn, code });
+        out.push(RelayEffect::Log(RelayLogEvent::ConnClosed { code }));
         self.dirty.remove(&conn);
         let party = self.conns.leave(conn);
         self.went_offline(party, out);
     }
 
     /// Forgets a connection.
-    pub(crate) fn gone(&mut self, conn: ConnId, out: &mut Effects<Out>) {
+    pub(crate) fn gone(&mut self, conn: ConnId, out: &mut Effects<RelayEffect>) {
         self.dirty.remove(&conn);
         if let Some(directory) = self.realms.directory.as_deref_mut() {
             directory.keyring.forget(conn);
@@ -90,7 +90,7 @@ impl RelayEngine {
         self.went_offline(party, out);
     }
 
-    fn went_offline(&mut self, party: Option<Party>, out: &mut Effects<Out>) {
+    fn went_offline(&mut self, party: Option<RealmDeviceId>, out: &mut Effects<RelayEffect>) {
         if let Some(party) = party
             && !self.stopping
         {
@@ -99,7 +99,12 @@ impl RelayEngine {
     }
 
     /// Notifies the other members of a realm that a device connected or disconnected.
-    pub(crate) fn tell_peers(&mut self, party: &Party, online: bool, out: &mut Effects<Out>) {
+    pub(crate) fn tell_peers(
+        &mut self,
+        party: &RealmDeviceId,
+        online: bool,
+        out: &mut Effects<RelayEffect>,
+    ) {
         if self.realms.directory.is_some() {
             // In a directory, only those allowed to see a person's presence may learn anything
             // about them.
@@ -116,7 +121,7 @@ impl RelayEngine {
         except: Option<&MachineId>,
         t: &'static str,
         frame: &Arc<str>,
-        out: &mut Effects<Out>,
+        out: &mut Effects<RelayEffect>,
     ) {
         let others: Vec<ConnId> = self
             .conns

@@ -10,18 +10,18 @@ use messaging_core::time::Now;
 use messaging_store::{Effects, Turn};
 use messaging_wire::{refusals, text};
 
-use crate::deliver::First;
+use crate::deliver::FirstDelivery;
 use crate::engine::RelayEngine;
-use crate::events::Event;
-use crate::halt::{Halt, refuse};
-use crate::input::{ConnId, Out};
-use crate::metrics::Metrics;
-use crate::prepare::{Ready, Side};
-use crate::staged::Staged;
-use crate::store::queue::NewRow;
-use crate::store::seen::Seen;
-use crate::store::{Party, queue, seen};
-use crate::usage::Cap;
+use crate::events::RelayLogEvent;
+use crate::halt::{FrameHandlingError, refuse};
+use crate::input::{ConnId, RelayEffect};
+use crate::metrics::RelayEngineCounters;
+use crate::prepare::{EnvelopeEndpoint, PreparedEnvelope};
+use crate::staged::StagedChange;
+use crate::store::queue::NewQueueRow;
+use crate::store::seen::SeenEnvelopeRow;
+use crate::store::{RealmDeviceId, queue, seen};
+use crate::usage::RelayLimitKind;
 
 impl RelayEngine {
     /// Checks the header, sender and recipient, signature, anchor, body size and time window, in
@@ -30,12 +30,12 @@ impl RelayEngine {
         &mut self,
         turn: &mut Turn<'_>,
         conn: ConnId,
-        party: &Party,
-        env: &Ready,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        party: &RealmDeviceId,
+        env: &PreparedEnvelope,
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         let Some(to) = &env.to else { return refuse(Code::InvalidRequest, "type") };
-        let checks = Checks { party, env, now: turn.now };
+        let checks = EnvelopeChecks { party, env, now: turn.now };
         checks.header()?;
         let view = self.realms.view(&turn.tx, &party.realm, &[&party.machine, &to.device])?;
         checks.ends(view.as_ref())?;
@@ -44,7 +44,7 @@ impl RelayEngine {
             return refuse(Code::TooLarge, "body");
         }
         checks.window()?;
-        let recipient = Party { realm: party.realm, machine: to.device };
+        let recipient = RealmDeviceId { realm: party.realm, machine: to.device };
         self.store_once(turn, party, &recipient, env, out)?;
         self.send(conn, "ack", text::ack(&env.id), out);
         Ok(())
@@ -55,12 +55,12 @@ impl RelayEngine {
     fn store_once(
         &mut self,
         turn: &mut Turn<'_>,
-        sender: &Party,
-        recipient: &Party,
-        env: &Ready,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
-        let Ready { id, exp, .. } = env;
+        sender: &RealmDeviceId,
+        recipient: &RealmDeviceId,
+        env: &PreparedEnvelope,
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
+        let PreparedEnvelope { id, exp, .. } = env;
         let text = env.deliver.env();
         let bytes = text.len() as u64;
         // An envelope counts against the pacing limits only once. A resend of an accepted one is
@@ -82,12 +82,12 @@ impl RelayEngine {
         self.queue_full = false;
         let made_room = self.staged.len() > staged_before;
 
-        let remembered = Seen { digest: env.digest, until: exp.plus(CLOCK_SKEW_MS) };
+        let remembered = SeenEnvelopeRow { digest: env.digest, until: exp.plus(CLOCK_SKEW_MS) };
         let is_known_new = self.prefetched.new_ids.remove(id);
         let is_new = seen::insert(&mut turn.tx, sender, id, &remembered, is_known_new)?;
         if is_new {
             self.quotas.remember(sender);
-            self.staged.push(Staged::Remembered { sender: *sender, id: *id });
+            self.staged.push(StagedChange::Remembered { sender: *sender, id: *id });
         } else {
             if self.seen_before(turn, sender, id, &env.digest)? {
                 return Ok(());
@@ -98,7 +98,7 @@ impl RelayEngine {
 
         let pos = self.next_pos;
         self.next_pos = pos.saturating_add(1);
-        let row = NewRow {
+        let row = NewQueueRow {
             pos,
             sender: &sender.machine,
             id,
@@ -118,9 +118,9 @@ impl RelayEngine {
         }
 
         self.quotas.add(recipient, &sender.machine, bytes, *exp);
-        self.staged.push(Staged::Queued {
+        self.staged.push(StagedChange::Queued {
             recipient: *recipient,
-            row: First { pos, sender: sender.machine, id: *id, exp: *exp, bytes },
+            row: FirstDelivery { pos, sender: sender.machine, id: *id, exp: *exp, bytes },
             deliver: env.deliver.frame(),
         });
         if let (Some(mail), Some(passed)) = (&env.mail, passed) {
@@ -134,10 +134,10 @@ impl RelayEngine {
     fn seen_before(
         &self,
         turn: &Turn<'_>,
-        sender: &Party,
+        sender: &RealmDeviceId,
         id: &Ulid,
         digest: &[u8; 32],
-    ) -> Result<bool, Halt> {
+    ) -> Result<bool, FrameHandlingError> {
         if self.prefetched.new_ids.contains(id) {
             return Ok(false);
         }
@@ -153,11 +153,11 @@ impl RelayEngine {
     fn exceeded(
         &mut self,
         turn: &mut Turn<'_>,
-        sender: &Party,
-        recipient: &Party,
+        sender: &RealmDeviceId,
+        recipient: &RealmDeviceId,
         bytes: u64,
-        out: &mut Effects<Out>,
-    ) -> Result<Option<Cap>, Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<Option<RelayLimitKind>, FrameHandlingError> {
         let mut amounts = self.quotas.with(&turn.tx, sender, recipient, bytes)?;
         let fits = amounts.iter().all(|(cap, used)| cap.usage(*used, &self.config.limits).fits());
         if !fits && self.quotas.may_have_expired(recipient, turn.now.wall) {
@@ -172,36 +172,40 @@ impl RelayEngine {
     }
 
     /// Counts and returns the refusal of an envelope at a limit.
-    fn full(&mut self, cap: Cap, out: &mut Effects<Out>) -> Halt {
-        let Metrics { queue_full, seen_full, .. } = &mut self.metrics;
+    fn full(&mut self, cap: RelayLimitKind, out: &mut Effects<RelayEffect>) -> FrameHandlingError {
+        let RelayEngineCounters { queue_full, seen_full, .. } = &mut self.metrics;
         let (count, message) = match cap {
-            Cap::PairRows | Cap::PairBytes => (queue_full, refusals::SENDER_QUEUE),
-            Cap::RecipientRows | Cap::RecipientBytes => (queue_full, refusals::RECIPIENT_QUEUE),
-            Cap::SeenRows => (seen_full, refusals::IDS),
-            Cap::SeenPerSender => (seen_full, refusals::SENDER_IDS),
+            RelayLimitKind::PairRows | RelayLimitKind::PairBytes => {
+                (queue_full, refusals::SENDER_QUEUE)
+            }
+            RelayLimitKind::RecipientRows | RelayLimitKind::RecipientBytes => {
+                (queue_full, refusals::RECIPIENT_QUEUE)
+            }
+            RelayLimitKind::SeenRows => (seen_full, refusals::IDS),
+            RelayLimitKind::SeenPerSender => (seen_full, refusals::SENDER_IDS),
             _ => (queue_full, refusals::QUEUE),
         };
         *count += 1;
 
         if message == refusals::QUEUE && !self.queue_full {
             self.queue_full = true;
-            out.push(Out::Log(Event::QueueFull));
+            out.push(RelayEffect::Log(RelayLogEvent::QueueFull));
         }
         Failure::new(Code::RateLimited, message).into()
     }
 }
 
 /// The checks that `send` and `presence` share, in the order of §7.
-pub(crate) struct Checks<'a> {
+pub(crate) struct EnvelopeChecks<'a> {
     /// The device of this link.
-    pub(crate) party: &'a Party,
-    pub(crate) env: &'a Ready,
+    pub(crate) party: &'a RealmDeviceId,
+    pub(crate) env: &'a PreparedEnvelope,
     pub(crate) now: Now,
 }
 
-impl Checks<'_> {
+impl EnvelopeChecks<'_> {
     /// Steps 3 to 5: the header's size, the sender, the realm.
-    pub(crate) fn header(&self) -> Result<(), Halt> {
+    pub(crate) fn header(&self) -> Result<(), FrameHandlingError> {
         if self.env.header_bytes > HEADER_BYTES {
             return refuse(Code::TooLarge, "header");
         }
@@ -215,14 +219,14 @@ impl Checks<'_> {
     }
 
     /// Steps 6 to 8: the sender and recipient, the signature, the anchor.
-    pub(crate) fn ends(&self, view: Option<&impl RealmView>) -> Result<(), Halt> {
-        let Ready { from, to, anchor, .. } = self.env;
+    pub(crate) fn ends(&self, view: Option<&impl RealmView>) -> Result<(), FrameHandlingError> {
+        let PreparedEnvelope { from, to, anchor, .. } = self.env;
         let Some(view) = view else { return refuse(Code::NotMember, "realm") };
         let (stranger, fork) = match view.kind() {
             RealmKind::Roster => (Code::NotMember, Code::RosterConflict),
             RealmKind::Directory => (Code::UnknownDevice, Code::DirectoryInconsistent),
         };
-        let current = |side: &Side| {
+        let current = |side: &EnvelopeEndpoint| {
             view.device(&side.device).is_some_and(|device| device.person == side.person)
         };
         if !current(from) {
@@ -251,8 +255,8 @@ impl Checks<'_> {
     }
 
     /// Step 10: the time window.
-    pub(crate) fn window(&self) -> Result<(), Halt> {
-        let Ready { ts, exp, .. } = self.env;
+    pub(crate) fn window(&self) -> Result<(), FrameHandlingError> {
+        let PreparedEnvelope { ts, exp, .. } = self.env;
         let now = self.now.wall;
         let holds =
             ts <= exp && *ts <= now.plus(CLOCK_SKEW_MS) && *exp > now && exp.since(*ts) <= TTL_MS;

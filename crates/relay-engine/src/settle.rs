@@ -7,16 +7,20 @@ use messaging_core::time::{Ms, Now};
 use messaging_store::{Effects, Outcome, Settled, StoreError, View};
 
 use crate::engine::RelayEngine;
-use crate::events::{Event, Place};
-use crate::input::Out;
+use crate::events::{InternalErrorSite, RelayLogEvent};
+use crate::input::RelayEffect;
 use crate::metrics;
-use crate::staged::Staged;
+use crate::staged::StagedChange;
 use crate::store::{devices, logs, queue, seen};
 
 impl RelayEngine {
     /// Applies the committed changes or reverts the failed ones, then services timers, links and
     /// sockets.
-    pub(crate) fn settle_batch(&mut self, settled: &mut Settled<'_>, out: &mut Effects<Out>) {
+    pub(crate) fn settle_batch(
+        &mut self,
+        settled: &mut Settled<'_>,
+        out: &mut Effects<RelayEffect>,
+    ) {
         let now = settled.now;
         let staged = std::mem::take(&mut self.staged);
         match settled.outcome {
@@ -45,8 +49,11 @@ impl RelayEngine {
             if let Some(directory) = self.realms.directory.as_deref_mut() {
                 directory.keyring.look(now, out);
                 if let Err(error) = directory.calls.look(&settled.rows, now) {
-                    self.metrics.internal(Place::Wake);
-                    out.push(Out::Log(Event::Internal { place: Place::Wake, error }));
+                    self.metrics.internal(InternalErrorSite::Wake);
+                    out.push(RelayEffect::Log(RelayLogEvent::Internal {
+                        place: InternalErrorSite::Wake,
+                        error,
+                    }));
                 }
             }
             self.ask_feed(now, settled.rng, out);
@@ -57,57 +64,57 @@ impl RelayEngine {
     }
 
     /// Reverts an in-memory change of an input that was rolled back.
-    pub(crate) fn undo(&mut self, change: &Staged) {
+    pub(crate) fn undo(&mut self, change: &StagedChange) {
         match change {
-            Staged::Queued { recipient, row, .. } => {
+            StagedChange::Queued { recipient, row, .. } => {
                 self.quotas.take(recipient, &row.sender, row.bytes);
             }
-            Staged::Left { recipient, place } => {
+            StagedChange::Left { recipient, place } => {
                 // Its expiry is no longer known, so it is looked up again when needed.
                 self.quotas.add(recipient, &place.sender, place.bytes, Ms(0));
             }
-            Staged::Remembered { sender, .. } => self.quotas.unremember(sender),
-            Staged::Forgotten { sender, .. } => self.quotas.remember(sender),
-            Staged::Paid { conn } => {
+            StagedChange::Remembered { sender, .. } => self.quotas.unremember(sender),
+            StagedChange::Forgotten { sender, .. } => self.quotas.remember(sender),
+            StagedChange::Paid { conn } => {
                 if let Some(link) = self.conns.link_mut(*conn) {
                     link.deliveries.unpay();
                 }
             }
-            Staged::Sent { conn, bytes } => {
+            StagedChange::Sent { conn, bytes } => {
                 self.conns.drained(*conn, *bytes);
             }
-            Staged::Chain { team } => self.realms.forget(team),
-            Staged::Keys => {
+            StagedChange::Chain { team } => self.realms.forget(team),
+            StagedChange::Keys => {
                 if let Some(directory) = self.realms.directory.as_deref_mut() {
                     directory.keyring.doubt();
                 }
             }
-            Staged::Paced(counts) => {
+            StagedChange::Paced(counts) => {
                 if let Some(directory) = self.realms.directory.as_deref_mut() {
                     directory.pacing.undo(counts);
                 }
             }
             // If the change was stored after all, the next epoch commits it. Otherwise the mark has
             // no effect.
-            Staged::Marked { person, .. } => {
+            StagedChange::Marked { person, .. } => {
                 if let Some(directory) = self.realms.directory.as_deref_mut() {
                     directory.epochs.mark(person);
                 }
             }
-            Staged::Ended { .. }
-            | Staged::Presence { .. }
-            | Staged::Appended(_)
-            | Staged::Emptied { .. }
-            | Staged::Unbound { .. }
-            | Staged::Blocked(_)
-            | Staged::Spent(..)
-            | Staged::Erased(_)
-            | Staged::Read(_)
-            | Staged::Swept(_)
-            | Staged::Epoch
-            | Staged::Dropped { .. }
-            | Staged::Greeted { .. }
-            | Staged::Purged(_) => {}
+            StagedChange::Ended { .. }
+            | StagedChange::Presence { .. }
+            | StagedChange::Appended(_)
+            | StagedChange::Emptied { .. }
+            | StagedChange::Unbound { .. }
+            | StagedChange::Blocked(_)
+            | StagedChange::Spent(..)
+            | StagedChange::Erased(_)
+            | StagedChange::Read(_)
+            | StagedChange::Swept(_)
+            | StagedChange::Epoch
+            | StagedChange::Dropped { .. }
+            | StagedChange::Greeted { .. }
+            | StagedChange::Purged(_) => {}
         }
     }
 
@@ -115,11 +122,11 @@ impl RelayEngine {
     fn reconcile(
         &mut self,
         rows: &View<'_>,
-        change: &Staged,
-        out: &mut Effects<Out>,
+        change: &StagedChange,
+        out: &mut Effects<RelayEffect>,
     ) -> Result<(), StoreError> {
         match change {
-            Staged::Queued { recipient, row, .. } => {
+            StagedChange::Queued { recipient, row, .. } => {
                 if queue::holds(rows, row.pos, &row.id)? {
                     self.quotas.add(recipient, &row.sender, row.bytes, row.exp);
                     if let Some(conn) = self.conns.online(recipient)
@@ -130,63 +137,63 @@ impl RelayEngine {
                     }
                 }
             }
-            Staged::Left { recipient, place } => {
+            StagedChange::Left { recipient, place } => {
                 if !queue::exists(rows, place.pos)? {
                     self.quotas.take(recipient, &place.sender, place.bytes);
                 }
             }
-            Staged::Remembered { sender, id } => {
+            StagedChange::Remembered { sender, id } => {
                 if seen::get(rows, sender, id)?.is_some() {
                     self.quotas.remember(sender);
                 }
             }
-            Staged::Forgotten { sender, id } => {
+            StagedChange::Forgotten { sender, id } => {
                 if seen::get(rows, sender, id)?.is_none() {
                     self.quotas.unremember(sender);
                 }
             }
-            Staged::Emptied { recipients, .. } => {
+            StagedChange::Emptied { recipients, .. } => {
                 recipients.iter().for_each(|recipient| self.quotas.forget_inbox(recipient));
                 self.quotas.doubt();
             }
             // A removed device must receive nothing more.
-            Staged::Unbound { device, leaving } => {
+            StagedChange::Unbound { device, leaving } => {
                 if devices::get(rows, device)?.is_some_and(|known| !known.current) {
                     self.removed(*device, leaving.clone());
                 }
             }
             // The same applies to devices whose bindings were dropped.
-            Staged::Dropped { person, from, freed } => {
+            StagedChange::Dropped { person, from, freed } => {
                 if logs::head(rows, person, None)?.is_none_or(|head| head.seq.0 < *from) {
                     self.tail_dropped(person.clone(), *from, freed.clone(), out);
                 }
             }
             // The chain is reloaded. Other notifications for these changes are not sent.
-            Staged::Chain { .. }
-            | Staged::Appended(_)
-            | Staged::Ended { .. }
-            | Staged::Paid { .. }
-            | Staged::Sent { .. }
-            | Staged::Presence { .. }
-            | Staged::Marked { .. }
-            | Staged::Blocked(_)
-            | Staged::Spent(..)
-            | Staged::Paced(_)
-            | Staged::Erased(_)
-            | Staged::Read(_)
-            | Staged::Swept(_)
-            | Staged::Keys
-            | Staged::Epoch
-            | Staged::Greeted { .. }
-            | Staged::Purged(_) => {}
+            StagedChange::Chain { .. }
+            | StagedChange::Appended(_)
+            | StagedChange::Ended { .. }
+            | StagedChange::Paid { .. }
+            | StagedChange::Sent { .. }
+            | StagedChange::Presence { .. }
+            | StagedChange::Marked { .. }
+            | StagedChange::Blocked(_)
+            | StagedChange::Spent(..)
+            | StagedChange::Paced(_)
+            | StagedChange::Erased(_)
+            | StagedChange::Read(_)
+            | StagedChange::Swept(_)
+            | StagedChange::Keys
+            | StagedChange::Epoch
+            | StagedChange::Greeted { .. }
+            | StagedChange::Purged(_) => {}
         }
         Ok(())
     }
 
     /// Makes a committed change visible.
-    fn apply(&mut self, change: Staged, now: Now, out: &mut Effects<Out>) {
+    fn apply(&mut self, change: StagedChange, now: Now, out: &mut Effects<RelayEffect>) {
         match change {
-            Staged::Queued { recipient, row, deliver, .. } => {
+            StagedChange::Queued { recipient, row, deliver, .. } => {
                 let pace = self.pace();
                 let Some(conn) = self.conns.online(&recipient) else { return };
                 let full = self.conns.buffered_on(conn) >= self.high_water();
@@ -199,32 +206,32 @@ impl RelayEngine {
                 }
                 self.dirty.insert(conn);
             }
-            Staged::Ended { conn, pos } => {
+            StagedChange::Ended { conn, pos } => {
                 if let Some(link) = self.conns.link_mut(conn) {
                     link.deliveries.ended(pos);
                     self.dirty.insert(conn);
                 }
             }
-            Staged::Presence { deliver, audience: Some(audience), .. } => {
+            StagedChange::Presence { deliver, audience: Some(audience), .. } => {
                 for conn in audience {
                     if self.check_sign_in(conn, now.wall).is_ok() {
                         self.send(conn, "deliver", Arc::clone(&deliver), out);
                     }
                 }
             }
-            Staged::Presence { party, deliver, audience: None } => {
+            StagedChange::Presence { party, deliver, audience: None } => {
                 self.tell_realm(&party.realm, Some(&party.machine), "deliver", &deliver, out);
             }
-            Staged::Emptied { machine, recipients, rows, bytes } => {
+            StagedChange::Emptied { machine, recipients, rows, bytes } => {
                 self.emptied(&machine, &recipients, rows, bytes);
             }
-            Staged::Appended(appended) => self.appended(*appended, out),
-            Staged::Purged(purged) => {
+            StagedChange::Appended(appended) => self.appended(*appended, out),
+            StagedChange::Purged(purged) => {
                 self.purged(&purged, now);
                 self.warn_all(now.wall, out);
             }
-            Staged::Blocked(device) => self.blocked(device, out),
-            Staged::Greeted { came, last } => {
+            StagedChange::Blocked(device) => self.blocked(device, out),
+            StagedChange::Greeted { came, last } => {
                 if let Some(directory) = self.realms.directory.as_deref_mut() {
                     for person in &came {
                         directory.came.remove(person);
@@ -232,7 +239,7 @@ impl RelayEngine {
                     directory.greeted = last;
                 }
             }
-            Staged::Marked { person, op } => {
+            StagedChange::Marked { person, op } => {
                 if let Some(directory) = self.realms.directory.as_deref_mut() {
                     directory.epochs.mark(&person);
                 }
@@ -240,38 +247,38 @@ impl RelayEngine {
                     metrics::count(&mut self.metrics.log_appends, op);
                 }
             }
-            Staged::Unbound { device, leaving } => self.removed(device, leaving),
-            Staged::Spent(budget, who) => {
+            StagedChange::Unbound { device, leaving } => self.removed(device, leaving),
+            StagedChange::Spent(budget, who) => {
                 if let Some(directory) = self.realms.directory.as_deref_mut() {
                     // The budget was checked in the same turn.
                     let _ = directory.budgets.take(budget, who, now.mono);
                 }
             }
-            Staged::Erased(by) => metrics::count(&mut self.metrics.erasures, by),
-            Staged::Read(step) => self.feed_read(&step, now, out),
-            Staged::Swept(last) => {
+            StagedChange::Erased(by) => metrics::count(&mut self.metrics.erasures, by),
+            StagedChange::Read(step) => self.feed_read(&step, now, out),
+            StagedChange::Swept(last) => {
                 let directory = self.realms.directory.as_deref_mut();
                 if let Some(feed) = directory.and_then(|directory| directory.feed.as_mut()) {
                     feed.swept(last.as_ref());
                 }
             }
-            Staged::Epoch => self.epoch_stored(now, out),
-            Staged::Dropped { person, from, freed } => {
+            StagedChange::Epoch => self.epoch_stored(now, out),
+            StagedChange::Dropped { person, from, freed } => {
                 self.tail_dropped(person, from, freed, out);
             }
-            Staged::Left { .. }
-            | Staged::Remembered { .. }
-            | Staged::Forgotten { .. }
-            | Staged::Paid { .. }
-            | Staged::Sent { .. }
-            | Staged::Paced(_)
-            | Staged::Keys
-            | Staged::Chain { .. } => {}
+            StagedChange::Left { .. }
+            | StagedChange::Remembered { .. }
+            | StagedChange::Forgotten { .. }
+            | StagedChange::Paid { .. }
+            | StagedChange::Sent { .. }
+            | StagedChange::Paced(_)
+            | StagedChange::Keys
+            | StagedChange::Chain { .. } => {}
         }
     }
 
     /// Updates the database's health and the `/readyz` status.
-    fn settle_health(&mut self, settled: &mut Settled<'_>, out: &mut Effects<Out>) {
+    fn settle_health(&mut self, settled: &mut Settled<'_>, out: &mut Effects<RelayEffect>) {
         let now = settled.now.mono;
         let changed = match settled.outcome {
             Outcome::Committed(commit) => {
@@ -284,17 +291,20 @@ impl RelayEngine {
             }
         };
         let event = self.health.settle(changed, now, settled.rng);
-        if event == Some(Event::StoreRecovered) {
+        if event == Some(RelayLogEvent::StoreRecovered) {
             self.purge_at = now;
         }
         if changed && let Err(error) = self.quotas.recount(&settled.rows) {
-            out.push(Out::Log(Event::Internal { place: Place::Frame, error }));
+            out.push(RelayEffect::Log(RelayLogEvent::Internal {
+                place: InternalErrorSite::Frame,
+                error,
+            }));
         }
-        out.extend(event.map(Out::Log));
+        out.extend(event.map(RelayEffect::Log));
         let unready = self.unready(settled.now.wall);
         if unready != self.unready {
             self.unready.clone_from(&unready);
-            out.push(Out::Ready(unready));
+            out.push(RelayEffect::Ready(unready));
         }
     }
 

@@ -14,7 +14,7 @@ static BASE: LazyLock<BaseTable> = LazyLock::new(BaseTable::default);
 
 /// The device that signed a `hello`.
 #[derive(Clone, Debug)]
-pub(crate) struct Signer {
+pub(crate) struct DeviceVerifyingKey {
     pub(crate) machine: MachineId,
     pub(crate) key: PublicKey,
     /// Set while the device is busy. It takes 20 KiB, five times as much as an idle connection.
@@ -22,7 +22,7 @@ pub(crate) struct Signer {
     good: u32,
 }
 
-impl Signer {
+impl DeviceVerifyingKey {
     /// None for a key that is not usable.
     pub(crate) fn of(machine: MachineId) -> Option<Self> {
         Some(Self { machine, key: PublicKey::of(&machine)?, precomputed: None, good: 0 })
@@ -62,7 +62,7 @@ mod tests {
         let [own, other] = [1, 2].map(|seed| SigningKey::from_seed(&[seed; 32]));
         let text = jcs::canonical(&serde_json::json!("hello")).unwrap();
         let pieces = [Domain::Envelope.prefix().as_bytes(), text.as_bytes()];
-        let mut signer = Signer::of(*own.machine()).unwrap();
+        let mut signer = DeviceVerifyingKey::of(*own.machine()).unwrap();
         for _ in 0..2 {
             for good in 0..2 * BUSY {
                 assert!(!signer.signed(&pieces, &other.sign(Domain::Envelope, &text)));

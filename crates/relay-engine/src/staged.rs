@@ -8,40 +8,43 @@ use std::sync::Arc;
 
 use messaging_core::ids::{Hash, HostedPerson, MachineId, Ulid};
 
-use crate::deliver::First;
-use crate::directory::{Budget, Counts, ErasedBy, Leaving, Step, Who};
+use crate::deliver::FirstDelivery;
+use crate::directory::{
+    AccountFeedUpdate, DirRateLimitKind, ErasureCause, PacingCharge, RateLimitKey,
+    UnreportedRemoval,
+};
 use crate::input::ConnId;
-use crate::store::Party;
-use crate::store::queue::{Pos, QueueEntry};
+use crate::store::RealmDeviceId;
+use crate::store::queue::{QueueEntry, QueuePosition};
 
 /// One staged change.
 #[derive(Debug)]
-pub(crate) enum Staged {
+pub(crate) enum StagedChange {
     /// An envelope joined the queue; counted already.
-    Queued { recipient: Party, row: First, deliver: Arc<str> },
+    Queued { recipient: RealmDeviceId, row: FirstDelivery, deliver: Arc<str> },
     /// An envelope left the queue; counted already.
-    Left { recipient: Party, place: QueueEntry },
+    Left { recipient: RealmDeviceId, place: QueueEntry },
     /// An id is remembered; counted already.
-    Remembered { sender: Party, id: Ulid },
+    Remembered { sender: RealmDeviceId, id: Ulid },
     /// An id is forgotten; counted already.
-    Forgotten { sender: Party, id: Ulid },
+    Forgotten { sender: RealmDeviceId, id: Ulid },
     /// A delivery is over.
-    Ended { conn: ConnId, pos: Pos },
+    Ended { conn: ConnId, pos: QueuePosition },
     /// An ack used up an exemption from the rate limit.
     Paid { conn: ConnId },
     /// Bytes were queued on a socket by an effect that is discarded if its input fails.
     Sent { conn: ConnId, bytes: usize },
     /// A presence was stored, and is to be sent to the other members or, in a directory, to the
     /// person's audience.
-    Presence { party: Party, deliver: Arc<str>, audience: Option<Vec<ConnId>> },
+    Presence { party: RealmDeviceId, deliver: Arc<str>, audience: Option<Vec<ConnId>> },
     /// A team's chain in memory was changed in place.
     Chain { team: Hash },
     /// An entry joined a team's chain.
-    Appended(Box<Appended>),
+    Appended(Box<AppendedRosterEntry>),
     /// All envelopes to and from a device were deleted.
-    Emptied { machine: MachineId, recipients: Vec<Party>, rows: u64, bytes: u64 },
+    Emptied { machine: MachineId, recipients: Vec<RealmDeviceId>, rows: u64, bytes: u64 },
     /// Expired rows were deleted.
-    Purged(Purged),
+    Purged(PurgeResult),
     /// Activity was recorded for these newly connected persons, and for the persons of the
     /// connected devices up to `last`.
     Greeted { came: Vec<HostedPerson>, last: Option<MachineId> },
@@ -49,17 +52,17 @@ pub(crate) enum Staged {
     /// statement.
     Marked { person: HostedPerson, op: Option<&'static str> },
     /// A device of the directory was removed.
-    Unbound { device: MachineId, leaving: Leaving },
+    Unbound { device: MachineId, leaving: UnreportedRemoval },
     /// A device or its person was suspended.
     Blocked(MachineId),
     /// An accepted request is to be charged to this budget.
-    Spent(Budget, Who),
+    Spent(DirRateLimitKind, RateLimitKey),
     /// An envelope was counted against the pacing limits.
-    Paced(Counts),
+    Paced(PacingCharge),
     /// A person was erased.
-    Erased(ErasedBy),
+    Erased(ErasureCause),
     /// A step of the deletion feed was stored.
-    Read(Box<Step>),
+    Read(Box<AccountFeedUpdate>),
     /// A sweep batch was stored, up to this person. `None` for the final, empty batch.
     Swept(Option<HostedPerson>),
     /// Keys of the account service were stored.
@@ -73,7 +76,7 @@ pub(crate) enum Staged {
 
 /// What a purge deleted.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Purged {
+pub(crate) struct PurgeResult {
     pub(crate) queue: u64,
     pub(crate) seen: u64,
     pub(crate) presence: u64,
@@ -85,7 +88,7 @@ pub(crate) struct Purged {
 
 /// An entry appended to a chain, and the notifications to send.
 #[derive(Debug)]
-pub(crate) struct Appended {
+pub(crate) struct AppendedRosterEntry {
     pub(crate) team: Hash,
     /// The connection that submitted the entry. It gets `roster.ok` instead of the broadcast.
     pub(crate) author: ConnId,

@@ -11,7 +11,7 @@ use crate::store::{blocks, devices};
 
 /// A device's membership status in a realm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum DeviceMembership {
     /// It is a member.
     Current,
     /// It was removed, or never was a member.
@@ -29,17 +29,17 @@ impl RelayEngine {
         rows: &View<'_>,
         realm: &Hash,
         device: &MachineId,
-    ) -> Result<Standing, StoreError> {
+    ) -> Result<DeviceMembership, StoreError> {
         if self
             .realms
             .view(rows, realm, &[device])?
             .is_some_and(|view| view.device(device).is_some())
         {
-            return Ok(Standing::Current);
+            return Ok(DeviceMembership::Current);
         }
         let is_erased = self.realms.directory.is_some()
             && devices::get(rows, device)?.is_some_and(|known| known.person.is_none());
-        Ok(if is_erased { Standing::Erased } else { Standing::Outside })
+        Ok(if is_erased { DeviceMembership::Erased } else { DeviceMembership::Outside })
     }
 
     /// Like [`standing`](Self::standing), but also detects a member that may not act now.
@@ -49,9 +49,10 @@ impl RelayEngine {
         realm: &Hash,
         device: &MachineId,
         now: Ms,
-    ) -> Result<Standing, StoreError> {
+    ) -> Result<DeviceMembership, StoreError> {
         let standing = self.standing(rows, realm, device)?;
-        let (Standing::Current, Some(directory)) = (standing, self.realms.directory.as_deref())
+        let (DeviceMembership::Current, Some(directory)) =
+            (standing, self.realms.directory.as_deref())
         else {
             return Ok(standing);
         };
@@ -60,7 +61,7 @@ impl RelayEngine {
         };
         let is_paused = blocks::covers(rows, &person, device)?
             || directory.lapse(rows, &person, device)?.is_some_and(|lapse| lapse.has_come(now));
-        Ok(if is_paused { Standing::Paused } else { standing })
+        Ok(if is_paused { DeviceMembership::Paused } else { standing })
     }
 
     /// Lists every device that a device's person has or had. `None` in a team.

@@ -139,17 +139,17 @@ pub(crate) fn probe(tx: &mut Tx<'_>) -> Result<(), StoreError> {
 
 /// A device in a realm: the sender or recipient of envelopes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Party {
+pub(crate) struct RealmDeviceId {
     pub(crate) realm: Hash,
     pub(crate) machine: MachineId,
 }
 
 /// An ID read from a column. A value that does not parse means that the database is corrupt.
-pub(crate) struct Id<T>(pub(crate) T);
+pub(crate) struct IdColumn<T>(pub(crate) T);
 
-impl<T: core::str::FromStr> FromSql for Id<T> {
+impl<T: core::str::FromStr> FromSql for IdColumn<T> {
     fn column_result(value: messaging_store::types::ValueRef<'_>) -> Result<Self, FromSqlError> {
-        value.as_str()?.parse().map(Id).map_err(|_| FromSqlError::InvalidType)
+        value.as_str()?.parse().map(IdColumn).map_err(|_| FromSqlError::InvalidType)
     }
 }
 

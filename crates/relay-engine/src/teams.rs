@@ -17,11 +17,11 @@ use crate::store;
 
 /// The teams loaded since startup.
 #[derive(Debug, Default)]
-pub(crate) struct Teams {
+pub(crate) struct TeamRosterCache {
     held: BTreeMap<Hash, Roster>,
 }
 
-impl Teams {
+impl TeamRosterCache {
     /// Returns a team's chain, or `None` for an unknown team. The chain is loaded and verified on
     /// first use.
     pub(crate) fn roster(

@@ -26,8 +26,8 @@ use messaging_store::{Loop, Store};
 use serde_json::{Value, json};
 
 use crate::{
-    Config, ConnId, Event, GenesisPolicy, In, Out, Preparer, RelayEngine, TEAM_RELAY, Unready,
-    first_records,
+    ConnId, FramePreparer, GenesisPolicy, NotReadyReason, RelayEffect, RelayEngine,
+    RelayEngineConfig, RelayInput, RelayLogEvent, TEAM_RELAY, first_records,
 };
 
 const RELAY: &str = "ws://127.0.0.1:8080";
@@ -35,36 +35,36 @@ const START: Now = Now { wall: Ms(1_800_000_000_000), mono: Mono(1_000) };
 
 /// An event that a client sees on its connection.
 #[derive(Clone, Debug, PartialEq)]
-enum Seen {
+enum ObservedConnEvent {
     Frame(Value),
     Closed(u16),
     Terminated,
 }
 
 /// A relay, its clock, and each connection's unread events.
-struct Rig {
+struct RelayEngineFixture {
     relay: Loop<RelayEngine>,
     now: Now,
     rng: SeededRandom,
     conns: u64,
-    preparers: BTreeMap<ConnId, (Preparer, Nonce32)>,
-    seen: BTreeMap<ConnId, Vec<Seen>>,
-    logs: Vec<Event>,
-    ready: Vec<Vec<Unready>>,
+    preparers: BTreeMap<ConnId, (FramePreparer, Nonce32)>,
+    seen: BTreeMap<ConnId, Vec<ObservedConnEvent>>,
+    logs: Vec<RelayLogEvent>,
+    ready: Vec<Vec<NotReadyReason>>,
     /// Sockets that report nothing as drained.
     stuck: Vec<ConnId>,
     /// The fake services that answer a directory's errands.
-    outside: Option<directory::Outside>,
+    outside: Option<directory::MockDirectoryServices>,
 }
 
 /// A member's device.
 #[derive(Clone)]
-struct Peer {
+struct TestMemberDevice {
     keys: Identity,
     member: Member,
 }
 
-impl Peer {
+impl TestMemberDevice {
     fn new(seed: u8, person: &str, label: &str, role: Role) -> Self {
         let keys = Identity::from_secrets([seed; 32], [seed ^ 0xff; 32]);
         let member = Member {
@@ -88,28 +88,28 @@ impl Peer {
 
 /// A team as its members see it.
 #[derive(Clone)]
-struct Team {
+struct TestTeamRoster {
     id: Hash,
     roster: Roster,
-    alice: Peer,
-    bob: Peer,
-    carol: Peer,
+    alice: TestMemberDevice,
+    bob: TestMemberDevice,
+    carol: TestMemberDevice,
 }
 
-fn alice() -> Peer {
-    Peer::new(1, "alice", "desk", Role::Admin)
+fn alice() -> TestMemberDevice {
+    TestMemberDevice::new(1, "alice", "desk", Role::Admin)
 }
 
-fn bob() -> Peer {
-    Peer::new(2, "bob", "desk", Role::Member)
+fn bob() -> TestMemberDevice {
+    TestMemberDevice::new(2, "bob", "desk", Role::Member)
 }
 
-fn carol() -> Peer {
-    Peer::new(3, "carol", "desk", Role::Member)
+fn carol() -> TestMemberDevice {
+    TestMemberDevice::new(3, "carol", "desk", Role::Member)
 }
 
-fn stranger() -> Peer {
-    Peer::new(99, "mallory", "desk", Role::Member)
+fn stranger() -> TestMemberDevice {
+    TestMemberDevice::new(99, "mallory", "desk", Role::Member)
 }
 
 /// A new store: in memory, or in the PostgreSQL database that `MESSAGING_TEST_POSTGRES` names.
@@ -129,13 +129,13 @@ pub(crate) fn empty_store(layout: &messaging_store::Layout, records: &[(&str, &s
     Store::over(Box::new(database.lease(Some((layout, records))).unwrap()), layout).unwrap()
 }
 
-impl Rig {
+impl RelayEngineFixture {
     fn new() -> Self {
         Self::with(|_| {})
     }
 
-    fn with(change: impl FnOnce(&mut Config)) -> Self {
-        let mut config = Config::new(RELAY);
+    fn with(change: impl FnOnce(&mut RelayEngineConfig)) -> Self {
+        let mut config = RelayEngineConfig::new(RELAY);
         config.genesis = GenesisPolicy::Any;
         config.limits.frames_per_minute = 100_000;
         change(&mut config);
@@ -143,7 +143,7 @@ impl Rig {
         Self::over(store, config, START)
     }
 
-    fn over(store: Store, config: Config, now: Now) -> Self {
+    fn over(store: Store, config: RelayEngineConfig, now: Now) -> Self {
         let engine = RelayEngine::load(config, store.view(), now).unwrap();
         Self::around(engine, store, now)
     }
@@ -172,34 +172,37 @@ impl Rig {
         Self { conns, rng, ..Self::over(self.relay.into_store(), config, now) }
     }
 
-    fn turn(&mut self, inputs: Vec<In>) {
+    fn turn(&mut self, inputs: Vec<RelayInput>) {
         let released = self.relay.turn(self.now, inputs);
         let mut drained = BTreeMap::new();
         let mut errands = Vec::new();
         for out in released {
             match out {
-                Out::Send { conn, text } => {
+                RelayEffect::Send { conn, text } => {
                     assert!(text.len() <= FRAME_BYTES || text.contains("\"entries\""));
                     *drained.entry(conn).or_insert(0) += text.len();
-                    let frame = Seen::Frame(serde_json::from_str(&text).unwrap());
+                    let frame = ObservedConnEvent::Frame(serde_json::from_str(&text).unwrap());
                     self.seen.entry(conn).or_default().push(frame);
                 }
-                Out::Close { conn, code } => {
-                    self.seen.entry(conn).or_default().push(Seen::Closed(code.number()));
+                RelayEffect::Close { conn, code } => {
+                    self.seen
+                        .entry(conn)
+                        .or_default()
+                        .push(ObservedConnEvent::Closed(code.number()));
                 }
-                Out::Terminate { conn } => {
-                    self.seen.entry(conn).or_default().push(Seen::Terminated);
+                RelayEffect::Terminate { conn } => {
+                    self.seen.entry(conn).or_default().push(ObservedConnEvent::Terminated);
                 }
-                Out::Admitted { .. } => {}
-                Out::Errand(errand) => errands.push(errand),
-                Out::Ready(why) => self.ready.push(why),
-                Out::Log(event) => self.logs.push(event),
+                RelayEffect::Admitted { .. } => {}
+                RelayEffect::Errand(errand) => errands.push(errand),
+                RelayEffect::Ready(why) => self.ready.push(why),
+                RelayEffect::Log(event) => self.logs.push(event),
             }
         }
-        let drained: Vec<In> = drained
+        let drained: Vec<RelayInput> = drained
             .into_iter()
             .filter(|(conn, _)| !self.stuck.contains(conn))
-            .map(|(conn, bytes)| In::Drained { conn, bytes })
+            .map(|(conn, bytes)| RelayInput::Drained { conn, bytes })
             .collect();
         if !drained.is_empty() {
             self.turn(drained);
@@ -220,7 +223,7 @@ impl Rig {
             if deadline.is_none() {
                 return;
             }
-            self.turn(vec![In::Tick]);
+            self.turn(vec![RelayInput::Tick]);
         }
     }
 
@@ -239,13 +242,17 @@ impl Rig {
         self.conns += 1;
         let conn = ConnId(self.conns);
         let nonce = Nonce32::from_bytes(&random::bytes(&mut self.rng));
-        self.preparers.insert(conn, (Preparer::new(RELAY, nonce), nonce));
-        self.turn(vec![In::Opened { conn, address: address.parse::<IpAddr>().unwrap(), nonce }]);
+        self.preparers.insert(conn, (FramePreparer::new(RELAY, nonce), nonce));
+        self.turn(vec![RelayInput::Opened {
+            conn,
+            address: address.parse::<IpAddr>().unwrap(),
+            nonce,
+        }]);
         conn
     }
 
     /// Prepares a text as the connection's task would.
-    fn input(&mut self, conn: ConnId, text: &str) -> In {
+    fn input(&mut self, conn: ConnId, text: &str) -> RelayInput {
         let (preparer, _) = self.preparers.get_mut(&conn).unwrap();
         let frame = preparer.prepare(text.as_bytes());
         if frame.t() == "send" {
@@ -258,7 +265,7 @@ impl Rig {
                 assert_eq!(format!("{usual:?}"), format!("{frame:?}"));
             }
         }
-        In::Frame { conn, bytes: text.len(), frame }
+        RelayInput::Frame { conn, bytes: text.len(), frame }
     }
 
     fn say(&mut self, conn: ConnId, frame: &Value) {
@@ -279,7 +286,7 @@ impl Rig {
     }
 
     /// Takes a connection's unread events.
-    fn look(&mut self, conn: ConnId) -> Vec<Seen> {
+    fn look(&mut self, conn: ConnId) -> Vec<ObservedConnEvent> {
         self.seen.remove(&conn).unwrap_or_default()
     }
 
@@ -288,13 +295,13 @@ impl Rig {
         self.look(conn)
             .into_iter()
             .map(|seen| match seen {
-                Seen::Frame(frame) => frame,
+                ObservedConnEvent::Frame(frame) => frame,
                 other => panic!("{other:?}"),
             })
             .collect()
     }
 
-    fn hello(&mut self, conn: ConnId, peer: &Peer, team: &Hash) -> Value {
+    fn hello(&mut self, conn: ConnId, peer: &TestMemberDevice, team: &Hash) -> Value {
         let (_, nonce) = self.preparers[&conn];
         let challenge = Challenge { relay: RELAY.to_owned(), nonce };
         let hello = RosterHello::sign(&challenge, team, self.now.wall, peer.key()).unwrap();
@@ -302,26 +309,28 @@ impl Rig {
     }
 
     /// Connects a device, and returns after its welcome.
-    fn connect(&mut self, peer: &Peer, team: &Hash) -> ConnId {
+    fn connect(&mut self, peer: &TestMemberDevice, team: &Hash) -> ConnId {
         let conn = self.open();
         let hello = self.hello(conn, peer, team);
         self.say(conn, &hello);
         let kinds: Vec<_> = self.look(conn);
         assert!(
-            kinds.iter().any(|seen| matches!(seen, Seen::Frame(f) if f["t"] == "welcome")),
+            kinds
+                .iter()
+                .any(|seen| matches!(seen, ObservedConnEvent::Frame(f) if f["t"] == "welcome")),
             "{kinds:?}"
         );
         conn
     }
 
     /// Connects a device, leaving the frames after the welcome unread.
-    fn connect_and_keep(&mut self, peer: &Peer, team: &Hash) -> ConnId {
+    fn connect_and_keep(&mut self, peer: &TestMemberDevice, team: &Hash) -> ConnId {
         let conn = self.open();
         let hello = self.hello(conn, peer, team);
         self.look(conn);
         self.say(conn, &hello);
         let seen = self.seen.get_mut(&conn).unwrap();
-        assert!(matches!(&seen[0], Seen::Frame(f) if f["t"] == "welcome"), "{seen:?}");
+        assert!(matches!(&seen[0], ObservedConnEvent::Frame(f) if f["t"] == "welcome"), "{seen:?}");
         seen.remove(0);
         conn
     }
@@ -331,7 +340,7 @@ impl Rig {
     }
 
     /// Alice creates a team, and adds Bob and Carol.
-    fn team(&mut self) -> Team {
+    fn team(&mut self) -> TestTeamRoster {
         let alice = alice();
         let bob = bob();
         let carol = carol();
@@ -351,8 +360,8 @@ impl Rig {
             let replies = self.append(conn, "a", &entry);
             assert_eq!(replies[0]["t"], "roster.ok", "{replies:?}");
         }
-        self.turn(vec![In::Closed { conn }]);
-        Team { id, roster, alice, bob, carol }
+        self.turn(vec![RelayInput::Closed { conn }]);
+        TestTeamRoster { id, roster, alice, bob, carol }
     }
 
     fn ulid(&mut self) -> Ulid {
@@ -360,16 +369,21 @@ impl Rig {
     }
 
     /// Builds a signed, sealed envelope. The relay never opens the body.
-    fn mail(&mut self, team: &Team, from: &Peer, to: &Peer) -> Value {
+    fn mail(
+        &mut self,
+        team: &TestTeamRoster,
+        from: &TestMemberDevice,
+        to: &TestMemberDevice,
+    ) -> Value {
         let id = self.ulid();
         self.mail_with(team, from, to, |env| env["id"] = json!(id))
     }
 
     fn mail_with(
         &mut self,
-        team: &Team,
-        from: &Peer,
-        to: &Peer,
+        team: &TestTeamRoster,
+        from: &TestMemberDevice,
+        to: &TestMemberDevice,
         change: impl FnOnce(&mut Value),
     ) -> Value {
         let class = if from.member.person == to.member.person { "self" } else { "contact" };
@@ -386,14 +400,14 @@ impl Rig {
         env
     }
 
-    fn presence(&mut self, team: &Team, from: &Peer, seq: u64) -> Value {
+    fn presence(&mut self, team: &TestTeamRoster, from: &TestMemberDevice, seq: u64) -> Value {
         self.presence_with(team, from, seq, |_| {})
     }
 
     fn presence_with(
         &mut self,
-        team: &Team,
-        from: &Peer,
+        team: &TestTeamRoster,
+        from: &TestMemberDevice,
         seq: u64,
         change: impl FnOnce(&mut Value),
     ) -> Value {
@@ -419,16 +433,16 @@ impl Rig {
     }
 }
 
-impl Team {
+impl TestTeamRoster {
     /// Signs an entry and applies it to the members' roster.
-    fn entry(&mut self, op: &Op, now: Now, by: &Peer) -> Value {
+    fn entry(&mut self, op: &Op, now: Now, by: &TestMemberDevice) -> Value {
         let entry = self.roster.sign_next(op, now.wall, by.key()).unwrap();
         self.roster.apply(&entry, None).unwrap();
         entry
     }
 
     /// An open invite for `person`: its entry, and its secret.
-    fn invite(&mut self, rig: &mut Rig, person: &str) -> (Value, Ulid, SigningKey) {
+    fn invite(&mut self, rig: &mut RelayEngineFixture, person: &str) -> (Value, Ulid, SigningKey) {
         let secret = SigningKey::from_seed(&random::bytes(&mut rig.rng));
         let invite_id = rig.ulid();
         let op = Op::InviteCreate {
@@ -442,7 +456,13 @@ impl Team {
     }
 
     /// The entry with which `joiner` redeems an invite.
-    fn redeem(&mut self, now: Now, id: Ulid, secret: &SigningKey, joiner: &Peer) -> Value {
+    fn redeem(
+        &mut self,
+        now: Now,
+        id: Ulid,
+        secret: &SigningKey,
+        joiner: &TestMemberDevice,
+    ) -> Value {
         let member = json!(joiner.member);
         let proof = invite::redeem_proof(secret, &self.id, &id, &member).unwrap();
         let op = Op::InviteRedeem { invite_id: id, proof, member: joiner.member.clone() };
@@ -455,7 +475,7 @@ fn sign(env: &mut Value, key: &SigningKey) {
     env["sig"] = json!(key.sign_value(Domain::Envelope, env).unwrap());
 }
 
-fn end(peer: &Peer) -> Value {
+fn end(peer: &TestMemberDevice) -> Value {
     json!({"person": peer.member.person, "device": peer.machine(), "agent": "api"})
 }
 
@@ -497,9 +517,9 @@ fn errored(frames: &[Value], code: &str) {
 
 /// Asserts that the relay sent this error and closed with this code.
 #[track_caller]
-fn closed(seen: &[Seen], error: &str, code: u16) {
+fn closed(seen: &[ObservedConnEvent], error: &str, code: u16) {
     match seen {
-        [Seen::Frame(frame), Seen::Closed(number)] => {
+        [ObservedConnEvent::Frame(frame), ObservedConnEvent::Closed(number)] => {
             assert_eq!(frame["t"], "error", "{seen:?}");
             assert_eq!(frame["code"], error, "{seen:?}");
             assert_eq!(*number, code, "{seen:?}");

@@ -8,8 +8,8 @@ use messaging_store::{Effects, StoreError, View};
 
 use crate::config::RelayLimits;
 use crate::engine::RelayEngine;
-use crate::events::Event;
-use crate::input::Out;
+use crate::events::RelayLogEvent;
+use crate::input::RelayEffect;
 use crate::store::teams;
 
 /// The usage from which the log warns, in percent.
@@ -19,7 +19,7 @@ const REPEAT_MS: u64 = 600_000;
 
 /// A limit on something that accumulates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Cap {
+pub(crate) enum RelayLimitKind {
     PairRows,
     PairBytes,
     RecipientRows,
@@ -33,9 +33,9 @@ pub(crate) enum Cap {
     Teams,
 }
 
-impl Cap {
+impl RelayLimitKind {
     /// Pairs an amount with this limit's name and size.
-    pub(crate) fn usage(self, used: u64, limits: &RelayLimits) -> Usage {
+    pub(crate) fn usage(self, used: u64, limits: &RelayLimits) -> LimitUsage {
         let (name, limit) = match self {
             Self::PairRows => ("pair-rows", limits.queue_per_sender),
             Self::PairBytes => ("pair-bytes", limits.queue_bytes_per_machine / 4),
@@ -49,13 +49,13 @@ impl Cap {
             Self::BufferedBytes => ("max-buffered-bytes", limits.buffered_bytes as u64),
             Self::Teams => ("max-teams", limits.max_teams),
         };
-        Usage { name, used, limit }
+        LimitUsage { name, used, limit }
     }
 }
 
 /// How full a limit is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Usage {
+pub struct LimitUsage {
     /// The limit's name in logs and metrics. It is the name of its flag, if it has one.
     pub name: &'static str,
     /// The amount that is used or wanted.
@@ -64,7 +64,7 @@ pub struct Usage {
     pub limit: u64,
 }
 
-impl Usage {
+impl LimitUsage {
     pub(crate) const fn fits(self) -> bool {
         self.used <= self.limit
     }
@@ -72,20 +72,25 @@ impl Usage {
 
 /// When each limit was last logged as near, and as reached.
 #[derive(Debug, Default)]
-pub(crate) struct Warnings(BTreeMap<(&'static str, bool), Mono>);
+pub(crate) struct LimitWarningTimes(BTreeMap<(&'static str, bool), Mono>);
 
-impl Warnings {
+impl LimitWarningTimes {
     /// Returns whether an amount fits its limit, and logs if it is near or over.
-    pub(crate) fn check(&mut self, usage: Usage, now: Mono, out: &mut Effects<Out>) -> bool {
+    pub(crate) fn check(
+        &mut self,
+        usage: LimitUsage,
+        now: Mono,
+        out: &mut Effects<RelayEffect>,
+    ) -> bool {
         let fits = usage.fits();
         let is_near = usage.used.saturating_mul(100) >= usage.limit.saturating_mul(NEAR_PERCENT);
         let key = (usage.name, fits);
         if is_near && self.0.get(&key).is_none_or(|at| now.since(*at) >= REPEAT_MS) {
             self.0.insert(key, now);
-            out.push(Out::Log(if fits {
-                Event::LimitNear(usage)
+            out.push(RelayEffect::Log(if fits {
+                RelayLogEvent::LimitNear(usage)
             } else {
-                Event::LimitReached(usage)
+                RelayLogEvent::LimitReached(usage)
             }));
         }
         fits
@@ -96,12 +101,12 @@ impl RelayEngine {
     /// Returns how full each limit is. A limit for each device gives its fullest device.
     ///
     /// Cost: linear in the devices, and a count of the teams.
-    pub fn usage(&self, rows: &View<'_>) -> Result<Vec<Usage>, StoreError> {
+    pub fn usage(&self, rows: &View<'_>) -> Result<Vec<LimitUsage>, StoreError> {
         let mut amounts = Vec::from(self.quotas.fullest());
-        amounts.push((Cap::Connections, self.conns.linked() as u64));
-        amounts.push((Cap::BufferedBytes, self.conns.buffered() as u64));
+        amounts.push((RelayLimitKind::Connections, self.conns.linked() as u64));
+        amounts.push((RelayLimitKind::BufferedBytes, self.conns.buffered() as u64));
         if self.realms.directory.is_none() {
-            amounts.push((Cap::Teams, teams::total(rows)?));
+            amounts.push((RelayLimitKind::Teams, teams::total(rows)?));
         }
         Ok(amounts.into_iter().map(|(cap, used)| cap.usage(used, &self.config.limits)).collect())
     }

@@ -16,7 +16,8 @@ use messaging_core::relay_auth::{Challenge, HostedHello};
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_relay::TwoThreads;
 use messaging_relay_engine::{
-    Answer, Config, ConnId, Errand, In, Out, Prepared, Preparer, RelayEngine,
+    BackgroundJobResult, ConnId, FramePreparer, PreparedFrame, RelayBackgroundJob, RelayEffect,
+    RelayEngine, RelayEngineConfig, RelayInput,
 };
 use messaging_store::Loop;
 use serde_json::json;
@@ -99,7 +100,7 @@ fn device_key(number: u32, device: u8) -> SigningKey {
 pub struct Line {
     nonce: Nonce32,
     address: IpAddr,
-    frames: Vec<(usize, Prepared)>,
+    frames: Vec<(usize, PreparedFrame)>,
 }
 
 impl Line {
@@ -114,7 +115,7 @@ impl Line {
     fn of(number: u32, texts: &[String]) -> Self {
         let nonce = Nonce32::from_bytes(&random::bytes(&mut Dice::new(number.into())));
         let [_, b, c, d] = number.to_be_bytes();
-        let mut preparer = Preparer::new(RELAY, nonce);
+        let mut preparer = FramePreparer::new(RELAY, nonce);
         let frames = texts.iter().map(|text| (text.len(), preparer.prepare(text.as_bytes())));
         let frames = frames.collect();
         Self { nonce, address: IpAddr::V4(Ipv4Addr::new(10, b, c, d)), frames }
@@ -133,14 +134,14 @@ pub struct Said {
     /// The frames to send, each with its connection.
     pub texts: Vec<(ConnId, Arc<str>)>,
     /// The jobs to run outside the engine.
-    pub errands: Vec<Errand>,
+    pub errands: Vec<RelayBackgroundJob>,
 }
 
 /// A directory over a store on disk.
 pub struct Crowd {
     engine: Loop<RelayEngine>,
     people: People,
-    preparers: BTreeMap<ConnId, Preparer>,
+    preparers: BTreeMap<ConnId, FramePreparer>,
     conns: u64,
 }
 
@@ -149,7 +150,7 @@ impl Crowd {
     pub fn open(db: &Path, now: Now) -> Result<Self, Problem> {
         let directory = SimulatedDirectory::at(RELAY);
         let store = directory.store(Some(db))?;
-        let mut config = Config::new(RELAY);
+        let mut config = RelayEngineConfig::new(RELAY);
         // Lift the per-device rate limits, which are not what is measured here.
         config.limits.frames_per_minute = 1 << 40;
         config.limits.bytes_per_minute = 1 << 50;
@@ -180,27 +181,26 @@ impl Crowd {
     }
 
     /// Runs one turn. All socket writes succeed immediately.
-    pub fn turn(&mut self, now: Now, inputs: Vec<In>) -> Said {
+    pub fn turn(&mut self, now: Now, inputs: Vec<RelayInput>) -> Said {
         let mut said = Said::default();
         for out in self.engine.turn(now, inputs) {
             match out {
-                Out::Send { conn, text } => said.texts.push((conn, text)),
-                Out::Errand(errand) => said.errands.push(errand),
-                Out::Close { conn, .. } | Out::Terminate { conn } => {
+                RelayEffect::Send { conn, text } => said.texts.push((conn, text)),
+                RelayEffect::Errand(errand) => said.errands.push(errand),
+                RelayEffect::Close { conn, .. } | RelayEffect::Terminate { conn } => {
                     self.preparers.remove(&conn);
                 }
-                Out::Admitted { .. } | Out::Ready(_) | Out::Log(_) => {}
+                RelayEffect::Admitted { .. } | RelayEffect::Ready(_) | RelayEffect::Log(_) => {}
             }
         }
         let sent = said.texts.iter().filter(|(conn, _)| self.preparers.contains_key(conn));
-        let drained: Vec<In> =
-            sent.map(|(conn, text)| In::Drained { conn: *conn, bytes: text.len() }).collect();
+        let drained: Vec<RelayInput> = sent
+            .map(|(conn, text)| RelayInput::Drained { conn: *conn, bytes: text.len() })
+            .collect();
         if !drained.is_empty() {
-            said.errands.extend(
-                self.engine.turn(now, drained).into_iter().filter_map(|out| {
-                    if let Out::Errand(errand) = out { Some(errand) } else { None }
-                }),
-            );
+            said.errands.extend(self.engine.turn(now, drained).into_iter().filter_map(|out| {
+                if let RelayEffect::Errand(errand) = out { Some(errand) } else { None }
+            }));
         }
         said
     }
@@ -208,15 +208,15 @@ impl Crowd {
     /// Ticks until nothing is due at `now`, running errands synchronously.
     pub fn settle(&mut self, now: Now) {
         while self.deadline().is_some_and(|at| at <= now.mono) {
-            self.turn_and_run(now, vec![In::Tick]);
+            self.turn_and_run(now, vec![RelayInput::Tick]);
         }
     }
 
     /// Runs one turn and all errands that result from it. Returns the frames sent.
-    fn turn_and_run(&mut self, now: Now, inputs: Vec<In>) -> Vec<(ConnId, Arc<str>)> {
+    fn turn_and_run(&mut self, now: Now, inputs: Vec<RelayInput>) -> Vec<(ConnId, Arc<str>)> {
         let Said { mut texts, mut errands } = self.turn(now, inputs);
         while let Some(errand) = errands.pop() {
-            let said = self.turn(now, vec![In::Answer(run(errand))]);
+            let said = self.turn(now, vec![RelayInput::Answer(run(errand))]);
             texts.extend(said.texts);
             errands.extend(said.errands);
         }
@@ -226,15 +226,16 @@ impl Crowd {
     /// Binds all devices in a `Line`. Errors: a binding was refused.
     pub fn bind(&mut self, now: Now, line: Line) -> Result<usize, Problem> {
         let conn = self.next_conn();
-        let mut inputs = vec![In::Opened { conn, address: line.address, nonce: line.nonce }];
+        let mut inputs =
+            vec![RelayInput::Opened { conn, address: line.address, nonce: line.nonce }];
         let count = line.frames.len();
-        inputs.extend(line.frames.into_iter().map(|(bytes, frame)| In::Frame {
+        inputs.extend(line.frames.into_iter().map(|(bytes, frame)| RelayInput::Frame {
             conn,
             bytes,
             frame,
         }));
         let texts = self.turn_and_run(now, inputs);
-        self.turn(now, vec![In::Closed { conn }]);
+        self.turn(now, vec![RelayInput::Closed { conn }]);
         let done = texts.iter().filter(|(_, text)| text.contains(r#""dir.ok""#)).count();
         if done == count {
             return Ok(done);
@@ -266,9 +267,9 @@ impl Crowd {
     pub fn enter(&mut self, now: Now, number: u32) -> Result<ConnId, Problem> {
         let conn = self.next_conn();
         let nonce = Nonce32::from_bytes(&random::bytes(&mut Dice::new(conn.0)));
-        self.preparers.insert(conn, Preparer::new(RELAY, nonce));
+        self.preparers.insert(conn, FramePreparer::new(RELAY, nonce));
         let address = IpAddr::V4(Ipv4Addr::LOCALHOST);
-        self.turn(now, vec![In::Opened { conn, address, nonce }]);
+        self.turn(now, vec![RelayInput::Opened { conn, address, nonce }]);
         let hello = self.people.hello(number, nonce, now.wall)?;
         let hello = self.frame(conn, &hello).ok_or("no connection")?;
         let said = self.turn(now, vec![hello]);
@@ -277,9 +278,9 @@ impl Crowd {
     }
 
     /// Prepares an incoming frame as the connection's task would.
-    pub fn frame(&mut self, conn: ConnId, text: &str) -> Option<In> {
+    pub fn frame(&mut self, conn: ConnId, text: &str) -> Option<RelayInput> {
         let frame = self.preparers.get_mut(&conn)?.prepare(text.as_bytes());
-        Some(In::Frame { conn, bytes: text.len(), frame })
+        Some(RelayInput::Frame { conn, bytes: text.len(), frame })
     }
 
     fn next_conn(&mut self) -> ConnId {
@@ -291,7 +292,7 @@ impl Crowd {
 /// Runs one of the engine's external jobs locally, in place of the relay's I/O layer and the
 /// services it contacts.
 #[must_use]
-pub fn run(errand: Errand) -> Answer {
+pub fn run(errand: RelayBackgroundJob) -> BackgroundJobResult {
     directory::answer(errand, &mut Vec::new(), &TwoThreads::default())
 }
 

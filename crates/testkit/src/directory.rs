@@ -9,8 +9,8 @@ use messaging_core::ids::HostedPerson;
 use messaging_core::keys::SigningKey;
 use messaging_core::time::Now;
 use messaging_relay_engine::{
-    Answer, Config, DIRECTORY_RELAY, DirectoryConfig, Errand, FeedAnswer, RelayEngine, ServiceKey,
-    WakeAnswer, directory_records,
+    AccountFeedResponse, BackgroundJobResult, DIRECTORY_RELAY, DirectoryConfig, HostWakeResponse,
+    RelayBackgroundJob, RelayEngine, RelayEngineConfig, ServiceKey, directory_records,
 };
 use messaging_store::{Store, View};
 use serde_json::{Value, json};
@@ -63,7 +63,7 @@ impl SimulatedDirectory {
     /// Loads the engine from its store, and appends the lines that the witness file lacks.
     pub(crate) fn load(
         &self,
-        relay: Config,
+        relay: RelayEngineConfig,
         store: &Store,
         witness: &mut Vec<WitnessLine>,
         now: Now,
@@ -78,19 +78,25 @@ impl SimulatedDirectory {
 
 /// Runs an errand in the simplest surroundings: the account service has its first key and no
 /// deletion feed, and no host answers a wake.
-pub(crate) fn answer(errand: Errand, witness: &mut Vec<WitnessLine>, split: &impl Split) -> Answer {
+pub(crate) fn answer(
+    errand: RelayBackgroundJob,
+    witness: &mut Vec<WitnessLine>,
+    split: &impl Split,
+) -> BackgroundJobResult {
     match errand {
-        Errand::Keys(document) => {
-            Answer::Keys { document, text: Some(key_set(0).to_string().into_bytes()) }
+        RelayBackgroundJob::Keys(document) => {
+            BackgroundJobResult::Keys { document, text: Some(key_set(0).to_string().into_bytes()) }
         }
-        Errand::Epoch(plan) => Answer::Epoch(Box::new(plan.make(split))),
-        Errand::Witness(lines) => {
+        RelayBackgroundJob::Epoch(plan) => BackgroundJobResult::Epoch(Box::new(plan.make(split))),
+        RelayBackgroundJob::Witness(lines) => {
             witness.extend(lines);
-            Answer::Witness(true)
+            BackgroundJobResult::Witness(true)
         }
-        Errand::Resume(conn) => Answer::Resume(conn),
-        Errand::Feed(_) => Answer::Feed(FeedAnswer::Failed),
-        Errand::Wake(ask) => Answer::Wake { device: ask.device, answer: WakeAnswer::Silence },
+        RelayBackgroundJob::Resume(conn) => BackgroundJobResult::Resume(conn),
+        RelayBackgroundJob::Feed(_) => BackgroundJobResult::Feed(AccountFeedResponse::Failed),
+        RelayBackgroundJob::Wake(ask) => {
+            BackgroundJobResult::Wake { device: ask.device, answer: HostWakeResponse::Silence }
+        }
     }
 }
 

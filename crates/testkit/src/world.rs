@@ -23,7 +23,7 @@ use crate::network::{Carried, Network};
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::Ms;
 use messaging_directory_client::{IssuerHttpResponse, WebRequestId};
-use messaging_relay_engine::Errand;
+use messaging_relay_engine::RelayBackgroundJob;
 use messaging_store::FaultPlan;
 use std::sync::Arc;
 
@@ -91,7 +91,7 @@ enum Event {
     Hung(ClientId),
     Reminder(u64),
     /// An external job (errand) of the directory completes.
-    Errand(u32, Box<Errand>),
+    Errand(u32, Box<RelayBackgroundJob>),
     /// The account service's response to a daemon, or `None` on failure.
     Web(usize, u32, WebRequestId, Option<IssuerHttpResponse>),
 }
@@ -235,7 +235,7 @@ impl World {
     /// Asks a process to stop gracefully.
     pub fn stop(&mut self, party: Party) {
         match party {
-            Party::Relay => self.relay_input(messaging_relay_engine::In::Stop),
+            Party::Relay => self.relay_input(messaging_relay_engine::RelayInput::Stop),
             Party::Daemon(machine) => {
                 self.daemon_input(machine, messaging_daemon_engine::DaemonInput::Stop);
             }
@@ -341,7 +341,7 @@ impl World {
     fn ticked(&mut self, party: Party, life: u32, at: At) {
         match party {
             Party::Relay if self.relay.expects_tick(life, at) => {
-                self.relay_input(messaging_relay_engine::In::Tick);
+                self.relay_input(messaging_relay_engine::RelayInput::Tick);
             }
             Party::Daemon(machine) => {
                 let expected = self

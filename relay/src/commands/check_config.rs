@@ -231,7 +231,7 @@ mod tests {
     use crate::directory::{DirectorySettings, KeyFile, WitnessError};
     use crate::serve::Relay;
     use messaging_core::keys::SigningKey;
-    use messaging_relay_engine::DirectoryRefused;
+    use messaging_relay_engine::DirectoryStartError;
     use messaging_runtime::log::{Level, Logger};
     use tempfile::TempDir;
 
@@ -283,11 +283,11 @@ mod tests {
         check(&good).unwrap();
 
         let other_key = check(&config("relay.db", 2)).unwrap_err();
-        assert_eq!(other_key, StartError::Directory(DirectoryRefused::EpochKey));
+        assert_eq!(other_key, StartError::Directory(DirectoryStartError::EpochKey));
         let behind = check(&config("new.db", 1)).unwrap_err();
         let is_behind = matches!(
             behind,
-            StartError::Directory(DirectoryRefused::BehindWitness { held: 0, .. })
+            StartError::Directory(DirectoryStartError::BehindWitness { held: 0, .. })
         );
         assert!(is_behind, "{behind}");
 

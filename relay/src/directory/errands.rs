@@ -10,7 +10,10 @@ use std::time::Duration;
 use messaging_core::directory::{KeyDocument, Split, WitnessLine};
 use messaging_core::{json, url};
 use messaging_egress::{EgressResponse, HttpRequestError};
-use messaging_relay_engine::{Answer, Errand, FeedAnswer, FeedAsk, WakeAnswer, WakeAsk};
+use messaging_relay_engine::{
+    AccountFeedRequest, AccountFeedResponse, BackgroundJobResult, HostWakeRequest,
+    HostWakeResponse, RelayBackgroundJob,
+};
 use messaging_runtime::log::{Level, Logger};
 use serde_json::Value;
 use tokio::runtime::Handle;
@@ -44,33 +47,36 @@ impl Errands {
     }
 
     /// Starts an errand without waiting for it.
-    pub(crate) fn send(&self, errand: Errand) {
+    pub(crate) fn send(&self, errand: RelayBackgroundJob) {
         let way_back = self.way_back.clone();
         let outside = Arc::clone(&self.outside);
         match errand {
-            Errand::Resume(conn) => way_back.answer(Answer::Resume(conn)),
-            Errand::Epoch(plan) => {
+            RelayBackgroundJob::Resume(conn) => way_back.answer(BackgroundJobResult::Resume(conn)),
+            RelayBackgroundJob::Epoch(plan) => {
                 self.runtime.spawn_blocking(move || {
-                    way_back.answer(Answer::Epoch(Box::new(plan.make(&TwoThreads::default()))));
+                    way_back.answer(BackgroundJobResult::Epoch(Box::new(
+                        plan.make(&TwoThreads::default()),
+                    )));
                 });
             }
-            Errand::Witness(lines) => {
+            RelayBackgroundJob::Witness(lines) => {
                 self.runtime.spawn_blocking(move || outside.remember(&lines, &way_back));
             }
-            Errand::Keys(document) => {
+            RelayBackgroundJob::Keys(document) => {
                 self.runtime.spawn(async move {
                     let text = outside.keys(document).await;
-                    way_back.answer(Answer::Keys { document, text });
+                    way_back.answer(BackgroundJobResult::Keys { document, text });
                 });
             }
-            Errand::Feed(ask) => {
-                self.runtime
-                    .spawn(async move { way_back.answer(Answer::Feed(outside.feed(ask).await)) });
+            RelayBackgroundJob::Feed(ask) => {
+                self.runtime.spawn(async move {
+                    way_back.answer(BackgroundJobResult::Feed(outside.feed(ask).await))
+                });
             }
-            Errand::Wake(ask) => {
+            RelayBackgroundJob::Wake(ask) => {
                 self.runtime.spawn(async move {
                     let answer = outside.wake(&ask).await;
-                    way_back.answer(Answer::Wake { device: ask.device, answer });
+                    way_back.answer(BackgroundJobResult::Wake { device: ask.device, answer });
                 });
             }
         }
@@ -94,10 +100,10 @@ impl Outside {
         let mut witness = self.witness.lock().unwrap_or_else(PoisonError::into_inner);
         while way_back.is_open() {
             match witness.append(lines) {
-                Ok(()) => return way_back.answer(Answer::Witness(true)),
+                Ok(()) => return way_back.answer(BackgroundJobResult::Witness(true)),
                 Err(WitnessError::Store(why)) => self.tell("witness", why),
                 Err(_) if matches!(*witness, Witness::File(_)) => {
-                    return way_back.answer(Answer::Witness(false));
+                    return way_back.answer(BackgroundJobResult::Witness(false));
                 }
                 // Stop the relay. When it next loads, it will find that the database contradicts
                 // the witness.
@@ -112,8 +118,8 @@ impl Outside {
         self.good("directory.keys", reply)
     }
 
-    async fn feed(&self, ask: FeedAsk) -> FeedAnswer {
-        let Some(url) = self.feed_url().await else { return FeedAnswer::Failed };
+    async fn feed(&self, ask: AccountFeedRequest) -> AccountFeedResponse {
+        let Some(url) = self.feed_url().await else { return AccountFeedResponse::Failed };
         let mut form = vec![
             ("client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer"),
             ("client_assertion", ask.assertion.as_str()),
@@ -121,14 +127,14 @@ impl Outside {
         form.extend(ask.cursor.as_deref().map(|cursor| ("cursor", cursor)));
         let reply = self.egress.post(&url, &form).await;
         match reply.as_ref().map_or(0, |reply| reply.status) {
-            410 => FeedAnswer::CursorExpired,
-            401 => FeedAnswer::Unauthorized,
+            410 => AccountFeedResponse::CursorExpired,
+            401 => AccountFeedResponse::Unauthorized,
             _ => match self.good("feed", reply) {
-                Some(page) => FeedAnswer::Page(page),
+                Some(page) => AccountFeedResponse::Page(page),
                 None => {
                     // The feed may have moved, so forget its URL.
                     *self.known_feed() = None;
-                    FeedAnswer::Failed
+                    AccountFeedResponse::Failed
                 }
             },
         }
@@ -155,15 +161,16 @@ impl Outside {
         self.feed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn wake(&self, ask: &WakeAsk) -> WakeAnswer {
+    async fn wake(&self, ask: &HostWakeRequest) -> HostWakeResponse {
         let form = [("client_assertion_type", "urn:jelly:wake"), ("ticket", ask.ticket.as_str())];
         match self.egress.post(&ask.url, &form).await {
-            Ok(reply) => {
-                WakeAnswer::Status { status: reply.status, retry_after_ms: reply.retry_after_ms }
-            }
+            Ok(reply) => HostWakeResponse::Status {
+                status: reply.status,
+                retry_after_ms: reply.retry_after_ms,
+            },
             Err(why) => {
                 self.tell("wake", why.name());
-                WakeAnswer::Silence
+                HostWakeResponse::Silence
             }
         }
     }

@@ -13,7 +13,7 @@ use hyper::header::{AUTHORIZATION, CACHE_CONTROL, HeaderValue};
 use hyper::{Method, Request, StatusCode};
 use messaging_core::code::Code;
 use messaging_core::file::{FileId, Layout, PATH, Token};
-use messaging_relay_engine::Standing;
+use messaging_relay_engine::DeviceMembership;
 use messaging_runtime::clock::wall;
 use serde_json::json;
 use tokio::time::timeout;
@@ -126,10 +126,10 @@ impl Files {
             .map_err(|failure| refused(StatusCode::UNAUTHORIZED, failure.code.as_str()))?;
         let by = (token.realm, token.device);
         match self.inbox.standing(vec![by]).await.ok_or(BUSY)?[..] {
-            [Standing::Current] => Ok(by),
+            [DeviceMembership::Current] => Ok(by),
             // Answer with a temporary error, so that the device tries again later and its upload is
             // not lost.
-            [Standing::Paused] => Err(PAUSED),
+            [DeviceMembership::Paused] => Err(PAUSED),
             _ => Err(refused(StatusCode::FORBIDDEN, Code::NotMember.as_str())),
         }
     }

@@ -1,13 +1,15 @@
 //! The metric families of a key directory. A team relay has none of them.
 //! Spec: §7
 
-use messaging_relay_engine::{DirectoryGauges, ErasedBy, Metrics, Polled, WakeOutcome};
+use messaging_relay_engine::{
+    DirectoryGauges, ErasureCause, FeedPollOutcome, RelayEngineCounters, WakeOutcome,
+};
 use messaging_runtime::clock;
 
 use super::text::{Kind, Text};
 use super::{by_word, of, seconds};
 
-pub(super) fn directory(page: &mut Text, counts: &Metrics, gauges: &DirectoryGauges) {
+pub(super) fn directory(page: &mut Text, counts: &RelayEngineCounters, gauges: &DirectoryGauges) {
     page.one("directory_epochs_total", Kind::Counter, "Total epochs created.", gauges.epochs);
     page.one(
         "directory_sth_age_seconds",
@@ -36,7 +38,7 @@ pub(super) fn directory(page: &mut Text, counts: &Metrics, gauges: &DirectoryGau
         Kind::Counter,
         "People erased, by cause.",
         "by",
-        [ErasedBy::Person, ErasedBy::Feed, ErasedBy::Dormant]
+        [ErasureCause::Person, ErasureCause::Feed, ErasureCause::Dormant]
             .map(|by| (by.name(), of(&counts.erasures, &by))),
     );
     page.each(
@@ -44,8 +46,13 @@ pub(super) fn directory(page: &mut Text, counts: &Metrics, gauges: &DirectoryGau
         Kind::Counter,
         "Responses from the account service's deletion feed.",
         "outcome",
-        [Polled::Page, Polled::Failed, Polled::CursorExpired, Polled::Unauthorized]
-            .map(|polled| (polled.name(), of(&counts.feed_polls, &polled))),
+        [
+            FeedPollOutcome::Page,
+            FeedPollOutcome::Failed,
+            FeedPollOutcome::CursorExpired,
+            FeedPollOutcome::Unauthorized,
+        ]
+        .map(|polled| (polled.name(), of(&counts.feed_polls, &polled))),
     );
     if let Some(at) = gauges.feed_read_at {
         page.one(
@@ -88,7 +95,7 @@ mod tests {
                 refused: 0,
                 feed_read_at,
             };
-            directory(&mut page, &Metrics::default(), &gauges);
+            directory(&mut page, &RelayEngineCounters::default(), &gauges);
             page.finish()
         };
         let name = "\ndirectory_feed_last_ok_timestamp_seconds ";

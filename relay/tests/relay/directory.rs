@@ -18,7 +18,7 @@ use messaging_core::keys::{Identity, SigningKey};
 use messaging_core::relay_auth::HostedHello;
 use messaging_core::time::{Mono, Now};
 use messaging_dev_issuer::{DevIssuer, IssuerResponseBody, IssuerServiceRequest};
-use messaging_relay::{Config, DirectoryRefused, DirectorySettings, KeyFile, Relay, StartError};
+use messaging_relay::{Config, DirectorySettings, DirectoryStartError, KeyFile, Relay, StartError};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::log::{Level, Logger};
 use messaging_wire::directory::{DirAsk, DirReply, DirRequest, Done, Lookup, PersonsAt, SthAsk};
@@ -349,8 +349,10 @@ async fn a_database_behind_its_witness_does_not_start() {
     let again = start("relay.db").await.unwrap();
     again.serve(async {}).await.unwrap();
     match start("new.db").await {
-        Err(StartError::Directory(DirectoryRefused::BehindWitness {
-            held: 0, witnessed, ..
+        Err(StartError::Directory(DirectoryStartError::BehindWitness {
+            held: 0,
+            witnessed,
+            ..
         })) => {
             assert!(witnessed >= 1);
         }

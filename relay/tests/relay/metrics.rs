@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 
 use messaging_core::code::Code;
-use messaging_relay_engine::Unready;
+use messaging_relay_engine::NotReadyReason;
 use messaging_wire::RelayFrame;
 
 use crate::harness::{Client, TestRelay, get, http, two_members};
@@ -112,7 +112,11 @@ async fn every_family_is_there_from_the_start_with_every_word_of_its_labels() {
     let words = |family, label, expected: &[&str]| {
         assert_eq!(page.words(family, label), expected.iter().copied().collect(), "{family}");
     };
-    words("relay_unready", "why", &[&Unready::ALL.map(Unready::name)[..], &["standby"]].concat());
+    words(
+        "relay_unready",
+        "why",
+        &[&NotReadyReason::ALL.map(NotReadyReason::name)[..], &["standby"]].concat(),
+    );
     words("relay_connections", "state", &["preauth", "auth"]);
     words(
         "relay_connections_refused_total",

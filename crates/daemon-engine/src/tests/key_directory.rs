@@ -15,8 +15,9 @@ use messaging_core::time::{Mono, Ms, Now};
 use messaging_core::url::origin;
 use messaging_directory_client::{DirectoryPins, IssuerHttpResponse};
 use messaging_relay_engine::{
-    Answer, Config, ConnId, DIRECTORY_RELAY, DirectoryConfig, Errand, FeedAnswer, In, Out,
-    Preparer, RelayEngine, ServiceKey, WakeAnswer, directory_records,
+    AccountFeedResponse, BackgroundJobResult, ConnId, DIRECTORY_RELAY, DirectoryConfig,
+    FramePreparer, HostWakeResponse, RelayBackgroundJob, RelayEffect, RelayEngine,
+    RelayEngineConfig, RelayInput, ServiceKey, directory_records,
 };
 use messaging_store::{Loop, Store};
 use messaging_wire::{ClientFrame, text};
@@ -34,7 +35,7 @@ pub(crate) struct InMemoryDirectory {
     issuer: Issuer,
     jwks: Option<String>,
     links: BTreeMap<usize, (LinkId, ConnId)>,
-    preparers: BTreeMap<ConnId, Preparer>,
+    preparers: BTreeMap<ConnId, FramePreparer>,
     conns: u64,
     rng: SeededRandom,
     frames: VecDeque<(usize, LinkId, String)>,
@@ -67,7 +68,8 @@ impl InMemoryDirectory {
             records.iter().map(|(name, value)| (*name, value.as_str())).collect();
         let store = Store::memory(&DIRECTORY_RELAY, &records).unwrap();
         let (engine, _) =
-            RelayEngine::load_directory(Config::new(own), config, &store, None, now).unwrap();
+            RelayEngine::load_directory(RelayEngineConfig::new(own), config, &store, None, now)
+                .unwrap();
         Self::over(store, engine, None, now)
     }
 
@@ -86,7 +88,7 @@ impl InMemoryDirectory {
             heard: Vec::new(),
             refuses: VecDeque::new(),
         };
-        directory.turn(now, In::Tick);
+        directory.turn(now, RelayInput::Tick);
         directory
     }
 
@@ -138,23 +140,26 @@ impl InMemoryDirectory {
     }
 
     pub(crate) fn tick(&mut self, now: Now) {
-        self.turn(now, In::Tick);
+        self.turn(now, RelayInput::Tick);
     }
 
     pub(crate) fn opened(&mut self, at: usize, link: LinkId, now: Now) {
         self.conns += 1;
         let conn = ConnId(self.conns);
         let nonce = Nonce32::from_bytes(&random::bytes(&mut self.rng));
-        self.preparers.insert(conn, Preparer::new(origin(URL).unwrap(), nonce));
+        self.preparers.insert(conn, FramePreparer::new(origin(URL).unwrap(), nonce));
         self.links.insert(at, (link, conn));
-        self.turn(now, In::Opened { conn, address: IpAddr::V4(Ipv4Addr::LOCALHOST), nonce });
+        self.turn(
+            now,
+            RelayInput::Opened { conn, address: IpAddr::V4(Ipv4Addr::LOCALHOST), nonce },
+        );
     }
 
     pub(crate) fn closed(&mut self, at: usize, link: LinkId, now: Now) {
         if let Some((_, conn)) = self.links.get(&at).copied().filter(|(held, _)| *held == link) {
             self.links.remove(&at);
             self.preparers.remove(&conn);
-            self.turn(now, In::Closed { conn });
+            self.turn(now, RelayInput::Closed { conn });
         }
     }
 
@@ -171,7 +176,7 @@ impl InMemoryDirectory {
         }
         self.heard.push((at, frame));
         let frame = self.preparers.get_mut(&conn).unwrap().prepare(said.as_bytes());
-        self.turn(now, In::Frame { conn, bytes: said.len(), frame });
+        self.turn(now, RelayInput::Frame { conn, bytes: said.len(), frame });
     }
 
     pub(crate) fn next_frame(&mut self) -> Option<(usize, LinkId, String)> {
@@ -182,25 +187,25 @@ impl InMemoryDirectory {
         self.hang_ups.pop_front()
     }
 
-    fn turn(&mut self, now: Now, input: In) {
+    fn turn(&mut self, now: Now, input: RelayInput) {
         let mut inputs = vec![input];
         while !inputs.is_empty() {
             let mut next = Vec::new();
             for out in self.engine.turn(now, std::mem::take(&mut inputs)) {
                 match out {
-                    Out::Send { conn, text } => {
-                        next.push(In::Drained { conn, bytes: text.len() });
+                    RelayEffect::Send { conn, text } => {
+                        next.push(RelayInput::Drained { conn, bytes: text.len() });
                         if let Some((at, link)) = self.link_of(conn) {
                             self.frames.push_back((at, link, text.to_string()));
                         }
                     }
-                    Out::Close { conn, code } => {
+                    RelayEffect::Close { conn, code } => {
                         self.hang_up(conn, code.number());
-                        next.push(In::Closed { conn });
+                        next.push(RelayInput::Closed { conn });
                     }
-                    Out::Terminate { conn } => self.hang_up(conn, 1006),
-                    Out::Errand(errand) => next.push(In::Answer(self.run(errand))),
-                    Out::Admitted { .. } | Out::Ready(_) | Out::Log(_) => {}
+                    RelayEffect::Terminate { conn } => self.hang_up(conn, 1006),
+                    RelayEffect::Errand(errand) => next.push(RelayInput::Answer(self.run(errand))),
+                    RelayEffect::Admitted { .. } | RelayEffect::Ready(_) | RelayEffect::Log(_) => {}
                 }
             }
             inputs = next;
@@ -219,14 +224,20 @@ impl InMemoryDirectory {
         }
     }
 
-    fn run(&self, errand: Errand) -> Answer {
+    fn run(&self, errand: RelayBackgroundJob) -> BackgroundJobResult {
         match errand {
-            Errand::Keys(document) => Answer::Keys { document, text: Some(self.keys()) },
-            Errand::Epoch(plan) => Answer::Epoch(Box::new(plan.make(&InOrder))),
-            Errand::Witness(_) => Answer::Witness(true),
-            Errand::Resume(conn) => Answer::Resume(conn),
-            Errand::Feed(_) => Answer::Feed(FeedAnswer::Failed),
-            Errand::Wake(ask) => Answer::Wake { device: ask.device, answer: WakeAnswer::Silence },
+            RelayBackgroundJob::Keys(document) => {
+                BackgroundJobResult::Keys { document, text: Some(self.keys()) }
+            }
+            RelayBackgroundJob::Epoch(plan) => {
+                BackgroundJobResult::Epoch(Box::new(plan.make(&InOrder)))
+            }
+            RelayBackgroundJob::Witness(_) => BackgroundJobResult::Witness(true),
+            RelayBackgroundJob::Resume(conn) => BackgroundJobResult::Resume(conn),
+            RelayBackgroundJob::Feed(_) => BackgroundJobResult::Feed(AccountFeedResponse::Failed),
+            RelayBackgroundJob::Wake(ask) => {
+                BackgroundJobResult::Wake { device: ask.device, answer: HostWakeResponse::Silence }
+            }
         }
     }
 }

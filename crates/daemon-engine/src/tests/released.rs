@@ -54,8 +54,8 @@ impl ReleasedDataFixture {
     }
 }
 
-fn relay_config() -> messaging_relay_engine::Config {
-    messaging_relay_engine::Config::new(origin(URL).unwrap())
+fn relay_config() -> messaging_relay_engine::RelayEngineConfig {
+    messaging_relay_engine::RelayEngineConfig::new(origin(URL).unwrap())
 }
 
 fn check_team(name: &str) {

@@ -12,8 +12,9 @@ use messaging_core::testing::SeededRandom;
 use messaging_core::time::{Mono, Now};
 use messaging_dev_issuer::{AccountService, IssuerResponseBody, IssuerServiceRequest};
 use messaging_relay_engine::{
-    Answer, Config, ConnId, DIRECTORY_RELAY, DirectoryConfig, Errand, FeedAnswer, In, Out,
-    Preparer, RelayEngine, ServiceKey, WakeAnswer, directory_records,
+    AccountFeedResponse, BackgroundJobResult, ConnId, DIRECTORY_RELAY, DirectoryConfig,
+    FramePreparer, HostWakeResponse, RelayBackgroundJob, RelayEffect, RelayEngine,
+    RelayEngineConfig, RelayInput, ServiceKey, directory_records,
 };
 use messaging_store::{Loop, Store};
 use messaging_wire::CloseCode;
@@ -29,7 +30,7 @@ pub(crate) struct SimDirectoryServer {
     previous_key: Option<SigningKey>,
     witness: Vec<WitnessLine>,
     rng: SeededRandom,
-    preparers: BTreeMap<ConnId, Preparer>,
+    preparers: BTreeMap<ConnId, FramePreparer>,
     conns: u64,
 }
 
@@ -38,7 +39,7 @@ pub(crate) struct SimDirectoryServer {
 pub(crate) struct DirectoryTurnOutput {
     pub(crate) texts: Vec<(ConnId, String)>,
     pub(crate) closed: Vec<(ConnId, Option<CloseCode>)>,
-    pub(crate) errands: Vec<Errand>,
+    pub(crate) errands: Vec<RelayBackgroundJob>,
 }
 
 impl SimDirectoryServer {
@@ -86,7 +87,7 @@ impl SimDirectoryServer {
             Store::memory(&DIRECTORY_RELAY, &records).unwrap()
         });
         let last = self.witness.iter().max_by_key(|line| line.size).copied();
-        let relay = Config::new(ORIGIN);
+        let relay = RelayEngineConfig::new(ORIGIN);
         let (engine, lines) =
             RelayEngine::load_directory(relay, config, &disk, last.as_ref(), now).unwrap();
         self.witness.extend(lines);
@@ -107,7 +108,7 @@ impl SimDirectoryServer {
         self.engine.as_ref().and_then(Loop::deadline)
     }
 
-    pub(crate) fn turn(&mut self, now: Now, inputs: Vec<In>) -> DirectoryTurnOutput {
+    pub(crate) fn turn(&mut self, now: Now, inputs: Vec<RelayInput>) -> DirectoryTurnOutput {
         let mut said = DirectoryTurnOutput::default();
         let Some(engine) = &mut self.engine else { return said };
         let mut inputs = inputs;
@@ -115,14 +116,14 @@ impl SimDirectoryServer {
             let mut next = Vec::new();
             for out in engine.turn(now, std::mem::take(&mut inputs)) {
                 match out {
-                    Out::Send { conn, text } => {
-                        next.push(In::Drained { conn, bytes: text.len() });
+                    RelayEffect::Send { conn, text } => {
+                        next.push(RelayInput::Drained { conn, bytes: text.len() });
                         said.texts.push((conn, text.to_string()));
                     }
-                    Out::Close { conn, code } => said.closed.push((conn, Some(code))),
-                    Out::Terminate { conn } => said.closed.push((conn, None)),
-                    Out::Errand(errand) => said.errands.push(errand),
-                    Out::Admitted { .. } | Out::Ready(_) | Out::Log(_) => {}
+                    RelayEffect::Close { conn, code } => said.closed.push((conn, Some(code))),
+                    RelayEffect::Terminate { conn } => said.closed.push((conn, None)),
+                    RelayEffect::Errand(errand) => said.errands.push(errand),
+                    RelayEffect::Admitted { .. } | RelayEffect::Ready(_) | RelayEffect::Log(_) => {}
                 }
             }
             inputs = next;
@@ -134,9 +135,9 @@ impl SimDirectoryServer {
         self.conns += 1;
         let conn = ConnId(self.conns);
         let nonce = Nonce32::from_bytes(&random::bytes(&mut self.rng));
-        self.preparers.insert(conn, Preparer::new(ORIGIN, nonce));
+        self.preparers.insert(conn, FramePreparer::new(ORIGIN, nonce));
         let address = IpAddr::V4(Ipv4Addr::LOCALHOST);
-        (conn, self.turn(now, vec![In::Opened { conn, address, nonce }]))
+        (conn, self.turn(now, vec![RelayInput::Opened { conn, address, nonce }]))
     }
 
     pub(crate) fn hear(&mut self, now: Now, conn: ConnId, text: &str) -> DirectoryTurnOutput {
@@ -144,25 +145,25 @@ impl SimDirectoryServer {
             return DirectoryTurnOutput::default();
         };
         let frame = preparer.prepare(text.as_bytes());
-        self.turn(now, vec![In::Frame { conn, bytes: text.len(), frame }])
+        self.turn(now, vec![RelayInput::Frame { conn, bytes: text.len(), frame }])
     }
 
     pub(crate) fn hang_up(&mut self, now: Now, conn: ConnId) -> DirectoryTurnOutput {
         if self.preparers.remove(&conn).is_none() {
             return DirectoryTurnOutput::default();
         }
-        self.turn(now, vec![In::Closed { conn }])
+        self.turn(now, vec![RelayInput::Closed { conn }])
     }
 
     /// Runs a background task that the relay requested.
     pub(crate) fn run(
         &mut self,
         now: Now,
-        errand: Errand,
+        errand: RelayBackgroundJob,
         accounts: &mut AccountService,
     ) -> DirectoryTurnOutput {
         let answer = match errand {
-            Errand::Keys(document) => {
+            RelayBackgroundJob::Keys(document) => {
                 let path = match document {
                     KeyDocument::KeySet => "/.well-known/jwks.json",
                     KeyDocument::History => "/.well-known/jwks-history.json",
@@ -176,17 +177,21 @@ impl SimDirectoryServer {
                     }
                     _ => None,
                 };
-                Answer::Keys { document, text }
+                BackgroundJobResult::Keys { document, text }
             }
-            Errand::Epoch(plan) => Answer::Epoch(Box::new(plan.make(&InOrder))),
-            Errand::Witness(lines) => {
+            RelayBackgroundJob::Epoch(plan) => {
+                BackgroundJobResult::Epoch(Box::new(plan.make(&InOrder)))
+            }
+            RelayBackgroundJob::Witness(lines) => {
                 self.witness.extend(lines);
-                Answer::Witness(true)
+                BackgroundJobResult::Witness(true)
             }
-            Errand::Resume(conn) => Answer::Resume(conn),
-            Errand::Feed(_) => Answer::Feed(FeedAnswer::Failed),
-            Errand::Wake(ask) => Answer::Wake { device: ask.device, answer: WakeAnswer::Silence },
+            RelayBackgroundJob::Resume(conn) => BackgroundJobResult::Resume(conn),
+            RelayBackgroundJob::Feed(_) => BackgroundJobResult::Feed(AccountFeedResponse::Failed),
+            RelayBackgroundJob::Wake(ask) => {
+                BackgroundJobResult::Wake { device: ask.device, answer: HostWakeResponse::Silence }
+            }
         };
-        self.turn(now, vec![In::Answer(answer)])
+        self.turn(now, vec![RelayInput::Answer(answer)])
     }
 }

@@ -16,7 +16,7 @@ use messaging_directory_client::{
     DirectoryClientEvent, DirectoryOp, DirectoryOpError, DirectoryOpOutput, DirectoryPins,
     IssuerHttpRequest, IssuerHttpResponse, RequiredFreshness, WebRequestId,
 };
-use messaging_relay_engine::{ConnId, Errand, In};
+use messaging_relay_engine::{ConnId, RelayBackgroundJob, RelayInput};
 use messaging_wire::directory::DirRequest;
 use messaging_wire::{ClientFrame, CloseCode, RelayFrame};
 
@@ -33,7 +33,7 @@ enum ClientSimEvent {
     Gone(ConnId, Option<CloseCode>),
     Dial(usize),
     Web(usize, WebRequestId, IssuerHttpRequest),
-    Errand(Errand),
+    Errand(RelayBackgroundJob),
 }
 
 /// The whole simulation.
@@ -82,7 +82,7 @@ impl DirectoryClientSim {
 
     pub(crate) fn start_relay(&mut self) {
         self.relay.start(self.now);
-        let said = self.relay.turn(self.now, vec![In::Tick]);
+        let said = self.relay.turn(self.now, vec![RelayInput::Tick]);
         self.take_said(said);
     }
 
@@ -195,7 +195,7 @@ impl DirectoryClientSim {
         } else {
             // A tick that is due at once still takes a moment.
             self.move_to(next.max(self.now.mono.plus(1)));
-            let said = self.relay.turn(self.now, vec![In::Tick]);
+            let said = self.relay.turn(self.now, vec![RelayInput::Tick]);
             self.take_said(said);
         }
         true
@@ -214,7 +214,7 @@ impl DirectoryClientSim {
             self.after(HOP_MS, ClientSimEvent::Gone(conn, code));
         }
         for errand in said.errands {
-            let takes = if matches!(errand, Errand::Resume(_)) { 0 } else { 30 };
+            let takes = if matches!(errand, RelayBackgroundJob::Resume(_)) { 0 } else { 30 };
             self.after(takes, ClientSimEvent::Errand(errand));
         }
     }

@@ -6,13 +6,13 @@ use messaging_core::time::Now;
 use messaging_store::Turn;
 use messaging_wire::RecvAck;
 
-use super::schedule::Named;
+use super::schedule::AckMatch;
 use crate::engine::RelayEngine;
-use crate::halt::{Halt, Refusal};
-use crate::input::{ConnId, In};
-use crate::prepare::Kind;
-use crate::staged::Staged;
-use crate::store::{Party, queue};
+use crate::halt::{FrameHandlingError, FrameRefusal};
+use crate::input::{ConnId, RelayInput};
+use crate::prepare::PreparedFrameKind;
+use crate::staged::StagedChange;
+use crate::store::{RealmDeviceId, queue};
 
 impl RelayEngine {
     /// Whether committing `input` may be deferred to a later commit. That holds for an ack, if no
@@ -21,17 +21,17 @@ impl RelayEngine {
     /// An ack's commit is never confirmed to anyone. If a crash loses it, the envelope is sent
     /// again and the recipient recognizes the duplicate.
     #[must_use]
-    pub fn can_wait(&self, input: &In) -> bool {
-        let In::Frame { conn, frame, .. } = input else { return false };
-        matches!(frame.kind, Kind::RecvAck(_))
+    pub fn can_wait(&self, input: &RelayInput) -> bool {
+        let RelayInput::Frame { conn, frame, .. } = input else { return false };
+        matches!(frame.kind, PreparedFrameKind::RecvAck(_))
             && self.conns.link(*conn).is_some_and(|link| !link.deliveries.has_rows())
     }
 
     /// Returns the queue position of the delivery that `ack` names, if it is in flight.
-    pub(crate) fn in_flight(&self, conn: ConnId, ack: &RecvAck) -> Option<queue::Pos> {
+    pub(crate) fn in_flight(&self, conn: ConnId, ack: &RecvAck) -> Option<queue::QueuePosition> {
         match self.conns.link(conn)?.deliveries.named(&ack.id, ack.from.as_ref()) {
-            Named::One(pos) => Some(pos),
-            Named::None | Named::Several => None,
+            AckMatch::One(pos) => Some(pos),
+            AckMatch::None | AckMatch::Several => None,
         }
     }
 
@@ -40,22 +40,22 @@ impl RelayEngine {
         &mut self,
         turn: &mut Turn<'_>,
         conn: ConnId,
-        party: &Party,
+        party: &RealmDeviceId,
         bytes: usize,
         ack: &RecvAck,
-    ) -> Result<(), Halt> {
+    ) -> Result<(), FrameHandlingError> {
         self.charge_ack(conn, party, bytes, turn.now)?;
         let Some(link) = self.conns.link(conn) else { return Ok(()) };
         let named = link.deliveries.named(&ack.id, ack.from.as_ref());
         let place = match (named, &ack.from) {
-            (Named::One(pos), _) => link.deliveries.flight(pos),
+            (AckMatch::One(pos), _) => link.deliveries.flight(pos),
             // Not in flight here, but perhaps it was on an earlier link.
-            (Named::None, Some(sender)) => queue::find(&turn.tx, party, sender, &ack.id)?,
-            (Named::None, None) | (Named::Several, _) => None,
+            (AckMatch::None, Some(sender)) => queue::find(&turn.tx, party, sender, &ack.id)?,
+            (AckMatch::None, None) | (AckMatch::Several, _) => None,
         };
-        if let Named::One(pos) = named {
+        if let AckMatch::One(pos) = named {
             // The delivery ends even if its row is already gone.
-            self.staged.push(Staged::Ended { conn, pos });
+            self.staged.push(StagedChange::Ended { conn, pos });
         }
         let Some(place) = place else { return Ok(()) };
         let is_deleted = if self.prefetched.queued.contains(&place.pos) {
@@ -64,8 +64,8 @@ impl RelayEngine {
             queue::delete(&mut turn.tx, place.pos)?
         };
         if is_deleted {
-            if named == Named::None {
-                self.staged.push(Staged::Ended { conn, pos: place.pos });
+            if named == AckMatch::None {
+                self.staged.push(StagedChange::Ended { conn, pos: place.pos });
             }
             self.leave(*party, &place);
         }
@@ -77,14 +77,14 @@ impl RelayEngine {
     fn charge_ack(
         &mut self,
         conn: ConnId,
-        party: &Party,
+        party: &RealmDeviceId,
         bytes: usize,
         now: Now,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), FrameRefusal> {
         let paid = bytes <= RECV_ACK_FREE_BYTES
             && self.conns.link_mut(conn).is_some_and(|link| link.deliveries.pay());
         if paid {
-            self.staged.push(Staged::Paid { conn });
+            self.staged.push(StagedChange::Paid { conn });
             return Ok(());
         }
         self.charge(party, bytes, now)

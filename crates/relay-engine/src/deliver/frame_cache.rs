@@ -19,7 +19,7 @@ pub(crate) struct FrameCache {
 
 /// A cached frame. Dropping it frees its space in the cache.
 #[derive(Debug)]
-pub(crate) struct Shelved {
+pub(crate) struct CachedFrame {
     frame: Arc<str>,
     held: Arc<AtomicUsize>,
 }
@@ -30,13 +30,13 @@ impl FrameCache {
     }
 
     /// Caches a frame, if there is room.
-    pub(crate) fn take(&self, frame: &Arc<str>) -> Option<Shelved> {
+    pub(crate) fn take(&self, frame: &Arc<str>) -> Option<CachedFrame> {
         // Only the engine's own thread adds frames.
         if self.held.load(Ordering::Relaxed).saturating_add(frame.len()) > self.room {
             return None;
         }
         self.held.fetch_add(frame.len(), Ordering::Relaxed);
-        Some(Shelved { frame: Arc::clone(frame), held: Arc::clone(&self.held) })
+        Some(CachedFrame { frame: Arc::clone(frame), held: Arc::clone(&self.held) })
     }
 
     #[cfg(test)]
@@ -51,7 +51,7 @@ impl Default for FrameCache {
     }
 }
 
-impl Deref for Shelved {
+impl Deref for CachedFrame {
     type Target = Arc<str>;
 
     fn deref(&self) -> &Arc<str> {
@@ -59,7 +59,7 @@ impl Deref for Shelved {
     }
 }
 
-impl Drop for Shelved {
+impl Drop for CachedFrame {
     fn drop(&mut self) {
         self.held.fetch_sub(self.frame.len(), Ordering::Relaxed);
     }

@@ -10,11 +10,11 @@ use messaging_core::time::Now;
 use messaging_store::{Effects, StoreError, View};
 use messaging_wire::text;
 
-use super::schedule::{First, Next, Pace};
-use crate::conns::Link;
+use super::schedule::{DeliveryPacing, FirstDelivery, NextDelivery};
+use crate::conns::AuthenticatedLink;
 use crate::engine::RelayEngine;
-use crate::events::{Event, Place};
-use crate::input::{ConnId, Out};
+use crate::events::{InternalErrorSite, RelayLogEvent};
+use crate::input::{ConnId, RelayEffect};
 use crate::store::{KEYS_AT_ONCE, presence, queue};
 
 /// Deliveries to a socket pause at this many buffered bytes, and resume at a quarter of it.
@@ -27,23 +27,26 @@ const RETRY_MS: u64 = 1_000;
 
 impl RelayEngine {
     /// How deliveries are paced.
-    pub(crate) fn pace(&self) -> Pace {
+    pub(crate) fn pace(&self) -> DeliveryPacing {
         let limits = &self.config.limits;
-        Pace {
+        DeliveryPacing {
             window: limits.delivery_window,
             redelivery: Backoff::new(limits.redeliver_min_ms, limits.redeliver_max_ms),
         }
     }
 
     /// Pumps every link that has something to send.
-    pub(crate) fn pump_all(&mut self, now: Now, rows: View<'_>, out: &mut Effects<Out>) {
+    pub(crate) fn pump_all(&mut self, now: Now, rows: View<'_>, out: &mut Effects<RelayEffect>) {
         for conn in self.conns.redelivering(now.mono) {
             self.dirty.insert(conn);
         }
         for conn in std::mem::take(&mut self.dirty) {
             if let Err(error) = self.pump(conn, now, rows, out) {
-                self.metrics.internal(Place::Delivery);
-                out.push(Out::Log(Event::Internal { place: Place::Delivery, error }));
+                self.metrics.internal(InternalErrorSite::Delivery);
+                out.push(RelayEffect::Log(RelayLogEvent::Internal {
+                    place: InternalErrorSite::Delivery,
+                    error,
+                }));
                 self.dirty.insert(conn);
                 self.pump_again = Some(now.mono.plus(RETRY_MS));
             }
@@ -72,7 +75,7 @@ impl RelayEngine {
         conn: ConnId,
         now: Now,
         rows: View<'_>,
-        out: &mut Effects<Out>,
+        out: &mut Effects<RelayEffect>,
     ) -> Result<(), StoreError> {
         let pace = self.pace();
         loop {
@@ -85,7 +88,7 @@ impl RelayEngine {
                 link.paused = true;
                 return Ok(());
             }
-            let mut load = Load { room, frames: Vec::new() };
+            let mut load = SocketWriteBatch { room, frames: Vec::new() };
             let more = loop {
                 match step(link, pace, now, rows, &mut load) {
                     Ok(true) if !load.is_full() => {}
@@ -112,12 +115,12 @@ impl RelayEngine {
 }
 
 /// A batch of frames for one socket, limited by its free buffer space.
-struct Load {
+struct SocketWriteBatch {
     room: usize,
     frames: Vec<Arc<str>>,
 }
 
-impl Load {
+impl SocketWriteBatch {
     fn put(&mut self, env: &str) {
         self.put_frame(text::deliver(env).into());
     }
@@ -137,11 +140,11 @@ impl Load {
 /// Pending presence announcements come first, then redeliveries, then one sender's next queued
 /// rows.
 fn step(
-    link: &mut Link,
-    pace: Pace,
+    link: &mut AuthenticatedLink,
+    pace: DeliveryPacing,
     now: Now,
     rows: View<'_>,
-    load: &mut Load,
+    load: &mut SocketWriteBatch,
 ) -> Result<bool, StoreError> {
     if !link.presences.is_empty() {
         let texts = presence::texts(&rows, &link.party.realm, &link.presences, now.wall)?;
@@ -166,12 +169,12 @@ fn step(
 
     let (sender, after, most) = match link.deliveries.next(pace, now.wall) {
         None => return Ok(false),
-        Some(Next::Frame(row, frame)) => {
+        Some(NextDelivery::Frame(row, frame)) => {
             load.put_frame(Arc::clone(&frame));
             link.deliveries.sent(row, pace, now.mono);
             return Ok(true);
         }
-        Some(Next::Lane { sender, after, most }) => (sender, after, most),
+        Some(NextDelivery::Lane { sender, after, most }) => (sender, after, most),
     };
 
     let mut read = 0;
@@ -184,7 +187,7 @@ fn step(
         } else {
             load.put(row.env);
             let bytes = row.env.len() as u64;
-            let first = First { pos: row.pos, sender, id: row.id, exp: row.exp, bytes };
+            let first = FirstDelivery { pos: row.pos, sender, id: row.id, exp: row.exp, bytes };
             deliveries.sent(first, pace, now.mono);
         }
         if load.is_full() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }

@@ -13,24 +13,24 @@ use messaging_core::backoff::Backoff;
 use messaging_core::ids::{MachineId, Ulid};
 use messaging_core::time::{Mono, Ms, Now};
 
-use super::frame_cache::{FrameCache, Shelved};
-use crate::store::queue::{Pos, QueueEntry};
+use super::frame_cache::{CachedFrame, FrameCache};
+use crate::store::queue::{QueueEntry, QueuePosition};
 
 /// How a link is paced.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Pace {
+pub(crate) struct DeliveryPacing {
     pub(crate) window: usize,
     pub(crate) redelivery: Backoff,
 }
 
 /// The deliveries of one link.
 #[derive(Debug, Default)]
-pub(crate) struct Deliveries {
-    lanes: BTreeMap<MachineId, Lane>,
-    flights: BTreeMap<Pos, Flight>,
+pub(crate) struct DeliveryScheduler {
+    lanes: BTreeMap<MachineId, SenderDeliveryQueue>,
+    flights: BTreeMap<QueuePosition, InFlightDelivery>,
     /// IDs are unique only per sender, so an ID may appear more than once.
-    by_id: BTreeSet<(Ulid, Pos)>,
-    due: BTreeSet<(Mono, Pos)>,
+    by_id: BTreeSet<(Ulid, QueuePosition)>,
+    due: BTreeSet<(Mono, QueuePosition)>,
     /// Lanes with room and possibly rows to read, in round-robin order.
     ready: VecDeque<MachineId>,
     /// How many more acks are exempt from the rate limit. Each first delivery attempt earns one.
@@ -39,12 +39,12 @@ pub(crate) struct Deliveries {
 
 /// The deliveries of one sender.
 #[derive(Debug, Default)]
-struct Lane {
+struct SenderDeliveryQueue {
     /// Everything up to here has been sent once.
-    sent: Pos,
+    sent: QueuePosition,
     in_flight: usize,
     /// The cached rows after `sent`, in order.
-    at_hand: VecDeque<(First, Shelved)>,
+    at_hand: VecDeque<(FirstDelivery, CachedFrame)>,
     /// The queue may have more rows after the cached ones.
     more: bool,
     /// The lane is in `ready`.
@@ -53,7 +53,7 @@ struct Lane {
 
 /// A delivery that was sent and not acknowledged.
 #[derive(Debug)]
-struct Flight {
+struct InFlightDelivery {
     sender: MachineId,
     id: Ulid,
     exp: Ms,
@@ -65,8 +65,8 @@ struct Flight {
 
 /// A row that is sent for the first time.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct First {
-    pub(crate) pos: Pos,
+pub(crate) struct FirstDelivery {
+    pub(crate) pos: QueuePosition,
     pub(crate) sender: MachineId,
     pub(crate) id: Ulid,
     pub(crate) exp: Ms,
@@ -75,14 +75,14 @@ pub(crate) struct First {
 
 /// A link's next first-time delivery.
 #[derive(Debug)]
-pub(crate) enum Next {
+pub(crate) enum NextDelivery {
     /// This row, whose frame is cached.
-    Frame(First, Shelved),
+    Frame(FirstDelivery, CachedFrame),
     /// Rows to read from the database for a lane.
     Lane {
         sender: MachineId,
         /// The queue position after which to read.
-        after: Pos,
+        after: QueuePosition,
         /// The number of rows that fit in the lane's window.
         most: usize,
     },
@@ -90,16 +90,16 @@ pub(crate) enum Next {
 
 /// The deliveries that an ack matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Named {
+pub(crate) enum AckMatch {
     /// This delivery.
-    One(Pos),
+    One(QueuePosition),
     /// None that is in flight on this link.
     None,
     /// Several deliveries from different senders.
     Several,
 }
 
-impl Deliveries {
+impl DeliveryScheduler {
     /// Notes that the queue may have rows from `sender`. The link starts with the oldest.
     pub(crate) fn expect(&mut self, sender: MachineId) {
         self.lanes.entry(sender).or_default().more = true;
@@ -108,8 +108,8 @@ impl Deliveries {
 
     /// Notes that there may be a row from `sender` after `after`: its commit reported failure, but
     /// may have been applied.
-    pub(crate) fn expect_after(&mut self, sender: MachineId, after: Pos) {
-        let new = || Lane { sent: after, ..Lane::default() };
+    pub(crate) fn expect_after(&mut self, sender: MachineId, after: QueuePosition) {
+        let new = || SenderDeliveryQueue { sent: after, ..SenderDeliveryQueue::default() };
         self.lanes.entry(sender).or_insert_with(new).more = true;
         self.make_ready(sender);
     }
@@ -118,16 +118,16 @@ impl Deliveries {
     /// must wait its turn.
     pub(crate) fn offer(
         &mut self,
-        row: First,
+        row: FirstDelivery,
         frame: &Arc<str>,
-        pace: Pace,
+        pace: DeliveryPacing,
         paused: bool,
         shelf: &FrameCache,
     ) -> bool {
-        let lane = self
-            .lanes
-            .entry(row.sender)
-            .or_insert_with(|| Lane { sent: row.pos.saturating_sub(1), ..Lane::default() });
+        let lane = self.lanes.entry(row.sender).or_insert_with(|| SenderDeliveryQueue {
+            sent: row.pos.saturating_sub(1),
+            ..SenderDeliveryQueue::default()
+        });
         if !lane.has_rows() && !paused && lane.in_flight < pace.window {
             return true;
         }
@@ -140,7 +140,7 @@ impl Deliveries {
     }
 
     /// Returns the next delivery from the lanes that have room.
-    pub(crate) fn next(&mut self, pace: Pace, now: Ms) -> Option<Next> {
+    pub(crate) fn next(&mut self, pace: DeliveryPacing, now: Ms) -> Option<NextDelivery> {
         while let Some(sender) = self.ready.front().copied() {
             let lane = self.lanes.get_mut(&sender);
             let Some(lane) = lane.filter(|lane| lane.has_rows() && lane.in_flight < pace.window)
@@ -151,11 +151,11 @@ impl Deliveries {
             };
             let Some((row, frame)) = lane.at_hand.pop_front() else {
                 let most = pace.window - lane.in_flight;
-                return Some(Next::Lane { sender, after: lane.sent, most });
+                return Some(NextDelivery::Lane { sender, after: lane.sent, most });
             };
             lane.sent = row.pos;
             if row.exp > now {
-                return Some(Next::Frame(row, frame));
+                return Some(NextDelivery::Frame(row, frame));
             }
         }
         None
@@ -172,12 +172,12 @@ impl Deliveries {
     }
 
     /// Records a row's first delivery.
-    pub(crate) fn sent(&mut self, row: First, pace: Pace, now: Mono) {
+    pub(crate) fn sent(&mut self, row: FirstDelivery, pace: DeliveryPacing, now: Mono) {
         let lane = self.lanes.entry(row.sender).or_default();
         lane.sent = row.pos;
         lane.in_flight += 1;
         let due = now.plus(pace.redelivery.first_ms());
-        let flight = Flight {
+        let flight = InFlightDelivery {
             sender: row.sender,
             id: row.id,
             exp: row.exp,
@@ -192,29 +192,29 @@ impl Deliveries {
     }
 
     /// Records that an expired row was skipped.
-    pub(crate) fn skipped(&mut self, sender: &MachineId, pos: Pos) {
+    pub(crate) fn skipped(&mut self, sender: &MachineId, pos: QueuePosition) {
         if let Some(lane) = self.lanes.get_mut(sender) {
             lane.sent = pos;
         }
     }
 
     /// Returns the delivery that an ack refers to.
-    pub(crate) fn named(&self, id: &Ulid, from: Option<&MachineId>) -> Named {
-        let of = |pos: &Pos| self.flights.get(pos).map(|flight| &flight.sender);
+    pub(crate) fn named(&self, id: &Ulid, from: Option<&MachineId>) -> AckMatch {
+        let of = |pos: &QueuePosition| self.flights.get(pos).map(|flight| &flight.sender);
         let mut found = self
             .by_id
-            .range((*id, Pos::MIN)..=(*id, Pos::MAX))
+            .range((*id, QueuePosition::MIN)..=(*id, QueuePosition::MAX))
             .map(|(_, pos)| *pos)
             .filter(|pos| from.is_none() || of(pos) == from);
         match (found.next(), found.next()) {
-            (None, _) => Named::None,
-            (Some(pos), None) => Named::One(pos),
-            (Some(_), Some(_)) => Named::Several,
+            (None, _) => AckMatch::None,
+            (Some(pos), None) => AckMatch::One(pos),
+            (Some(_), Some(_)) => AckMatch::Several,
         }
     }
 
     /// A delivery's sender and size.
-    pub(crate) fn flight(&self, pos: Pos) -> Option<QueueEntry> {
+    pub(crate) fn flight(&self, pos: QueuePosition) -> Option<QueueEntry> {
         self.flights.get(&pos).map(|flight| QueueEntry {
             pos,
             sender: flight.sender,
@@ -223,7 +223,7 @@ impl Deliveries {
     }
 
     /// Ends a delivery that was acknowledged, expired or deleted, freeing a slot in its lane.
-    pub(crate) fn ended(&mut self, pos: Pos) {
+    pub(crate) fn ended(&mut self, pos: QueuePosition) {
         let Some(flight) = self.flights.remove(&pos) else {
             // The row was delivered on an earlier link, and is cached here to be sent again.
             for lane in self.lanes.values_mut() {
@@ -242,7 +242,7 @@ impl Deliveries {
 
     /// Forgets all deliveries from `sender`, whose rows were removed from the queue.
     pub(crate) fn forget_sender(&mut self, sender: &MachineId) {
-        let theirs: Vec<Pos> = self
+        let theirs: Vec<QueuePosition> = self
             .flights
             .iter()
             .filter(|(_, flight)| flight.sender == *sender)
@@ -257,7 +257,7 @@ impl Deliveries {
 
     /// Ends expired deliveries, whose rows are being deleted. Returns `true` if there were any.
     pub(crate) fn expire(&mut self, now: Ms) -> bool {
-        let over: Vec<Pos> = self
+        let over: Vec<QueuePosition> = self
             .flights
             .iter()
             .filter(|(_, flight)| flight.exp <= now)
@@ -270,7 +270,7 @@ impl Deliveries {
     }
 
     /// Returns the next delivery that is due to be resent.
-    pub(crate) fn next_due(&mut self, now: Now) -> Option<Pos> {
+    pub(crate) fn next_due(&mut self, now: Now) -> Option<QueuePosition> {
         loop {
             let (due, pos) = *self.due.first()?;
             if due > now.mono {
@@ -284,7 +284,7 @@ impl Deliveries {
     }
 
     /// Records a redelivery and schedules the next one.
-    pub(crate) fn sent_again(&mut self, pos: Pos, pace: Pace, now: Mono) {
+    pub(crate) fn sent_again(&mut self, pos: QueuePosition, pace: DeliveryPacing, now: Mono) {
         let Some(flight) = self.flights.get_mut(&pos) else { return };
         self.due.remove(&(flight.due, pos));
         flight.due = now.plus(flight.wait_ms);
@@ -299,7 +299,7 @@ impl Deliveries {
 
     /// Whether any rows may be waiting to be sent.
     pub(crate) fn has_rows(&self) -> bool {
-        self.lanes.values().any(Lane::has_rows)
+        self.lanes.values().any(SenderDeliveryQueue::has_rows)
     }
 
     /// Uses up one ack's exemption from the rate limit. Returns whether a delivery had earned one.
@@ -349,7 +349,7 @@ impl Deliveries {
     }
 }
 
-impl Lane {
+impl SenderDeliveryQueue {
     /// Whether any rows may be waiting to be sent.
     fn has_rows(&self) -> bool {
         self.more || !self.at_hand.is_empty()

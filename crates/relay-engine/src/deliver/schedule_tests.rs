@@ -4,25 +4,25 @@ use proptest::prelude::*;
 
 use super::*;
 
-const PACE: Pace = Pace { window: 4, redelivery: Backoff::new(10_000, 60_000) };
+const PACE: DeliveryPacing = DeliveryPacing { window: 4, redelivery: Backoff::new(10_000, 60_000) };
 
 /// One recipient's queue, and the rows sent on one link.
 #[derive(Default)]
-struct Model {
-    link: Deliveries,
+struct DeliveryQueueModel {
+    link: DeliveryScheduler,
     shelf: FrameCache,
-    rows: BTreeMap<Pos, First>,
-    next: Pos,
+    rows: BTreeMap<QueuePosition, FirstDelivery>,
+    next: QueuePosition,
     now: u64,
     paused: bool,
     /// First deliveries on this link, by sender.
-    first: BTreeMap<MachineId, Vec<Pos>>,
+    first: BTreeMap<MachineId, Vec<QueuePosition>>,
     /// The times at which each row was sent on this link.
-    times: BTreeMap<Pos, Vec<u64>>,
+    times: BTreeMap<QueuePosition, Vec<u64>>,
 }
 
 #[derive(Clone, Debug)]
-enum Step {
+enum SchedulerTestStep {
     Commit {
         sender: u8,
         ttl: u64,
@@ -43,24 +43,24 @@ enum Step {
     Purge,
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step() -> impl Strategy<Value = SchedulerTestStep> {
     prop_oneof![
         8 => (0u8..3, prop_oneof![4 => Just(1_000_000u64), 1 => 1u64..30_000])
-            .prop_map(|(sender, ttl)| Step::Commit { sender, ttl }),
-        1 => (0u8..3).prop_map(|sender| Step::Doubt { sender }),
-        8 => any::<usize>().prop_map(Step::Ack),
-        1 => any::<usize>().prop_map(Step::AckWaiting),
-        3 => (0u64..25_000).prop_map(Step::Pass),
-        1 => any::<bool>().prop_map(Step::Pause),
-        5 => (1usize..9).prop_map(Step::Pump),
-        1 => Just(Step::Relink),
-        1 => (0u8..3).prop_map(Step::Remove),
-        1 => Just(Step::Purge),
+            .prop_map(|(sender, ttl)| SchedulerTestStep::Commit { sender, ttl }),
+        1 => (0u8..3).prop_map(|sender| SchedulerTestStep::Doubt { sender }),
+        8 => any::<usize>().prop_map(SchedulerTestStep::Ack),
+        1 => any::<usize>().prop_map(SchedulerTestStep::AckWaiting),
+        3 => (0u64..25_000).prop_map(SchedulerTestStep::Pass),
+        1 => any::<bool>().prop_map(SchedulerTestStep::Pause),
+        5 => (1usize..9).prop_map(SchedulerTestStep::Pump),
+        1 => Just(SchedulerTestStep::Relink),
+        1 => (0u8..3).prop_map(SchedulerTestStep::Remove),
+        1 => Just(SchedulerTestStep::Purge),
     ]
 }
 
 /// Builds a row's frame: twelve bytes that identify it.
-fn frame_of(row: &First) -> Arc<str> {
+fn frame_of(row: &FirstDelivery) -> Arc<str> {
     format!("{:012}", row.pos).into()
 }
 
@@ -68,15 +68,15 @@ fn machine(byte: u8) -> MachineId {
     MachineId::from_bytes(&[byte; 32])
 }
 
-impl Model {
+impl DeliveryQueueModel {
     fn now(&self) -> Now {
         Now { wall: Ms(self.now), mono: Mono(self.now) }
     }
 
-    fn insert(&mut self, sender: u8, ttl: u64) -> First {
+    fn insert(&mut self, sender: u8, ttl: u64) -> FirstDelivery {
         self.next += 1;
         let id = Ulid::from_parts(Ms(u64::try_from(self.next).unwrap()), [0; 10]);
-        let row = First {
+        let row = FirstDelivery {
             pos: self.next,
             sender: machine(sender),
             id,
@@ -87,7 +87,7 @@ impl Model {
         row
     }
 
-    fn goes_out(&mut self, row: First) {
+    fn goes_out(&mut self, row: FirstDelivery) {
         assert!(row.exp > Ms(self.now), "nothing goes out after its time");
         assert!(self.rows.contains_key(&row.pos), "nothing goes out that is gone");
         let first = self.first.entry(row.sender).or_default();
@@ -119,16 +119,16 @@ impl Model {
             && let Some(next) = self.link.next(PACE, Ms(self.now))
         {
             let (sender, after, most) = match next {
-                Next::Frame(row, frame) => {
+                NextDelivery::Frame(row, frame) => {
                     assert_eq!(**frame, *frame_of(&row), "each row has its own frame");
                     self.link.sent(row, PACE, Mono(self.now));
                     self.goes_out(row);
                     room -= 1;
                     continue;
                 }
-                Next::Lane { sender, after, most } => (sender, after, most),
+                NextDelivery::Lane { sender, after, most } => (sender, after, most),
             };
-            let waiting: Vec<First> = self
+            let waiting: Vec<FirstDelivery> = self
                 .rows
                 .range(after + 1..)
                 .map(|(_, row)| *row)
@@ -154,7 +154,7 @@ impl Model {
     }
 
     fn relink(&mut self) {
-        self.link = Deliveries::default();
+        self.link = DeliveryScheduler::default();
         self.first.clear();
         self.times.clear();
         let senders: BTreeSet<MachineId> = self.rows.values().map(|row| row.sender).collect();
@@ -163,49 +163,49 @@ impl Model {
         }
     }
 
-    fn step(&mut self, step: Step) {
+    fn step(&mut self, step: SchedulerTestStep) {
         match step {
-            Step::Commit { sender, ttl } => {
+            SchedulerTestStep::Commit { sender, ttl } => {
                 let row = self.insert(sender, ttl);
                 if self.link.offer(row, &frame_of(&row), PACE, self.paused, &self.shelf) {
                     self.link.sent(row, PACE, Mono(self.now));
                     self.goes_out(row);
                 }
             }
-            Step::Doubt { sender } => {
+            SchedulerTestStep::Doubt { sender } => {
                 let row = self.insert(sender, 1_000_000);
                 self.link.expect_after(row.sender, row.pos - 1);
             }
-            Step::Ack(which) => {
-                let flying: Vec<Pos> =
+            SchedulerTestStep::Ack(which) => {
+                let flying: Vec<QueuePosition> =
                     self.times.keys().copied().filter(|pos| self.rows.contains_key(pos)).collect();
                 if let Some(pos) = flying.get(which % flying.len().max(1)) {
                     let row = self.rows.remove(pos).unwrap();
-                    if let Named::One(named) = self.link.named(&row.id, Some(&row.sender)) {
+                    if let AckMatch::One(named) = self.link.named(&row.id, Some(&row.sender)) {
                         assert_eq!(named, *pos);
                         self.link.ended(named);
                     }
-                    assert_eq!(self.link.named(&row.id, None), Named::None);
+                    assert_eq!(self.link.named(&row.id, None), AckMatch::None);
                 }
             }
-            Step::AckWaiting(which) => {
-                let flies = |pos: &Pos| self.times.contains_key(pos);
-                let waiting: Vec<Pos> =
+            SchedulerTestStep::AckWaiting(which) => {
+                let flies = |pos: &QueuePosition| self.times.contains_key(pos);
+                let waiting: Vec<QueuePosition> =
                     self.rows.keys().copied().filter(|pos| !flies(pos)).collect();
                 if let Some(pos) = waiting.get(which % waiting.len().max(1)) {
                     self.rows.remove(pos);
                     self.link.ended(*pos);
                 }
             }
-            Step::Pass(ms) => self.now += ms,
-            Step::Pause(paused) => self.paused = paused,
-            Step::Pump(room) => self.pump(room),
-            Step::Relink => self.relink(),
-            Step::Remove(sender) => {
+            SchedulerTestStep::Pass(ms) => self.now += ms,
+            SchedulerTestStep::Pause(paused) => self.paused = paused,
+            SchedulerTestStep::Pump(room) => self.pump(room),
+            SchedulerTestStep::Relink => self.relink(),
+            SchedulerTestStep::Remove(sender) => {
                 self.rows.retain(|_, row| row.sender != machine(sender));
                 self.link.forget_sender(&machine(sender));
             }
-            Step::Purge => {
+            SchedulerTestStep::Purge => {
                 self.rows.retain(|_, row| row.exp > Ms(self.now));
                 self.link.expire(Ms(self.now));
             }
@@ -223,8 +223,8 @@ impl Model {
     fn drain(mut self) {
         self.paused = false;
         for _ in 0..1_000 {
-            self.step(Step::Purge);
-            self.step(Step::Pump(usize::MAX));
+            self.step(SchedulerTestStep::Purge);
+            self.step(SchedulerTestStep::Pump(usize::MAX));
             for sender in 0..3 {
                 let sender = machine(sender);
                 let waiting = self.rows.values().filter(|row| row.sender == sender).count();
@@ -248,7 +248,7 @@ impl Model {
                 assert_eq!(self.shelf.held(), 0);
                 return;
             }
-            self.step(Step::Ack(0));
+            self.step(SchedulerTestStep::Ack(0));
         }
         panic!("it never ends");
     }
@@ -261,7 +261,7 @@ proptest! {
             room in prop_oneof![Just(0usize), 1usize..6, Just(1_000)],
         ) {
         // The cache has room for no frames, a few, or all.
-        let mut model = Model { shelf: FrameCache::with_room(12 * room), ..Model::default() };
+        let mut model = DeliveryQueueModel { shelf: FrameCache::with_room(12 * room), ..DeliveryQueueModel::default() };
         for step in steps {
             model.step(step);
         }
@@ -272,21 +272,21 @@ proptest! {
     /// first delivery.
     #[test]
     fn redeliveries_keep_their_times(starts in prop::collection::vec(0u64..40_000, 1..8)) {
-        let mut model = Model::default();
+        let mut model = DeliveryQueueModel::default();
         let mut starts = starts;
         starts.sort_unstable();
         for start in starts {
             while let Some(due) = model.link.deadline().filter(|due| due.0 <= start) {
                 model.now = due.0;
-                model.step(Step::Pump(usize::MAX));
+                model.step(SchedulerTestStep::Pump(usize::MAX));
             }
             model.now = start;
-            model.step(Step::Commit { sender: u8::try_from(model.next % 3).unwrap(), ttl: 300_000 });
+            model.step(SchedulerTestStep::Commit { sender: u8::try_from(model.next % 3).unwrap(), ttl: 300_000 });
         }
         while let Some(due) = model.link.deadline() {
             prop_assert!(due.0 > model.now || model.link.next_due(model.now()).is_some());
             model.now = due.0;
-            model.step(Step::Pump(usize::MAX));
+            model.step(SchedulerTestStep::Pump(usize::MAX));
         }
         for times in model.times.values() {
             let after: Vec<u64> = times.iter().map(|at| at - times[0]).collect();
@@ -299,31 +299,35 @@ proptest! {
 
 #[test]
 fn an_id_of_two_senders_is_told_apart() {
-    let mut link = Deliveries::default();
+    let mut link = DeliveryScheduler::default();
     let id = Ulid::from_parts(Ms(0), [1; 10]);
     for (pos, sender) in [(1, 1), (2, 2)] {
         link.sent(
-            First { pos, sender: machine(sender), id, exp: Ms(100), bytes: 1 },
+            FirstDelivery { pos, sender: machine(sender), id, exp: Ms(100), bytes: 1 },
             PACE,
             Mono(0),
         );
     }
-    assert_eq!(link.named(&id, None), Named::Several);
-    assert_eq!(link.named(&id, Some(&machine(2))), Named::One(2));
-    assert_eq!(link.named(&id, Some(&machine(3))), Named::None);
+    assert_eq!(link.named(&id, None), AckMatch::Several);
+    assert_eq!(link.named(&id, Some(&machine(2))), AckMatch::One(2));
+    assert_eq!(link.named(&id, Some(&machine(3))), AckMatch::None);
     link.ended(2);
-    assert_eq!(link.named(&id, None), Named::One(1));
+    assert_eq!(link.named(&id, None), AckMatch::One(1));
     link.ended(1);
     link.ended(1);
-    assert_eq!(link.named(&id, None), Named::None);
+    assert_eq!(link.named(&id, None), AckMatch::None);
 }
 
 #[test]
 fn each_first_delivery_pays_once() {
-    let mut link = Deliveries::default();
+    let mut link = DeliveryScheduler::default();
     assert!(!link.pay());
     let id = Ulid::from_parts(Ms(0), [1; 10]);
-    link.sent(First { pos: 1, sender: machine(1), id, exp: Ms(100_000), bytes: 1 }, PACE, Mono(0));
+    link.sent(
+        FirstDelivery { pos: 1, sender: machine(1), id, exp: Ms(100_000), bytes: 1 },
+        PACE,
+        Mono(0),
+    );
     link.sent_again(1, PACE, Mono(10_000));
     assert!(link.pay());
     assert!(!link.pay());

@@ -12,13 +12,13 @@ use messaging_store::{Effects, StoreError, Turn, View};
 use messaging_wire::{CloseCode, refusals};
 use serde_json::Value;
 
-use super::Directory;
+use super::KeyDirectoryState;
 use crate::engine::RelayEngine;
-use crate::halt::{Halt, refuse};
-use crate::input::{ConnId, Out};
-use crate::staged::Staged;
-use crate::store::blocks::{self, Subject};
-use crate::store::{Party, devices, logs, wakes};
+use crate::halt::{FrameHandlingError, refuse};
+use crate::input::{ConnId, RelayEffect};
+use crate::staged::StagedChange;
+use crate::store::blocks::{self, SuspensionSubject};
+use crate::store::{RealmDeviceId, devices, logs, wakes};
 
 const DAY_MS: u64 = 86_400_000;
 /// How long before its sign-in lapses a device is warned, at most.
@@ -26,14 +26,14 @@ const WARNING_MS: u64 = 7 * DAY_MS;
 
 /// When a link's sign-in lapses.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Lapse {
+pub(crate) struct SignInExpiry {
     warns_at: Ms,
     at: Ms,
     /// The last warning sent to the device.
     told: Option<Code>,
 }
 
-impl Lapse {
+impl SignInExpiry {
     pub(crate) fn has_come(self, now: Ms) -> bool {
         self.at <= now
     }
@@ -58,17 +58,17 @@ pub(super) fn signed_in(
     Ok(latest.unwrap_or(Ms(0)))
 }
 
-impl Directory {
+impl KeyDirectoryState {
     /// Returns when a device's sign-in lapses; `None` without a limit.
     pub(crate) fn lapse(
         &self,
         rows: &View<'_>,
         person: &HostedPerson,
         device: &MachineId,
-    ) -> Result<Option<Lapse>, StoreError> {
+    ) -> Result<Option<SignInExpiry>, StoreError> {
         let Some(most_ms) = self.max_sign_in_ms else { return Ok(None) };
         let at = signed_in(rows, person, device)?.plus(most_ms);
-        Ok(Some(Lapse { warns_at: at.minus(WARNING_MS.min(most_ms / 4)), at, told: None }))
+        Ok(Some(SignInExpiry { warns_at: at.minus(WARNING_MS.min(most_ms / 4)), at, told: None }))
     }
 }
 
@@ -84,29 +84,31 @@ impl RelayEngine {
     pub(super) fn block(
         &mut self,
         turn: &mut Turn<'_>,
-        subject: &Subject,
+        subject: &SuspensionSubject,
         is_blocked: bool,
     ) -> Result<(), StoreError> {
         blocks::set(&mut turn.tx, subject, is_blocked)?;
         let devices = match subject {
             _ if !is_blocked => return Ok(()),
-            Subject::Person(person) => devices::ever(&turn.tx, person)?,
-            Subject::Device(device) => vec![*device],
+            SuspensionSubject::Person(person) => devices::ever(&turn.tx, person)?,
+            SuspensionSubject::Device(device) => vec![*device],
         };
         for device in devices {
             // An erased device is notified of its removal instead.
             if devices::get(&turn.tx, &device)?.is_some_and(|known| known.current) {
                 wakes::delete(&mut turn.tx, &device)?;
-                self.staged.push(Staged::Blocked(device));
+                self.staged.push(StagedChange::Blocked(device));
             }
         }
         Ok(())
     }
 
     /// Closes a device's connection once its block has been stored.
-    pub(crate) fn blocked(&mut self, machine: MachineId, out: &mut Effects<Out>) {
+    pub(crate) fn blocked(&mut self, machine: MachineId, out: &mut Effects<RelayEffect>) {
         let Some(directory) = self.realms.directory.as_deref() else { return };
-        if let Some(conn) = self.conns.online(&Party { realm: directory.realm.realm, machine }) {
+        if let Some(conn) =
+            self.conns.online(&RealmDeviceId { realm: directory.realm.realm, machine })
+        {
             self.close_with(
                 conn,
                 Failure::new(Code::Forbidden, "suspended"),
@@ -120,9 +122,9 @@ impl RelayEngine {
     pub(crate) fn set_lapse(
         &mut self,
         conn: ConnId,
-        lapse: Option<Lapse>,
+        lapse: Option<SignInExpiry>,
         now: Ms,
-        out: &mut Effects<Out>,
+        out: &mut Effects<RelayEffect>,
     ) {
         let Some(link) = self.conns.link_mut(conn) else { return };
         link.lapse = lapse;
@@ -131,14 +133,14 @@ impl RelayEngine {
     }
 
     /// Warns each linked device once before its sign-in lapses, and once after.
-    pub(crate) fn warn_all(&mut self, now: Ms, out: &mut Effects<Out>) {
+    pub(crate) fn warn_all(&mut self, now: Ms, out: &mut Effects<RelayEffect>) {
         let directory = self.realms.directory.as_deref();
         if directory.is_some_and(|directory| directory.max_sign_in_ms.is_some()) {
             self.conns.ids().into_iter().for_each(|conn| self.warn(conn, now, out));
         }
     }
 
-    fn warn(&mut self, conn: ConnId, now: Ms, out: &mut Effects<Out>) {
+    fn warn(&mut self, conn: ConnId, now: Ms, out: &mut Effects<RelayEffect>) {
         let Some(lapse) = self.conns.link_mut(conn).and_then(|link| link.lapse.as_mut()) else {
             return;
         };
@@ -150,7 +152,7 @@ impl RelayEngine {
     }
 
     /// Refuses a link whose sign-in has lapsed, with a code that makes the device try again later.
-    pub(crate) fn check_sign_in(&self, conn: ConnId, now: Ms) -> Result<(), Halt> {
+    pub(crate) fn check_sign_in(&self, conn: ConnId, now: Ms) -> Result<(), FrameHandlingError> {
         if self.conns.link(conn).is_some_and(|link| link.is_lapsed(now)) {
             return refuse(Code::RelayUnavailable, refusals::SIGN_IN);
         }

@@ -12,12 +12,12 @@ use messaging_core::time::{Mono, Ms};
 use messaging_store::{Effects, Turn};
 use messaging_wire::directory::text;
 
-use super::{Budget, Directory, Leaving, Who, profiles};
+use super::{DirRateLimitKind, KeyDirectoryState, RateLimitKey, UnreportedRemoval, profiles};
 use crate::engine::RelayEngine;
-use crate::halt::{Halt, refuse};
-use crate::input::{ConnId, Out};
-use crate::staged::Staged;
-use crate::store::{Party, blocks, devices, logs, presence, statements, wakes};
+use crate::halt::{FrameHandlingError, refuse};
+use crate::input::{ConnId, RelayEffect};
+use crate::staged::StagedChange;
+use crate::store::{RealmDeviceId, blocks, devices, logs, presence, statements, wakes};
 
 /// How many bytes a witness (two proofs and a map value) adds to a served entry.
 const WITNESS_BYTES: usize = 4_096;
@@ -30,8 +30,8 @@ impl RelayEngine {
         conn: ConnId,
         req: &Req,
         entry: LogEntry,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let Authority::Jelly { token } = entry.authority() else {
             return refuse(Code::AdmissionRequired, "entry.authority");
@@ -47,7 +47,7 @@ impl RelayEngine {
         )?;
         let person = entry.person().clone();
         let log = self.judge(turn, entry, out)?;
-        self.spends(Budget::Bind, &person, turn.now.mono)?;
+        self.spends(DirRateLimitKind::Bind, &person, turn.now.mono)?;
         let seq = self.keep_entry(turn, &person, &log)?;
         let Some(directory) = self.realms.directory.as_deref() else { return Ok(()) };
         let ok = text::ok(req, Some(&person), Some(seq), Some(directory.sth_text()));
@@ -60,11 +60,11 @@ impl RelayEngine {
         &mut self,
         turn: &mut Turn<'_>,
         conn: ConnId,
-        own: &Own,
+        own: &AuthenticatedDevice,
         req: &Req,
         entry: LogEntry,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         if matches!(entry.authority(), Authority::Device { .. }) {
             self.check_sign_in(conn, turn.now.wall)?;
         }
@@ -84,9 +84,9 @@ impl RelayEngine {
         }
 
         let (budget, who) = match entry.op() {
-            LogOp::Bind { .. } => (Budget::Link, Who::from(&own.person)),
-            LogOp::Attest { .. } => (Budget::Attest, Who::from(&own.device)),
-            LogOp::Unbind { .. } => (Budget::Unbind, Who::from(&own.person)),
+            LogOp::Bind { .. } => (DirRateLimitKind::Link, RateLimitKey::from(&own.person)),
+            LogOp::Attest { .. } => (DirRateLimitKind::Attest, RateLimitKey::from(&own.device)),
+            LogOp::Unbind { .. } => (DirRateLimitKind::Unbind, RateLimitKey::from(&own.person)),
         };
         let log = self.judge(turn, entry, out)?;
         self.spends(budget, who, turn.now.mono)?;
@@ -105,11 +105,11 @@ impl RelayEngine {
         &mut self,
         turn: &mut Turn<'_>,
         conn: ConnId,
-        own: &Own,
+        own: &AuthenticatedDevice,
         req: &Req,
         statement: &KeysStatement,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         if statement.device != own.device {
             return refuse(Code::BindingInvalid, "statement.device");
@@ -120,10 +120,10 @@ impl RelayEngine {
         if held.is_some_and(|held| statement.seq <= held.seq) {
             return refuse(Code::InvalidRequest, "statement.seq");
         }
-        self.spends(Budget::Keys, &own.device, turn.now.mono)?;
+        self.spends(DirRateLimitKind::Keys, &own.device, turn.now.mono)?;
         let canonical = jcs::canonical(&jcs::to_value(statement)?)?;
         statements::put(&mut turn.tx, statement, &canonical)?;
-        self.staged.push(Staged::Marked { person: own.person.clone(), op: None });
+        self.staged.push(StagedChange::Marked { person: own.person.clone(), op: None });
         let Some(directory) = self.realms.directory.as_deref() else { return Ok(()) };
         let ok = text::ok(req, None, None, Some(directory.sth_text()));
         self.send(conn, "dir.ok", ok, out);
@@ -131,12 +131,17 @@ impl RelayEngine {
     }
 
     /// Checks a budget that only accepted requests spend. It is spent on commit.
-    fn spends(&mut self, budget: Budget, who: impl Into<Who>, now: Mono) -> Result<(), Halt> {
+    fn spends(
+        &mut self,
+        budget: DirRateLimitKind,
+        who: impl Into<RateLimitKey>,
+        now: Mono,
+    ) -> Result<(), FrameHandlingError> {
         let who = who.into();
         if let Some(directory) = self.realms.directory.as_deref() {
             directory.budgets.ask(budget, who.clone(), now)?;
         }
-        self.staged.push(Staged::Spent(budget, who));
+        self.staged.push(StagedChange::Spent(budget, who));
         Ok(())
     }
 
@@ -146,8 +151,8 @@ impl RelayEngine {
         &mut self,
         turn: &Turn<'_>,
         entry: LogEntry,
-        out: &mut Effects<Out>,
-    ) -> Result<DeviceLog, Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<DeviceLog, FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else {
             return refuse(Code::Internal, "directory");
         };
@@ -187,7 +192,7 @@ impl RelayEngine {
         turn: &mut Turn<'_>,
         person: &HostedPerson,
         log: &DeviceLog,
-    ) -> Result<u64, Halt> {
+    ) -> Result<u64, FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else {
             return refuse(Code::Internal, "directory");
         };
@@ -196,7 +201,7 @@ impl RelayEngine {
 
         // Stage this before storing the keys: if a later key fails to store, the earlier ones are
         // rolled back too, and the keyring must be told.
-        self.staged.push(Staged::Keys);
+        self.staged.push(StagedChange::Keys);
         if directory.keyring.store(&mut turn.tx)? {
             directory.persons.doubt();
         }
@@ -228,7 +233,7 @@ impl RelayEngine {
             }
             LogOp::Unbind { .. } => self.remove(turn, person, entry)?,
         }
-        self.staged.push(Staged::Marked { person: person.clone(), op: Some(op) });
+        self.staged.push(StagedChange::Marked { person: person.clone(), op: Some(op) });
         Ok(entry.seq().0)
     }
 
@@ -239,29 +244,29 @@ impl RelayEngine {
         turn: &mut Turn<'_>,
         person: &HostedPerson,
         entry: &LogEntry,
-    ) -> Result<(), Halt> {
+    ) -> Result<(), FrameHandlingError> {
         let Some(realm) = self.realms.directory.as_deref().map(|own| own.realm.realm) else {
             return Ok(());
         };
-        let party = Party { realm, machine: *entry.device() };
+        let party = RealmDeviceId { realm, machine: *entry.device() };
         devices::unbind(&mut turn.tx, entry.device(), entry.seq())?;
         self.empty(turn, &party)?;
         presence::delete(&mut turn.tx, &party)?;
         wakes::delete(&mut turn.tx, entry.device())?;
-        let leaving = Leaving {
+        let leaving = UnreportedRemoval {
             person: person.clone(),
             seq: entry.seq().0,
             entry: entry.canonical().as_str().to_owned(),
         };
-        self.staged.push(Staged::Unbound { device: *entry.device(), leaving });
+        self.staged.push(StagedChange::Unbound { device: *entry.device(), leaving });
         Ok(())
     }
 
     /// Handles a stored removal: clears the device's watches, and queues its notification for the
     /// next epoch.
-    pub(crate) fn removed(&mut self, device: MachineId, leaving: Leaving) {
+    pub(crate) fn removed(&mut self, device: MachineId, leaving: UnreportedRemoval) {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
-        let party = Party { realm: directory.realm.realm, machine: device };
+        let party = RealmDeviceId { realm: directory.realm.realm, machine: device };
         if let Some(conn) = self.conns.online(&party) {
             directory.watches.gone(conn);
             directory.presence_watches.gone(conn);
@@ -276,12 +281,12 @@ impl RelayEngine {
 
 /// A link's authenticated device and its person.
 #[derive(Clone, Debug)]
-pub(crate) struct Own {
+pub(crate) struct AuthenticatedDevice {
     pub(crate) device: MachineId,
     pub(crate) person: HostedPerson,
 }
 
-impl Directory {
+impl KeyDirectoryState {
     /// Checks that a token is currently valid and is the account service's statement that `device`
     /// belongs to `person`.
     ///

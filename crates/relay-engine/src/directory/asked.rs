@@ -10,9 +10,9 @@ use serde_json::Value;
 
 /// A request, ready for the engine.
 #[derive(Debug)]
-pub(crate) struct AskedOf {
+pub(crate) struct PreparedDirRequest {
     pub(crate) req: Req,
-    pub(crate) ask: Ask,
+    pub(crate) ask: DirRequestBody,
     /// The IDs of the account service keys that its tokens name.
     pub(crate) kids: Vec<String>,
 }
@@ -20,7 +20,7 @@ pub(crate) struct AskedOf {
 /// The request's content. A parse error is kept and reported later, so that errors come in the
 /// specified order of checks.
 #[derive(Debug)]
-pub(crate) enum Ask {
+pub(crate) enum DirRequestBody {
     Bind(Result<Box<LogEntry>, Failure>),
     Append(Result<Box<LogEntry>, Failure>),
     Keys(Result<Box<KeysStatement>, Failure>),
@@ -32,24 +32,25 @@ pub(crate) enum Ask {
     Plain(DirAsk),
 }
 
-impl AskedOf {
+impl PreparedDirRequest {
     pub(crate) fn read(DirRequest { req, ask }: DirRequest) -> Self {
         let entry = |raw: &Value| LogEntry::read(raw).map(Box::new);
         let ask = match ask {
-            DirAsk::Bind(raw) => Ask::Bind(entry(&raw)),
-            DirAsk::Append(raw) => Ask::Append(entry(&raw)),
-            DirAsk::Keys(raw) => Ask::Keys(KeysStatement::read(&raw).map(Box::new)),
-            DirAsk::Erase { entries, token } => {
-                Ask::Erase { entries: entries.iter().map(LogEntry::read).collect(), token }
-            }
-            plain => Ask::Plain(plain),
+            DirAsk::Bind(raw) => DirRequestBody::Bind(entry(&raw)),
+            DirAsk::Append(raw) => DirRequestBody::Append(entry(&raw)),
+            DirAsk::Keys(raw) => DirRequestBody::Keys(KeysStatement::read(&raw).map(Box::new)),
+            DirAsk::Erase { entries, token } => DirRequestBody::Erase {
+                entries: entries.iter().map(LogEntry::read).collect(),
+                token,
+            },
+            plain => DirRequestBody::Plain(plain),
         };
         let kids = ask.kids();
         Self { req, ask, kids }
     }
 }
 
-impl Ask {
+impl DirRequestBody {
     /// The frame's name.
     pub(crate) fn t(&self) -> &'static str {
         match self {

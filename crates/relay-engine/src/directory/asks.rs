@@ -10,15 +10,15 @@ use messaging_core::time::{Ms, Now};
 use messaging_store::{Effects, StoreError, Turn, View};
 use messaging_wire::directory::{Arm, DirAsk, Resolve, text};
 
-use super::admission::Own;
-use super::audience::Audience;
-use super::budgets::Budget;
-use super::wake::{self, Armed};
-use super::{Directory, profiles};
+use super::admission::AuthenticatedDevice;
+use super::audience::PresenceAudience;
+use super::budgets::DirRateLimitKind;
+use super::wake::{self, SubmittedWakeTicket};
+use super::{KeyDirectoryState, profiles};
 use crate::engine::RelayEngine;
-use crate::halt::{Halt, refuse};
-use crate::input::{ConnId, Out};
-use crate::prepare::Ready;
+use crate::halt::{FrameHandlingError, refuse};
+use crate::input::{ConnId, RelayEffect};
+use crate::prepare::PreparedEnvelope;
 use crate::store::{devices, persons, wakes};
 
 impl RelayEngine {
@@ -27,22 +27,22 @@ impl RelayEngine {
         &mut self,
         turn: &mut Turn<'_>,
         conn: ConnId,
-        own: &Own,
+        own: &AuthenticatedDevice,
         req: &Req,
         ask: DirAsk,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         if matches!(ask, DirAsk::Resolve(_) | DirAsk::Search(_)) {
             self.check_sign_in(conn, turn.now.wall)?;
         }
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
 
-        let Own { device, person } = own;
+        let AuthenticatedDevice { device, person } = own;
         let now = turn.now.mono;
         let budgets = &mut directory.budgets;
         let found = match ask {
             DirAsk::Resolve(Resolve::Handle(handle)) => {
-                budgets.take(Budget::Handle, device, now)?;
+                budgets.take(DirRateLimitKind::Handle, device, now)?;
                 profiles::of_handle(&turn.tx, person, &handle)?
             }
             DirAsk::Resolve(Resolve::Email(email)) => {
@@ -50,17 +50,17 @@ impl RelayEngine {
                 profiles::of_email(&turn.tx, person, &email)?
             }
             DirAsk::Search(search) => {
-                budgets.take(Budget::Search, device, now)?;
+                budgets.take(DirRateLimitKind::Search, device, now)?;
                 let limit = usize::try_from(search.limit).unwrap_or(usize::MAX);
                 profiles::search(&turn.tx, person, &search.query, limit)?
             }
             DirAsk::Watch(watched) => {
-                budgets.take(Budget::Watch, device, now)?;
+                budgets.take(DirRateLimitKind::Watch, device, now)?;
                 directory.watches.set(conn, person, watched);
                 return self.done(conn, req, out);
             }
             DirAsk::WatchPresence(watched) => {
-                budgets.take(Budget::WatchPresence, device, now)?;
+                budgets.take(DirRateLimitKind::WatchPresence, device, now)?;
                 let known = directory.presences(&turn.tx, own, &watched, turn.now)?;
                 directory.presence_watches.set(conn, person, watched);
                 self.done(conn, req, out)?;
@@ -71,7 +71,7 @@ impl RelayEngine {
                 return Ok(());
             }
             DirAsk::Discoverable(discoverable) => {
-                budgets.take(Budget::Discoverable, device, now)?;
+                budgets.take(DirRateLimitKind::Discoverable, device, now)?;
                 persons::set_discoverable(&mut turn.tx, person, discoverable)?;
                 return self.done(conn, req, out);
             }
@@ -91,23 +91,28 @@ impl RelayEngine {
         Ok(())
     }
 
-    fn done(&mut self, conn: ConnId, req: &Req, out: &mut Effects<Out>) -> Result<(), Halt> {
+    fn done(
+        &mut self,
+        conn: ConnId,
+        req: &Req,
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         self.send(conn, "dir.ok", text::ok(req, None, None, None), out);
         Ok(())
     }
 }
 
-impl Directory {
+impl KeyDirectoryState {
     /// Returns the devices whose presence is sent in reply to a new watch list: those of the
     /// watched persons that the watcher may see.
     fn presences(
         &mut self,
         rows: &View<'_>,
-        own: &Own,
+        own: &AuthenticatedDevice,
         watched: &BTreeSet<HostedPerson>,
         now: Now,
     ) -> Result<VecDeque<MachineId>, StoreError> {
-        let mut audience = Audience::of(&mut self.orgs, &own.person, now.wall);
+        let mut audience = PresenceAudience::of(&mut self.orgs, &own.person, now.wall);
         let mut visible = Vec::new();
         for person in watched {
             if audience.includes(rows, person)? {
@@ -125,12 +130,12 @@ impl Directory {
     pub(crate) fn audience(
         &mut self,
         rows: &View<'_>,
-        env: &Ready,
+        env: &PreparedEnvelope,
         sender: Option<ConnId>,
         now: Ms,
-    ) -> Result<Vec<ConnId>, Halt> {
+    ) -> Result<Vec<ConnId>, FrameHandlingError> {
         let person = HostedPerson::parse(env.from.person.as_str())?;
-        let mut audience = Audience::of(&mut self.orgs, &person, now);
+        let mut audience = PresenceAudience::of(&mut self.orgs, &person, now);
         let mut conns = Vec::new();
         for (conn, watcher) in self.presence_watches.of(&person) {
             if Some(conn) != sender && audience.includes(rows, watcher)? {
@@ -141,16 +146,21 @@ impl Directory {
     }
 
     /// Validates and stores a device's wake ticket.
-    fn arm(&mut self, turn: &mut Turn<'_>, device: &MachineId, arm: &Arm) -> Result<(), Halt> {
+    fn arm(
+        &mut self,
+        turn: &mut Turn<'_>,
+        device: &MachineId,
+        arm: &Arm,
+    ) -> Result<(), FrameHandlingError> {
         let host = devices::get(&turn.tx, device)?.and_then(|known| known.host);
-        let armed = Armed {
+        let armed = SubmittedWakeTicket {
             url: &arm.url,
             ticket: &arm.ticket,
             agents: &arm.agents,
             awaiting: &arm.awaiting,
         };
         let exp = wake::judge(&armed, &self.realm.issuer, host.as_ref(), turn.now.wall)?;
-        self.budgets.take(Budget::Arm, device, turn.now.mono)?;
+        self.budgets.take(DirRateLimitKind::Arm, device, turn.now.mono)?;
         wake::arm(&mut turn.tx, device, &armed, exp)?;
         self.calls.moved = true;
         Ok(())

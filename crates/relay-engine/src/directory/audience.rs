@@ -11,15 +11,15 @@ use messaging_store::{StoreError, View};
 use super::pacing::MEMORY_MS;
 use crate::store::{pairs, persons};
 
-/// The most persons in [`Orgs`], about 15 MB. Watch lists may name persons who do not exist.
+/// The most persons in [`OrganisationCache`], about 15 MB. Watch lists may name persons who do not exist.
 const CACHED_PERSONS: usize = 100_000;
 
 /// A cache of each person's organisation. PostgreSQL's session cannot keep them, because every
 /// sign-in empties its cache of that table.
 #[derive(Debug, Default)]
-pub(crate) struct Orgs(BTreeMap<HostedPerson, Option<Arc<str>>>);
+pub(crate) struct OrganisationCache(BTreeMap<HostedPerson, Option<Arc<str>>>);
 
-impl Orgs {
+impl OrganisationCache {
     /// Drops a person whose profile is about to change.
     pub(crate) fn forget(&mut self, person: &HostedPerson) {
         self.0.remove(person);
@@ -51,16 +51,16 @@ impl Orgs {
 /// The persons who see one person, and whom that person sees: themselves, their organisation, and
 /// those with whom they exchanged messages within 30 days. Receipts do not count.
 #[derive(Debug)]
-pub(crate) struct Audience<'a> {
-    orgs: &'a mut Orgs,
+pub(crate) struct PresenceAudience<'a> {
+    orgs: &'a mut OrganisationCache,
     person: &'a HostedPerson,
     now: Ms,
     /// Read for the first person from outside the organisation.
     correspondents: Option<BTreeSet<HostedPerson>>,
 }
 
-impl<'a> Audience<'a> {
-    pub(crate) fn of(orgs: &'a mut Orgs, person: &'a HostedPerson, now: Ms) -> Self {
+impl<'a> PresenceAudience<'a> {
+    pub(crate) fn of(orgs: &'a mut OrganisationCache, person: &'a HostedPerson, now: Ms) -> Self {
         Self { orgs, person, now, correspondents: None }
     }
 
@@ -87,7 +87,7 @@ mod tests {
     use super::*;
     use crate::directory::profiles;
     use crate::directory::testing::{person, store};
-    use crate::store::pairs::Pair;
+    use crate::store::pairs::CorrespondenceRow;
     use messaging_core::directory::Profile;
     use messaging_core::ids::Email;
 
@@ -114,14 +114,16 @@ mod tests {
             let watcher = person(watcher);
             let of = person(of);
             let rows = store.view();
-            let one =
-                |end, other| Audience::of(&mut Orgs::default(), end, now).includes(&rows, other);
+            let one = |end, other| {
+                PresenceAudience::of(&mut OrganisationCache::default(), end, now)
+                    .includes(&rows, other)
+            };
             let seen = one(&watcher, &of).unwrap();
             assert_eq!(seen, one(&of, &watcher).unwrap());
             seen
         };
         let wrote = |sender: &str, target: &str, line_at: Option<Ms>| {
-            let pair = Pair { last_at: now, line_at, request_at: None };
+            let pair = CorrespondenceRow { last_at: now, line_at, request_at: None };
             store.write(|tx| pairs::put(tx, &person(sender), &person(target), &pair)).unwrap();
         };
 

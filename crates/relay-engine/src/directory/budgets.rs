@@ -3,8 +3,8 @@
 //!
 //! Most budgets are spent by any well-formed request. The budgets for log entries and keys
 //! statements are spent only by accepted requests, so a refused request or a replayed token costs
-//! the person nothing. They are checked last ([`DirBudgets::ask`]) and spent on commit
-//! ([`DirBudgets::take`]).
+//! the person nothing. They are checked last ([`DirectoryRateLimits::ask`]) and spent on commit
+//! ([`DirectoryRateLimits::take`]).
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -13,11 +13,11 @@ use messaging_core::bucket::TokenBucket;
 use messaging_core::ids::{HostedPerson, MachineId};
 use messaging_core::time::Mono;
 
-use crate::halt::Refusal;
+use crate::halt::FrameRefusal;
 
 /// A kind of rate-limited request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Budget {
+pub(crate) enum DirRateLimitKind {
     /// `dir.bind`, by IP address, before anything is verified.
     BindFrom,
     /// Accepted `dir.bind` requests, by person.
@@ -59,25 +59,25 @@ pub(crate) enum Budget {
 
 /// The owner of a budget.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Who {
+pub(crate) enum RateLimitKey {
     Address(IpAddr),
     Device(MachineId),
     Person(HostedPerson),
 }
 
-impl From<IpAddr> for Who {
+impl From<IpAddr> for RateLimitKey {
     fn from(address: IpAddr) -> Self {
         Self::Address(address)
     }
 }
 
-impl From<&MachineId> for Who {
+impl From<&MachineId> for RateLimitKey {
     fn from(device: &MachineId) -> Self {
         Self::Device(*device)
     }
 }
 
-impl From<&HostedPerson> for Who {
+impl From<&HostedPerson> for RateLimitKey {
     fn from(person: &HostedPerson) -> Self {
         Self::Person(person.clone())
     }
@@ -85,24 +85,24 @@ impl From<&HostedPerson> for Who {
 
 /// Every budget that is not full.
 #[derive(Debug, Default)]
-pub(crate) struct DirBudgets {
-    buckets: BTreeMap<(Budget, Who), TokenBucket>,
-    /// The operator's limit for [`Budget::BindFrom`].
+pub(crate) struct DirectoryRateLimits {
+    buckets: BTreeMap<(DirRateLimitKind, RateLimitKey), TokenBucket>,
+    /// The operator's limit for [`DirRateLimitKind::BindFrom`].
     pub(crate) sign_ins_per_hour: Option<u64>,
 }
 
-impl DirBudgets {
+impl DirectoryRateLimits {
     /// Checks that the budget has capacity left, without spending any.
     ///
     /// Errors: `rate_limited`, with the time until it has.
     pub(crate) fn ask(
         &self,
-        budget: Budget,
-        who: impl Into<Who>,
+        budget: DirRateLimitKind,
+        who: impl Into<RateLimitKey>,
         now: Mono,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), FrameRefusal> {
         let wait = self.buckets.get(&(budget, who.into())).map_or(0, |held| held.wait_for(1, now));
-        if wait == 0 { Ok(()) } else { Err(Refusal::after(wait, budget.name())) }
+        if wait == 0 { Ok(()) } else { Err(FrameRefusal::after(wait, budget.name())) }
     }
 
     /// Spends one unit of a budget.
@@ -110,18 +110,21 @@ impl DirBudgets {
     /// Errors: as [`ask`](Self::ask); then nothing is spent.
     pub(crate) fn take(
         &mut self,
-        budget: Budget,
-        who: impl Into<Who>,
+        budget: DirRateLimitKind,
+        who: impl Into<RateLimitKey>,
         now: Mono,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), FrameRefusal> {
         let (most, period_ms) = budget.rate();
-        let most =
-            if budget == Budget::BindFrom { self.sign_ins_per_hour.unwrap_or(most) } else { most };
+        let most = if budget == DirRateLimitKind::BindFrom {
+            self.sign_ins_per_hour.unwrap_or(most)
+        } else {
+            most
+        };
         self.buckets
             .entry((budget, who.into()))
             .or_insert_with(|| TokenBucket::new(most, period_ms, now))
             .take(1, now)
-            .map_err(|wait| Refusal::after(wait, budget.name()))
+            .map_err(|wait| FrameRefusal::after(wait, budget.name()))
     }
 
     /// Charges an email address lookup to both the device's and the person's budget, or to neither.
@@ -130,10 +133,10 @@ impl DirBudgets {
         device: &MachineId,
         person: &HostedPerson,
         now: Mono,
-    ) -> Result<(), Refusal> {
-        self.ask(Budget::EmailOfPerson, person, now)?;
-        self.take(Budget::Email, device, now)?;
-        self.take(Budget::EmailOfPerson, person, now)
+    ) -> Result<(), FrameRefusal> {
+        self.ask(DirRateLimitKind::EmailOfPerson, person, now)?;
+        self.take(DirRateLimitKind::Email, device, now)?;
+        self.take(DirRateLimitKind::EmailOfPerson, person, now)
     }
 
     /// Forgets every budget that is full again.
@@ -142,7 +145,7 @@ impl DirBudgets {
     }
 }
 
-impl Budget {
+impl DirRateLimitKind {
     /// Returns the budget's capacity and its refill period in ms.
     const fn rate(self) -> (u64, u64) {
         match self {
@@ -200,7 +203,7 @@ mod tests {
     /// Checks each rate limit of §15.10: the burst size, and the wait for the next request.
     #[test]
     fn every_bucket_of_the_table() {
-        use Budget as B;
+        use DirRateLimitKind as B;
         for (budget, most, next_ms) in [
             (B::BindFrom, 20, 180_000),
             (B::Bind, 10, 8_640_000),
@@ -221,7 +224,7 @@ mod tests {
             (B::Arm, 60, 60_000),
             (B::Verify, 10, 360_000),
         ] {
-            let mut budgets = DirBudgets::default();
+            let mut budgets = DirectoryRateLimits::default();
             let one = device(1);
             for _ in 0..most {
                 assert_eq!(budgets.ask(budget, &one, Mono(5)), Ok(()), "{budget:?}");
@@ -239,12 +242,12 @@ mod tests {
 
     #[test]
     fn asking_spends_nothing() {
-        let mut budgets = DirBudgets::default();
+        let mut budgets = DirectoryRateLimits::default();
         for _ in 0..100 {
-            assert_eq!(budgets.ask(Budget::Attest, &device(1), Mono(0)), Ok(()));
+            assert_eq!(budgets.ask(DirRateLimitKind::Attest, &device(1), Mono(0)), Ok(()));
         }
         assert!(budgets.buckets.is_empty());
-        budgets.take(Budget::Attest, &device(1), Mono(0)).unwrap();
+        budgets.take(DirRateLimitKind::Attest, &device(1), Mono(0)).unwrap();
         budgets.sweep(Mono(DAY_MS / 2 - 1));
         assert_eq!(budgets.buckets.len(), 1);
         budgets.sweep(Mono(DAY_MS / 2));
@@ -253,7 +256,7 @@ mod tests {
 
     #[test]
     fn an_address_costs_device_and_person_or_neither() {
-        let mut budgets = DirBudgets::default();
+        let mut budgets = DirectoryRateLimits::default();
         let ann = person("ann");
         let mut now = Mono(0);
         for at in 0..200 {
@@ -263,10 +266,14 @@ mod tests {
         for _ in 0..100 {
             assert!(budgets.take_email(&device(9), &ann, now).is_err());
         }
-        assert_eq!(budgets.ask(Budget::Email, &device(9), now), Ok(()));
-        assert!(!budgets.buckets.contains_key(&(Budget::Email, Who::Device(device(9)))));
+        assert_eq!(budgets.ask(DirRateLimitKind::Email, &device(9), now), Ok(()));
+        assert!(
+            !budgets
+                .buckets
+                .contains_key(&(DirRateLimitKind::Email, RateLimitKey::Device(device(9))))
+        );
         // The device's budget is used up. A refusal costs the person nothing.
-        let mut budgets = DirBudgets::default();
+        let mut budgets = DirectoryRateLimits::default();
         for _ in 0..60 {
             budgets.take_email(&device(1), &ann, now).unwrap();
         }

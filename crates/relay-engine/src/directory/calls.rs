@@ -7,19 +7,19 @@ use messaging_core::ids::MachineId;
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_store::{Effects, StoreError, Turn, View};
 
-use super::errand::{Errand, WakeAnswer};
-use super::wake::{self, Arrived, Call, WakeOutcome, Why};
+use super::errand::{HostWakeResponse, RelayBackgroundJob};
+use super::wake::{self, HostWakeAction, HostWakeReason, WakeOutcome, WakeTriggerEnvelope};
 use crate::engine::RelayEngine;
-use crate::events::{Event, Place};
-use crate::input::Out;
+use crate::events::{InternalErrorSite, RelayLogEvent};
+use crate::input::RelayEffect;
 use crate::metrics;
-use crate::store::{Party, wakes};
+use crate::store::{RealmDeviceId, wakes};
 
 /// Wake calls in flight, and the next retry.
 #[derive(Debug, Default)]
-pub(crate) struct Calls {
+pub(crate) struct HostWakeCalls {
     /// Why each wake call in flight was made, to be logged with the answer.
-    under_way: BTreeMap<MachineId, Why>,
+    under_way: BTreeMap<MachineId, HostWakeReason>,
     /// The next retry. It uses the monotonic clock, so changes to the wall clock do not affect it.
     retry: Option<(Mono, MachineId)>,
     /// A row changed since `retry` was read.
@@ -32,7 +32,7 @@ pub(crate) struct Calls {
 /// Minimum interval between two retries, in ms.
 const PAUSE_MS: u64 = 100;
 
-impl Calls {
+impl HostWakeCalls {
     /// Creates a state with no calls in flight. An earlier process's unanswered calls are loaded in
     /// the first turn.
     pub(super) fn new() -> Self {
@@ -60,9 +60,9 @@ impl RelayEngine {
     pub(crate) fn wake_for(
         &mut self,
         turn: &mut Turn<'_>,
-        recipient: &Party,
-        arrived: &Arrived<'_>,
-        out: &mut Effects<Out>,
+        recipient: &RealmDeviceId,
+        arrived: &WakeTriggerEnvelope<'_>,
+        out: &mut Effects<RelayEffect>,
     ) -> Result<(), StoreError> {
         if self.conns.online(recipient).is_some() {
             return Ok(());
@@ -76,7 +76,7 @@ impl RelayEngine {
     pub(crate) fn wake_again(
         &mut self,
         turn: &mut Turn<'_>,
-        out: &mut Effects<Out>,
+        out: &mut Effects<RelayEffect>,
     ) -> Result<(), StoreError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let Some((_, machine)) = directory.calls.retry.filter(|(at, _)| *at <= turn.now.mono)
@@ -86,7 +86,8 @@ impl RelayEngine {
         // If this fails, the row still records the retry.
         directory.calls.moved = true;
         directory.calls.pause = turn.now.mono.plus(PAUSE_MS);
-        let online = self.conns.online(&Party { realm: directory.realm.realm, machine }).is_some();
+        let online =
+            self.conns.online(&RealmDeviceId { realm: directory.realm.realm, machine }).is_some();
         let call = wake::retry(&mut turn.tx, &machine, online, turn.now.wall)?;
         self.call(call, out);
         Ok(())
@@ -97,35 +98,35 @@ impl RelayEngine {
         &mut self,
         turn: &mut Turn<'_>,
         device: MachineId,
-        answer: WakeAnswer,
-        out: &mut Effects<Out>,
+        answer: HostWakeResponse,
+        out: &mut Effects<RelayEffect>,
     ) -> Result<(), StoreError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         directory.calls.moved = true;
-        let why = directory.calls.under_way.remove(&device).unwrap_or(Why::Retry);
+        let why = directory.calls.under_way.remove(&device).unwrap_or(HostWakeReason::Retry);
         let outcome = wake::answered(&mut turn.tx, &device, answer, turn.now.wall)?;
         metrics::count(&mut self.metrics.wakes, outcome);
         let status = match answer {
-            WakeAnswer::Status { status, .. } => status,
-            WakeAnswer::Silence => {
-                self.metrics.internal(Place::Wake);
+            HostWakeResponse::Status { status, .. } => status,
+            HostWakeResponse::Silence => {
+                self.metrics.internal(InternalErrorSite::Wake);
                 0
             }
         };
-        out.push(Out::Log(Event::WakePresented { device, why, status }));
+        out.push(RelayEffect::Log(RelayLogEvent::WakePresented { device, why, status }));
         Ok(())
     }
 
-    fn call(&mut self, call: Call, out: &mut Effects<Out>) {
+    fn call(&mut self, call: HostWakeAction, out: &mut Effects<RelayEffect>) {
         match call {
-            Call::Nothing => {}
-            Call::Budget => metrics::count(&mut self.metrics.wakes, WakeOutcome::Budget),
-            Call::Present(ask, why) => {
+            HostWakeAction::Nothing => {}
+            HostWakeAction::Budget => metrics::count(&mut self.metrics.wakes, WakeOutcome::Budget),
+            HostWakeAction::Present(ask, why) => {
                 if let Some(directory) = self.realms.directory.as_deref_mut() {
                     directory.calls.moved = true;
                     directory.calls.under_way.insert(ask.device, why);
                 }
-                out.push(Out::Errand(Errand::Wake(ask)));
+                out.push(RelayEffect::Errand(RelayBackgroundJob::Wake(ask)));
             }
         }
     }

@@ -41,7 +41,7 @@ pub struct ServiceKey {
 
 /// Why a directory did not start. The database is unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DirectoryRefused {
+pub enum DirectoryStartError {
     /// The database could not be read, or a new directory's first tree head could not be written.
     Store(StoreError),
     /// The database belongs to a directory with another origin, issuer, resource or first key. The
@@ -68,7 +68,7 @@ pub enum DirectoryRefused {
     },
 }
 
-impl DirectoryRefused {
+impl DirectoryStartError {
     /// Returns the name used in logs.
     #[must_use]
     pub const fn name(self) -> &'static str {
@@ -84,13 +84,13 @@ impl DirectoryRefused {
     }
 }
 
-impl From<StoreError> for DirectoryRefused {
+impl From<StoreError> for DirectoryStartError {
     fn from(error: StoreError) -> Self {
         Self::Store(error)
     }
 }
 
-impl fmt::Display for DirectoryRefused {
+impl fmt::Display for DirectoryStartError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Store(error) => error.fmt(f),
@@ -113,4 +113,4 @@ impl fmt::Display for DirectoryRefused {
     }
 }
 
-impl std::error::Error for DirectoryRefused {}
+impl std::error::Error for DirectoryStartError {}

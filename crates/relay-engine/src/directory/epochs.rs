@@ -30,10 +30,10 @@ use messaging_core::time::{Mono, Ms, Now};
 use messaging_store::{StoreError, Tx};
 use messaging_wire::directory::text::{self, At};
 
-use super::Directory;
+use super::KeyDirectoryState;
 use crate::store::{epochs, logs, statements};
 
-pub(crate) use gather::Gathered;
+pub(crate) use gather::PersonEpochState;
 pub use plan::{EpochPlan, PlannedEpoch};
 
 /// The number of recent tree heads at which persons are served. Spec: §7 "`dir.persons`"
@@ -43,14 +43,14 @@ const RETRY: Backoff = Backoff::new(1_000, 60_000);
 
 /// The epoch log, and the epoch that is being made.
 #[derive(Debug)]
-pub(crate) struct Epochs {
+pub(crate) struct EpochLogState {
     /// Every stored leaf.
     log: MerkleLog,
     /// The newest tree heads that are served, the latest last.
-    served: VecDeque<Served>,
+    served: VecDeque<ServedTreeHead>,
     /// The persons who changed since the last epoch was gathered.
     marked: BTreeSet<HostedPerson>,
-    making: Making,
+    making: EpochBuildStage,
     /// The key rotation that takes effect with the next epoch.
     rotation: Option<KeyRotation>,
     /// When the last epoch began (or the directory started), on both clocks.
@@ -71,18 +71,18 @@ pub(crate) struct Epochs {
 
 /// The progress of the next epoch.
 #[derive(Debug)]
-enum Making {
+enum EpochBuildStage {
     Idle,
-    Gathering { ts: Ms, left: Vec<HostedPerson>, changes: Vec<Gathered> },
-    Hashing { changes: Vec<Gathered> },
-    Storing { signed: Box<Stored>, at: Mono, wait: u64 },
-    Witnessing(Box<Stored>),
+    Gathering { ts: Ms, left: Vec<HostedPerson>, changes: Vec<PersonEpochState> },
+    Hashing { changes: Vec<PersonEpochState> },
+    Storing { signed: Box<SignedEpoch>, at: Mono, wait: u64 },
+    Witnessing(Box<SignedEpoch>),
 }
 
 /// A signed epoch, to be stored and then served.
 #[derive(Debug)]
-pub(crate) struct Stored {
-    changes: Vec<Gathered>,
+pub(crate) struct SignedEpoch {
+    changes: Vec<PersonEpochState>,
     planned: PlannedEpoch,
     hash: NodeHash,
     sth: TreeHead,
@@ -90,14 +90,14 @@ pub(crate) struct Stored {
 
 /// A tree head that is served, with the map of its last epoch.
 #[derive(Debug)]
-pub(crate) struct Served {
+pub(crate) struct ServedTreeHead {
     pub(crate) sth: TreeHead,
     pub(crate) map: PersonMap,
     sth_text: Arc<str>,
     head_text: Arc<str>,
 }
 
-impl Served {
+impl ServedTreeHead {
     /// Builds the served form of a log's last head.
     pub(super) fn new(
         log: &MerkleLog,
@@ -132,10 +132,10 @@ fn path(hashes: &[NodeHash]) -> Option<Path> {
     Path::new(hashes.iter().map(Hash::from_bytes).collect()).ok()
 }
 
-impl Epochs {
+impl EpochLogState {
     pub(super) fn new(
         log: MerkleLog,
-        served: Option<Served>,
+        served: Option<ServedTreeHead>,
         marked: Vec<HostedPerson>,
         rotation: Option<KeyRotation>,
         now: Now,
@@ -147,7 +147,7 @@ impl Epochs {
             log,
             served: served.into_iter().collect(),
             marked: marked.into_iter().collect(),
-            making: Making::Idle,
+            making: EpochBuildStage::Idle,
             rotation,
             last: now,
             earliest: now.mono.plus(EPOCH_MIN_MS.saturating_sub(age)),
@@ -164,12 +164,12 @@ impl Epochs {
     }
 
     /// Returns the latest served tree head. One always exists after startup.
-    pub(crate) fn latest(&self) -> Option<&Served> {
+    pub(crate) fn latest(&self) -> Option<&ServedTreeHead> {
         self.served.back()
     }
 
     /// Returns the served tree head of this size, or the latest one for `None`.
-    pub(crate) fn at(&self, size: Option<u64>) -> Option<&Served> {
+    pub(crate) fn at(&self, size: Option<u64>) -> Option<&ServedTreeHead> {
         match size {
             None => self.latest(),
             Some(size) => self.served.iter().rev().find(|served| served.sth.size.get() == size),
@@ -199,31 +199,31 @@ impl Epochs {
     /// Returns when the next step is due, or `None` while a step runs outside the engine.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         match &self.making {
-            Making::Idle if self.marked.is_empty() => Some(self.heartbeat),
-            Making::Idle => Some(self.earliest.min(self.heartbeat)),
-            Making::Gathering { .. } => Some(self.earliest),
-            Making::Storing { at, .. } => Some(*at),
-            Making::Hashing { .. } | Making::Witnessing(_) => None,
+            EpochBuildStage::Idle if self.marked.is_empty() => Some(self.heartbeat),
+            EpochBuildStage::Idle => Some(self.earliest.min(self.heartbeat)),
+            EpochBuildStage::Gathering { .. } => Some(self.earliest),
+            EpochBuildStage::Storing { at, .. } => Some(*at),
+            EpochBuildStage::Hashing { .. } | EpochBuildStage::Witnessing(_) => None,
         }
     }
 
     /// Returns when a tick next has to write: to store a pending epoch, or to drop stale entries.
     pub(crate) fn writes_at(&self) -> Option<Mono> {
         match &self.making {
-            Making::Storing { at, .. } => Some(*at),
+            EpochBuildStage::Storing { at, .. } => Some(*at),
             _ => self.stale.as_ref().map(|_| self.earliest),
         }
     }
 
     /// Whether the epoch that is being stored contains no changed persons.
     pub(crate) fn is_heartbeat(&self) -> bool {
-        matches!(&self.making, Making::Storing { signed, .. } if signed.changes.is_empty())
+        matches!(&self.making, EpochBuildStage::Storing { signed, .. } if signed.changes.is_empty())
     }
 
     /// Writes a whole epoch in `tx`. Does nothing if it is already stored, since a commit that
     /// reported failure may have been applied.
-    pub(super) fn write(&self, tx: &mut Tx<'_>, signed: &Stored) -> Result<(), StoreError> {
-        let Stored { changes, planned, hash, sth } = signed;
+    pub(super) fn write(&self, tx: &mut Tx<'_>, signed: &SignedEpoch) -> Result<(), StoreError> {
+        let SignedEpoch { changes, planned, hash, sth } = signed;
         let epoch = planned.leaf.epoch;
         if epochs::size(tx)? > epoch {
             return Ok(());
@@ -250,7 +250,7 @@ impl Epochs {
     }
 
     /// Appends a stored epoch to the in-memory log, and queues its witness line.
-    fn take(&mut self, signed: &Stored) -> Result<Option<KeyRotation>, StoreError> {
+    fn take(&mut self, signed: &SignedEpoch) -> Result<Option<KeyRotation>, StoreError> {
         self.log.push(signed.hash);
         let line = WitnessLine::of(&signed.sth, &signed.planned.leaf);
         self.unwitnessed.push(line.map_err(|_| StoreError::Corrupt)?);
@@ -258,16 +258,16 @@ impl Epochs {
     }
 
     /// Starts serving a new directory's stored first epoch. The caller writes the witness.
-    pub(super) fn begin_with(&mut self, signed: Stored) -> Result<(), StoreError> {
+    pub(super) fn begin_with(&mut self, signed: SignedEpoch) -> Result<(), StoreError> {
         self.take(&signed)?;
         self.unwitnessed.clear();
         self.serve(signed).map(drop)
     }
 
     /// Serves an epoch that was appended to the log.
-    fn serve(&mut self, signed: Stored) -> Result<&Served, StoreError> {
-        let Stored { planned: PlannedEpoch { leaf, map, .. }, sth, .. } = signed;
-        let served = Served::new(&self.log, leaf, sth, map).ok_or(StoreError::Corrupt)?;
+    fn serve(&mut self, signed: SignedEpoch) -> Result<&ServedTreeHead, StoreError> {
+        let SignedEpoch { planned: PlannedEpoch { leaf, map, .. }, sth, .. } = signed;
+        let served = ServedTreeHead::new(&self.log, leaf, sth, map).ok_or(StoreError::Corrupt)?;
         while self.served.len() >= SERVED {
             self.served.pop_front();
         }
@@ -276,13 +276,13 @@ impl Epochs {
     }
 }
 
-impl Directory {
+impl KeyDirectoryState {
     /// Signs the tree head of an epoch that was made.
     pub(super) fn sign(
         &self,
-        changes: Vec<Gathered>,
+        changes: Vec<PersonEpochState>,
         planned: PlannedEpoch,
-    ) -> Result<Stored, StoreError> {
+    ) -> Result<SignedEpoch, StoreError> {
         // No real clock produces numbers or times above 2^53.
         let hash = planned.leaf.hash().map_err(|_| StoreError::Corrupt)?;
         let log = &self.epochs.log;
@@ -290,6 +290,6 @@ impl Directory {
         let root = Hash::from_bytes(&log.root_with(hash));
         let sth = TreeHead::sign(&self.realm.realm, size, &root, planned.leaf.ts, &self.epoch_key);
         let sth = sth.map_err(|_| StoreError::Corrupt)?;
-        Ok(Stored { changes, planned, hash, sth })
+        Ok(SignedEpoch { changes, planned, hash, sth })
     }
 }

@@ -10,22 +10,22 @@ use messaging_core::time::Now;
 use messaging_store::{Effects, Turn};
 use messaging_wire::directory::text;
 
-use super::admission::Own;
-use super::budgets::Budget;
-use super::errand::{Errand, FeedAnswer, FeedAsk};
-use super::feed::Polled;
+use super::admission::AuthenticatedDevice;
+use super::budgets::DirRateLimitKind;
+use super::errand::{AccountFeedRequest, AccountFeedResponse, RelayBackgroundJob};
+use super::feed::FeedPollOutcome;
 use super::service_key;
 use crate::engine::RelayEngine;
-use crate::events::{Event, Place};
-use crate::halt::{Halt, refuse};
-use crate::input::{ConnId, Out};
+use crate::events::{InternalErrorSite, RelayLogEvent};
+use crate::halt::{FrameHandlingError, refuse};
+use crate::input::{ConnId, RelayEffect};
 use crate::metrics;
-use crate::staged::Staged;
-use crate::store::{Party, devices, erasure, feed, logs, persons};
+use crate::staged::StagedChange;
+use crate::store::{RealmDeviceId, devices, erasure, feed, logs, persons};
 
 /// What led to an erasure. These are the label values of `directory_erasures_total{by}`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ErasedBy {
+pub enum ErasureCause {
     /// The person asked.
     Person,
     /// The account service deleted the account.
@@ -35,7 +35,7 @@ pub enum ErasedBy {
     Dormant,
 }
 
-impl ErasedBy {
+impl ErasureCause {
     /// Returns the label used in metrics.
     #[must_use]
     pub const fn name(self) -> &'static str {
@@ -56,11 +56,11 @@ impl RelayEngine {
         &mut self,
         turn: &mut Turn<'_>,
         conn: ConnId,
-        own: &Own,
+        own: &AuthenticatedDevice,
         req: &Req,
         (entries, token): (Vec<LogEntry>, &str),
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let now = turn.now;
         let claims = directory.admits(token, &own.device, &own.person, now.wall)?;
@@ -68,7 +68,7 @@ impl RelayEngine {
         if is_spent(&log, &claims) {
             return refuse(Code::BindingInvalid, "token");
         }
-        directory.budgets.take(Budget::Erase, &own.person, now.mono)?;
+        directory.budgets.take(DirRateLimitKind::Erase, &own.person, now.mono)?;
         let known = log.entries().len();
         for entry in entries {
             if !matches!(entry.op(), LogOp::Unbind { .. }) || *entry.by() != own.device {
@@ -81,7 +81,7 @@ impl RelayEngine {
         }
         // Validation is complete: from here on, only the database can fail.
         let removals = log.entries().iter().skip(known).map(|logged| &**logged);
-        self.forget(turn, &own.person, removals, ErasedBy::Person)?;
+        self.forget(turn, &own.person, removals, ErasureCause::Person)?;
         self.send(conn, "dir.ok", text::ok(req, None, None, None), out);
         Ok(())
     }
@@ -94,8 +94,8 @@ impl RelayEngine {
         &mut self,
         turn: &mut Turn<'_>,
         person: &HostedPerson,
-        by: ErasedBy,
-    ) -> Result<(), Halt> {
+        by: ErasureCause,
+    ) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref() else { return Ok(()) };
         let Some(mut head) = logs::head(&turn.tx, person, None)? else { return Ok(()) };
         if logs::is_erased(&turn.tx, person)? {
@@ -120,20 +120,20 @@ impl RelayEngine {
         turn: &mut Turn<'_>,
         person: &HostedPerson,
         removals: impl Iterator<Item = &'a Logged>,
-        by: ErasedBy,
-    ) -> Result<(), Halt> {
+        by: ErasureCause,
+    ) -> Result<(), FrameHandlingError> {
         for logged in removals {
             logs::append(&mut turn.tx, person, logged)?;
             self.remove(turn, person, &logged.entry)?;
-            self.staged.push(Staged::Marked { person: person.clone(), op: Some("unbind") });
+            self.staged.push(StagedChange::Marked { person: person.clone(), op: Some("unbind") });
         }
         erasure::erase(&mut turn.tx, person, turn.now.wall)?;
         if let Some(directory) = self.realms.directory.as_deref_mut() {
             directory.persons.forget(person);
             directory.orgs.forget(person);
         }
-        self.staged.push(Staged::Marked { person: person.clone(), op: None });
-        self.staged.push(Staged::Erased(by));
+        self.staged.push(StagedChange::Marked { person: person.clone(), op: None });
+        self.staged.push(StagedChange::Erased(by));
         Ok(())
     }
 
@@ -142,7 +142,7 @@ impl RelayEngine {
         &mut self,
         now: Now,
         rng: &mut dyn messaging_core::random::Random,
-        out: &mut Effects<Out>,
+        out: &mut Effects<RelayEffect>,
     ) {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
         let (Some(feed), Some(key)) = (&mut directory.feed, directory.service_keys.first()) else {
@@ -150,7 +150,10 @@ impl RelayEngine {
         };
         if let Some(cursor) = feed.ask(now.mono) {
             let assertion = service_key::assertion(key, &directory.realm.issuer, now.wall, rng);
-            out.push(Out::Errand(Errand::Feed(FeedAsk { cursor, assertion })));
+            out.push(RelayEffect::Errand(RelayBackgroundJob::Feed(AccountFeedRequest {
+                cursor,
+                assertion,
+            })));
         }
     }
 
@@ -158,40 +161,45 @@ impl RelayEngine {
     pub(crate) fn feed_answered(
         &mut self,
         turn: &mut Turn<'_>,
-        answer: &FeedAnswer,
-    ) -> Result<(), Halt> {
+        answer: &AccountFeedResponse,
+    ) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let Some(own) = &mut directory.feed else { return Ok(()) };
-        if *answer == FeedAnswer::Failed {
-            self.metrics.internal(Place::Feed);
+        if *answer == AccountFeedResponse::Failed {
+            self.metrics.internal(InternalErrorSite::Feed);
         }
         let step = own.judge(answer, &directory.realm.issuer, turn.now.wall);
         // Schedule a retry first, so that the page is read again unless this transaction commits.
         own.lost(turn.now.mono);
         for person in &step.erase {
-            self.erase_by_service(turn, person, ErasedBy::Feed)?;
+            self.erase_by_service(turn, person, ErasureCause::Feed)?;
         }
         for (subject, is_blocked) in &step.blocks {
             self.block(turn, subject, *is_blocked)?;
         }
         feed::put(&mut turn.tx, &step.place)?;
-        self.staged.push(Staged::Read(Box::new(step)));
+        self.staged.push(StagedChange::Read(Box::new(step)));
         Ok(())
     }
 
     /// Handles a feed step once it is stored.
-    pub(crate) fn feed_read(&mut self, step: &super::Step, now: Now, out: &mut Effects<Out>) {
+    pub(crate) fn feed_read(
+        &mut self,
+        step: &super::AccountFeedUpdate,
+        now: Now,
+        out: &mut Effects<RelayEffect>,
+    ) {
         metrics::count(&mut self.metrics.feed_polls, step.outcome);
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
         let Some(feed) = &mut directory.feed else { return };
-        if step.outcome == Polled::Unauthorized && !feed.is_unauthorized() {
-            out.push(Out::Log(Event::FeedUnauthorized));
+        if step.outcome == FeedPollOutcome::Unauthorized && !feed.is_unauthorized() {
+            out.push(RelayEffect::Log(RelayLogEvent::FeedUnauthorized));
         }
         feed.done(step, now.mono);
     }
 
     /// Erases a batch of dormant persons after a long feed outage.
-    pub(crate) fn sweep(&mut self, turn: &mut Turn<'_>) -> Result<(), Halt> {
+    pub(crate) fn sweep(&mut self, turn: &mut Turn<'_>) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let realm = directory.realm.realm;
         let Some(own) = &mut directory.feed else { return Ok(()) };
@@ -202,17 +210,17 @@ impl RelayEngine {
             let online = match logs::head(&turn.tx, person, None)? {
                 Some(head) => devices::at(&turn.tx, person, head.seq)?
                     .into_iter()
-                    .any(|machine| self.conns.online(&Party { realm, machine }).is_some()),
+                    .any(|machine| self.conns.online(&RealmDeviceId { realm, machine }).is_some()),
                 None => false,
             };
             if !online {
-                self.erase_by_service(turn, person, ErasedBy::Dormant)?;
+                self.erase_by_service(turn, person, ErasureCause::Dormant)?;
             }
         }
         if page.is_empty() {
             feed::put(&mut turn.tx, &closed)?;
         }
-        self.staged.push(Staged::Swept(page.last().cloned()));
+        self.staged.push(StagedChange::Swept(page.last().cloned()));
         Ok(())
     }
 }

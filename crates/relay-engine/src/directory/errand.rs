@@ -3,12 +3,12 @@
 //!
 //! | errand | done by | answer |
 //! |---|---|---|
-//! | [`Errand::Keys`] | a `GET` of [`KeyDocument::url`] | the text, or none |
-//! | [`Errand::Feed`] | a `POST` to the issuer's `jelly_account_events`, if that is on its own origin | what it said |
-//! | [`Errand::Wake`] | a `POST` of the ticket | what it said |
-//! | [`Errand::Witness`] | lines appended to the witness file, then one `fsync` | whether that worked |
-//! | [`Errand::Epoch`] | [`EpochPlan::make`] on another thread | the epoch |
-//! | [`Errand::Resume`] | nothing: it is answered at once | the same |
+//! | [`RelayBackgroundJob::Keys`] | a `GET` of [`KeyDocument::url`] | the text, or none |
+//! | [`RelayBackgroundJob::Feed`] | a `POST` to the issuer's `jelly_account_events`, if that is on its own origin | what it said |
+//! | [`RelayBackgroundJob::Wake`] | a `POST` of the ticket | what it said |
+//! | [`RelayBackgroundJob::Witness`] | lines appended to the witness file, then one `fsync` | whether that worked |
+//! | [`RelayBackgroundJob::Epoch`] | [`EpochPlan::make`] on another thread | the epoch |
+//! | [`RelayBackgroundJob::Resume`] | nothing: it is answered at once | the same |
 //!
 //! Requests follow no redirects, time out after 10 s (4 s for keys), and read at most 262,144
 //! bytes. Errands run concurrently: new ones may be issued while another is in progress.
@@ -23,13 +23,13 @@ use crate::input::ConnId;
 
 /// Work to do outside the engine.
 #[derive(Clone, Debug)]
-pub enum Errand {
+pub enum RelayBackgroundJob {
     /// Fetch a document of the account service's keys.
     Keys(KeyDocument),
     /// Fetch a page of the account service's deletions.
-    Feed(FeedAsk),
+    Feed(AccountFeedRequest),
     /// Send a wake ticket to a host's wake endpoint.
-    Wake(WakeAsk),
+    Wake(HostWakeRequest),
     /// Append lines to the witness file, and flush it. The tree heads in those lines are served
     /// once this errand is answered.
     Witness(Vec<WitnessLine>),
@@ -41,7 +41,7 @@ pub enum Errand {
 
 /// The result of an errand.
 #[derive(Debug)]
-pub enum Answer {
+pub enum BackgroundJobResult {
     /// A key document's text, or none if the service was unreachable, the status was not 200, or
     /// the body was too large.
     Keys {
@@ -51,13 +51,13 @@ pub enum Answer {
         text: Option<Vec<u8>>,
     },
     /// The deletion feed's answer.
-    Feed(FeedAnswer),
+    Feed(AccountFeedResponse),
     /// The answer of the host's wake endpoint.
     Wake {
         /// The device.
         device: MachineId,
         /// The answer.
-        answer: WakeAnswer,
+        answer: HostWakeResponse,
     },
     /// Whether the lines are on disk.
     Witness(bool),
@@ -70,7 +70,7 @@ pub enum Answer {
 /// A request to the deletion feed. Its form has the fields `client_assertion_type`,
 /// `client_assertion` and `cursor` (§15.2).
 #[derive(Clone, PartialEq, Eq)]
-pub struct FeedAsk {
+pub struct AccountFeedRequest {
     /// The cursor to resume from, or `None` for the first request.
     pub cursor: Option<String>,
     /// The relay's signed client assertion, valid for a minute. Never logged.
@@ -79,7 +79,7 @@ pub struct FeedAsk {
 
 /// The deletion feed's answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum FeedAnswer {
+pub enum AccountFeedResponse {
     /// 200, with this body.
     Page(Vec<u8>),
     /// 410: the cursor is too old.
@@ -92,7 +92,7 @@ pub enum FeedAnswer {
 
 /// A wake ticket to send: `POST url`, form `client_assertion_type=urn:jelly:wake&ticket=…`.
 #[derive(Clone, PartialEq, Eq)]
-pub struct WakeAsk {
+pub struct HostWakeRequest {
     /// The device whose host sleeps.
     pub device: MachineId,
     /// The host's wake endpoint.
@@ -103,7 +103,7 @@ pub struct WakeAsk {
 
 /// A wake endpoint's answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WakeAnswer {
+pub enum HostWakeResponse {
     /// An HTTP response.
     Status {
         /// The status.
@@ -115,13 +115,13 @@ pub enum WakeAnswer {
     Silence,
 }
 
-impl fmt::Debug for FeedAsk {
+impl fmt::Debug for AccountFeedRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("FeedAsk")
     }
 }
 
-impl fmt::Debug for WakeAsk {
+impl fmt::Debug for HostWakeRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "WakeAsk({})", self.device)
     }

@@ -17,27 +17,27 @@ use messaging_core::limits::{DELETION_POLL_MS, DORMANT_DAYS};
 use messaging_core::time::{Mono, Ms, Now};
 use serde_json::Value;
 
-use super::errand::FeedAnswer;
-use crate::store::blocks::Subject;
+use super::errand::AccountFeedResponse;
+use crate::store::blocks::SuspensionSubject;
 use crate::store::feed::FeedCursor;
 
 /// The changes that an answer leads to, stored in one transaction.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Step {
+pub(crate) struct AccountFeedUpdate {
     /// The persons that the account service deleted, including unknown and already erased ones.
     pub(crate) erase: Vec<HostedPerson>,
     /// The subjects to block or unblock, in feed order.
-    pub(crate) blocks: Vec<(Subject, bool)>,
+    pub(crate) blocks: Vec<(SuspensionSubject, bool)>,
     /// The feed position after this step.
     pub(crate) place: FeedCursor,
     /// The poll's outcome, as labelled in `directory_feed_polls_total{outcome}`.
-    pub(crate) outcome: Polled,
+    pub(crate) outcome: FeedPollOutcome,
     wait_ms: u64,
 }
 
 /// The outcome of a poll.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Polled {
+pub enum FeedPollOutcome {
     /// A page.
     Page,
     /// No usable answer.
@@ -48,7 +48,7 @@ pub enum Polled {
     Unauthorized,
 }
 
-impl Polled {
+impl FeedPollOutcome {
     /// Returns the label used in metrics.
     #[must_use]
     pub const fn name(self) -> &'static str {
@@ -63,7 +63,7 @@ impl Polled {
 
 /// The polling schedule, and the state of the sweep after a long outage.
 #[derive(Debug)]
-pub(crate) struct Feed {
+pub(crate) struct AccountFeedPoller {
     /// The stored feed position.
     place: FeedCursor,
     /// When to poll next, or `None` while an answer is awaited.
@@ -79,7 +79,7 @@ pub(crate) struct Feed {
     read_at: Ms,
 }
 
-impl Feed {
+impl AccountFeedPoller {
     /// Creates a feed that resumes at `place`. The first poll is due immediately.
     pub(crate) fn new(place: FeedCursor, now: Mono) -> Self {
         let sweep_from = now.plus(DAY_MS);
@@ -116,10 +116,15 @@ impl Feed {
 
     /// Computes the step for an answer. The feed's state changes only once the step is stored: see
     /// [`done`](Self::done).
-    pub(crate) fn judge(&self, answer: &FeedAnswer, issuer: &str, now: Ms) -> Step {
+    pub(crate) fn judge(
+        &self,
+        answer: &AccountFeedResponse,
+        issuer: &str,
+        now: Ms,
+    ) -> AccountFeedUpdate {
         let mut place = self.place.clone();
         let page = match answer {
-            FeedAnswer::Page(body) => Page::read(body, issuer),
+            AccountFeedResponse::Page(body) => AccountFeedPage::read(body, issuer),
             _ => None,
         };
 
@@ -127,7 +132,7 @@ impl Feed {
         let mut blocks = Vec::new();
         let later_ms = RETRY.after(self.backoff_ms);
         let (outcome, wait_ms) = match (answer, page) {
-            (FeedAnswer::Page(_), Some(page)) => {
+            (AccountFeedResponse::Page(_), Some(page)) => {
                 let since = place.gap_from.or(place.last_ok);
                 place.gap_from = since.filter(|since| now.since(*since) > GAP_MS);
                 place.last_ok = Some(now);
@@ -138,36 +143,36 @@ impl Feed {
                 erase = page.deleted;
                 blocks = page.blocks;
                 place.poll_ms = page.poll_ms;
-                (Polled::Page, if page.more && moves { 0 } else { DELETION_POLL_MS })
+                (FeedPollOutcome::Page, if page.more && moves { 0 } else { DELETION_POLL_MS })
             }
-            (FeedAnswer::CursorExpired, _) => {
+            (AccountFeedResponse::CursorExpired, _) => {
                 place.unauthorized = false;
                 // Without a cursor this was already a read from the start, so back off.
                 let wait_ms = if place.cursor.take().is_some() { 0 } else { later_ms };
-                (Polled::CursorExpired, wait_ms)
+                (FeedPollOutcome::CursorExpired, wait_ms)
             }
-            (FeedAnswer::Unauthorized, _) => {
+            (AccountFeedResponse::Unauthorized, _) => {
                 place.unauthorized = true;
-                (Polled::Unauthorized, HOUR_MS)
+                (FeedPollOutcome::Unauthorized, HOUR_MS)
             }
-            _ => (Polled::Failed, later_ms),
+            _ => (FeedPollOutcome::Failed, later_ms),
         };
 
-        if outcome != Polled::Page && wait_ms > 0 && place.gap_from.is_none() {
+        if outcome != FeedPollOutcome::Page && wait_ms > 0 && place.gap_from.is_none() {
             place.gap_from = Some(place.last_ok.unwrap_or(now));
         }
         let wait_ms = wait_ms.min(place.poll_ms.unwrap_or(u64::MAX));
-        Step { erase, blocks, place, outcome, wait_ms }
+        AccountFeedUpdate { erase, blocks, place, outcome, wait_ms }
     }
 
     /// Applies a step that was stored.
-    pub(crate) fn done(&mut self, step: &Step, now: Mono) {
+    pub(crate) fn done(&mut self, step: &AccountFeedUpdate, now: Mono) {
         self.place = step.place.clone();
         self.backoff_ms = match step.outcome {
-            Polled::Failed | Polled::CursorExpired => step.wait_ms,
-            Polled::Page | Polled::Unauthorized => 0,
+            FeedPollOutcome::Failed | FeedPollOutcome::CursorExpired => step.wait_ms,
+            FeedPollOutcome::Page | FeedPollOutcome::Unauthorized => 0,
         };
-        if let (Polled::Page, Some(at)) = (step.outcome, step.place.last_ok) {
+        if let (FeedPollOutcome::Page, Some(at)) = (step.outcome, step.place.last_ok) {
             self.read_at = at;
         }
         self.due = Some(now.plus(step.wait_ms));
@@ -215,15 +220,15 @@ impl Feed {
 }
 
 /// A page of the feed.
-struct Page {
+struct AccountFeedPage {
     deleted: Vec<HostedPerson>,
-    blocks: Vec<(Subject, bool)>,
+    blocks: Vec<(SuspensionSubject, bool)>,
     poll_ms: Option<u64>,
     cursor: String,
     more: bool,
 }
 
-impl Page {
+impl AccountFeedPage {
     /// Reads a page. Events of other issuers, and of unknown kinds, are skipped.
     fn read(body: &[u8], issuer: &str) -> Option<Self> {
         let page = json::parse(body, PAGE_BYTES).ok()?;
@@ -239,15 +244,15 @@ impl Page {
             let kind = text("kind")?;
             let subject = match kind {
                 "account.deleted" | "account.suspended" | "account.resumed" => {
-                    person_id(issuer, text("sub")?).ok().map(Subject::Person)
+                    person_id(issuer, text("sub")?).ok().map(SuspensionSubject::Person)
                 }
                 "device.suspended" | "device.resumed" => {
-                    text("sub")?.parse().ok().map(Subject::Device)
+                    text("sub")?.parse().ok().map(SuspensionSubject::Device)
                 }
                 _ => continue,
             };
             match (text("iss")? == issuer, subject) {
-                (true, Some(Subject::Person(person))) if kind == "account.deleted" => {
+                (true, Some(SuspensionSubject::Person(person))) if kind == "account.deleted" => {
                     deleted.push(person)
                 }
                 (true, Some(subject)) => blocks.push((subject, kind.ends_with(".suspended"))),

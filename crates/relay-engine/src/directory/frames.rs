@@ -7,12 +7,12 @@ use messaging_core::relay_auth::Challenge;
 use messaging_store::{Effects, Turn};
 use messaging_wire::directory::DirAsk;
 
-use super::admission::Own;
-use super::{Ask, AskedOf, Budget};
+use super::admission::AuthenticatedDevice;
+use super::{DirRateLimitKind, DirRequestBody, PreparedDirRequest};
 use crate::engine::RelayEngine;
-use crate::halt::{Halt, refuse};
-use crate::input::{ConnId, Out};
-use crate::store::{Party, devices};
+use crate::halt::{FrameHandlingError, refuse};
+use crate::input::{ConnId, RelayEffect};
+use crate::store::{RealmDeviceId, devices};
 
 impl RelayEngine {
     /// Handles a request before `hello`. The connection may bind its device, read heads, and read
@@ -21,19 +21,19 @@ impl RelayEngine {
         &mut self,
         turn: &mut Turn<'_>,
         conn: ConnId,
-        AskedOf { req, ask, .. }: AskedOf,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        PreparedDirRequest { req, ask, .. }: PreparedDirRequest,
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         let Some(known) = self.conns.get(conn) else { return Ok(()) };
         let nonce = known.nonce;
         let address = known.address;
         let challenge = Challenge { relay: self.config.relay.clone(), nonce };
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let budget = match &ask {
-            Ask::Bind(Ok(_)) => Some(Budget::BindFrom),
-            Ask::Plain(
+            DirRequestBody::Bind(Ok(_)) => Some(DirRateLimitKind::BindFrom),
+            DirRequestBody::Plain(
                 DirAsk::Sth(_) | DirAsk::Heads(_) | DirAsk::Device(_) | DirAsk::Lookup(_),
-            ) => Some(Budget::ReadFrom),
+            ) => Some(DirRateLimitKind::ReadFrom),
             _ => None,
         };
         if let Some(budget) = budget {
@@ -41,13 +41,17 @@ impl RelayEngine {
         }
         let rows = &turn.tx;
         let (t, reply) = match ask {
-            Ask::Bind(entry) => return self.bind(turn, conn, &req, *entry?, out),
-            Ask::Plain(DirAsk::Sth(ask)) => ("dir.sthIs", directory.sth(rows, &req, ask)?),
-            Ask::Plain(DirAsk::Heads(ask)) => ("dir.headsAre", directory.heads(rows, &req, &ask)?),
-            Ask::Plain(DirAsk::Device(device)) => {
+            DirRequestBody::Bind(entry) => return self.bind(turn, conn, &req, *entry?, out),
+            DirRequestBody::Plain(DirAsk::Sth(ask)) => {
+                ("dir.sthIs", directory.sth(rows, &req, ask)?)
+            }
+            DirRequestBody::Plain(DirAsk::Heads(ask)) => {
+                ("dir.headsAre", directory.heads(rows, &req, &ask)?)
+            }
+            DirRequestBody::Plain(DirAsk::Device(device)) => {
                 ("dir.headsAre", directory.owner(rows, &req, &device)?)
             }
-            Ask::Plain(DirAsk::Lookup(ask)) => {
+            DirRequestBody::Plain(DirAsk::Lookup(ask)) => {
                 directory.may_read(rows, &challenge, &ask)?;
                 ("dir.persons", directory.lookup(rows, &req, &ask, turn.now, out)?)
             }
@@ -62,34 +66,38 @@ impl RelayEngine {
         &mut self,
         turn: &mut Turn<'_>,
         conn: ConnId,
-        party: &Party,
-        AskedOf { req, ask, .. }: AskedOf,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        party: &RealmDeviceId,
+        PreparedDirRequest { req, ask, .. }: PreparedDirRequest,
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         if self.realms.directory.is_none() {
             return Ok(());
         }
-        if matches!(ask, Ask::Bind(_) | Ask::Plain(DirAsk::Device(_))) {
+        if matches!(ask, DirRequestBody::Bind(_) | DirRequestBody::Plain(DirAsk::Device(_))) {
             return refuse(Code::Forbidden, "after hello");
         }
         let known = devices::get(&turn.tx, &party.machine)?.filter(|known| known.current);
         let Some(person) = known.and_then(|known| known.person) else {
             return refuse(Code::UnknownDevice, "device");
         };
-        let own = Own { device: party.machine, person };
+        let own = AuthenticatedDevice { device: party.machine, person };
         match ask {
-            Ask::Append(entry) => self.append_entry(turn, conn, &own, &req, *entry?, out),
-            Ask::Keys(statement) => self.publish(turn, conn, &own, &req, &*statement?, out),
-            Ask::Plain(ask) => self.ask_plainly(turn, conn, &own, &req, ask, out),
-            Ask::Erase { entries, token } => {
+            DirRequestBody::Append(entry) => {
+                self.append_entry(turn, conn, &own, &req, *entry?, out)
+            }
+            DirRequestBody::Keys(statement) => {
+                self.publish(turn, conn, &own, &req, &*statement?, out)
+            }
+            DirRequestBody::Plain(ask) => self.ask_plainly(turn, conn, &own, &req, ask, out),
+            DirRequestBody::Erase { entries, token } => {
                 self.ask_erase(turn, conn, &own, &req, (entries?, &token), out)
             }
-            Ask::Bind(_) => refuse(Code::Forbidden, "after hello"),
+            DirRequestBody::Bind(_) => refuse(Code::Forbidden, "after hello"),
         }
     }
 
     /// Refuses a malformed directory request. A team relay ignores it.
-    pub(crate) fn misshapen_ask(&self, t: &'static str) -> Result<(), Halt> {
+    pub(crate) fn misshapen_ask(&self, t: &'static str) -> Result<(), FrameHandlingError> {
         if self.realms.directory.is_some() { refuse(Code::InvalidRequest, t) } else { Ok(()) }
     }
 
@@ -97,16 +105,16 @@ impl RelayEngine {
         &mut self,
         turn: &mut Turn<'_>,
         conn: ConnId,
-        own: &Own,
+        own: &AuthenticatedDevice,
         req: &Req,
         ask: DirAsk,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         if !matches!(ask, DirAsk::Sth(_) | DirAsk::Heads(_) | DirAsk::Lookup(_)) {
             return self.ask_of_persons(turn, conn, own, req, ask, out);
         }
-        directory.budgets.take(Budget::Read, &own.device, turn.now.mono)?;
+        directory.budgets.take(DirRateLimitKind::Read, &own.device, turn.now.mono)?;
         let rows = &turn.tx;
         let (t, reply) = match ask {
             DirAsk::Sth(ask) => ("dir.sthIs", directory.sth(rows, req, ask)?),

@@ -13,19 +13,19 @@ use messaging_core::ids::Req;
 use messaging_core::time::{Mono, Now};
 use messaging_store::{Effects, StoreError, Tx};
 
-use super::Errand;
-use crate::input::{ConnId, Out};
+use super::RelayBackgroundJob;
+use crate::input::{ConnId, RelayEffect};
 use crate::prepare;
 use crate::store::jelly_keys;
 
 /// The account service's keys, and the frames waiting for them.
 #[derive(Debug)]
-pub(crate) struct Keyring {
+pub(crate) struct IssuerKeyFetcher {
     ring: JellyKeyring,
     /// The archive as it is stored.
     stored: BTreeMap<String, ArchivedKey>,
     fetching: BTreeSet<KeyDocument>,
-    waiting: BTreeMap<ConnId, Line>,
+    waiting: BTreeMap<ConnId, FramesAwaitingKey>,
     /// The documents to fetch and connections to resume when the batch ends. They are kept here
     /// because a failed input's effects are discarded.
     wanted: BTreeSet<KeyDocument>,
@@ -39,8 +39,8 @@ pub(crate) struct Keyring {
 
 /// The frames of a connection whose first one waits for a key.
 #[derive(Debug, Default)]
-struct Line {
-    frames: VecDeque<(usize, prepare::Prepared)>,
+struct FramesAwaitingKey {
+    frames: VecDeque<(usize, prepare::PreparedFrame)>,
     bytes: usize,
     /// A resume was issued for this connection.
     resumed: bool,
@@ -53,7 +53,7 @@ const LINE_BYTES: usize = 1_048_576;
 /// The wait before a directory that has no key of the issuer fetches the key set again.
 const RETRY: Backoff = Backoff::new(15_000, 300_000);
 
-impl Keyring {
+impl IssuerKeyFetcher {
     pub(super) fn new(stored: Vec<(String, ArchivedKey)>, now: Mono) -> Self {
         Self {
             ring: JellyKeyring::new(stored.iter().cloned()),
@@ -101,7 +101,7 @@ impl Keyring {
 
     /// Runs at the end of a batch: requests the key set while no key is known, requests missing
     /// documents, and resumes unblocked connections.
-    pub(crate) fn look(&mut self, now: Now, out: &mut Effects<Out>) {
+    pub(crate) fn look(&mut self, now: Now, out: &mut Effects<RelayEffect>) {
         if let Some((at, wait)) = self.first
             && at <= now.mono
         {
@@ -110,11 +110,13 @@ impl Keyring {
         }
         for document in std::mem::take(&mut self.wanted) {
             if self.fetching.insert(document) {
-                out.push(Out::Errand(Errand::Keys(document)));
+                out.push(RelayEffect::Errand(RelayBackgroundJob::Keys(document)));
             }
         }
         let going = std::mem::take(&mut self.going);
-        out.extend(going.into_iter().map(|conn| Out::Errand(Errand::Resume(conn))));
+        out.extend(
+            going.into_iter().map(|conn| RelayEffect::Errand(RelayBackgroundJob::Resume(conn))),
+        );
     }
 
     /// Handles a fetched document, and resumes the connections that need no other.
@@ -156,9 +158,9 @@ impl Keyring {
         &mut self,
         conn: ConnId,
         bytes: usize,
-        frame: prepare::Prepared,
+        frame: prepare::PreparedFrame,
         most: usize,
-    ) -> Option<prepare::Prepared> {
+    ) -> Option<prepare::PreparedFrame> {
         let line = self.waiting.entry(conn).or_default();
         if line.frames.len() >= most.min(LINE_FRAMES) || line.bytes > LINE_BYTES {
             return Some(frame);
@@ -175,7 +177,7 @@ impl Keyring {
 
     /// Takes a connection's first waiting frame, if the connection was resumed. Schedules another
     /// resume for the remaining frames.
-    pub(crate) fn next(&mut self, conn: ConnId) -> Option<(usize, prepare::Prepared)> {
+    pub(crate) fn next(&mut self, conn: ConnId) -> Option<(usize, prepare::PreparedFrame)> {
         let line = self.waiting.get_mut(&conn)?;
         // Another frame may have started waiting at the front of the queue since the resume.
         if !std::mem::take(&mut line.resumed) {
@@ -192,7 +194,7 @@ impl Keyring {
     }
 
     /// Puts a resumed frame back at the front of the queue, because it needs another document.
-    pub(crate) fn hold_first(&mut self, conn: ConnId, bytes: usize, frame: prepare::Prepared) {
+    pub(crate) fn hold_first(&mut self, conn: ConnId, bytes: usize, frame: prepare::PreparedFrame) {
         let line = self.waiting.entry(conn).or_default();
         line.bytes = line.bytes.saturating_add(bytes);
         line.frames.push_front((bytes, frame));
@@ -237,15 +239,15 @@ mod tests {
 
     #[test]
     fn a_line_goes_on_when_it_is_told_to_and_never_by_itself() {
-        let mut ring = Keyring::new(vec![], NOW.mono);
+        let mut ring = IssuerKeyFetcher::new(vec![], NOW.mono);
         // Counts the resumes issued at the end of a batch.
-        let told = |ring: &mut Keyring| {
+        let told = |ring: &mut IssuerKeyFetcher| {
             ring.first = None;
             let mut out = Effects::new();
             ring.look(NOW, &mut out);
             out.len()
         };
-        let frame = prepare::Prepared::binary;
+        let frame = prepare::PreparedFrame::binary;
         ring.hold_first(CONN, 1, frame());
         for _ in 0..2 {
             assert!(ring.hold(CONN, 1, frame(), LINE_FRAMES).is_none());
@@ -269,7 +271,7 @@ mod tests {
 
     #[test]
     fn both_documents_are_fetched_at_once_for_a_key_that_nobody_knows() {
-        let mut ring = Keyring::new(vec![], NOW.mono);
+        let mut ring = IssuerKeyFetcher::new(vec![], NOW.mono);
         assert!(!ring.is_at_hand(&["k".to_owned()], NOW));
         ring.look(NOW, &mut Effects::new());
         assert_eq!(ring.fetching, [KeyDocument::KeySet, KeyDocument::History].into());

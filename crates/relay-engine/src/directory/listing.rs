@@ -7,7 +7,7 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, View};
 
 use super::access::signed_in;
-use crate::store::blocks::{self, Subject};
+use crate::store::blocks::{self, SuspensionSubject};
 use crate::store::{devices, logs, persons};
 
 /// A person who was not erased.
@@ -54,13 +54,13 @@ pub fn people(rows: &View<'_>) -> Result<Vec<ListedPerson>, StoreError> {
                 device,
                 label: row.label,
                 signed_in_at: signed_in(rows, &person, &device)?,
-                is_cut_off: blocks::has(rows, &Subject::Device(device))?,
+                is_cut_off: blocks::has(rows, &SuspensionSubject::Device(device))?,
             });
         }
         people.push(ListedPerson {
             account: logs::vouched(rows, &person)?.first().and_then(|entry| account(entry)),
             email: persons::get(rows, &person)?.and_then(|named| named.email),
-            is_suspended: blocks::has(rows, &Subject::Person(person.clone()))?,
+            is_suspended: blocks::has(rows, &SuspensionSubject::Person(person.clone()))?,
             devices: listed,
             person,
         });

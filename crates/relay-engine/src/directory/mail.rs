@@ -7,26 +7,26 @@ use messaging_core::envelope::{Class, SealedType};
 use messaging_core::ids::HostedPerson;
 use messaging_store::{Effects, Turn};
 
-use super::pacing::Passed;
-use super::{Arrived, Letter, LetterKind};
+use super::pacing::PacingPermit;
+use super::{PacedEnvelope, PacedEnvelopeKind, WakeTriggerEnvelope};
 use crate::engine::RelayEngine;
-use crate::halt::{Halt, refuse};
-use crate::input::Out;
-use crate::prepare::{Mail, Ready};
-use crate::staged::Staged;
-use crate::store::Party;
+use crate::halt::{FrameHandlingError, refuse};
+use crate::input::RelayEffect;
+use crate::prepare::{PreparedEnvelope, SealedMailMetadata};
+use crate::staged::StagedChange;
+use crate::store::RealmDeviceId;
 
 /// Returns an envelope's sender and recipient persons.
-fn ends(env: &Ready) -> Result<(HostedPerson, HostedPerson), Halt> {
+fn ends(env: &PreparedEnvelope) -> Result<(HostedPerson, HostedPerson), FrameHandlingError> {
     let Some(to) = &env.to else { return refuse(Code::InvalidRequest, "to") };
     Ok((HostedPerson::parse(env.from.person.as_str())?, HostedPerson::parse(to.person.as_str())?))
 }
 
-fn kind(mail: &Mail) -> LetterKind {
+fn kind(mail: &SealedMailMetadata) -> PacedEnvelopeKind {
     match (mail.kind, mail.class) {
-        (SealedType::Receipt, _) => LetterKind::Receipt,
-        (_, Class::Request) => LetterKind::Request,
-        _ => LetterKind::Line,
+        (SealedType::Receipt, _) => PacedEnvelopeKind::Receipt,
+        (_, Class::Request) => PacedEnvelopeKind::Request,
+        _ => PacedEnvelopeKind::Line,
     }
 }
 
@@ -51,17 +51,17 @@ impl RelayEngine {
     pub(crate) fn pace_mail(
         &mut self,
         turn: &Turn<'_>,
-        recipient: &Party,
-        env: &Ready,
-        mail: &Mail,
-    ) -> Result<Passed, Halt> {
+        recipient: &RealmDeviceId,
+        env: &PreparedEnvelope,
+        mail: &SealedMailMetadata,
+    ) -> Result<PacingPermit, FrameHandlingError> {
         let (sender, target) = ends(env)?;
         let Some(directory) = self.realms.directory.as_deref_mut() else {
             return refuse(Code::InvalidRequest, "from.person");
         };
         let device = &recipient.machine;
         let kind = kind(mail);
-        let letter = Letter { sender: &sender, target: &target, device, kind };
+        let letter = PacedEnvelope { sender: &sender, target: &target, device, kind };
         directory.pacing.judge(&turn.tx, &letter, turn.now.wall)
     }
 
@@ -69,19 +69,19 @@ impl RelayEngine {
     pub(crate) fn mail_queued(
         &mut self,
         turn: &mut Turn<'_>,
-        recipient: &Party,
-        env: &Ready,
-        (mail, passed): (&Mail, Passed),
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        recipient: &RealmDeviceId,
+        env: &PreparedEnvelope,
+        (mail, passed): (&SealedMailMetadata, PacingPermit),
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         let (sender, target) = ends(env)?;
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let device = &recipient.machine;
         let kind = kind(mail);
-        let letter = Letter { sender: &sender, target: &target, device, kind };
+        let letter = PacedEnvelope { sender: &sender, target: &target, device, kind };
         let counts = directory.pacing.count(&mut turn.tx, &letter, passed, turn.now.wall)?;
-        self.staged.push(Staged::Paced(counts));
-        let arrived = Arrived {
+        self.staged.push(StagedChange::Paced(counts));
+        let arrived = WakeTriggerEnvelope {
             kind: mail.kind,
             own: sender == target,
             agent: mail.agent.as_ref(),

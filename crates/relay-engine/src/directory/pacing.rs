@@ -21,8 +21,8 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View};
 use messaging_wire::refusals;
 
-use crate::halt::{Halt, Refusal};
-use crate::store::pairs::{self, Pair};
+use crate::halt::{FrameHandlingError, FrameRefusal};
+use crate::store::pairs::{self, CorrespondenceRow};
 use crate::store::persons;
 
 /// How long a message counts as recent contact, in ms.
@@ -36,16 +36,16 @@ const DAY_MS: u64 = 86_400_000;
 
 /// An envelope between two persons, as far as pacing sees it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Letter<'a> {
+pub(crate) struct PacedEnvelope<'a> {
     pub(crate) sender: &'a HostedPerson,
     pub(crate) target: &'a HostedPerson,
     /// The recipient device.
     pub(crate) device: &'a MachineId,
-    pub(crate) kind: LetterKind,
+    pub(crate) kind: PacedEnvelopeKind,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LetterKind {
+pub(crate) enum PacedEnvelopeKind {
     /// A message request.
     Request,
     /// A receipt.
@@ -56,19 +56,19 @@ pub(crate) enum LetterKind {
 
 /// Today's pacing counters.
 #[derive(Debug, Default)]
-pub(crate) struct Pacing {
+pub(crate) struct UnsolicitedMailLimiter {
     /// Whether two persons of one organisation are paced like strangers.
     pub(crate) same_org: bool,
     /// Days since the Unix epoch, UTC.
     day: u64,
-    today: BTreeMap<HostedPerson, Sent>,
+    today: BTreeMap<HostedPerson, DailySendCounts>,
     /// The devices that an open request has reached, by sender and target.
-    copies: BTreeMap<(HostedPerson, HostedPerson), Copies>,
+    copies: BTreeMap<(HostedPerson, HostedPerson), ContactRequestCopies>,
 }
 
 /// What one person sent today.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Sent {
+struct DailySendCounts {
     /// Unsolicited envelopes, by target.
     unsolicited: BTreeMap<HostedPerson, u64>,
     /// The targets of requests.
@@ -76,22 +76,22 @@ struct Sent {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-struct Copies {
+struct ContactRequestCopies {
     first: Ms,
     devices: BTreeSet<MachineId>,
 }
 
 /// An envelope that passed pacing, with the updates to apply once it is accepted.
 #[derive(Debug)]
-pub(crate) struct Passed {
-    counts: Counts,
+pub(crate) struct PacingPermit {
+    counts: PacingCharge,
     /// The pair row to write, if any.
-    pair: Option<Pair>,
+    pair: Option<CorrespondenceRow>,
 }
 
 /// How an envelope was counted, so that the count can be undone.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Counts {
+pub(crate) enum PacingCharge {
     /// Not counted.
     Free,
     Unsolicited {
@@ -112,7 +112,7 @@ pub(crate) enum Counts {
     },
 }
 
-impl Pacing {
+impl UnsolicitedMailLimiter {
     /// Checks a new envelope against the pacing limits, without counting it yet.
     ///
     /// Cost: reads up to four rows. Errors: `rate_limited`, with the time until the envelope would
@@ -120,19 +120,19 @@ impl Pacing {
     pub(crate) fn judge(
         &mut self,
         rows: &View<'_>,
-        letter: &Letter<'_>,
+        letter: &PacedEnvelope<'_>,
         now: Ms,
-    ) -> Result<Passed, Halt> {
-        let Letter { sender, target, device, kind } = *letter;
+    ) -> Result<PacingPermit, FrameHandlingError> {
+        let PacedEnvelope { sender, target, device, kind } = *letter;
         if sender == target {
-            return Ok(Passed { counts: Counts::Free, pair: None });
+            return Ok(PacingPermit { counts: PacingCharge::Free, pair: None });
         }
         self.begin_day(now);
         let theirs = pairs::get(rows, target, sender)?;
         let ours = pairs::get(rows, sender, target)?;
         let answered_at = theirs.and_then(|pair| pair.line_at);
         let counts = match kind {
-            LetterKind::Request => {
+            PacedEnvelopeKind::Request => {
                 let open = ours.and_then(|pair| pair.request_at).filter(|asked| {
                     now.since(*asked) < TTL_MS && answered_at.is_none_or(|answer| answer <= *asked)
                 });
@@ -141,14 +141,18 @@ impl Pacing {
                     None => self.judge_request(sender, target, now)?,
                 }
             }
-            LetterKind::Receipt | LetterKind::Line => {
+            PacedEnvelopeKind::Receipt | PacedEnvelopeKind::Line => {
                 let wrote = answered_at.is_some_and(|answer| now.since(answer) < MEMORY_MS);
                 let is_free = wrote || (!self.same_org && are_colleagues(rows, sender, target)?);
-                if is_free { Counts::Free } else { self.judge_unsolicited(sender, target, now)? }
+                if is_free {
+                    PacingCharge::Free
+                } else {
+                    self.judge_unsolicited(sender, target, now)?
+                }
             }
         };
         let pair = next_pair((ours, theirs), kind, &counts, now);
-        Ok(Passed { counts, pair })
+        Ok(PacingPermit { counts, pair })
     }
 
     /// Counts an envelope that is being queued. Pass the result to [`undo`](Self::undo) if it ends
@@ -156,26 +160,27 @@ impl Pacing {
     pub(crate) fn count(
         &mut self,
         tx: &mut Tx<'_>,
-        letter: &Letter<'_>,
-        Passed { counts, pair }: Passed,
+        letter: &PacedEnvelope<'_>,
+        PacingPermit { counts, pair }: PacingPermit,
         now: Ms,
-    ) -> Result<Counts, StoreError> {
+    ) -> Result<PacingCharge, StoreError> {
         if let Some(pair) = &pair {
             pairs::put(tx, letter.sender, letter.target, pair)?;
         }
         match &counts {
-            Counts::Free => {}
-            Counts::Unsolicited { sender, target } => {
+            PacingCharge::Free => {}
+            PacingCharge::Unsolicited { sender, target } => {
                 let sent = self.today.entry(sender.clone()).or_default();
                 *sent.unsolicited.entry(target.clone()).or_default() += 1;
             }
-            Counts::Request { sender, target, .. } => {
+            PacingCharge::Request { sender, target, .. } => {
                 let sent = self.today.entry(sender.clone()).or_default();
                 sent.requests.insert(target.clone());
-                let copies = Copies { first: now, devices: BTreeSet::from([*letter.device]) };
+                let copies =
+                    ContactRequestCopies { first: now, devices: BTreeSet::from([*letter.device]) };
                 self.copies.insert((sender.clone(), target.clone()), copies);
             }
-            Counts::Copy { sender, target, device } => {
+            PacingCharge::Copy { sender, target, device } => {
                 if let Some(copies) = self.copies.get_mut(&(sender.clone(), target.clone())) {
                     copies.devices.insert(*device);
                 }
@@ -185,10 +190,10 @@ impl Pacing {
     }
 
     /// Reverts the counts of an envelope whose writes were rolled back.
-    pub(crate) fn undo(&mut self, counts: &Counts) {
+    pub(crate) fn undo(&mut self, counts: &PacingCharge) {
         match counts {
-            Counts::Free => {}
-            Counts::Unsolicited { sender, target } => {
+            PacingCharge::Free => {}
+            PacingCharge::Unsolicited { sender, target } => {
                 let Some(sent) = self.today.get_mut(sender) else { return };
                 if let Some(count) = sent.unsolicited.get_mut(target) {
                     *count = count.saturating_sub(1);
@@ -197,13 +202,13 @@ impl Pacing {
                     }
                 }
             }
-            Counts::Request { sender, target, first } => {
+            PacingCharge::Request { sender, target, first } => {
                 self.copies.remove(&(sender.clone(), target.clone()));
                 if *first && let Some(sent) = self.today.get_mut(sender) {
                     sent.requests.remove(target);
                 }
             }
-            Counts::Copy { sender, target, device } => {
+            PacingCharge::Copy { sender, target, device } => {
                 if let Some(copies) = self.copies.get_mut(&(sender.clone(), target.clone())) {
                     copies.devices.remove(device);
                 }
@@ -229,16 +234,16 @@ impl Pacing {
         sender: &HostedPerson,
         target: &HostedPerson,
         now: Ms,
-    ) -> Result<Counts, Refusal> {
+    ) -> Result<PacingCharge, FrameRefusal> {
         let sent = self.today.get(sender).map(|sent| &sent.unsolicited);
         let to_them = sent.and_then(|sent| sent.get(target)).copied().unwrap_or(0);
         if to_them >= UNSOLICITED_PER_PAIR_PER_DAY {
-            return Err(Refusal::after(until_midnight(now), refusals::UNANSWERED));
+            return Err(FrameRefusal::after(until_midnight(now), refusals::UNANSWERED));
         }
         if to_them == 0 && sent.is_some_and(|sent| sent.len() >= UNSOLICITED_TARGETS_PER_DAY) {
-            return Err(Refusal::after(until_midnight(now), refusals::STRANGERS));
+            return Err(FrameRefusal::after(until_midnight(now), refusals::STRANGERS));
         }
-        Ok(Counts::Unsolicited { sender: sender.clone(), target: target.clone() })
+        Ok(PacingCharge::Unsolicited { sender: sender.clone(), target: target.clone() })
     }
 
     fn judge_request(
@@ -246,14 +251,14 @@ impl Pacing {
         sender: &HostedPerson,
         target: &HostedPerson,
         now: Ms,
-    ) -> Result<Counts, Refusal> {
+    ) -> Result<PacingCharge, FrameRefusal> {
         let requests = self.today.get(sender).map(|sent| &sent.requests);
         let first = requests.is_none_or(|requests| !requests.contains(target));
         let asked = requests.map_or(0, BTreeSet::len) as u64;
         if first && asked >= REQUESTS_PER_DAY {
-            return Err(Refusal::after(until_midnight(now), "message requests"));
+            return Err(FrameRefusal::after(until_midnight(now), "message requests"));
         }
-        Ok(Counts::Request { sender: sender.clone(), target: target.clone(), first })
+        Ok(PacingCharge::Request { sender: sender.clone(), target: target.clone(), first })
     }
 
     /// Accepts a copy of an open request. A request allows one copy to each of the target's
@@ -265,7 +270,7 @@ impl Pacing {
         device: &MachineId,
         asked: Ms,
         now: Ms,
-    ) -> Result<Counts, Refusal> {
+    ) -> Result<PacingCharge, FrameRefusal> {
         let sender = sender.clone();
         let target = target.clone();
         let key = (sender, target);
@@ -276,10 +281,10 @@ impl Pacing {
         });
         if is_copy {
             let (sender, target) = key;
-            return Ok(Counts::Copy { sender, target, device: *device });
+            return Ok(PacingCharge::Copy { sender, target, device: *device });
         }
         let wait = asked.plus(TTL_MS).since(now).max(1);
-        Err(Refusal::after(wait, "a request to this person is open"))
+        Err(FrameRefusal::after(wait, "a request to this person is open"))
     }
 }
 
@@ -295,24 +300,25 @@ fn are_colleagues(
 /// Returns the row for this sender and target after one more envelope, or `None` if the stored row
 /// is close enough.
 fn next_pair(
-    (held, theirs): (Option<Pair>, Option<Pair>),
-    kind: LetterKind,
-    counts: &Counts,
+    (held, theirs): (Option<CorrespondenceRow>, Option<CorrespondenceRow>),
+    kind: PacedEnvelopeKind,
+    counts: &PacingCharge,
     now: Ms,
-) -> Option<Pair> {
+) -> Option<CorrespondenceRow> {
     let asked_us = theirs.and_then(|pair| pair.request_at);
-    let mut next = held.unwrap_or(Pair { last_at: now, line_at: None, request_at: None });
+    let mut next =
+        held.unwrap_or(CorrespondenceRow { last_at: now, line_at: None, request_at: None });
     let fresh = |at: Ms| now.distance(at) < COARSE_MS;
     let mut says_more = held.is_none_or(|held| !fresh(held.last_at));
     next.last_at = now;
-    if kind != LetterKind::Receipt {
+    if kind != PacedEnvelopeKind::Receipt {
         // An answer has to be later than what it answers.
         let stands =
             next.line_at.is_some_and(|at| fresh(at) && asked_us.is_none_or(|asked| asked < at));
         says_more |= !stands;
         next.line_at = Some(asked_us.map_or(now, |asked| now.max(asked.plus(1))));
     }
-    if matches!(counts, Counts::Request { .. }) {
+    if matches!(counts, PacingCharge::Request { .. }) {
         // Earlier messages from the target must not count as an answer to this request.
         let wrote = theirs.and_then(|pair| pair.line_at);
         next.request_at = Some(wrote.map_or(now, |wrote| now.max(wrote)));

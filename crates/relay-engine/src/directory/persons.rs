@@ -16,18 +16,18 @@ use messaging_core::limits::LOG_ENTRY_BYTES;
 use messaging_core::time::{Mono, Now};
 use messaging_store::{Effects, View};
 
-use super::{Budget, Directory};
-use crate::events::Event;
-use crate::halt::{Halt, refuse};
-use crate::input::Out;
+use super::{DirRateLimitKind, KeyDirectoryState};
+use crate::events::RelayLogEvent;
+use crate::halt::{FrameHandlingError, refuse};
+use crate::input::RelayEffect;
 use crate::store::logs;
 
 /// The results of verifying persons' logs since startup.
 #[derive(Debug, Default)]
-pub(crate) struct Persons {
+pub(crate) struct VerifiedLogCache {
     /// The persons whose logs verify, by the first eight bytes of their map key.
     sound: BTreeSet<u64>,
-    refused: BTreeMap<HostedPerson, Refused>,
+    refused: BTreeMap<HostedPerson, InvalidLogStatus>,
     /// The logs that were verified or extended last, the latest at the end.
     recent: VecDeque<DeviceLog>,
     /// Entries verified since the start.
@@ -38,7 +38,7 @@ pub(crate) struct Persons {
 
 /// A log that does not verify.
 #[derive(Clone, Copy, Debug)]
-enum Refused {
+enum InvalidLogStatus {
     /// It is damaged.
     Damaged,
     /// A key is missing. The log is tried again at this time.
@@ -58,7 +58,7 @@ fn short(person: &HostedPerson) -> u64 {
     u64::from_be_bytes([a, b, c, d, e, f, g, h])
 }
 
-impl Persons {
+impl VerifiedLogCache {
     /// How many logs were refused since the start.
     pub(super) fn refusals(&self) -> u64 {
         self.refusals
@@ -101,7 +101,7 @@ impl Persons {
     }
 }
 
-impl Directory {
+impl KeyDirectoryState {
     /// Returns a person's log, verified with the available keys, for a request by `asker`. The log
     /// is empty for an unknown person.
     ///
@@ -114,14 +114,14 @@ impl Directory {
         person: &HostedPerson,
         asker: &MachineId,
         now: Now,
-        out: &mut Effects<Out>,
-    ) -> Result<DeviceLog, Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<DeviceLog, FrameHandlingError> {
         let head = logs::head(rows, person, None)?;
         if let Some(log) = self.persons.recall(person, head.as_ref()) {
             return Ok(log);
         }
         if head.is_some() {
-            self.budgets.take(Budget::Verify, asker, now.mono)?;
+            self.budgets.take(DirRateLimitKind::Verify, asker, now.mono)?;
         }
         self.verify(rows, person, now, out)
     }
@@ -132,11 +132,11 @@ impl Directory {
         rows: &View<'_>,
         person: &HostedPerson,
         now: Now,
-        out: &mut Effects<Out>,
-    ) -> Result<DeviceLog, Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<DeviceLog, FrameHandlingError> {
         match self.persons.refused.get(person) {
-            Some(Refused::Damaged) => return refuse(Code::Internal, "person"),
-            Some(Refused::Until(at)) if now.mono < *at => {
+            Some(InvalidLogStatus::Damaged) => return refuse(Code::Internal, "person"),
+            Some(InvalidLogStatus::Until(at)) if now.mono < *at => {
                 return refuse(Code::JellyUnavailable, "person");
             }
             _ => {}
@@ -176,16 +176,19 @@ impl Directory {
         person: &HostedPerson,
         code: Code,
         now: Now,
-        out: &mut Effects<Out>,
-    ) -> Result<T, Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<T, FrameHandlingError> {
         let (refused, answer) = match code {
-            Code::JellyUnavailable => (Refused::Until(now.mono.plus(MISSING_MS)), code),
-            _ => (Refused::Damaged, Code::Internal),
+            Code::JellyUnavailable => (InvalidLogStatus::Until(now.mono.plus(MISSING_MS)), code),
+            _ => (InvalidLogStatus::Damaged, Code::Internal),
         };
         // Log each person only once, even if the key stays missing.
         if self.persons.refused.insert(person.clone(), refused).is_none() {
             self.persons.refusals += 1;
-            out.push(Out::Log(Event::PersonRefused { person: person.clone(), code }));
+            out.push(RelayEffect::Log(RelayLogEvent::PersonRefused {
+                person: person.clone(),
+                code,
+            }));
         }
         refuse(answer, "person")
     }
@@ -198,14 +201,16 @@ impl Directory {
         rows: &View<'_>,
         person: &HostedPerson,
         now: Now,
-        out: &mut Effects<Out>,
-    ) -> Result<bool, Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<bool, FrameHandlingError> {
         if self.persons.sound.contains(&short(person)) {
             return Ok(true);
         }
         match self.verify(rows, person, now, out) {
             Ok(_) => Ok(true),
-            Err(Halt::Refused(refusal)) if refusal.failure.code != Code::JellyUnavailable => {
+            Err(FrameHandlingError::Refused(refusal))
+                if refusal.failure.code != Code::JellyUnavailable =>
+            {
                 Ok(false)
             }
             Err(halt) => Err(halt),

@@ -10,7 +10,7 @@ use messaging_core::limits::DIR_SEARCH_RESULTS;
 use messaging_store::{StoreError, Tx, View};
 use messaging_wire::directory::Found;
 
-use crate::store::persons::{self, Named};
+use crate::store::persons::{self, PersonProfileRow};
 
 pub(crate) use crate::store::persons::active;
 
@@ -104,9 +104,9 @@ fn org_of(email: &Email, org_domains: &[String]) -> Option<String> {
     email_org(email, org_domains.iter().map(String::as_str))
 }
 
-fn named(profile: &Profile, org_domains: &[String]) -> Named {
+fn named(profile: &Profile, org_domains: &[String]) -> PersonProfileRow {
     let email = profile.email.as_ref().map(Email::normalized);
-    Named {
+    PersonProfileRow {
         name: profile.name.clone(),
         handle: email.as_ref().map(hosted_handle),
         org: email.as_ref().and_then(|email| org_of(email, org_domains)),
@@ -115,7 +115,7 @@ fn named(profile: &Profile, org_domains: &[String]) -> Named {
 }
 
 /// Returns a person's search terms, in lowercase.
-fn terms(named: &Named) -> BTreeSet<String> {
+fn terms(named: &PersonProfileRow) -> BTreeSet<String> {
     let mut terms = BTreeSet::new();
     if let Some(name) = &named.name {
         let name = name.to_lowercase();
@@ -230,10 +230,10 @@ mod tests {
     #[test]
     fn a_first_letter_is_answered_without_reading_everybody() {
         let store = people();
-        let named = |handle: &str| Named {
+        let named = |handle: &str| PersonProfileRow {
             handle: handle.parse().ok(),
             org: persons::org(&store.view(), &person("anna")).unwrap(),
-            ..Named::default()
+            ..PersonProfileRow::default()
         };
         let put = |account: &str, handle: &str, term: &str| {
             let terms = BTreeSet::from([term.to_owned()]);

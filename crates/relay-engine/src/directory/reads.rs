@@ -16,10 +16,10 @@ use messaging_store::{Effects, StoreError, View};
 use messaging_wire::directory::text::{self, Proofs};
 use messaging_wire::directory::{HeadsAsk, Lookup, SthAsk};
 
-use super::Directory;
-use super::epochs::Served;
-use crate::halt::{Halt, refuse};
-use crate::input::Out;
+use super::KeyDirectoryState;
+use super::epochs::ServedTreeHead;
+use crate::halt::{FrameHandlingError, refuse};
+use crate::input::RelayEffect;
 use crate::store::{devices, epochs, logs, statements};
 
 /// Bytes reserved in a frame for everything but its persons: a tree head, a leaf with its path, and
@@ -30,14 +30,19 @@ const FRAME_REST: usize = 8_192;
 /// partial answer.
 const VERIFIED: u64 = 256;
 
-impl Directory {
+impl KeyDirectoryState {
     /// The latest tree head's text, for a reply to a change.
     pub(crate) fn sth_text(&self) -> &str {
         self.epochs.latest().map_or("null", |latest| latest.at().sth)
     }
 
     /// `dir.sth`: a tree head of any size, and proofs of it.
-    pub(crate) fn sth(&self, rows: &View<'_>, req: &Req, ask: SthAsk) -> Result<String, Halt> {
+    pub(crate) fn sth(
+        &self,
+        rows: &View<'_>,
+        req: &Req,
+        ask: SthAsk,
+    ) -> Result<String, FrameHandlingError> {
         let latest = self.epochs.latest().ok_or(StoreError::Corrupt)?;
         let newest = latest.sth.size.get();
         let size = ask.size.unwrap_or(newest);
@@ -74,7 +79,12 @@ impl Directory {
     ///
     /// Errors: `invalid_request` if a requested person existed at that tree size but has since been
     /// erased.
-    pub(crate) fn heads(&self, rows: &View<'_>, req: &Req, ask: &HeadsAsk) -> Result<String, Halt> {
+    pub(crate) fn heads(
+        &self,
+        rows: &View<'_>,
+        req: &Req,
+        ask: &HeadsAsk,
+    ) -> Result<String, FrameHandlingError> {
         let served = self.served(ask.size)?;
         let mut heads = Vec::with_capacity(ask.persons.len());
         for person in &ask.persons {
@@ -89,7 +99,7 @@ impl Directory {
         rows: &View<'_>,
         req: &Req,
         device: &MachineId,
-    ) -> Result<String, Halt> {
+    ) -> Result<String, FrameHandlingError> {
         let served = self.served(None)?;
         let mut heads = Vec::new();
         if let Some(known) = devices::get(rows, device)?
@@ -115,8 +125,8 @@ impl Directory {
         req: &Req,
         ask: &Lookup,
         now: Now,
-        out: &mut Effects<Out>,
-    ) -> Result<String, Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<String, FrameHandlingError> {
         self.served(ask.size)?;
         let before = self.verified();
         let mut views: Vec<String> = Vec::new();
@@ -127,11 +137,11 @@ impl Directory {
                 break;
             }
             let is_sound = match self.is_sound(rows, &asked.person, now, out) {
-                Err(Halt::Refused(_)) => false,
+                Err(FrameHandlingError::Refused(_)) => false,
                 met => met?,
             };
             let served = self.served(ask.size)?;
-            let known = Known { seq: asked.known_seq, is_sound };
+            let known = PersonLookupInfo { seq: asked.known_seq, is_sound };
             let view = self.view(rows, served, &asked.person, known, &mut leaves)?;
             let Some(view) = view else { continue };
             bytes = bytes.saturating_add(view.len()).saturating_add(1);
@@ -156,7 +166,7 @@ impl Directory {
         rows: &View<'_>,
         challenge: &Challenge,
         ask: &Lookup,
-    ) -> Result<(), Halt> {
+    ) -> Result<(), FrameHandlingError> {
         let Some(proof) = &ask.proof else { return refuse(Code::Forbidden, "proof") };
         proof.verify(challenge, &self.realm.realm)?;
         let owner = devices::get(rows, &proof.device)?.and_then(|known| known.person);
@@ -167,7 +177,7 @@ impl Directory {
         }
     }
 
-    fn served(&self, size: Option<u64>) -> Result<&Served, Failure> {
+    fn served(&self, size: Option<u64>) -> Result<&ServedTreeHead, Failure> {
         self.epochs.at(size).ok_or(Failure::invalid("size"))
     }
 
@@ -175,11 +185,11 @@ impl Directory {
     fn view(
         &self,
         rows: &View<'_>,
-        served: &Served,
+        served: &ServedTreeHead,
         person: &HostedPerson,
-        known: Known,
+        known: PersonLookupInfo,
         leaves: &mut BTreeMap<u64, String>,
-    ) -> Result<Option<String>, Halt> {
+    ) -> Result<Option<String>, FrameHandlingError> {
         let key = MapKey::of(person);
         let proof = text::json(&served.map.prove(&key));
         let value = served.map.get(&key);
@@ -198,7 +208,9 @@ impl Directory {
         let head = match committed_head(rows, person, at) {
             // The next tree head will have the tombstone. Until then there is no newer head for the
             // client to adopt.
-            Err(Halt::Refused(_)) if Some(at) == self.epochs.latest().map(Served::epoch) => {
+            Err(FrameHandlingError::Refused(_))
+                if Some(at) == self.epochs.latest().map(ServedTreeHead::epoch) =>
+            {
                 return Ok(None);
             }
             head => head?,
@@ -254,7 +266,7 @@ fn stated(
     person: &HostedPerson,
     head: LogSeq,
     at: u64,
-) -> Result<Vec<statements::Stated>, StoreError> {
+) -> Result<Vec<statements::KeysStatementRow>, StoreError> {
     let mut found = Vec::new();
     for device in devices::at(rows, person, head)? {
         found.extend(statements::latest(rows, &device, Some(at))?);
@@ -264,7 +276,7 @@ fn stated(
 
 /// What is known of a person who is looked up.
 #[derive(Clone, Copy)]
-struct Known {
+struct PersonLookupInfo {
     /// The last entry that the client has.
     seq: Option<u64>,
     /// Their log verifies.
@@ -275,7 +287,11 @@ struct Known {
 ///
 /// Errors: `invalid_request` for a person who has since been erased. Their log is gone, and the
 /// client then adopts the latest tree head.
-fn committed_head(rows: &View<'_>, person: &HostedPerson, at: u64) -> Result<LogHead, Halt> {
+fn committed_head(
+    rows: &View<'_>,
+    person: &HostedPerson,
+    at: u64,
+) -> Result<LogHead, FrameHandlingError> {
     let head = logs::head(rows, person, Some(at))?.ok_or(StoreError::Corrupt)?;
     if logs::is_erased(rows, person)? {
         return refuse(Code::InvalidRequest, "size");
@@ -286,7 +302,11 @@ fn committed_head(rows: &View<'_>, person: &HostedPerson, at: u64) -> Result<Log
 /// A person's head at a served tree head.
 ///
 /// Errors: as [`committed_head`].
-fn head_of(rows: &View<'_>, served: &Served, person: &HostedPerson) -> Result<String, Halt> {
+fn head_of(
+    rows: &View<'_>,
+    served: &ServedTreeHead,
+    person: &HostedPerson,
+) -> Result<String, FrameHandlingError> {
     let key = MapKey::of(person);
     let proof = text::json(&served.map.prove(&key));
     let rest = match served.map.get(&key) {

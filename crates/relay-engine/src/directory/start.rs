@@ -14,18 +14,19 @@ use messaging_core::time::Now;
 use messaging_store::{Store, StoreError, View};
 use serde_json::json;
 
-use super::epochs::{EpochPlan, Epochs, Served};
+use super::epochs::{EpochLogState, EpochPlan, ServedTreeHead};
 use super::{
-    Calls, DirBudgets, Directory, DirectoryConfig, DirectoryRefused, Feed, Keyring, Pacing,
-    Persons, Watches, profiles, service_key,
+    AccountFeedPoller, DirectoryConfig, DirectoryRateLimits, DirectoryStartError, HostWakeCalls,
+    IssuerKeyFetcher, KeyDirectoryState, UnsolicitedMailLimiter, VerifiedLogCache,
+    WatchListRegistry, profiles, service_key,
 };
-use crate::config::Config;
+use crate::config::RelayEngineConfig;
 use crate::engine::RelayEngine;
 use crate::store::{epochs, feed, jelly_keys, logs, persons, statements};
 
 /// The two documents that a directory serves under `/.well-known/`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Documents {
+pub struct WellKnownDocuments {
     /// `messaging.json`: the realm's id, URL, issuer, first key and other values that a device
     /// pins.
     pub realm: String,
@@ -75,15 +76,15 @@ impl RelayEngine {
     /// head in the file.
     ///
     /// Creates the first epoch of a new directory. Cost: about one hash per person, if the hashes
-    /// cached with the map's leaves are valid. Errors: [`DirectoryRefused`].
+    /// cached with the map's leaves are valid. Errors: [`DirectoryStartError`].
     pub fn load_directory(
-        config: Config,
+        config: RelayEngineConfig,
         directory: DirectoryConfig,
         store: &Store,
         witnessed: Option<&WitnessLine>,
         now: Now,
-    ) -> Result<(Self, Vec<WitnessLine>), DirectoryRefused> {
-        let found = Directory::load(&config, directory, store.view(), now)?;
+    ) -> Result<(Self, Vec<WitnessLine>), DirectoryStartError> {
+        let found = KeyDirectoryState::load(&config, directory, store.view(), now)?;
         found.hear(&store.view(), witnessed)?;
         let directory = found.begin(store, now)?;
         let mut engine = Self::load(config, store.view(), now)?;
@@ -95,31 +96,31 @@ impl RelayEngine {
     /// Checks, as [`load_directory`](Self::load_directory) would, that a database, its keys and its
     /// witness belong to the same directory. Writes nothing.
     ///
-    /// Errors: [`DirectoryRefused`].
+    /// Errors: [`DirectoryStartError`].
     pub fn check_directory(
-        config: &Config,
+        config: &RelayEngineConfig,
         directory: DirectoryConfig,
         rows: View<'_>,
         witnessed: Option<&WitnessLine>,
         now: Now,
-    ) -> Result<(), DirectoryRefused> {
-        Directory::load(config, directory, rows, now)?.hear(&rows, witnessed)
+    ) -> Result<(), DirectoryStartError> {
+        KeyDirectoryState::load(config, directory, rows, now)?.hear(&rows, witnessed)
     }
 
     /// Returns up to `most` witness lines for the tree heads after `last`. The limit bounds memory,
     /// because millions may be missing.
     ///
-    /// Errors: [`DirectoryRefused`].
+    /// Errors: [`DirectoryStartError`].
     pub fn unwitnessed(
         &self,
         rows: &View<'_>,
         last: Option<&WitnessLine>,
         most: usize,
-    ) -> Result<Vec<WitnessLine>, DirectoryRefused> {
+    ) -> Result<Vec<WitnessLine>, DirectoryStartError> {
         let Some(directory) = self.realms.directory.as_deref() else { return Ok(Vec::new()) };
         let lines = witness_lines(rows, last.map_or(0, |line| line.size.get()), most)?;
         if lines.iter().any(|line| line.realm != directory.realm.realm) {
-            return Err(DirectoryRefused::Disagrees);
+            return Err(DirectoryStartError::Disagrees);
         }
         Ok(lines)
     }
@@ -127,34 +128,34 @@ impl RelayEngine {
     /// Returns the documents that a directory serves under `/.well-known/`, or `None` for a team
     /// relay.
     #[must_use]
-    pub fn documents(&self) -> Option<&Documents> {
+    pub fn documents(&self) -> Option<&WellKnownDocuments> {
         self.realms.directory.as_deref().map(|directory| &directory.documents)
     }
 }
 
-impl Directory {
+impl KeyDirectoryState {
     fn load(
-        config: &Config,
+        config: &RelayEngineConfig,
         directory: DirectoryConfig,
         rows: View<'_>,
         now: Now,
-    ) -> Result<Self, DirectoryRefused> {
+    ) -> Result<Self, DirectoryStartError> {
         let record = |name: &str| epochs::record(&rows, name)?.ok_or(StoreError::Corrupt);
         if record("relay_id")? != config.relay {
-            return Err(DirectoryRefused::OtherRealm("relay_id"));
+            return Err(DirectoryStartError::OtherRealm("relay_id"));
         }
         if record("issuer")? != directory.issuer {
-            return Err(DirectoryRefused::OtherRealm("issuer"));
+            return Err(DirectoryStartError::OtherRealm("issuer"));
         }
         // The resource must not change: the stored tokens name the old one, so none of them would
         // verify.
         if record("resource")? != directory.resource {
-            return Err(DirectoryRefused::OtherRealm("resource"));
+            return Err(DirectoryStartError::OtherRealm("resource"));
         }
         let first_key = MachineId::parse(&record("first_key")?).map_err(|_| StoreError::Corrupt)?;
         let realm = Hash::parse(&record("realm")?).map_err(|_| StoreError::Corrupt)?;
         if directory_realm_id(&config.relay, &directory.issuer, &first_key) != Ok(realm) {
-            return Err(DirectoryRefused::OtherRealm("realm"));
+            return Err(DirectoryStartError::OtherRealm("realm"));
         }
 
         let log = MerkleLog::of(epochs::leaves(&rows, 0)?);
@@ -167,11 +168,11 @@ impl Directory {
         if last_key != *epoch_key.machine() {
             // Two rotations from the same key would look like equivocation.
             if epoch_keys.contains(epoch_key.machine()) {
-                return Err(DirectoryRefused::UsedKey);
+                return Err(DirectoryStartError::UsedKey);
             }
             let previous = directory.previous_epoch_key.as_ref();
             let previous = previous.filter(|key| *key.machine() == last_key);
-            let previous = previous.ok_or(DirectoryRefused::EpochKey)?;
+            let previous = previous.ok_or(DirectoryStartError::EpochKey)?;
             let from = log.size().saturating_add(1);
             let signed = KeyRotation::sign(&realm, from, previous, &epoch_key);
             rotation = Some(signed.map_err(|_| StoreError::Corrupt)?);
@@ -190,7 +191,7 @@ impl Directory {
         marked.extend(persons::erased(&rows)?.into_iter().filter(|person| {
             map.is_some_and(|map| map.get(&MapKey::of(person)) != Some(tombstone()))
         }));
-        let documents = Documents {
+        let documents = WellKnownDocuments {
             realm: json!({
                 "kind": "directory", "realm": realm, "url": directory.url, "issuer": directory.issuer,
                 "resource": directory.resource, "key": first_key, "orgDomains": directory.org_domains,
@@ -205,19 +206,19 @@ impl Directory {
             epoch_key,
             epoch_keys,
             rotations,
-            keyring: Keyring::new(jelly_keys::all(&rows)?, now.mono),
-            persons: Persons::default(),
-            epochs: Epochs::new(log, served, marked, rotation, now),
+            keyring: IssuerKeyFetcher::new(jelly_keys::all(&rows)?, now.mono),
+            persons: VerifiedLogCache::default(),
+            epochs: EpochLogState::new(log, served, marked, rotation, now),
             leaving: BTreeMap::new(),
             org_domains: directory.org_domains,
-            budgets: DirBudgets::default(),
-            watches: Watches::default(),
-            presence_watches: Watches::default(),
-            pacing: Pacing::default(),
+            budgets: DirectoryRateLimits::default(),
+            watches: WatchListRegistry::default(),
+            presence_watches: WatchListRegistry::default(),
+            pacing: UnsolicitedMailLimiter::default(),
             orgs: Default::default(),
-            calls: Calls::new(),
+            calls: HostWakeCalls::new(),
             service_keys: directory.service_keys,
-            feed: read.map(|place| Feed::new(place, now.mono)),
+            feed: read.map(|place| AccountFeedPoller::new(place, now.mono)),
             came: BTreeSet::new(),
             greeted: None,
             max_sign_in_ms: None,
@@ -229,10 +230,10 @@ impl Directory {
         &self,
         rows: &View<'_>,
         witnessed: Option<&WitnessLine>,
-    ) -> Result<(), DirectoryRefused> {
+    ) -> Result<(), DirectoryStartError> {
         let Some(line) = witnessed else { return Ok(()) };
         if line.realm != self.realm.realm {
-            return Err(DirectoryRefused::OtherWitness);
+            return Err(DirectoryStartError::OtherWitness);
         }
         let held = epochs::size(rows)?;
         let witnessed = line.size.get();
@@ -241,11 +242,11 @@ impl Directory {
             return Ok(());
         }
         let fork = root.is_some();
-        Err(DirectoryRefused::BehindWitness { held, witnessed, witnessed_at: line.ts, fork })
+        Err(DirectoryStartError::BehindWitness { held, witnessed, witnessed_at: line.ts, fork })
     }
 
     /// Makes the first epoch of a new directory.
-    fn begin(mut self, store: &Store, now: Now) -> Result<Self, DirectoryRefused> {
+    fn begin(mut self, store: &Store, now: Now) -> Result<Self, DirectoryStartError> {
         // If this fails, persons stay in their former organisations until the next start.
         let _ = store.write(|tx| profiles::reorganise(tx, &self.org_domains));
         if self.epochs.latest().is_some() {
@@ -265,15 +266,15 @@ fn latest(
     log: &MerkleLog,
     last: u64,
     key: &MachineId,
-) -> Result<Served, DirectoryRefused> {
-    let (leaf, sth) = epochs::get(rows, last)?.ok_or(DirectoryRefused::Disagrees)?;
+) -> Result<ServedTreeHead, DirectoryStartError> {
+    let (leaf, sth) = epochs::get(rows, last)?.ok_or(DirectoryStartError::Disagrees)?;
     let holds = leaf.epoch == last
         && leaf.hash().ok().as_ref() == log.leaf(last)
         && sth.last_epoch() == last
         && sth.root == Hash::from_bytes(&log.root())
         && sth.is_signed_by(key);
     if !holds {
-        return Err(DirectoryRefused::Disagrees);
+        return Err(DirectoryStartError::Disagrees);
     }
     let leaves = epochs::map(rows)?;
     let map = match PersonMap::resume(&leaves, &leaf.map_root) {
@@ -282,9 +283,9 @@ fn latest(
         None => PersonMap::new().update(leaves.iter().map(|leaf| (leaf.key, leaf.value))).map,
     };
     if map.root() != leaf.map_root {
-        return Err(DirectoryRefused::Disagrees);
+        return Err(DirectoryStartError::Disagrees);
     }
-    Served::new(log, leaf, sth, map).ok_or(DirectoryRefused::Disagrees)
+    ServedTreeHead::new(log, leaf, sth, map).ok_or(DirectoryStartError::Disagrees)
 }
 
 /// Maximum number of witness lines built at once: about 4 MB.

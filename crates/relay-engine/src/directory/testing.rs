@@ -17,7 +17,7 @@ pub(crate) fn person(account: &str) -> HostedPerson {
     messaging_core::directory::person_id("https://id.example", &format!("acc_{account}")).unwrap()
 }
 
-impl super::Directory {
+impl super::KeyDirectoryState {
     /// Evicts a person's cached log, as if many other logs had been verified since.
     pub(crate) fn let_go_of(&mut self, person: &HostedPerson) {
         self.persons.forget(person);

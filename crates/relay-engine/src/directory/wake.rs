@@ -16,12 +16,12 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx};
 use serde_json::Value;
 
-use super::errand::{WakeAnswer, WakeAsk};
-use crate::store::wakes::{self, Listed, Wake};
+use super::errand::{HostWakeRequest, HostWakeResponse};
+use crate::store::wakes::{self, WakeListEntry, WakeTicketRow};
 
 /// A ticket as submitted by a device.
 #[derive(Clone, Copy)]
-pub(crate) struct Armed<'a> {
+pub(crate) struct SubmittedWakeTicket<'a> {
     pub(crate) url: &'a str,
     pub(crate) ticket: &'a str,
     pub(crate) agents: &'a [SessionName],
@@ -30,7 +30,7 @@ pub(crate) struct Armed<'a> {
 
 /// The fields of a newly queued envelope that decide whether it wakes a host.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Arrived<'a> {
+pub(crate) struct WakeTriggerEnvelope<'a> {
     pub(crate) kind: SealedType,
     /// The sender and the recipient are the same person.
     pub(crate) own: bool,
@@ -40,7 +40,7 @@ pub(crate) struct Arrived<'a> {
 
 /// Why a ticket was presented, as shown in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Why {
+pub enum HostWakeReason {
     /// Mail from the device's own person.
     Own,
     /// An update that the device awaits.
@@ -66,16 +66,16 @@ pub enum WakeOutcome {
 
 /// The action to take for a wake trigger.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Call {
+pub(crate) enum HostWakeAction {
     /// Nothing.
     Nothing,
     /// The budget is used up.
     Budget,
     /// Present this ticket once the rows are on disk.
-    Present(WakeAsk, Why),
+    Present(HostWakeRequest, HostWakeReason),
 }
 
-impl Why {
+impl HostWakeReason {
     /// Returns the name used in logs.
     #[must_use]
     pub const fn name(self) -> &'static str {
@@ -106,7 +106,7 @@ impl WakeOutcome {
 ///
 /// Errors: `invalid_request`, `forbidden`.
 pub(crate) fn judge(
-    armed: &Armed<'_>,
+    armed: &SubmittedWakeTicket<'_>,
     issuer: &str,
     host: Option<&HostId>,
     now: Ms,
@@ -142,7 +142,7 @@ pub(crate) fn judge(
 pub(crate) fn arm(
     tx: &mut Tx<'_>,
     device: &MachineId,
-    armed: &Armed<'_>,
+    armed: &SubmittedWakeTicket<'_>,
     exp: Ms,
 ) -> Result<(), StoreError> {
     let before = wakes::get(tx, device)?;
@@ -150,7 +150,7 @@ pub(crate) fn arm(
         before.map_or((Ms(0), Vec::new()), |old| (old.next_at, old.presented));
     let url = armed.url.to_owned();
     let ticket = armed.ticket.to_owned();
-    let wake = Wake { url, ticket, exp, next_at, retry_at: None, presented };
+    let wake = WakeTicketRow { url, ticket, exp, next_at, retry_at: None, presented };
     wakes::put(tx, device, &wake, armed.agents, armed.awaiting)
 }
 
@@ -158,23 +158,23 @@ pub(crate) fn arm(
 pub(crate) fn arrived(
     tx: &mut Tx<'_>,
     device: &MachineId,
-    arrived: &Arrived<'_>,
+    arrived: &WakeTriggerEnvelope<'_>,
     now: Ms,
-) -> Result<Call, StoreError> {
+) -> Result<HostWakeAction, StoreError> {
     let (listed, why) = match *arrived {
-        Arrived { kind: SealedType::Message, own: true, agent: Some(agent), .. } => {
-            (Listed::Agent(agent), Why::Own)
-        }
-        Arrived {
+        WakeTriggerEnvelope {
+            kind: SealedType::Message, own: true, agent: Some(agent), ..
+        } => (WakeListEntry::Agent(agent), HostWakeReason::Own),
+        WakeTriggerEnvelope {
             kind: SealedType::TaskStatus | SealedType::TaskArtifact,
             reply_to: Some(request),
             ..
-        } => (Listed::Awaited(request), Why::Awaited),
-        _ => return Ok(Call::Nothing),
+        } => (WakeListEntry::Awaited(request), HostWakeReason::Awaited),
+        _ => return Ok(HostWakeAction::Nothing),
     };
     match wakes::listed(tx, device, listed, now)? {
         Some(wake) if wake.next_at <= now => present(tx, device, wake, why, now),
-        _ => Ok(Call::Nothing),
+        _ => Ok(HostWakeAction::Nothing),
     }
 }
 
@@ -184,28 +184,28 @@ pub(crate) fn retry(
     device: &MachineId,
     online: bool,
     now: Ms,
-) -> Result<Call, StoreError> {
-    let Some(mut wake) = wakes::get(tx, device)? else { return Ok(Call::Nothing) };
+) -> Result<HostWakeAction, StoreError> {
+    let Some(mut wake) = wakes::get(tx, device)? else { return Ok(HostWakeAction::Nothing) };
     if !online && wake.exp > now {
-        return present(tx, device, wake, Why::Retry, now);
+        return present(tx, device, wake, HostWakeReason::Retry, now);
     }
     wake.retry_at = None;
     wakes::pace(tx, device, &wake)?;
-    Ok(Call::Nothing)
+    Ok(HostWakeAction::Nothing)
 }
 
 /// Records the account service's answer, or the lack of one.
 pub(crate) fn answered(
     tx: &mut Tx<'_>,
     device: &MachineId,
-    answer: WakeAnswer,
+    answer: HostWakeResponse,
     now: Ms,
 ) -> Result<WakeOutcome, StoreError> {
     let outcome = match answer {
-        WakeAnswer::Status { status: 202, .. } => WakeOutcome::Sent,
-        WakeAnswer::Status { status: 429, .. } => WakeOutcome::Limited,
-        WakeAnswer::Status { status: 400..=499, .. } => WakeOutcome::Refused,
-        WakeAnswer::Status { .. } | WakeAnswer::Silence => WakeOutcome::Failed,
+        HostWakeResponse::Status { status: 202, .. } => WakeOutcome::Sent,
+        HostWakeResponse::Status { status: 429, .. } => WakeOutcome::Limited,
+        HostWakeResponse::Status { status: 400..=499, .. } => WakeOutcome::Refused,
+        HostWakeResponse::Status { .. } | HostWakeResponse::Silence => WakeOutcome::Failed,
     };
     // A ticket registered after the call was made has no attempt in flight, so the answer does not
     // apply to it.
@@ -216,8 +216,8 @@ pub(crate) fn answered(
         WakeOutcome::Sent | WakeOutcome::Refused => wakes::forget(tx, device, now)?,
         WakeOutcome::Limited => {
             let asked = match answer {
-                WakeAnswer::Status { retry_after_ms, .. } => retry_after_ms,
-                WakeAnswer::Silence => None,
+                HostWakeResponse::Status { retry_after_ms, .. } => retry_after_ms,
+                HostWakeResponse::Silence => None,
             };
             let wait = asked.unwrap_or(HOUR_MS).clamp(MINUTE_MS, DAY_MS);
             wake.next_at = now.plus(wait);
@@ -237,10 +237,10 @@ pub(crate) fn answered(
 fn present(
     tx: &mut Tx<'_>,
     device: &MachineId,
-    mut wake: Wake,
-    why: Why,
+    mut wake: WakeTicketRow,
+    why: HostWakeReason,
     now: Ms,
-) -> Result<Call, StoreError> {
+) -> Result<HostWakeAction, StoreError> {
     // A presentation dated in the future comes from a wrong clock, and still counts.
     wake.presented.retain(|at| now.since(*at) < DAY_MS);
     let of_hour = wake.presented.iter().filter(|at| now.since(**at) < HOUR_MS).count();
@@ -255,14 +255,14 @@ fn present(
             wake.retry_at = again;
             wakes::pace(tx, device, &wake)?;
         }
-        return Ok(Call::Budget);
+        return Ok(HostWakeAction::Budget);
     }
     wake.presented.push(now);
     wake.next_at = now.plus(MINUTE_MS);
     wake.retry_at = Some(now.plus(MINUTE_MS + ANSWER_MS));
     wakes::pace(tx, device, &wake)?;
-    let Wake { url, ticket, .. } = wake;
-    Ok(Call::Present(WakeAsk { device: *device, url, ticket }, why))
+    let WakeTicketRow { url, ticket, .. } = wake;
+    Ok(HostWakeAction::Present(HostWakeRequest { device: *device, url, ticket }, why))
 }
 
 /// Maximum ticket size, in bytes.

@@ -12,15 +12,15 @@ use crate::input::ConnId;
 /// its list again. Each person's ID is stored once and shared, because thousands of connections
 /// watch hundreds of persons each.
 #[derive(Debug, Default)]
-pub(crate) struct Watches {
+pub(crate) struct WatchListRegistry {
     /// Each connection's owner and watched persons.
-    lists: BTreeMap<ConnId, (HostedPerson, Watched)>,
+    lists: BTreeMap<ConnId, (HostedPerson, WatchedPersons)>,
     watchers: BTreeMap<Arc<HostedPerson>, BTreeSet<ConnId>>,
 }
 
-type Watched = Box<[Arc<HostedPerson>]>;
+type WatchedPersons = Box<[Arc<HostedPerson>]>;
 
-impl Watches {
+impl WatchListRegistry {
     /// Replaces the watch list of a connection that belongs to `owner`. An empty list clears it.
     pub(crate) fn set(
         &mut self,
@@ -91,7 +91,7 @@ mod tests {
 
     #[test]
     fn a_list_replaces_the_one_before_and_an_empty_one_clears_it() {
-        let mut watches = Watches::default();
+        let mut watches = WatchListRegistry::default();
         let one = ConnId(1);
         let two = ConnId(2);
         let eve = person("eve");
@@ -106,7 +106,7 @@ mod tests {
         let told = watches.told_of(&changed);
         assert_eq!(told[&one], [&changed[0], &changed[2]]);
         assert_eq!(told[&two], [&changed[1]]);
-        let held = |watches: &Watches| {
+        let held = |watches: &WatchListRegistry| {
             let (bob, _) = watches.watchers.get_key_value(&bob).unwrap();
             Arc::strong_count(bob)
         };

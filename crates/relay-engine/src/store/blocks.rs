@@ -7,12 +7,12 @@ use messaging_store::{StoreError, Tx, View};
 
 /// A person with all their devices, or one device.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Subject {
+pub(crate) enum SuspensionSubject {
     Person(HostedPerson),
     Device(MachineId),
 }
 
-impl Subject {
+impl SuspensionSubject {
     fn key(&self) -> String {
         match self {
             Self::Person(person) => format!("suspended:{person}"),
@@ -21,7 +21,11 @@ impl Subject {
     }
 }
 
-pub(crate) fn set(tx: &mut Tx<'_>, subject: &Subject, is_blocked: bool) -> Result<(), StoreError> {
+pub(crate) fn set(
+    tx: &mut Tx<'_>,
+    subject: &SuspensionSubject,
+    is_blocked: bool,
+) -> Result<(), StoreError> {
     let sql = if is_blocked {
         "INSERT INTO meta(key, value) VALUES (?1, '') ON CONFLICT DO NOTHING"
     } else {
@@ -30,7 +34,7 @@ pub(crate) fn set(tx: &mut Tx<'_>, subject: &Subject, is_blocked: bool) -> Resul
     tx.execute(sql, [subject.key()]).map(drop)
 }
 
-pub(crate) fn has(view: &View<'_>, subject: &Subject) -> Result<bool, StoreError> {
+pub(crate) fn has(view: &View<'_>, subject: &SuspensionSubject) -> Result<bool, StoreError> {
     Ok(view.row("SELECT 1 FROM meta WHERE key = ?1", [subject.key()], |_| Ok(()))?.is_some())
 }
 
@@ -40,5 +44,6 @@ pub(crate) fn covers(
     person: &HostedPerson,
     device: &MachineId,
 ) -> Result<bool, StoreError> {
-    Ok(has(view, &Subject::Person(person.clone()))? || has(view, &Subject::Device(*device))?)
+    Ok(has(view, &SuspensionSubject::Person(person.clone()))?
+        || has(view, &SuspensionSubject::Device(*device))?)
 }

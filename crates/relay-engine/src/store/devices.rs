@@ -9,7 +9,7 @@ use messaging_core::ids::{HostId, HostedPerson, Label, MachineId};
 use messaging_store::{StoreError, Tx, View, params};
 use rusqlite::params_from_iter;
 
-use super::{Id, KEYS_AT_ONCE, int, key_marks, key_values};
+use super::{IdColumn, KEYS_AT_ONCE, int, key_marks, key_values};
 
 /// A device as routing and admission see it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,9 +39,9 @@ pub(crate) fn get(view: &View<'_>, device: &MachineId) -> Result<Option<DeviceRo
         [hash(device)],
         |row| {
             Ok(DeviceRow {
-                person: row.get::<_, Option<Id<_>>>(0)?.map(|Id(person)| person),
-                label: row.get::<_, Option<Id<_>>>(1)?.map(|Id(label)| label),
-                host: row.get::<_, Option<Id<_>>>(2)?.map(|Id(host)| host),
+                person: row.get::<_, Option<IdColumn<_>>>(0)?.map(|IdColumn(person)| person),
+                label: row.get::<_, Option<IdColumn<_>>>(1)?.map(|IdColumn(label)| label),
+                host: row.get::<_, Option<IdColumn<_>>>(2)?.map(|IdColumn(host)| host),
                 current: row.get(3)?,
             })
         },
@@ -60,7 +60,7 @@ pub(crate) fn current_of(
     let mut found = Vec::new();
     for chunk in persons.chunks(KEYS_AT_ONCE) {
         let keys = params_from_iter(key_values(chunk.iter().map(|person| person.as_str())));
-        found.append(&mut view.rows(&sql, keys, |row| Ok(row.get::<_, Id<_>>(0)?.0))?);
+        found.append(&mut view.rows(&sql, keys, |row| Ok(row.get::<_, IdColumn<_>>(0)?.0))?);
     }
     Ok(found)
 }
@@ -124,7 +124,7 @@ pub(crate) fn truncate(
         "SELECT device FROM dir_devices WHERE person = ?1 AND bound_seq >= ?2",
         params![person.as_str(), int(from.0)],
         |row| {
-            let Id(device) = row.get(0)?;
+            let IdColumn(device) = row.get(0)?;
             Ok(device)
         },
     )?;
@@ -150,7 +150,7 @@ pub(crate) fn at(
          ORDER BY device",
         params![person.as_str(), int(seq.0)],
         |row| {
-            let Id(device) = row.get(0)?;
+            let IdColumn(device) = row.get(0)?;
             Ok(device)
         },
     )
@@ -159,5 +159,5 @@ pub(crate) fn at(
 /// Every device that a person has or had.
 pub(crate) fn ever(view: &View<'_>, person: &HostedPerson) -> Result<Vec<MachineId>, StoreError> {
     let sql = "SELECT device FROM dir_devices WHERE person = ?1 ORDER BY bound_seq";
-    view.rows(sql, [person.as_str()], |row| Ok(row.get::<_, Id<_>>(0)?.0))
+    view.rows(sql, [person.as_str()], |row| Ok(row.get::<_, IdColumn<_>>(0)?.0))
 }

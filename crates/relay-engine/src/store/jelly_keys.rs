@@ -6,7 +6,7 @@ use messaging_core::directory::{ArchivedKey, JellyKey, KeyWindow};
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View, params};
 
-use super::{Id, int};
+use super::{IdColumn, int};
 
 pub(crate) fn all(view: &View<'_>) -> Result<Vec<(String, ArchivedKey)>, StoreError> {
     view.rows(
@@ -20,7 +20,7 @@ pub(crate) fn all(view: &View<'_>) -> Result<Vec<(String, ArchivedKey)>, StoreEr
             let retired_at = seconds(3)?;
             let revoked_at = seconds(4)?;
             let window = seconds(2)?.map(|nbf| KeyWindow { nbf, retired_at, revoked_at });
-            let Id(x) = row.get(1)?;
+            let IdColumn(x) = row.get(1)?;
             let checked_at = Ms::from_i64(row.get(5)?);
             Ok((row.get(0)?, ArchivedKey { key: JellyKey::new(x, window), checked_at }))
         },

@@ -10,18 +10,18 @@ use messaging_core::ids::HostedPerson;
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View, params};
 
-use super::{Id, count, int};
+use super::{IdColumn, count, int};
 
 /// An entry that no epoch committed yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Waiting {
+pub(crate) struct UncommittedLogEntry {
     pub(crate) seq: LogSeq,
     /// When its token expires, if it carries one.
     pub(crate) ends: Option<Ms>,
 }
 
 /// A committed entry as a view shows it.
-pub(crate) struct Committed<'a> {
+pub(crate) struct CommittedLogEntry<'a> {
     pub(crate) seq: u64,
     pub(crate) entry: &'a str,
     pub(crate) first_epoch: u64,
@@ -58,7 +58,7 @@ pub(crate) fn head(
          ORDER BY seq DESC LIMIT 1",
         params![person.as_str(), at.map(int)],
         |row| {
-            let Id(hash) = row.get(1)?;
+            let IdColumn(hash) = row.get(1)?;
             Ok(LogHead { seq: LogSeq(count(row, 0)?), hash })
         },
     )
@@ -94,13 +94,16 @@ pub(crate) fn append(
 }
 
 /// The entries that wait for an epoch, oldest first.
-pub(crate) fn waiting(view: &View<'_>, person: &HostedPerson) -> Result<Vec<Waiting>, StoreError> {
+pub(crate) fn waiting(
+    view: &View<'_>,
+    person: &HostedPerson,
+) -> Result<Vec<UncommittedLogEntry>, StoreError> {
     view.rows(
         "SELECT seq, ends FROM dir_log WHERE person = ?1 AND first_epoch IS NULL ORDER BY seq",
         [person.as_str()],
         |row| {
             let ends = row.get::<_, Option<i64>>(1)?.map(Ms::from_i64);
-            Ok(Waiting { seq: LogSeq(count(row, 0)?), ends })
+            Ok(UncommittedLogEntry { seq: LogSeq(count(row, 0)?), ends })
         },
     )
 }
@@ -108,7 +111,7 @@ pub(crate) fn waiting(view: &View<'_>, person: &HostedPerson) -> Result<Vec<Wait
 /// Returns every person with an uncommitted entry.
 pub(crate) fn with_waiting(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreError> {
     view.rows("SELECT DISTINCT person FROM dir_log WHERE first_epoch IS NULL", (), |row| {
-        let Id(person) = row.get(0)?;
+        let IdColumn(person) = row.get(0)?;
         Ok(person)
     })
 }
@@ -138,7 +141,7 @@ pub(crate) fn committed(
     person: &HostedPerson,
     known: Option<u64>,
     at: u64,
-    mut see: impl FnMut(Committed<'_>),
+    mut see: impl FnMut(CommittedLogEntry<'_>),
 ) -> Result<(), StoreError> {
     let from = known.map_or(0, |known| known.saturating_add(1));
     view.each(
@@ -147,7 +150,7 @@ pub(crate) fn committed(
         params![person.as_str(), int(from), int(at)],
         |row| {
             let text = |index| row.get_ref(index)?.as_str_or_null().map_err(rusqlite::Error::from);
-            see(Committed {
+            see(CommittedLogEntry {
                 seq: count(row, 0)?,
                 entry: text(1)?.unwrap_or_default(),
                 first_epoch: count(row, 2)?,

@@ -7,11 +7,11 @@ use messaging_core::ids::HostedPerson;
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View, params};
 
-use super::{Id, int};
+use super::{IdColumn, int};
 
 /// When one person last sent envelopes to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Pair {
+pub(crate) struct CorrespondenceRow {
     /// The last envelope.
     pub(crate) last_at: Ms,
     /// The last envelope that was not a receipt: something that the person or one of their agents
@@ -25,7 +25,7 @@ pub(crate) fn get(
     view: &View<'_>,
     sender: &HostedPerson,
     target: &HostedPerson,
-) -> Result<Option<Pair>, StoreError> {
+) -> Result<Option<CorrespondenceRow>, StoreError> {
     view.row(
         "SELECT last_at, line_at, request_at FROM dir_pairs WHERE sender = ?1 AND target = ?2",
         [sender.as_str(), target.as_str()],
@@ -33,7 +33,11 @@ pub(crate) fn get(
             let time = |index: usize| {
                 Ok::<_, rusqlite::Error>(row.get::<_, Option<i64>>(index)?.map(Ms::from_i64))
             };
-            Ok(Pair { last_at: Ms::from_i64(row.get(0)?), line_at: time(1)?, request_at: time(2)? })
+            Ok(CorrespondenceRow {
+                last_at: Ms::from_i64(row.get(0)?),
+                line_at: time(1)?,
+                request_at: time(2)?,
+            })
         },
     )
 }
@@ -48,7 +52,7 @@ pub(crate) fn mutual(
         "SELECT target FROM dir_pairs AS ours WHERE sender = ?1 AND line_at > ?2
          AND (SELECT line_at FROM dir_pairs WHERE sender = ours.target AND target = ?1) > ?2",
         params![person.as_str(), since.as_i64()],
-        |row| Ok(row.get::<_, Id<_>>(0)?.0),
+        |row| Ok(row.get::<_, IdColumn<_>>(0)?.0),
     )?;
     Ok(BTreeSet::from_iter(found))
 }
@@ -57,7 +61,7 @@ pub(crate) fn put(
     tx: &mut Tx<'_>,
     sender: &HostedPerson,
     target: &HostedPerson,
-    pair: &Pair,
+    pair: &CorrespondenceRow,
 ) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO dir_pairs(sender, target, last_at, line_at, request_at) VALUES (?1, ?2, ?3, ?4, ?5)

@@ -9,11 +9,11 @@ use messaging_core::time::Ms;
 use messaging_store::{Row, StoreError, Tx, View, params};
 use messaging_wire::directory::Found;
 
-use super::{Id, int};
+use super::{IdColumn, int};
 
 /// A person's profile from their newest verified token, with the fields derived from it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Named {
+pub(crate) struct PersonProfileRow {
     pub(crate) name: Option<Str<1, 200>>,
     /// Verified by the account service, in lower case.
     pub(crate) email: Option<Email>,
@@ -26,10 +26,10 @@ const FOUND: &str = "person, handle, name, email, org";
 
 fn found(row: &Row<'_>) -> rusqlite::Result<Found> {
     Ok(Found {
-        person: row.get::<_, Id<_>>(0)?.0,
-        handle: row.get::<_, Id<_>>(1)?.0,
+        person: row.get::<_, IdColumn<_>>(0)?.0,
+        handle: row.get::<_, IdColumn<_>>(1)?.0,
         name: text(row, 2)?,
-        email: row.get::<_, Option<Id<_>>>(3)?.map(|id| id.0),
+        email: row.get::<_, Option<IdColumn<_>>>(3)?.map(|id| id.0),
         org: row.get(4)?,
     })
 }
@@ -39,15 +39,18 @@ fn text(row: &Row<'_>, index: usize) -> rusqlite::Result<Option<Str<1, 200>>> {
 }
 
 /// Returns a person's profile, or `None` if they are unknown or erased.
-pub(crate) fn get(view: &View<'_>, person: &HostedPerson) -> Result<Option<Named>, StoreError> {
+pub(crate) fn get(
+    view: &View<'_>,
+    person: &HostedPerson,
+) -> Result<Option<PersonProfileRow>, StoreError> {
     view.row(
         "SELECT name, email, handle, org FROM dir_persons WHERE person = ?1 AND erased_at IS NULL",
         [person.as_str()],
         |row| {
-            Ok(Named {
+            Ok(PersonProfileRow {
                 name: text(row, 0)?,
-                email: row.get::<_, Option<Id<_>>>(1)?.map(|id| id.0),
-                handle: row.get::<_, Option<Id<_>>>(2)?.map(|id| id.0),
+                email: row.get::<_, Option<IdColumn<_>>>(1)?.map(|id| id.0),
+                handle: row.get::<_, Option<IdColumn<_>>>(2)?.map(|id| id.0),
                 org: row.get(3)?,
             })
         },
@@ -68,7 +71,7 @@ pub(crate) fn org(view: &View<'_>, person: &HostedPerson) -> Result<Option<Strin
 pub(crate) fn put(
     tx: &mut Tx<'_>,
     person: &HostedPerson,
-    named: &Named,
+    named: &PersonProfileRow,
     terms: &BTreeSet<String>,
 ) -> Result<(), StoreError> {
     tx.execute(
@@ -204,7 +207,7 @@ pub(crate) fn with_email(
         "SELECT person FROM dir_persons WHERE person > ?1 AND email IS NOT NULL AND erased_at IS NULL
          ORDER BY person LIMIT ?2",
         params![after, int(most as u64)],
-        |row| Ok(row.get::<_, Id<_>>(0)?.0),
+        |row| Ok(row.get::<_, IdColumn<_>>(0)?.0),
     )
 }
 
@@ -229,7 +232,7 @@ pub(crate) fn active(tx: &mut Tx<'_>, person: &HostedPerson, now: Ms) -> Result<
 /// Returns all persons who were not erased, ordered by address.
 pub(crate) fn all(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreError> {
     let all = "SELECT person FROM dir_persons WHERE erased_at IS NULL ORDER BY email, person";
-    view.rows(all, (), |row| Ok(row.get::<_, Id<_>>(0)?.0))
+    view.rows(all, (), |row| Ok(row.get::<_, IdColumn<_>>(0)?.0))
 }
 
 /// Removes an address and its handle from every person except `holder`.
@@ -250,7 +253,7 @@ pub(crate) fn release(
 /// Returns all erased persons.
 pub(crate) fn erased(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreError> {
     let erased = "SELECT person FROM dir_persons WHERE erased_at IS NOT NULL ORDER BY person";
-    view.rows(erased, (), |row| Ok(row.get::<_, Id<_>>(0)?.0))
+    view.rows(erased, (), |row| Ok(row.get::<_, IdColumn<_>>(0)?.0))
 }
 
 /// Returns up to `most` persons who have been inactive since `before`, in ID order, starting after
@@ -265,7 +268,7 @@ pub(crate) fn dormant(
         "SELECT person FROM dir_persons WHERE person > ?2 AND erased_at IS NULL AND active_at <= ?1
          ORDER BY person LIMIT ?3",
         params![before.as_i64(), after, int(most as u64)],
-        |row| Ok(row.get::<_, Id<_>>(0)?.0),
+        |row| Ok(row.get::<_, IdColumn<_>>(0)?.0),
     )
 }
 

@@ -7,28 +7,28 @@ use std::collections::BTreeSet;
 use messaging_core::ids::Ulid;
 use messaging_store::{StoreError, View};
 
-use super::Id;
-use super::queue::Pos;
+use super::IdColumn;
+use super::queue::QueuePosition;
 
 /// Prefetched lookup results. Code that changes a row removes its result here; a row without one is
 /// read or written as usual.
 #[derive(Debug, Default)]
-pub(crate) struct Prefetched {
+pub(crate) struct PrefetchedRows {
     /// IDs that are not in `seen` for any sender.
     pub(crate) new_ids: BTreeSet<Ulid>,
     /// Positions that exist in `queue`.
-    pub(crate) queued: BTreeSet<Pos>,
+    pub(crate) queued: BTreeSet<QueuePosition>,
 }
 
-impl Prefetched {
+impl PrefetchedRows {
     pub(crate) fn read(
         view: &View<'_>,
         ids: BTreeSet<Ulid>,
-        places: &[Pos],
+        places: &[QueuePosition],
     ) -> Result<Self, StoreError> {
         let lists = [
             ids.iter().map(Ulid::as_str).collect::<Vec<_>>().join(","),
-            places.iter().map(Pos::to_string).collect::<Vec<_>>().join(","),
+            places.iter().map(QueuePosition::to_string).collect::<Vec<_>>().join(","),
         ];
         let mut found = Self { new_ids: ids, queued: BTreeSet::new() };
         if lists.iter().all(String::is_empty) {
@@ -39,8 +39,8 @@ impl Prefetched {
              UNION ALL SELECT NULL, pos FROM queue WHERE pos = ANY(string_to_array(?2, ',')::bigint[])",
             lists,
             |row| {
-                match row.get::<_, Option<Id<Ulid>>>(0)? {
-                    Some(Id(id)) => found.new_ids.remove(&id),
+                match row.get::<_, Option<IdColumn<Ulid>>>(0)? {
+                    Some(IdColumn(id)) => found.new_ids.remove(&id),
                     None => found.queued.insert(row.get(1)?),
                 };
                 Ok(true)

@@ -8,10 +8,10 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View, params};
 use rusqlite::params_from_iter;
 
-use super::{Id, Party, count, int, key_marks, key_values};
+use super::{IdColumn, RealmDeviceId, count, int, key_marks, key_values};
 
 /// The `seq` of the presence that is kept.
-pub(crate) fn seq(view: &View<'_>, machine: &Party) -> Result<Option<u64>, StoreError> {
+pub(crate) fn seq(view: &View<'_>, machine: &RealmDeviceId) -> Result<Option<u64>, StoreError> {
     view.row(
         "SELECT seq FROM presence WHERE realm = ?1 AND machine = ?2",
         params![machine.realm.as_str(), machine.machine.as_str()],
@@ -21,7 +21,7 @@ pub(crate) fn seq(view: &View<'_>, machine: &Party) -> Result<Option<u64>, Store
 
 pub(crate) fn put(
     tx: &mut Tx<'_>,
-    machine: &Party,
+    machine: &RealmDeviceId,
     person: &PersonId,
     seq: u64,
     env: &str,
@@ -52,7 +52,7 @@ pub(crate) fn machines(
     view.rows(
         "SELECT machine FROM presence WHERE realm = ?1 AND exp > ?2 ORDER BY machine",
         params![realm.as_str(), now.as_i64()],
-        |row| Ok(row.get::<_, Id<_>>(0)?.0),
+        |row| Ok(row.get::<_, IdColumn<_>>(0)?.0),
     )
 }
 
@@ -72,14 +72,14 @@ pub(crate) fn texts(
     let mut found = BTreeMap::new();
     view.each(&sql, params_from_iter([realm.as_str()].into_iter().chain(keys)), |row| {
         if Ms::from_i64(row.get(2)?) > now {
-            found.insert(row.get::<_, Id<_>>(0)?.0, row.get(1)?);
+            found.insert(row.get::<_, IdColumn<_>>(0)?.0, row.get(1)?);
         }
         Ok(true)
     })?;
     Ok(found)
 }
 
-pub(crate) fn delete(tx: &mut Tx<'_>, machine: &Party) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut Tx<'_>, machine: &RealmDeviceId) -> Result<(), StoreError> {
     tx.execute(
         "DELETE FROM presence WHERE realm = ?1 AND machine = ?2",
         params![machine.realm.as_str(), machine.machine.as_str()],

@@ -7,17 +7,17 @@ use messaging_core::ids::{MachineId, Ulid};
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View, params};
 
-use super::{Id, Party, count, int};
+use super::{IdColumn, RealmDeviceId, count, int};
 
 /// A position in the queue. Positions increase, and none is reused while a relay runs.
-pub(crate) type Pos = i64;
+pub(crate) type QueuePosition = i64;
 
 /// An envelope to queue.
-pub(crate) struct NewRow<'a> {
-    pub(crate) pos: Pos,
+pub(crate) struct NewQueueRow<'a> {
+    pub(crate) pos: QueuePosition,
     pub(crate) sender: &'a MachineId,
     pub(crate) id: &'a Ulid,
-    pub(crate) recipient: &'a Party,
+    pub(crate) recipient: &'a RealmDeviceId,
     /// Its canonical text.
     pub(crate) env: &'a str,
     pub(crate) exp: Ms,
@@ -27,14 +27,14 @@ pub(crate) struct NewRow<'a> {
 /// A queue row without its envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct QueueEntry {
-    pub(crate) pos: Pos,
+    pub(crate) pos: QueuePosition,
     pub(crate) sender: MachineId,
     pub(crate) bytes: u64,
 }
 
 /// An envelope that waits, with its text.
-pub(crate) struct Waiting<'a> {
-    pub(crate) pos: Pos,
+pub(crate) struct QueuedEnvelope<'a> {
+    pub(crate) pos: QueuePosition,
     pub(crate) id: Ulid,
     pub(crate) exp: Ms,
     pub(crate) env: &'a str,
@@ -49,12 +49,13 @@ pub(crate) struct SenderRows {
 }
 
 /// Returns the position after the last queued envelope.
-pub(crate) fn end(view: &View<'_>) -> Result<Pos, StoreError> {
-    let last = view.row("SELECT MAX(pos) FROM queue", (), |row| row.get::<_, Option<Pos>>(0))?;
+pub(crate) fn end(view: &View<'_>) -> Result<QueuePosition, StoreError> {
+    let last =
+        view.row("SELECT MAX(pos) FROM queue", (), |row| row.get::<_, Option<QueuePosition>>(0))?;
     Ok(last.flatten().unwrap_or(0).saturating_add(1))
 }
 
-pub(crate) fn insert(tx: &mut Tx<'_>, row: &NewRow<'_>) -> Result<(), StoreError> {
+pub(crate) fn insert(tx: &mut Tx<'_>, row: &NewQueueRow<'_>) -> Result<(), StoreError> {
     tx.defer(
         "INSERT INTO queue(realm, sender, id, recipient, env, bytes, exp, at, pos)
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)",
@@ -74,37 +75,40 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &NewRow<'_>) -> Result<(), StoreError
 
 /// Returns the recipients with envelopes queued from `sender`. Only a directory's database has an
 /// index for this.
-pub(crate) fn recipients(view: &View<'_>, sender: &Party) -> Result<Vec<MachineId>, StoreError> {
+pub(crate) fn recipients(
+    view: &View<'_>,
+    sender: &RealmDeviceId,
+) -> Result<Vec<MachineId>, StoreError> {
     view.rows(
         "SELECT DISTINCT recipient FROM queue WHERE realm = ?1 AND sender = ?2",
         params![sender.realm.as_str(), sender.machine.as_str()],
         |row| {
-            let Id(recipient) = row.get(0)?;
+            let IdColumn(recipient) = row.get(0)?;
             Ok(recipient)
         },
     )
 }
 
 /// Deletes one row. Returns `false` if it was already gone.
-pub(crate) fn delete(tx: &mut Tx<'_>, pos: Pos) -> Result<bool, StoreError> {
+pub(crate) fn delete(tx: &mut Tx<'_>, pos: QueuePosition) -> Result<bool, StoreError> {
     Ok(tx.execute(DELETE, [pos])? == 1)
 }
 
 /// Deletes a row that is known to exist.
-pub(crate) fn delete_known(tx: &mut Tx<'_>, pos: Pos) -> Result<(), StoreError> {
+pub(crate) fn delete_known(tx: &mut Tx<'_>, pos: QueuePosition) -> Result<(), StoreError> {
     tx.defer(DELETE, [pos])
 }
 
 const DELETE: &str = "DELETE FROM queue WHERE pos = ?1";
 
 /// Whether a row exists at `pos`.
-pub(crate) fn exists(view: &View<'_>, pos: Pos) -> Result<bool, StoreError> {
+pub(crate) fn exists(view: &View<'_>, pos: QueuePosition) -> Result<bool, StoreError> {
     let found = view.row("SELECT 1 FROM queue WHERE pos = ?1", [pos], |_| Ok(()))?;
     Ok(found.is_some())
 }
 
 /// Whether the envelope at `pos` has this ID.
-pub(crate) fn holds(view: &View<'_>, pos: Pos, id: &Ulid) -> Result<bool, StoreError> {
+pub(crate) fn holds(view: &View<'_>, pos: QueuePosition, id: &Ulid) -> Result<bool, StoreError> {
     let found = view.row(
         "SELECT 1 FROM queue WHERE pos = ?1 AND id = ?2",
         params![pos, id.as_str()],
@@ -116,7 +120,7 @@ pub(crate) fn holds(view: &View<'_>, pos: Pos, id: &Ulid) -> Result<bool, StoreE
 /// Finds the envelope `id` from `sender` in the queue of `recipient`.
 pub(crate) fn find(
     view: &View<'_>,
-    recipient: &Party,
+    recipient: &RealmDeviceId,
     sender: &MachineId,
     id: &Ulid,
 ) -> Result<Option<QueueEntry>, StoreError> {
@@ -131,11 +135,11 @@ pub(crate) fn find(
 /// the position `after`.
 pub(crate) fn after(
     view: &View<'_>,
-    recipient: &Party,
+    recipient: &RealmDeviceId,
     sender: &MachineId,
-    after: Pos,
+    after: QueuePosition,
     most: usize,
-    mut see: impl FnMut(Waiting<'_>) -> ControlFlow<()>,
+    mut see: impl FnMut(QueuedEnvelope<'_>) -> ControlFlow<()>,
 ) -> Result<(), StoreError> {
     view.each(
         "SELECT pos, id, exp, env FROM queue
@@ -148,9 +152,9 @@ pub(crate) fn after(
             int(most as u64)
         ],
         |row| {
-            let waiting = Waiting {
+            let waiting = QueuedEnvelope {
                 pos: row.get(0)?,
-                id: row.get::<_, Id<_>>(1)?.0,
+                id: row.get::<_, IdColumn<_>>(1)?.0,
                 exp: Ms::from_i64(row.get(2)?),
                 env: row.get_ref(3)?.as_str()?,
             };
@@ -160,7 +164,11 @@ pub(crate) fn after(
 }
 
 /// Hands the text at `pos` to `see`; `false` when the row is gone.
-pub(crate) fn text(view: &View<'_>, pos: Pos, see: impl FnOnce(&str)) -> Result<bool, StoreError> {
+pub(crate) fn text(
+    view: &View<'_>,
+    pos: QueuePosition,
+    see: impl FnOnce(&str),
+) -> Result<bool, StoreError> {
     let seen = view.row("SELECT env FROM queue WHERE pos = ?1", [pos], |row| {
         see(row.get_ref(0)?.as_str()?);
         Ok(())
@@ -169,14 +177,17 @@ pub(crate) fn text(view: &View<'_>, pos: Pos, see: impl FnOnce(&str)) -> Result<
 }
 
 /// Returns the totals queued for `recipient`, by sender.
-pub(crate) fn senders(view: &View<'_>, recipient: &Party) -> Result<Vec<SenderRows>, StoreError> {
+pub(crate) fn senders(
+    view: &View<'_>,
+    recipient: &RealmDeviceId,
+) -> Result<Vec<SenderRows>, StoreError> {
     view.rows(
         "SELECT sender, COUNT(*), CAST(SUM(bytes) AS BIGINT), MIN(exp) FROM queue
          WHERE realm = ?1 AND recipient = ?2 GROUP BY sender",
         params![recipient.realm.as_str(), recipient.machine.as_str()],
         |row| {
             Ok(SenderRows {
-                sender: row.get::<_, Id<_>>(0)?.0,
+                sender: row.get::<_, IdColumn<_>>(0)?.0,
                 rows: count(row, 1)?,
                 bytes: count(row, 2)?,
                 first_exp: Ms::from_i64(row.get(3)?),
@@ -206,14 +217,14 @@ pub(crate) fn expired(
     view: &View<'_>,
     now: Ms,
     most: usize,
-) -> Result<Vec<(Party, QueueEntry)>, StoreError> {
+) -> Result<Vec<(RealmDeviceId, QueueEntry)>, StoreError> {
     view.rows(
         "SELECT realm, recipient, sender, pos, bytes FROM queue WHERE exp <= ?1 ORDER BY exp LIMIT ?2",
         params![now.as_i64(), int(most as u64)],
         |row| {
-            let party = Party { realm: row.get::<_, Id<_>>(0)?.0, machine: row.get::<_, Id<_>>(1)?.0 };
+            let party = RealmDeviceId { realm: row.get::<_, IdColumn<_>>(0)?.0, machine: row.get::<_, IdColumn<_>>(1)?.0 };
             let place = QueueEntry {
-                sender: row.get::<_, Id<_>>(2)?.0,
+                sender: row.get::<_, IdColumn<_>>(2)?.0,
                 pos: row.get(3)?,
                 bytes: count(row, 4)?,
             };
@@ -225,7 +236,7 @@ pub(crate) fn expired(
 /// The expired rows of one recipient.
 pub(crate) fn expired_of(
     view: &View<'_>,
-    recipient: &Party,
+    recipient: &RealmDeviceId,
     now: Ms,
 ) -> Result<Vec<QueueEntry>, StoreError> {
     view.rows(
@@ -233,7 +244,7 @@ pub(crate) fn expired_of(
         params![recipient.realm.as_str(), recipient.machine.as_str(), now.as_i64()],
         |row| {
             Ok(QueueEntry {
-                sender: row.get::<_, Id<_>>(0)?.0,
+                sender: row.get::<_, IdColumn<_>>(0)?.0,
                 pos: row.get(1)?,
                 bytes: count(row, 2)?,
             })
@@ -244,7 +255,7 @@ pub(crate) fn expired_of(
 /// Deletes all envelopes from `sender` to `recipient`. Returns the rows and bytes deleted.
 pub(crate) fn delete_pair(
     tx: &mut Tx<'_>,
-    recipient: &Party,
+    recipient: &RealmDeviceId,
     sender: &MachineId,
 ) -> Result<(u64, u64), StoreError> {
     let pair = params![recipient.realm.as_str(), recipient.machine.as_str(), sender.as_str()];

@@ -9,11 +9,11 @@ use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View, params};
 
-use super::{Id, Party, count, int};
+use super::{IdColumn, RealmDeviceId, count, int};
 
 /// The stored record of an envelope ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Seen {
+pub(crate) struct SeenEnvelopeRow {
     pub(crate) digest: [u8; 32],
     pub(crate) until: Ms,
 }
@@ -22,9 +22,9 @@ pub(crate) struct Seen {
 /// that it is known to be absent.
 pub(crate) fn insert(
     tx: &mut Tx<'_>,
-    sender: &Party,
+    sender: &RealmDeviceId,
     id: &Ulid,
-    seen: &Seen,
+    seen: &SeenEnvelopeRow,
     is_new: bool,
 ) -> Result<bool, StoreError> {
     let row = params![
@@ -49,9 +49,9 @@ pub(crate) fn insert(
 /// Overwrites the record of a remembered ID.
 pub(crate) fn replace(
     tx: &mut Tx<'_>,
-    sender: &Party,
+    sender: &RealmDeviceId,
     id: &Ulid,
-    seen: &Seen,
+    seen: &SeenEnvelopeRow,
 ) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE seen SET digest = ?4, until = ?5 WHERE id = ?3 AND sender = ?2 AND realm = ?1",
@@ -66,16 +66,20 @@ pub(crate) fn replace(
     Ok(())
 }
 
-pub(crate) fn get(view: &View<'_>, sender: &Party, id: &Ulid) -> Result<Option<Seen>, StoreError> {
+pub(crate) fn get(
+    view: &View<'_>,
+    sender: &RealmDeviceId,
+    id: &Ulid,
+) -> Result<Option<SeenEnvelopeRow>, StoreError> {
     view.row(
         "SELECT digest, until FROM seen WHERE id = ?3 AND sender = ?2 AND realm = ?1",
         params![sender.realm.as_str(), sender.machine.as_str(), id.as_str()],
-        |row| Ok(Seen { digest: row.get(0)?, until: Ms::from_i64(row.get(1)?) }),
+        |row| Ok(SeenEnvelopeRow { digest: row.get(0)?, until: Ms::from_i64(row.get(1)?) }),
     )
 }
 
 /// Forgets an id that is remembered.
-pub(crate) fn delete(tx: &mut Tx<'_>, sender: &Party, id: &Ulid) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut Tx<'_>, sender: &RealmDeviceId, id: &Ulid) -> Result<(), StoreError> {
     tx.defer(
         "DELETE FROM seen WHERE id = ?3 AND sender = ?2 AND realm = ?1",
         params![sender.realm.as_str(), sender.machine.as_str(), id.as_str()],
@@ -89,7 +93,7 @@ const SAMPLE_BYTES: u64 = 64 << 20;
 ///
 /// A large table in PostgreSQL is estimated from a sample of its pages, because a failover waits
 /// for this. The counts serve only limits and metrics, which an error of a few percent does not harm.
-pub(crate) fn by_sender(view: &View<'_>) -> Result<Vec<(Party, u64)>, StoreError> {
+pub(crate) fn by_sender(view: &View<'_>) -> Result<Vec<(RealmDeviceId, u64)>, StoreError> {
     let sql = if view.is_remote() {
         let stride = format!("greatest(pg_relation_size('seen') / {SAMPLE_BYTES}, 1)");
         &format!(
@@ -100,7 +104,10 @@ pub(crate) fn by_sender(view: &View<'_>) -> Result<Vec<(Party, u64)>, StoreError
         "SELECT realm, sender, COUNT(*) FROM seen GROUP BY realm, sender"
     };
     view.rows(sql, (), |row| {
-        let party = Party { realm: row.get::<_, Id<_>>(0)?.0, machine: row.get::<_, Id<_>>(1)?.0 };
+        let party = RealmDeviceId {
+            realm: row.get::<_, IdColumn<_>>(0)?.0,
+            machine: row.get::<_, IdColumn<_>>(1)?.0,
+        };
         Ok((party, count(row, 2)?))
     })
 }
@@ -110,14 +117,16 @@ pub(crate) fn expired(
     view: &View<'_>,
     now: Ms,
     most: usize,
-) -> Result<Vec<(Party, Ulid)>, StoreError> {
+) -> Result<Vec<(RealmDeviceId, Ulid)>, StoreError> {
     view.rows(
         "SELECT realm, sender, id FROM seen WHERE until <= ?1 ORDER BY until LIMIT ?2",
         params![now.as_i64(), int(most as u64)],
         |row| {
-            let party =
-                Party { realm: row.get::<_, Id<_>>(0)?.0, machine: row.get::<_, Id<_>>(1)?.0 };
-            Ok((party, row.get::<_, Id<_>>(2)?.0))
+            let party = RealmDeviceId {
+                realm: row.get::<_, IdColumn<_>>(0)?.0,
+                machine: row.get::<_, IdColumn<_>>(1)?.0,
+            };
+            Ok((party, row.get::<_, IdColumn<_>>(2)?.0))
         },
     )
 }

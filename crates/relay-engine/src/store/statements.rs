@@ -7,11 +7,11 @@ use messaging_core::ids::{Hash, HostedPerson, MachineId};
 use messaging_core::jcs::Canonical;
 use messaging_store::{StoreError, Tx, View, params};
 
-use super::{Id, count, int};
+use super::{IdColumn, count, int};
 
 /// A statement that an epoch commits to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Stated {
+pub(crate) struct KeysStatementRow {
     pub(crate) device: MachineId,
     pub(crate) seq: KeysSeq,
     pub(crate) hash: Hash,
@@ -23,14 +23,14 @@ pub(crate) fn latest(
     view: &View<'_>,
     device: &MachineId,
     at: Option<u64>,
-) -> Result<Option<Stated>, StoreError> {
+) -> Result<Option<KeysStatementRow>, StoreError> {
     view.row(
         "SELECT seq, hash, stmt FROM dir_keys WHERE device = ?1 AND (first_epoch <= ?2 OR ?2 IS NULL)
          ORDER BY seq DESC LIMIT 1",
         params![device.as_str(), at.map(int)],
         |row| {
-            let Id(hash) = row.get(1)?;
-            Ok(Stated { device: *device, seq: KeysSeq(count(row, 0)?), hash, text: row.get(2)? })
+            let IdColumn(hash) = row.get(1)?;
+            Ok(KeysStatementRow { device: *device, seq: KeysSeq(count(row, 0)?), hash, text: row.get(2)? })
         },
     )
 }
@@ -57,7 +57,7 @@ pub(crate) fn put(
 /// Returns every person with an uncommitted statement.
 pub(crate) fn with_waiting(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreError> {
     view.rows("SELECT DISTINCT person FROM dir_keys WHERE first_epoch IS NULL", (), |row| {
-        let Id(person) = row.get(0)?;
+        let IdColumn(person) = row.get(0)?;
         Ok(person)
     })
 }

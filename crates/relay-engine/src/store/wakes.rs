@@ -8,11 +8,11 @@ use messaging_core::time::Ms;
 use messaging_store::types::FromSqlError;
 use messaging_store::{Row, StoreError, Tx, View, params};
 
-use super::Id;
+use super::IdColumn;
 
 /// A registered wake ticket.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct Wake {
+pub(crate) struct WakeTicketRow {
     pub(crate) url: String,
     pub(crate) ticket: String,
     /// When the ticket expires.
@@ -25,7 +25,7 @@ pub(crate) struct Wake {
     pub(crate) presented: Vec<Ms>,
 }
 
-impl fmt::Debug for Wake {
+impl fmt::Debug for WakeTicketRow {
     // Anyone who has the ticket can wake the host.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Wake")
@@ -36,7 +36,7 @@ impl fmt::Debug for Wake {
 pub(crate) fn put(
     tx: &mut Tx<'_>,
     device: &MachineId,
-    wake: &Wake,
+    wake: &WakeTicketRow,
     agents: &[SessionName],
     awaiting: &[Ulid],
 ) -> Result<(), StoreError> {
@@ -62,7 +62,11 @@ pub(crate) fn put(
 }
 
 /// Stores when a ticket was presented, and when it may be presented again.
-pub(crate) fn pace(tx: &mut Tx<'_>, device: &MachineId, wake: &Wake) -> Result<(), StoreError> {
+pub(crate) fn pace(
+    tx: &mut Tx<'_>,
+    device: &MachineId,
+    wake: &WakeTicketRow,
+) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE dir_wakes SET next_at = ?2, presented = ?3, retry_at = ?4 WHERE device = ?1",
         params![
@@ -77,8 +81,8 @@ pub(crate) fn pace(tx: &mut Tx<'_>, device: &MachineId, wake: &Wake) -> Result<(
 
 const WAKE: &str = "url, ticket, exp, next_at, retry_at, presented";
 
-fn wake(row: &Row<'_>) -> rusqlite::Result<Wake> {
-    Ok(Wake {
+fn wake(row: &Row<'_>) -> rusqlite::Result<WakeTicketRow> {
+    Ok(WakeTicketRow {
         url: row.get(0)?,
         ticket: row.get(1)?,
         exp: Ms::from_i64(row.get(2)?),
@@ -90,13 +94,16 @@ fn wake(row: &Row<'_>) -> rusqlite::Result<Wake> {
 }
 
 /// Returns a device's row: its ticket, unless that has been cleared, and when it was woken.
-pub(crate) fn get(view: &View<'_>, device: &MachineId) -> Result<Option<Wake>, StoreError> {
+pub(crate) fn get(
+    view: &View<'_>,
+    device: &MachineId,
+) -> Result<Option<WakeTicketRow>, StoreError> {
     view.row(&format!("SELECT {WAKE} FROM dir_wakes WHERE device = ?1"), [device.as_str()], wake)
 }
 
 /// The list that an envelope has to be on, to wake a device's host.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Listed<'a> {
+pub(crate) enum WakeListEntry<'a> {
     /// The sessions that mail may wake.
     Agent(&'a SessionName),
     /// The requests whose updates may wake the host.
@@ -107,12 +114,12 @@ pub(crate) enum Listed<'a> {
 pub(crate) fn listed(
     view: &View<'_>,
     device: &MachineId,
-    listed: Listed<'_>,
+    listed: WakeListEntry<'_>,
     now: Ms,
-) -> Result<Option<Wake>, StoreError> {
+) -> Result<Option<WakeTicketRow>, StoreError> {
     let (list, entry) = match listed {
-        Listed::Agent(agent) => ("agents", agent.as_str()),
-        Listed::Awaited(request) => ("awaiting", request.as_str()),
+        WakeListEntry::Agent(agent) => ("agents", agent.as_str()),
+        WakeListEntry::Awaited(request) => ("awaiting", request.as_str()),
     };
     // The list is JSON, and neither a name nor an id needs escaping there.
     let entry = format!("\"{entry}\"");
@@ -145,7 +152,7 @@ const NEXT_RETRY: &str = "SELECT retry_at, device FROM dir_wakes WHERE retry_at 
 
 /// Returns the time and device of the next retry. Called whenever a ticket is added or removed.
 pub(crate) fn next_retry(view: &View<'_>) -> Result<Option<(Ms, MachineId)>, StoreError> {
-    view.row(NEXT_RETRY, (), |row| Ok((Ms::from_i64(row.get(0)?), row.get::<_, Id<_>>(1)?.0)))
+    view.row(NEXT_RETRY, (), |row| Ok((Ms::from_i64(row.get(0)?), row.get::<_, IdColumn<_>>(1)?.0)))
 }
 
 /// Clears expired tickets, and deletes their rows a day later.

@@ -14,12 +14,12 @@ use messaging_wire::{CloseCode, refusals, text};
 use serde_json::Value;
 
 use crate::engine::RelayEngine;
-use crate::halt::{Halt, refuse};
-use crate::input::{ConnId, Out};
-use crate::prepare::Submitted;
-use crate::staged::{Appended, Staged};
-use crate::store::{self, Party, presence, queue};
-use crate::usage::Cap;
+use crate::halt::{FrameHandlingError, refuse};
+use crate::input::{ConnId, RelayEffect};
+use crate::prepare::SubmittedRosterEntry;
+use crate::staged::{AppendedRosterEntry, StagedChange};
+use crate::store::{self, RealmDeviceId, presence, queue};
+use crate::usage::RelayLimitKind;
 
 impl RelayEngine {
     /// Appends an entry of a member.
@@ -27,10 +27,10 @@ impl RelayEngine {
         &mut self,
         turn: &mut Turn<'_>,
         conn: ConnId,
-        party: &Party,
+        party: &RealmDeviceId,
         req: &Req,
-        Submitted { raw, entry }: &Submitted,
-    ) -> Result<(), Halt> {
+        SubmittedRosterEntry { raw, entry }: &SubmittedRosterEntry,
+    ) -> Result<(), FrameHandlingError> {
         match entry.op() {
             Op::Genesis { .. } | Op::InviteRedeem { .. } => {
                 return refuse(Code::Forbidden, "op after hello");
@@ -52,11 +52,11 @@ impl RelayEngine {
         &mut self,
         turn: &mut Turn<'_>,
         conn: ConnId,
-        party: &Party,
+        party: &RealmDeviceId,
         req: &Req,
-        Submitted { raw, entry }: &Submitted,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        SubmittedRosterEntry { raw, entry }: &SubmittedRosterEntry,
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         if entry.team() != Some(&party.realm) {
             return refuse(Code::Forbidden, "team");
         }
@@ -73,7 +73,7 @@ impl RelayEngine {
         }
         check_restored_entry_time(roster, entry, &party.machine, turn.now.wall)?;
         let applied = roster.apply(raw, None)?;
-        self.staged.push(Staged::Chain { team: party.realm });
+        self.staged.push(StagedChange::Chain { team: party.realm });
         self.keep(turn, conn, &party.realm, req, applied)
     }
 
@@ -84,10 +84,10 @@ impl RelayEngine {
         turn: &mut Turn<'_>,
         conn: ConnId,
         req: &Req,
-        submitted: &Submitted,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
-        let Submitted { raw, entry } = submitted;
+        submitted: &SubmittedRosterEntry,
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
+        let SubmittedRosterEntry { raw, entry } = submitted;
         match (entry.op(), entry.team()) {
             (Op::Genesis { .. }, _) => {
                 self.found(turn, conn, req, submitted, Some(Live::append(turn.now.wall)), out)
@@ -112,9 +112,9 @@ impl RelayEngine {
         turn: &mut Turn<'_>,
         conn: ConnId,
         req: &Req,
-        submitted: &Submitted,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        submitted: &SubmittedRosterEntry,
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         let entry = &submitted.entry;
         if !matches!(entry.op(), Op::Genesis { .. }) {
             return refuse(Code::Forbidden, "before hello");
@@ -130,15 +130,15 @@ impl RelayEngine {
         turn: &mut Turn<'_>,
         conn: ConnId,
         req: &Req,
-        Submitted { raw, entry }: &Submitted,
+        SubmittedRosterEntry { raw, entry }: &SubmittedRosterEntry,
         live: Option<Live>,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         let limits = &self.config.limits;
         if !self.config.genesis.allows(entry.by()) {
             return refuse(Code::Forbidden, "genesis");
         }
-        let usage = Cap::Teams.usage(store::teams::total(&turn.tx)? + 1, limits);
+        let usage = RelayLimitKind::Teams.usage(store::teams::total(&turn.tx)? + 1, limits);
         if !self.warnings.check(usage, turn.now.mono, out) {
             return refuse(Code::Forbidden, refusals::TEAMS);
         }
@@ -151,7 +151,7 @@ impl RelayEngine {
         }
         let mut roster = Roster::new();
         let applied = roster.apply(raw, live)?;
-        self.staged.push(Staged::Chain { team });
+        self.staged.push(StagedChange::Chain { team });
         self.realms.teams.found(team, roster);
         self.keep(turn, conn, &team, req, applied)
     }
@@ -163,13 +163,13 @@ impl RelayEngine {
         team: &Hash,
         req: &Req,
         raw: &Value,
-    ) -> Result<(), Halt> {
+    ) -> Result<(), FrameHandlingError> {
         let Some(roster) = self.realms.teams.roster(&turn.tx, team)? else {
             return refuse(Code::NotMember, "team");
         };
         let applied = roster.apply(raw, Some(Live::append(turn.now.wall)))?;
         // The chain has already grown in memory, so the team is reloaded if the write fails.
-        self.staged.push(Staged::Chain { team: *team });
+        self.staged.push(StagedChange::Chain { team: *team });
         self.keep(turn, conn, team, req, applied)
     }
 
@@ -181,18 +181,18 @@ impl RelayEngine {
         team: &Hash,
         req: &Req,
         Applied { entry, removed }: Applied,
-    ) -> Result<(), Halt> {
+    ) -> Result<(), FrameHandlingError> {
         store::teams::append(&mut turn.tx, team, &entry, turn.now.wall)?;
         // Members check a broadcast against their clocks, and would treat a late one as forged. A
         // member who lacks a restored entry fetches it when an envelope first names it.
         let is_news = entry.ts().distance(turn.now.wall) <= CLOCK_SKEW_MS;
         let removed = removed.map(|member| member.machine);
         if let Some(machine) = removed {
-            let party = Party { realm: *team, machine };
+            let party = RealmDeviceId { realm: *team, machine };
             self.empty(turn, &party)?;
             presence::delete(&mut turn.tx, &party)?;
         }
-        self.staged.push(Staged::Appended(Box::new(Appended {
+        self.staged.push(StagedChange::Appended(Box::new(AppendedRosterEntry {
             team: *team,
             author,
             ok: text::roster_ok(req, &entry.head()).into(),
@@ -204,8 +204,12 @@ impl RelayEngine {
     }
 
     /// Deletes all envelopes to and from a device that is no longer a member.
-    pub(crate) fn empty(&mut self, turn: &mut Turn<'_>, party: &Party) -> Result<(), Halt> {
-        let mut pairs: Vec<(Party, MachineId)> = self
+    pub(crate) fn empty(
+        &mut self,
+        turn: &mut Turn<'_>,
+        party: &RealmDeviceId,
+    ) -> Result<(), FrameHandlingError> {
+        let mut pairs: Vec<(RealmDeviceId, MachineId)> = self
             .quotas
             .senders(&turn.tx, party)?
             .into_iter()
@@ -220,7 +224,7 @@ impl RelayEngine {
             let members = roster.into_iter().flat_map(|roster| roster.members());
             members.map(|member| member.machine).collect()
         };
-        let to = |machine| Party { machine, ..*party };
+        let to = |machine| RealmDeviceId { machine, ..*party };
         pairs.extend(others.into_iter().map(|other| (to(other), party.machine)));
         let mut rows = 0;
         let mut bytes = 0;
@@ -234,14 +238,18 @@ impl RelayEngine {
                 recipients.push(*recipient);
             }
         }
-        self.staged.push(Staged::Emptied { machine: party.machine, recipients, rows, bytes });
+        self.staged.push(StagedChange::Emptied { machine: party.machine, recipients, rows, bytes });
         Ok(())
     }
 
     /// Notifies the author and the other members of an appended entry, and disconnects a removed
     /// device.
-    pub(crate) fn appended(&mut self, appended: Appended, out: &mut Effects<Out>) {
-        let Appended { team, author, ok, broadcast, removed } = appended;
+    pub(crate) fn appended(
+        &mut self,
+        appended: AppendedRosterEntry,
+        out: &mut Effects<RelayEffect>,
+    ) {
+        let AppendedRosterEntry { team, author, ok, broadcast, removed } = appended;
         self.send(author, "roster.ok", ok, out);
         if let Some(broadcast) = &broadcast {
             let others: Vec<ConnId> = self
@@ -255,7 +263,7 @@ impl RelayEngine {
             }
         }
         let Some(machine) = removed else { return };
-        if let Some(conn) = self.conns.online(&Party { realm: team, machine }) {
+        if let Some(conn) = self.conns.online(&RealmDeviceId { realm: team, machine }) {
             if let Some(broadcast) = broadcast
                 && conn == author
             {
@@ -274,7 +282,7 @@ impl RelayEngine {
     pub(crate) fn emptied(
         &mut self,
         machine: &MachineId,
-        recipients: &[Party],
+        recipients: &[RealmDeviceId],
         rows: u64,
         bytes: u64,
     ) {
@@ -299,7 +307,7 @@ fn check_restored_entry_time(
     entry: &Entry,
     by: &MachineId,
     now: Ms,
-) -> Result<(), Halt> {
+) -> Result<(), FrameHandlingError> {
     if entry.ts() > now.plus(CLOCK_SKEW_MS) {
         return refuse(Code::Expired, "ts");
     }

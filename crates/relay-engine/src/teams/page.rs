@@ -9,9 +9,9 @@ use messaging_store::{Effects, Turn};
 use messaging_wire::{Join, text};
 
 use crate::engine::RelayEngine;
-use crate::halt::{Halt, refuse};
-use crate::input::{ConnId, Out};
-use crate::store::Party;
+use crate::halt::{FrameHandlingError, refuse};
+use crate::input::{ConnId, RelayEffect};
+use crate::store::RealmDeviceId;
 
 impl RelayEngine {
     /// Sends a member one page of the roster entries after sequence number `after`.
@@ -19,11 +19,11 @@ impl RelayEngine {
         &mut self,
         turn: &Turn<'_>,
         conn: ConnId,
-        party: &Party,
+        party: &RealmDeviceId,
         req: &Req,
         after: Option<u64>,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         let Some(roster) = self.realms.teams.roster(&turn.tx, &party.realm)? else {
             return refuse(Code::NotMember, "team");
         };
@@ -42,8 +42,8 @@ impl RelayEngine {
         turn: &Turn<'_>,
         conn: ConnId,
         join: &Join,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         let Some(nonce) = self.conns.get(conn).map(|conn| conn.nonce) else { return Ok(()) };
         let relay = &self.config.relay;
         let roster = self.realms.teams.roster(&turn.tx, &join.team)?;

@@ -5,7 +5,7 @@ use super::*;
 
 #[test]
 fn the_challenge_comes_first_and_names_the_origin() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let conn = rig.open();
     let (_, nonce) = rig.preparers[&conn];
     assert_eq!(
@@ -16,7 +16,7 @@ fn the_challenge_comes_first_and_names_the_origin() {
 
 #[test]
 fn hello_is_judged_in_order() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     type Change = Box<dyn Fn(&mut Value)>;
     let cases: Vec<(&str, Change)> = vec![
@@ -47,7 +47,7 @@ fn hello_is_judged_in_order() {
 
 #[test]
 fn a_hello_for_another_nonce_does_not_verify() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     let one = rig.open();
     let two = rig.open();
@@ -59,7 +59,7 @@ fn a_hello_for_another_nonce_does_not_verify() {
 
 #[test]
 fn a_hosted_hello_is_refused_by_a_team_relay() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let conn = rig.open_and_skip_challenge();
     let id = "A".repeat(43);
     rig.say(
@@ -72,7 +72,7 @@ fn a_hosted_hello_is_refused_by_a_team_relay() {
 
 #[test]
 fn the_clock_may_be_off_by_the_skew_and_no_more() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     for ms in [0, 300_000] {
         let conn = rig.open();
@@ -88,7 +88,7 @@ fn the_clock_may_be_off_by_the_skew_and_no_more() {
 
 #[test]
 fn welcome_then_presences_then_the_queue_and_the_others_hear_of_it() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     let alice = rig.connect(&team.alice, &team.id);
     let presence = rig.presence(&team, &team.alice, 1);
@@ -110,24 +110,24 @@ fn welcome_then_presences_then_the_queue_and_the_others_hear_of_it() {
     );
     let peer = |online| json!({"t": "peer", "machine": team.bob.machine(), "online": online});
     assert_eq!(rig.frames(alice), [peer(true)]);
-    rig.turn(vec![In::Closed { conn: bob }]);
+    rig.turn(vec![RelayInput::Closed { conn: bob }]);
     assert_eq!(rig.frames(alice), [peer(false)]);
-    rig.turn(vec![In::Closed { conn: bob }]);
+    rig.turn(vec![RelayInput::Closed { conn: bob }]);
     assert_eq!(rig.frames(alice), Vec::<Value>::new(), "gone once");
 }
 
 #[test]
 fn a_second_connection_replaces_the_first_silently_even_at_the_cap() {
-    let mut rig = Rig::with(|config| config.limits.connections = 2);
+    let mut rig = RelayEngineFixture::with(|config| config.limits.connections = 2);
     let team = rig.team();
     let alice = rig.connect(&team.alice, &team.id);
     let first = rig.connect(&team.bob, &team.id);
     rig.look(alice);
 
     let second = rig.connect(&team.bob, &team.id);
-    assert_eq!(rig.look(first), [Seen::Closed(4004)]);
+    assert_eq!(rig.look(first), [ObservedConnEvent::Closed(4004)]);
     assert_eq!(rig.frames(alice), Vec::<Value>::new(), "no notice for a replacement");
-    rig.turn(vec![In::Closed { conn: first }]);
+    rig.turn(vec![RelayInput::Closed { conn: first }]);
     assert_eq!(
         rig.frames(alice),
         Vec::<Value>::new(),
@@ -141,13 +141,13 @@ fn a_second_connection_replaces_the_first_silently_even_at_the_cap() {
     closed(&rig.look(carol), "rate_limited", 1013);
     assert_eq!(rig.relay.machine().metrics().refused_full, 1);
 
-    rig.turn(vec![In::Closed { conn: second }]);
+    rig.turn(vec![RelayInput::Closed { conn: second }]);
     rig.connect(&team.carol, &team.id);
 }
 
 #[test]
 fn a_hello_must_come_within_ten_seconds() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     let late = rig.open();
     let in_time = rig.open();
@@ -159,12 +159,12 @@ fn a_hello_must_come_within_ten_seconds() {
     rig.pass(1);
     closed(&rig.look(late), "expired", 4001);
     rig.pass(60_000);
-    assert!(rig.look(in_time).iter().all(|seen| matches!(seen, Seen::Frame(_))));
+    assert!(rig.look(in_time).iter().all(|seen| matches!(seen, ObservedConnEvent::Frame(_))));
 }
 
 #[test]
 fn at_most_eight_frames_before_hello_and_it_is_one_of_them() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     for before in [7, 8] {
         let conn = rig.open();
@@ -182,7 +182,10 @@ fn at_most_eight_frames_before_hello_and_it_is_one_of_them() {
         rig.say(conn, &hello);
         let seen = rig.look(conn);
         if before == 7 {
-            assert!(matches!(&seen[0], Seen::Frame(f) if f["t"] == "welcome"), "{seen:?}");
+            assert!(
+                matches!(&seen[0], ObservedConnEvent::Frame(f) if f["t"] == "welcome"),
+                "{seen:?}"
+            );
         } else {
             closed(&seen, "rate_limited", 4002);
         }
@@ -191,7 +194,7 @@ fn at_most_eight_frames_before_hello_and_it_is_one_of_them() {
 
 #[test]
 fn before_hello_other_frames_are_forbidden_and_unknown_ones_ignored() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     let conn = rig.open();
     let env = rig.mail(&team, &team.alice, &team.bob);
@@ -206,7 +209,7 @@ fn before_hello_other_frames_are_forbidden_and_unknown_ones_ignored() {
 
 #[test]
 fn what_is_no_frame_closes_4002_before_and_after_hello() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     for text in ["", "[]", "{}", "{\"t\":1}", "{\"t\":\"ping\",\"t\":\"ping\"}", "nonsense"] {
         let conn = rig.open_and_skip_challenge();
@@ -219,13 +222,13 @@ fn what_is_no_frame_closes_4002_before_and_after_hello() {
         closed(&rig.look(conn), "invalid_request", 4002);
     }
     let conn = rig.open_and_skip_challenge();
-    rig.turn(vec![In::Frame { conn, bytes: 3, frame: crate::Prepared::binary() }]);
+    rig.turn(vec![RelayInput::Frame { conn, bytes: 3, frame: crate::PreparedFrame::binary() }]);
     closed(&rig.look(conn), "invalid_request", 4002);
 }
 
 #[test]
 fn after_hello_a_second_hello_and_a_join_are_refused_and_the_link_stays() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     let conn = rig.connect(&team.bob, &team.id);
     let hello = rig.hello(conn, &team.bob, &team.id);
@@ -239,19 +242,22 @@ fn after_hello_a_second_hello_and_a_join_are_refused_and_the_link_stays() {
 
 #[test]
 fn a_stop_closes_everybody_once_what_they_sent_is_answered() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     let alice = rig.connect(&team.alice, &team.id);
     let bob = rig.connect(&team.bob, &team.id);
     rig.look(alice);
     let env = rig.mail(&team, &team.alice, &team.bob);
     let input = rig.input(alice, &send(&env).to_string());
-    rig.turn(vec![input, In::Stop]);
-    assert_eq!(rig.look(alice), [Seen::Frame(acked(&env)), Seen::Closed(1001)]);
-    assert_eq!(rig.look(bob), [Seen::Closed(1001)]);
-    assert_eq!(rig.ready, [vec![Unready::Stopping]]);
+    rig.turn(vec![input, RelayInput::Stop]);
+    assert_eq!(
+        rig.look(alice),
+        [ObservedConnEvent::Frame(acked(&env)), ObservedConnEvent::Closed(1001)]
+    );
+    assert_eq!(rig.look(bob), [ObservedConnEvent::Closed(1001)]);
+    assert_eq!(rig.ready, [vec![NotReadyReason::Stopping]]);
     let late = rig.open();
-    assert_eq!(rig.look(late), [Seen::Closed(1001)]);
+    assert_eq!(rig.look(late), [ObservedConnEvent::Closed(1001)]);
     assert_eq!(rig.relay.deadline(), None);
     let mut rig = rig.restart();
     let bob = rig.connect_and_keep(&team.bob, &team.id);

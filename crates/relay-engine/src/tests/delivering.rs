@@ -6,7 +6,12 @@ use super::*;
 const WINDOW: usize = 64;
 
 /// Connects `from` and sends `n` envelopes to Bob. Returns the envelopes.
-fn backlog(rig: &mut Rig, team: &Team, from: &Peer, n: usize) -> Vec<Value> {
+fn backlog(
+    rig: &mut RelayEngineFixture,
+    team: &TestTeamRoster,
+    from: &TestMemberDevice,
+    n: usize,
+) -> Vec<Value> {
     let bob = team.bob.clone();
     let conn = rig.connect(from, &team.id);
     let envs: Vec<Value> = (0..n).map(|_| rig.mail(team, from, &bob)).collect();
@@ -14,7 +19,7 @@ fn backlog(rig: &mut Rig, team: &Team, from: &Peer, n: usize) -> Vec<Value> {
     rig.say_all(&frames);
     let acks = rig.frames(conn);
     assert_eq!(acks.iter().filter(|frame| frame["t"] == "ack").count(), n, "{acks:?}");
-    rig.turn(vec![In::Closed { conn }]);
+    rig.turn(vec![RelayInput::Closed { conn }]);
     envs
 }
 
@@ -28,14 +33,14 @@ fn all_delivered(envs: &[Value]) -> Vec<Value> {
 
 #[test]
 fn a_window_of_64_for_each_sender_and_the_next_for_each_ack() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
-    let Team { alice, carol, .. } = team.clone();
+    let TestTeamRoster { alice, carol, .. } = team.clone();
     let from_alice = backlog(&mut rig, &team, &alice, 70);
     let from_carol = backlog(&mut rig, &team, &carol, 3);
     let bob = rig.connect_and_keep(&team.bob, &team.id);
     let first = rig.frames(bob);
-    let of = |peer: &Peer| -> Vec<Value> {
+    let of = |peer: &TestMemberDevice| -> Vec<Value> {
         first
             .iter()
             .filter(|f| f["env"]["from"]["device"] == json!(peer.machine()))
@@ -64,9 +69,9 @@ fn a_window_of_64_for_each_sender_and_the_next_for_each_ack() {
 
 #[test]
 fn a_live_delivery_waits_for_the_window_too_and_keeps_its_order() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     let b = rig.connect(&bob, &team.id);
     let sent = backlog(&mut rig, &team, &alice, 66);
     assert_eq!(deliveries(rig.frames(b)), all_delivered(&sent[..WINDOW]));
@@ -83,9 +88,9 @@ fn a_live_delivery_waits_for_the_window_too_and_keeps_its_order() {
 
 #[test]
 fn what_is_not_acked_is_sent_again_after_10_20_40_60_60_seconds() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     let b = rig.connect(&bob, &team.id);
     let sent = backlog(&mut rig, &team, &alice, 1);
     assert_eq!(deliveries(rig.frames(b)), all_delivered(&sent));
@@ -103,9 +108,9 @@ fn what_is_not_acked_is_sent_again_after_10_20_40_60_60_seconds() {
 
 #[test]
 fn a_new_link_starts_from_the_oldest_row() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     let sent = backlog(&mut rig, &team, &alice, 5);
     let b = rig.connect_and_keep(&bob, &team.id);
     assert_eq!(rig.frames(b), all_delivered(&sent));
@@ -123,9 +128,9 @@ fn a_new_link_starts_from_the_oldest_row() {
 
 #[test]
 fn an_ack_on_a_link_that_has_not_delivered_it_yet_counts() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     let sent = backlog(&mut rig, &team, &alice, 70);
     let b = rig.connect_and_keep(&bob, &team.id);
     rig.look(b);
@@ -143,9 +148,9 @@ fn an_ack_on_a_link_that_has_not_delivered_it_yet_counts() {
 
 #[test]
 fn an_ack_without_a_sender_settles_the_only_delivery_of_that_id() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
-    let Team { alice, bob, carol, .. } = team.clone();
+    let TestTeamRoster { alice, bob, carol, .. } = team.clone();
     let b = rig.connect(&bob, &team.id);
     let one = backlog(&mut rig, &team, &alice, 1).remove(0);
     let bare = json!({"t": "recv.ack", "id": one["id"]});
@@ -172,9 +177,9 @@ fn an_ack_without_a_sender_settles_the_only_delivery_of_that_id() {
 
 #[test]
 fn nobody_acks_what_is_for_another() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
-    let Team { alice, carol, .. } = team.clone();
+    let TestTeamRoster { alice, carol, .. } = team.clone();
     let sent = backlog(&mut rig, &team, &alice, 1);
     let c = rig.connect(&carol, &team.id);
     rig.say(c, &ack_of(&sent[0]));
@@ -183,9 +188,9 @@ fn nobody_acks_what_is_for_another() {
 
 #[test]
 fn what_has_expired_is_not_delivered_and_is_purged() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     let b = rig.connect(&bob, &team.id);
     let a = rig.connect(&alice, &team.id);
     let exp = rig.now.wall.0 + 15_000;
@@ -197,7 +202,7 @@ fn what_has_expired_is_not_delivered_and_is_purged() {
     assert_eq!(rig.frames(b), [delivered(&short), delivered(&long)]);
     rig.pass(20_000);
     assert_eq!(rig.frames(b), [delivered(&long)], "its time has passed");
-    rig.turn(vec![In::Closed { conn: b }]);
+    rig.turn(vec![RelayInput::Closed { conn: b }]);
     let b = rig.connect_and_keep(&bob, &team.id);
     assert_eq!(rig.frames(b), [delivered(&long)]);
     rig.pass(60_000);
@@ -209,9 +214,9 @@ fn what_has_expired_is_not_delivered_and_is_purged() {
 
 #[test]
 fn an_expired_delivery_gives_its_place_in_the_window_back() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     let b = rig.connect(&bob, &team.id);
     let a = rig.connect(&alice, &team.id);
     let exp = rig.now.wall.0 + 5_000;
@@ -232,9 +237,9 @@ fn an_expired_delivery_gives_its_place_in_the_window_back() {
 
 #[test]
 fn a_full_socket_pauses_its_pump_and_no_other() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
-    let Team { alice, bob, carol, .. } = team.clone();
+    let TestTeamRoster { alice, bob, carol, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let big = "A".repeat(600_000);
     let mut envs = Vec::new();
@@ -257,10 +262,10 @@ fn a_full_socket_pauses_its_pump_and_no_other() {
     assert_eq!(rig.frames(b), Vec::<Value>::new(), "nothing is sent again into a full socket");
 
     let waiting = usize::try_from(rig.relay.machine().gauges().buffered_bytes).unwrap();
-    rig.turn(vec![In::Drained { conn: b, bytes: waiting - 1_048_577 }]);
+    rig.turn(vec![RelayInput::Drained { conn: b, bytes: waiting - 1_048_577 }]);
     assert_eq!(rig.frames(b), Vec::<Value>::new(), "not yet");
     rig.stuck.clear();
-    rig.turn(vec![In::Drained { conn: b, bytes: 1 }]);
+    rig.turn(vec![RelayInput::Drained { conn: b, bytes: 1 }]);
     let rest = rig.frames(b);
     assert!(rest.contains(&delivered(&small)));
     for env in &envs[sent..] {
@@ -270,9 +275,9 @@ fn a_full_socket_pauses_its_pump_and_no_other() {
 
 #[test]
 fn nothing_is_delivered_to_a_full_socket_from_memory_either() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let b = rig.connect(&bob, &team.id);
     rig.stuck.push(b);
@@ -285,15 +290,15 @@ fn nothing_is_delivered_to_a_full_socket_from_memory_either() {
     rig.say_all(&frames);
     let waiting = rig.relay.machine().gauges().buffered_bytes;
     assert!(waiting < 5_500_000, "{waiting}");
-    assert!(rig.look(b).iter().all(|seen| matches!(seen, Seen::Frame(_))));
+    assert!(rig.look(b).iter().all(|seen| matches!(seen, ObservedConnEvent::Frame(_))));
     assert_eq!(rig.queued(), 30);
 }
 
 #[test]
 fn a_long_list_of_presences_is_paced_like_deliveries_and_comes_before_them() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
-    let Team { alice, bob, carol, .. } = team.clone();
+    let TestTeamRoster { alice, bob, carol, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let c = rig.connect(&carol, &team.id);
     let one = rig.presence(&team, &alice, 1);
@@ -313,9 +318,9 @@ fn a_long_list_of_presences_is_paced_like_deliveries_and_comes_before_them() {
 
 #[test]
 fn no_place_in_the_queue_is_used_twice_by_a_relay_that_runs() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     let b = rig.connect(&bob, &team.id);
     let sent = backlog(&mut rig, &team, &alice, 3);
     let last = rig.count("SELECT MAX(pos) FROM queue");
@@ -333,12 +338,12 @@ fn no_place_in_the_queue_is_used_twice_by_a_relay_that_runs() {
 
 #[test]
 fn the_commit_of_an_ack_can_wait_unless_a_delivery_waits_for_its_room() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     let alice = team.alice.clone();
     let sent = backlog(&mut rig, &team, &alice, WINDOW + 1);
     let bob = rig.connect_and_keep(&team.bob, &team.id);
-    let can_wait = |rig: &mut Rig, frame: &Value| {
+    let can_wait = |rig: &mut RelayEngineFixture, frame: &Value| {
         let input = rig.input(bob, &frame.to_string());
         rig.relay.machine().can_wait(&input)
     };

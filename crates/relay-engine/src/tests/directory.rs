@@ -29,7 +29,8 @@ use messaging_store::{FaultPlan, How, StoreError};
 
 use super::*;
 use crate::directory::{
-    Answer, DirectoryConfig, DirectoryRefused, Errand, FeedAnswer, ServiceKey, WakeAnswer, WakeAsk,
+    AccountFeedResponse, BackgroundJobResult, DirectoryConfig, DirectoryStartError,
+    HostWakeRequest, HostWakeResponse, RelayBackgroundJob, ServiceKey,
 };
 use crate::{DIRECTORY_RELAY, directory_records};
 
@@ -37,7 +38,7 @@ use crate::{DIRECTORY_RELAY, directory_records};
 const EPOCH_KEY: u8 = 200;
 
 /// The account service and the witness file.
-pub(super) struct Outside {
+pub(super) struct MockDirectoryServices {
     issuer: Issuer,
     /// The account service does not answer.
     down: bool,
@@ -49,17 +50,17 @@ pub(super) struct Outside {
     /// Lines cannot be written.
     witness_fails: bool,
     /// The deletion feed's next answers. After those it fails.
-    feed: VecDeque<FeedAnswer>,
+    feed: VecDeque<AccountFeedResponse>,
     /// The cursors that the feed was polled with.
     polled: Vec<Option<String>>,
     /// The wake tickets that were presented, and the status to answer with.
-    woken: Vec<WakeAsk>,
+    woken: Vec<HostWakeRequest>,
     wake_status: u16,
     /// If set, errands are collected here instead of being run.
-    held: Option<Vec<Errand>>,
+    held: Option<Vec<RelayBackgroundJob>>,
 }
 
-impl Outside {
+impl MockDirectoryServices {
     pub(super) fn new() -> Self {
         Self {
             issuer: Issuer::new([70; 32], "k1"),
@@ -76,34 +77,41 @@ impl Outside {
         }
     }
 
-    fn run(&mut self, errand: Errand) -> Answer {
+    fn run(&mut self, errand: RelayBackgroundJob) -> BackgroundJobResult {
         match errand {
-            Errand::Keys(document) => {
+            RelayBackgroundJob::Keys(document) => {
                 self.fetched.push(document);
                 let archive = self.issuer.archive();
                 let (kid, _) = archive.iter().next().unwrap();
                 let key = json!({"kty": "OKP", "crv": "Ed25519", "x": self.issuer.public(), "kid": kid,
                     "nbf": 0, "retired_at": null, "revoked_at": self.revoked_at});
                 let text = json!({"keys": [key]}).to_string().into_bytes();
-                Answer::Keys { document, text: (!self.down).then_some(text) }
+                BackgroundJobResult::Keys { document, text: (!self.down).then_some(text) }
             }
-            Errand::Witness(lines) => {
+            RelayBackgroundJob::Witness(lines) => {
                 if !self.witness_fails {
                     self.witness.extend(lines);
                 }
-                Answer::Witness(!self.witness_fails)
+                BackgroundJobResult::Witness(!self.witness_fails)
             }
-            Errand::Epoch(plan) => Answer::Epoch(Box::new(plan.make(&InOrder))),
-            Errand::Resume(conn) => Answer::Resume(conn),
-            Errand::Feed(ask) => {
+            RelayBackgroundJob::Epoch(plan) => {
+                BackgroundJobResult::Epoch(Box::new(plan.make(&InOrder)))
+            }
+            RelayBackgroundJob::Resume(conn) => BackgroundJobResult::Resume(conn),
+            RelayBackgroundJob::Feed(ask) => {
                 self.polled.push(ask.cursor);
-                Answer::Feed(self.feed.pop_front().unwrap_or(FeedAnswer::Failed))
+                BackgroundJobResult::Feed(
+                    self.feed.pop_front().unwrap_or(AccountFeedResponse::Failed),
+                )
             }
-            Errand::Wake(ask) => {
+            RelayBackgroundJob::Wake(ask) => {
                 let device = ask.device;
                 self.woken.push(ask);
                 let status = self.wake_status;
-                Answer::Wake { device, answer: WakeAnswer::Status { status, retry_after_ms: None } }
+                BackgroundJobResult::Wake {
+                    device,
+                    answer: HostWakeResponse::Status { status, retry_after_ms: None },
+                }
             }
         }
     }
@@ -129,11 +137,11 @@ fn new_store(config: &DirectoryConfig) -> Store {
     empty_store(&DIRECTORY_RELAY, &records)
 }
 
-impl Rig {
+impl RelayEngineFixture {
     /// A new directory.
     fn directory() -> Self {
         let config = config();
-        let started = Self::serve(new_store(&config), config, Outside::new(), START);
+        let started = Self::serve(new_store(&config), config, MockDirectoryServices::new(), START);
         started.map_err(|(refused, _)| refused).unwrap()
     }
 
@@ -142,10 +150,10 @@ impl Rig {
     pub(super) fn serve(
         store: Store,
         directory: DirectoryConfig,
-        mut outside: Outside,
+        mut outside: MockDirectoryServices,
         now: Now,
-    ) -> Result<Self, (DirectoryRefused, Store)> {
-        let mut config = Config::new(RELAY);
+    ) -> Result<Self, (DirectoryStartError, Store)> {
+        let mut config = RelayEngineConfig::new(RELAY);
         config.limits.frames_per_minute = 100_000;
         let last = outside.witness.iter().max_by_key(|line| line.size).copied();
         let loaded = RelayEngine::load_directory(config, directory, &store, last.as_ref(), now);
@@ -155,7 +163,7 @@ impl Rig {
         };
         outside.witness.extend(lines);
         let mut rig = Self { outside: Some(outside), ..Self::around(engine, store, now) };
-        rig.turn(vec![In::Tick]);
+        rig.turn(vec![RelayInput::Tick]);
         Ok(rig)
     }
 
@@ -175,7 +183,7 @@ impl Rig {
         rig
     }
 
-    pub(super) fn run(&mut self, errands: Vec<Errand>) {
+    pub(super) fn run(&mut self, errands: Vec<RelayBackgroundJob>) {
         let outside = self.outside.as_mut().expect("a relay of teams needs nobody");
         if let Some(held) = &mut outside.held {
             held.extend(errands);
@@ -184,7 +192,7 @@ impl Rig {
         for errand in errands {
             let outside = self.outside.as_mut().unwrap();
             let answer = outside.run(errand);
-            self.turn(vec![In::Answer(answer)]);
+            self.turn(vec![RelayInput::Answer(answer)]);
         }
     }
 
@@ -194,7 +202,7 @@ impl Rig {
         self.run(held.unwrap_or_default());
     }
 
-    fn outside(&mut self) -> &mut Outside {
+    fn outside(&mut self) -> &mut MockDirectoryServices {
         self.outside.as_mut().unwrap()
     }
 
@@ -240,7 +248,7 @@ impl Rig {
         let replies = self.ask(conn, &frame);
         assert_eq!(replies[0]["t"], "dir.ok", "{replies:?}");
         assert_eq!(replies[0]["person"], json!(person(account)));
-        self.turn(vec![In::Closed { conn }]);
+        self.turn(vec![RelayInput::Closed { conn }]);
     }
 
     fn hosted(&mut self, conn: ConnId, account: &str, number: u8) -> Value {
@@ -312,7 +320,7 @@ fn bind_op() -> LogOp {
 }
 
 /// A client that verifies everything it reads from the directory.
-struct Reader {
+struct VerifyingTestReader {
     conn: ConnId,
     realm: DirectoryRealm,
     keys: messaging_core::directory::JellyKeyArchive,
@@ -323,8 +331,8 @@ struct Reader {
     persons: BTreeMap<HostedPerson, PersonState>,
 }
 
-impl Reader {
-    fn new(rig: &Rig, conn: ConnId) -> Self {
+impl VerifyingTestReader {
+    fn new(rig: &RelayEngineFixture, conn: ConnId) -> Self {
         Self {
             conn,
             realm: DirectoryRealm {
@@ -342,7 +350,7 @@ impl Reader {
     }
 
     /// Adopts the latest tree head.
-    fn adopt(&mut self, rig: &mut Rig) -> TreeHead {
+    fn adopt(&mut self, rig: &mut RelayEngineFixture) -> TreeHead {
         let held = self.adopted.as_ref().map(|adopted| &adopted.sth);
         let from = held.map(|held| held.size);
         let mut ask = json!({"t": "dir.sth", "req": "s"});
@@ -389,7 +397,7 @@ impl Reader {
     }
 
     /// Looks up an account's new entries at the adopted tree head, and verifies the view.
-    fn look_up(&mut self, rig: &mut Rig, account: &str) -> PersonState {
+    fn look_up(&mut self, rig: &mut RelayEngineFixture, account: &str) -> PersonState {
         let who = person(account);
         let known = match self.persons.get(&who) {
             Some(PersonState::Live(held)) => held.log.head().map(|head| head.seq),
@@ -413,7 +421,7 @@ impl Reader {
     }
 
     /// Reads an account's head at the adopted tree head, and verifies it.
-    fn head_of(&self, rig: &mut Rig, account: &str) -> PersonHead {
+    fn head_of(&self, rig: &mut RelayEngineFixture, account: &str) -> PersonHead {
         let size = self.at().sth.size;
         let ask = json!({"t": "dir.heads", "req": "h", "persons": [person(account)], "size": size});
         let reply = rig.ask(self.conn, &ask).remove(0);

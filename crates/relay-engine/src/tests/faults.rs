@@ -3,7 +3,7 @@
 //! Spec: §7
 
 use super::*;
-use crate::events::Place;
+use crate::events::InternalErrorSite;
 use messaging_core::testing::SeededRandom as Seeded;
 use messaging_store::{Fault, FaultPlan, How, StoreError};
 use proptest::prelude::*;
@@ -11,8 +11,8 @@ use proptest::prelude::*;
 const WAYS: [How; 3] = [How::Lost, How::AppliedButReportedLost, How::EndsTransaction];
 
 /// Alice and Bob are connected.
-fn pair() -> (Rig, Team, ConnId, ConnId) {
-    let mut rig = Rig::new();
+fn pair() -> (RelayEngineFixture, TestTeamRoster, ConnId, ConnId) {
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     let a = rig.connect(&team.alice, &team.id);
     let b = rig.connect(&team.bob, &team.id);
@@ -23,7 +23,7 @@ fn pair() -> (Rig, Team, ConnId, ConnId) {
 
 /// Asserts that the in-memory counts match the database.
 #[track_caller]
-fn audit(rig: &Rig) {
+fn audit(rig: &RelayEngineFixture) {
     let gauges = rig.relay.machine().gauges();
     let counted = [gauges.queue_rows, gauges.queue_bytes, gauges.seen_rows];
     let stored = [
@@ -39,7 +39,7 @@ fn audit(rig: &Rig) {
 fn a_write_that_fails_alone_is_refused_alone() {
     for how in [How::Lost, How::AppliedButReportedLost] {
         let (mut rig, team, a, b) = pair();
-        let Team { alice, bob, .. } = team.clone();
+        let TestTeamRoster { alice, bob, .. } = team.clone();
         let envs: Vec<Value> = (0..3).map(|_| rig.mail(&team, &alice, &bob)).collect();
         // Each send writes twice; the second one's second write fails.
         rig.relay.set_faults(FaultPlan::nth(3, how, StoreError::Io));
@@ -61,9 +61,9 @@ fn a_write_that_fails_alone_is_refused_alone() {
 #[test]
 fn a_send_that_made_room_and_then_failed_is_counted_right() {
     for (step, how) in (0..5).flat_map(|step| WAYS.map(|how| (step, how))) {
-        let mut rig = Rig::with(|config| config.limits.queue_per_sender = 1);
+        let mut rig = RelayEngineFixture::with(|config| config.limits.queue_per_sender = 1);
         let team = rig.team();
-        let Team { alice, bob, .. } = team.clone();
+        let TestTeamRoster { alice, bob, .. } = team.clone();
         let a = rig.connect(&alice, &team.id);
         let exp = rig.now.wall.0 + 1_000;
         let short = rig.mail_with(&team, &alice, &bob, |env| env["exp"] = json!(exp));
@@ -89,7 +89,7 @@ fn a_send_that_made_room_and_then_failed_is_counted_right() {
 fn a_failed_commit_refuses_every_send_in_it_and_nothing_of_it_is_seen() {
     for how in WAYS {
         let (mut rig, team, a, b) = pair();
-        let Team { alice, bob, .. } = team.clone();
+        let TestTeamRoster { alice, bob, .. } = team.clone();
         let envs: Vec<Value> = (0..2).map(|_| rig.mail(&team, &alice, &bob)).collect();
         rig.relay.set_faults(FaultPlan::nth(4, how, StoreError::Full));
         rig.say_all(&[(a, send(&envs[0])), (a, json!({"t": "ping"})), (a, send(&envs[1]))]);
@@ -97,7 +97,7 @@ fn a_failed_commit_refuses_every_send_in_it_and_nothing_of_it_is_seen() {
         nacked(&replies[..1], &envs[0]["id"], "internal");
         assert_eq!(replies[1], json!({"t": "pong"}));
         nacked(&replies[2..], &envs[1]["id"], "internal");
-        let told = |event: &&Event| matches!(event, Event::Internal { .. });
+        let told = |event: &&RelayLogEvent| matches!(event, RelayLogEvent::Internal { .. });
         assert_eq!(rig.logs.iter().filter(told).count(), 1, "a batch is lost once");
         audit(&rig);
         let stored = rig.queued();
@@ -123,9 +123,9 @@ fn a_failed_commit_refuses_every_send_in_it_and_nothing_of_it_is_seen() {
 #[test]
 fn a_failed_ack_keeps_its_delivery_in_flight_and_its_payment() {
     for how in WAYS {
-        let mut rig = Rig::with(|config| config.limits.frames_per_minute = 2);
+        let mut rig = RelayEngineFixture::with(|config| config.limits.frames_per_minute = 2);
         let team = rig.team();
-        let Team { alice, bob, .. } = team.clone();
+        let TestTeamRoster { alice, bob, .. } = team.clone();
         rig.pass(120_000);
         let a = rig.connect(&alice, &team.id);
         let b = rig.connect(&bob, &team.id);
@@ -159,9 +159,9 @@ fn a_failed_ack_keeps_its_delivery_in_flight_and_its_payment() {
 }
 
 /// Alice is about to remove Bob, who has something waiting for Carol; all are connected.
-fn removal() -> (Rig, Team, [ConnId; 3], Value) {
+fn removal() -> (RelayEngineFixture, TestTeamRoster, [ConnId; 3], Value) {
     let (mut rig, mut team, a, b) = pair();
-    let Team { alice, bob, carol, .. } = team.clone();
+    let TestTeamRoster { alice, bob, carol, .. } = team.clone();
     let c = rig.connect(&carol, &team.id);
     let env = rig.mail(&team, &bob, &carol);
     rig.say(b, &send(&env));
@@ -196,7 +196,7 @@ fn a_failed_append_changes_nothing_and_nobody_hears_of_it() {
                 nacked(&again, &json!("y"), "roster_conflict");
             } else {
                 assert_eq!(again[0]["t"], "roster.ok", "{how:?} {step}");
-                assert_eq!(rig.look(b).last(), Some(&Seen::Closed(4003)));
+                assert_eq!(rig.look(b).last(), Some(&ObservedConnEvent::Closed(4003)));
             }
             let mail = rig.mail(&team, &team.alice, &team.carol);
             assert_eq!(rig.ask(a, &send(&mail)), [acked(&mail)]);
@@ -217,7 +217,7 @@ fn a_removal_whose_commit_was_applied_but_reported_lost_holds_at_once() {
 #[test]
 fn a_failed_genesis_founds_no_team() {
     for how in WAYS {
-        let mut rig = Rig::new();
+        let mut rig = RelayEngineFixture::new();
         let peer = alice();
         let entry =
             sign_genesis(&"demo".parse().unwrap(), &peer.member, rig.now.wall, peer.key()).unwrap();
@@ -253,38 +253,46 @@ fn a_failed_presence_is_not_told() {
 #[test]
 fn a_full_disk_is_told_probed_and_recovered_from() {
     let (mut rig, team, a, b) = pair();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     rig.relay.set_faults(FaultPlan::always(StoreError::Full));
     let env = rig.mail(&team, &alice, &bob);
     for _ in 0..3 {
         nacked(&rig.ask(a, &send(&env)), &env["id"], "internal");
     }
-    assert_eq!(rig.ready, [vec![Unready::StoreFailing]]);
+    assert_eq!(rig.ready, [vec![NotReadyReason::StoreFailing]]);
     assert!(rig.relay.machine().gauges().store_failing);
-    let told = |rig: &Rig| {
+    let told = |rig: &RelayEngineFixture| {
         rig.logs
             .iter()
-            .filter(|e| matches!(e, Event::StoreFailing { error: StoreError::Full, .. }))
+            .filter(|e| matches!(e, RelayLogEvent::StoreFailing { error: StoreError::Full, .. }))
             .count()
     };
     assert_eq!(told(&rig), 1, "once, not for each frame");
     assert_eq!(
         rig.logs
             .iter()
-            .filter(|e| matches!(e, Event::Internal { place: Place::Frame, .. }))
+            .filter(|e| matches!(
+                e,
+                RelayLogEvent::Internal { place: InternalErrorSite::Frame, .. }
+            ))
             .count(),
         1
     );
     rig.pass(400_000);
     let probes = told(&rig);
     assert!((8..14).contains(&probes), "{probes}");
-    assert!(rig.relay.machine().metrics().internal_errors[&Place::Probe] >= 7);
-    assert!(rig.look(a).iter().chain(&rig.look(b)).all(|seen| matches!(seen, Seen::Frame(_))));
+    assert!(rig.relay.machine().metrics().internal_errors[&InternalErrorSite::Probe] >= 7);
+    assert!(
+        rig.look(a)
+            .iter()
+            .chain(&rig.look(b))
+            .all(|seen| matches!(seen, ObservedConnEvent::Frame(_)))
+    );
 
     rig.relay.set_faults(FaultPlan::none());
     rig.pass(60_000);
-    assert_eq!(rig.ready, [vec![Unready::StoreFailing], vec![]]);
-    assert!(rig.logs.contains(&Event::StoreRecovered));
+    assert_eq!(rig.ready, [vec![NotReadyReason::StoreFailing], vec![]]);
+    assert!(rig.logs.contains(&RelayLogEvent::StoreRecovered));
     assert!(!rig.relay.machine().gauges().store_failing);
     let env = rig.mail(&team, &alice, &bob);
     assert_eq!(rig.ask(a, &send(&env)), [acked(&env)]);
@@ -300,16 +308,19 @@ fn the_purge_survives_a_failing_store_and_comes_again() {
     rig.say(a, &send(&env));
     rig.relay.set_faults(FaultPlan::nth(0, How::Lost, StoreError::Io));
     rig.pass(61_000);
-    assert!(rig.logs.contains(&Event::Internal { place: Place::Purge, error: StoreError::Io }));
+    assert!(rig.logs.contains(&RelayLogEvent::Internal {
+        place: InternalErrorSite::Purge,
+        error: StoreError::Io
+    }));
     assert_eq!(rig.queued(), 0, "purged once writes worked again");
     audit(&rig);
 }
 
 /// A run of many turns in which chosen steps fail, and in which the process may die between two turns.
-struct Run {
-    rig: Rig,
-    team: Team,
-    peers: Vec<Peer>,
+struct RelayFaultTestRun {
+    rig: RelayEngineFixture,
+    team: TestTeamRoster,
+    peers: Vec<TestMemberDevice>,
     links: Vec<ConnId>,
     /// Acked to their senders, by recipient.
     acked: Vec<(usize, Value)>,
@@ -323,9 +334,9 @@ struct Run {
     told: BTreeMap<ConnId, (Vec<String>, BTreeMap<String, i64>)>,
 }
 
-impl Run {
+impl RelayFaultTestRun {
     fn new() -> Self {
-        let mut rig = Rig::new();
+        let mut rig = RelayEngineFixture::new();
         let team = rig.team();
         let peers = vec![team.alice.clone(), team.bob.clone(), team.carol.clone()];
         let mut run = Self {
@@ -472,7 +483,7 @@ impl Run {
 /// Every write and commit of a run fails once, in every way, with and without a crash afterwards.
 #[test]
 fn each_step_of_a_run_may_fail() {
-    let mut plain = Run::new();
+    let mut plain = RelayFaultTestRun::new();
     plain.rig.relay.set_faults(FaultPlan::none());
     let mut rng = Seeded::new(5);
     for _ in 0..6 {
@@ -484,7 +495,7 @@ fn each_step_of_a_run_may_fail() {
     for step in 0..steps {
         for how in WAYS {
             for crash in [false, true] {
-                let mut run = Run::new();
+                let mut run = RelayFaultTestRun::new();
                 run.rig.relay.set_faults(FaultPlan::nth(step, how, StoreError::Io));
                 let mut rng = Seeded::new(5);
                 for _ in 0..6 {
@@ -508,7 +519,7 @@ proptest! {
         faults in prop::collection::vec((0u64..120, 1u64..6, 0usize..3), 0..6),
         crashes in prop::collection::btree_set(0usize..16, 0..3),
     ) {
-        let mut run = Run::new();
+        let mut run = RelayFaultTestRun::new();
         let mut plan = FaultPlan::none();
         for (from, length, how) in faults {
             plan = plan.and(Fault { from, until: from + length, how: WAYS[how], error: StoreError::Io });

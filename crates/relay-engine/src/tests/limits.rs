@@ -4,17 +4,17 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::{RelayLimits, Slow};
+use crate::{RelayLimits, SlowSocketReason};
 
-fn small(change: impl FnOnce(&mut RelayLimits)) -> Rig {
-    Rig::with(|config| change(&mut config.limits))
+fn small(change: impl FnOnce(&mut RelayLimits)) -> RelayEngineFixture {
+    RelayEngineFixture::with(|config| change(&mut config.limits))
 }
 
 #[test]
 fn frames_of_a_machine_are_budgeted_across_its_connections() {
     let mut rig = small(|limits| limits.frames_per_minute = 60);
     let team = rig.team();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     rig.pass(120_000);
     let a = rig.connect(&alice, &team.id);
     for _ in 0..60 {
@@ -59,7 +59,7 @@ fn bytes_of_a_machine_are_budgeted_and_a_refused_frame_costs_nothing() {
 fn each_delivery_pays_for_one_small_ack() {
     let mut rig = small(|limits| limits.frames_per_minute = 5);
     let team = rig.team();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     rig.pass(120_000);
     let a = rig.connect(&alice, &team.id);
     let sent: Vec<Value> = (0..3).map(|_| rig.mail(&team, &alice, &bob)).collect();
@@ -83,7 +83,7 @@ fn each_delivery_pays_for_one_small_ack() {
 fn a_redelivery_pays_for_nothing_and_a_long_ack_is_charged() {
     let mut rig = small(|limits| limits.frames_per_minute = 2);
     let team = rig.team();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     rig.pass(120_000);
     let a = rig.connect(&alice, &team.id);
     let env = rig.mail(&team, &alice, &bob);
@@ -105,11 +105,11 @@ fn a_redelivery_pays_for_nothing_and_a_long_ack_is_charged() {
 
 #[test]
 fn presence_is_five_at_once_then_one_each_two_seconds() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     let alice = team.alice.clone();
     let conn = rig.connect(&alice, &team.id);
-    let say = |rig: &mut Rig, seq: u64| {
+    let say = |rig: &mut RelayEngineFixture, seq: u64| {
         let env = rig.presence(&team, &alice, seq);
         let replies = rig.ask(conn, &json!({"t": "presence", "env": env}));
         replies.first().map(|reply| reply["code"].as_str().unwrap().to_owned())
@@ -127,10 +127,10 @@ fn presence_is_five_at_once_then_one_each_two_seconds() {
 
 /// Sends `n` envelopes of `body` characters. Returns the error codes of those refused.
 fn send_many(
-    rig: &mut Rig,
-    team: &Team,
-    from: &Peer,
-    to: &Peer,
+    rig: &mut RelayEngineFixture,
+    team: &TestTeamRoster,
+    from: &TestMemberDevice,
+    to: &TestMemberDevice,
     n: usize,
     body: usize,
 ) -> Vec<String> {
@@ -144,7 +144,7 @@ fn send_many(
             codes.push(replies[0]["code"].as_str().unwrap().to_owned());
         }
     }
-    rig.turn(vec![In::Closed { conn }]);
+    rig.turn(vec![RelayInput::Closed { conn }]);
     codes
 }
 
@@ -152,7 +152,7 @@ fn send_many(
 fn a_sender_may_have_so_many_waiting_for_a_recipient() {
     let mut rig = small(|limits| limits.queue_per_sender = 3);
     let team = rig.team();
-    let Team { alice, bob, carol, .. } = team.clone();
+    let TestTeamRoster { alice, bob, carol, .. } = team.clone();
     assert_eq!(send_many(&mut rig, &team, &alice, &bob, 5, 4), ["rate_limited"; 2]);
     assert_eq!(send_many(&mut rig, &team, &alice, &carol, 1, 4), [""; 0], "another recipient");
     assert_eq!(send_many(&mut rig, &team, &carol, &bob, 1, 4), [""; 0], "another sender");
@@ -179,7 +179,7 @@ fn a_sender_may_have_so_many_waiting_for_a_recipient() {
 fn expired_envelopes_do_not_count_even_before_the_purge() {
     let mut rig = small(|limits| limits.queue_per_sender = 2);
     let team = rig.team();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let exp = rig.now.wall.0 + 1_000;
     let short = rig.mail_with(&team, &alice, &bob, |env| env["exp"] = json!(exp));
@@ -200,7 +200,7 @@ fn expired_envelopes_do_not_count_even_before_the_purge() {
 fn a_recipients_queue_is_bounded_in_rows() {
     let mut rig = small(|limits| limits.queue_per_machine = 3);
     let team = rig.team();
-    let Team { alice, bob, carol, .. } = team.clone();
+    let TestTeamRoster { alice, bob, carol, .. } = team.clone();
     assert_eq!(send_many(&mut rig, &team, &alice, &bob, 2, 4), [""; 0]);
     assert_eq!(send_many(&mut rig, &team, &carol, &bob, 2, 4), ["rate_limited"]);
 }
@@ -209,7 +209,7 @@ fn a_recipients_queue_is_bounded_in_rows() {
 fn one_sender_may_fill_a_quarter_of_a_recipients_bytes() {
     let mut rig = small(|limits| limits.queue_bytes_per_machine = 40_000);
     let team = rig.team();
-    let Team { alice, bob, carol, .. } = team.clone();
+    let TestTeamRoster { alice, bob, carol, .. } = team.clone();
     // Each is about 4.8 kB: two fit into a quarter.
     assert_eq!(send_many(&mut rig, &team, &alice, &bob, 3, 4_000), ["rate_limited"]);
     assert_eq!(send_many(&mut rig, &team, &carol, &bob, 2, 4_000), [""; 0]);
@@ -224,7 +224,7 @@ fn a_recipients_queue_is_bounded_in_bytes() {
     let a = rig.connect(&admin, &team.id);
     let mut refused = 0;
     for n in 0..5 {
-        let peer = Peer::new(50 + n, "dave", &format!("l{n}"), Role::Member);
+        let peer = TestMemberDevice::new(50 + n, "dave", &format!("l{n}"), Role::Member);
         let entry = team.entry(&Op::MemberAdd { member: peer.member.clone() }, rig.now, &admin);
         assert_eq!(rig.append(a, "m", &entry)[0]["t"], "roster.ok");
         refused += send_many(&mut rig, &team, &peer, &bob, 2, 4_000).len();
@@ -238,10 +238,10 @@ fn the_whole_queue_is_bounded_and_says_so_once() {
         let mut rig =
             small(|limits| if rows { limits.queue_rows = 2 } else { limits.queue_bytes = 10_000 });
         let team = rig.team();
-        let Team { alice, bob, carol, .. } = team.clone();
+        let TestTeamRoster { alice, bob, carol, .. } = team.clone();
         assert_eq!(send_many(&mut rig, &team, &alice, &bob, 2, 4_000), [""; 0]);
         assert_eq!(send_many(&mut rig, &team, &alice, &carol, 2, 4_000), ["rate_limited"; 2]);
-        let full = rig.logs.iter().filter(|event| **event == Event::QueueFull).count();
+        let full = rig.logs.iter().filter(|event| **event == RelayLogEvent::QueueFull).count();
         assert_eq!(full, 1);
         assert_eq!(rig.relay.machine().metrics().queue_full, 2);
     }
@@ -253,7 +253,7 @@ fn remembered_ids_are_bounded_per_sender_and_in_total() {
         let mut rig =
             small(|limits| if total { limits.seen_total = 2 } else { limits.seen_per_sender = 2 });
         let team = rig.team();
-        let Team { alice, bob, carol, .. } = team.clone();
+        let TestTeamRoster { alice, bob, carol, .. } = team.clone();
         let a = rig.connect(&alice, &team.id);
         let b = rig.connect(&bob, &team.id);
         let exp = rig.now.wall.0 + 1_000;
@@ -280,7 +280,7 @@ fn remembered_ids_are_bounded_per_sender_and_in_total() {
 fn a_socket_with_too_much_waiting_is_dropped() {
     let mut rig = small(|limits| limits.socket_bytes = 20_000);
     let team = rig.team();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let b = rig.connect(&bob, &team.id);
     rig.look(a);
@@ -290,8 +290,8 @@ fn a_socket_with_too_much_waiting_is_dropped() {
         rig.say(a, &send(&env));
     }
     let seen = rig.look(b);
-    assert_eq!(seen.last(), Some(&Seen::Terminated));
-    assert!(rig.logs.contains(&Event::ConnSlow { reason: Slow::Socket }));
+    assert_eq!(seen.last(), Some(&ObservedConnEvent::Terminated));
+    assert!(rig.logs.contains(&RelayLogEvent::ConnSlow { reason: SlowSocketReason::Socket }));
     assert_eq!(rig.relay.machine().gauges().buffered_bytes, 0);
     let offline = json!({"t": "peer", "machine": bob.machine(), "online": false});
     assert!(rig.frames(a).contains(&offline));
@@ -302,7 +302,7 @@ fn a_socket_with_too_much_waiting_is_dropped() {
 fn over_the_budget_the_furthest_behind_are_dropped_to_three_quarters() {
     let mut rig = small(|limits| limits.buffered_bytes = 40_000);
     let team = rig.team();
-    let Team { alice, bob, carol, .. } = team.clone();
+    let TestTeamRoster { alice, bob, carol, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let b = rig.connect(&bob, &team.id);
     let c = rig.connect(&carol, &team.id);
@@ -314,22 +314,22 @@ fn over_the_budget_the_furthest_behind_are_dropped_to_three_quarters() {
         let env = rig.mail_with(&team, &alice, to, |env| env["body"] = json!(big));
         rig.say(a, &send(&env));
     }
-    assert_eq!(rig.look(b).last(), Some(&Seen::Terminated));
+    assert_eq!(rig.look(b).last(), Some(&ObservedConnEvent::Terminated));
     let left = rig.look(c);
-    assert!(left.iter().all(|seen| matches!(seen, Seen::Frame(_))), "{left:?}");
-    assert!(rig.logs.contains(&Event::ConnSlow { reason: Slow::Budget }));
+    assert!(left.iter().all(|seen| matches!(seen, ObservedConnEvent::Frame(_))), "{left:?}");
+    assert!(rig.logs.contains(&RelayLogEvent::ConnSlow { reason: SlowSocketReason::Budget }));
     assert!(rig.relay.machine().gauges().buffered_bytes <= 30_000);
 }
 
 /// Runs one turn and returns the peak buffered bytes on one connection, and on all of them.
-fn peak(rig: &mut Rig, inputs: Vec<In>) -> (usize, usize) {
+fn peak(rig: &mut RelayEngineFixture, inputs: Vec<RelayInput>) -> (usize, usize) {
     let mut waiting: BTreeMap<ConnId, usize> = BTreeMap::new();
     let mut one = 0;
     let mut all = 0;
     for out in rig.relay.turn(rig.now, inputs) {
         match out {
-            Out::Send { conn, text } => *waiting.entry(conn).or_default() += text.len(),
-            Out::Terminate { conn } => drop(waiting.remove(&conn)),
+            RelayEffect::Send { conn, text } => *waiting.entry(conn).or_default() += text.len(),
+            RelayEffect::Terminate { conn } => drop(waiting.remove(&conn)),
             _ => {}
         }
         one = one.max(waiting.values().copied().max().unwrap_or(0));
@@ -345,7 +345,7 @@ fn a_batch_of_requests_cannot_fill_memory_before_it_ends() {
         limits.buffered_bytes = 50_000;
     });
     let team = rig.team();
-    let Team { alice, bob, carol, .. } = team.clone();
+    let TestTeamRoster { alice, bob, carol, .. } = team.clone();
     let sync = json!({"t": "roster.sync", "req": "r"});
     let b = rig.connect(&bob, &team.id);
     let page = rig.ask(b, &sync)[0].to_string().len();
@@ -373,7 +373,7 @@ fn what_a_goodbye_leaves_waiting_counts_until_the_connection_is_gone() {
     for way in ["replaced", "no frame", "removed", "stop"] {
         let mut rig = small(|limits| limits.buffered_bytes = 80_000);
         let mut team = rig.team();
-        let Team { alice, bob, .. } = team.clone();
+        let TestTeamRoster { alice, bob, .. } = team.clone();
         let a = rig.connect(&alice, &team.id);
         let b = rig.connect(&bob, &team.id);
 
@@ -393,17 +393,17 @@ fn what_a_goodbye_leaves_waiting_counts_until_the_connection_is_gone() {
                 let entry = team.entry(&remove, rig.now, &alice);
                 rig.append(a, "r", &entry);
             }
-            _ => rig.turn(vec![In::Stop]),
+            _ => rig.turn(vec![RelayInput::Stop]),
         }
-        assert!(matches!(rig.look(b).last(), Some(Seen::Closed(_))), "{way}");
+        assert!(matches!(rig.look(b).last(), Some(ObservedConnEvent::Closed(_))), "{way}");
         let after = rig.relay.machine().gauges();
         assert!(after.buffered_bytes >= before.buffered_bytes, "{way}: {after:?}");
 
-        rig.turn(vec![In::Drained { conn: b, bytes: 20_000 }]);
+        rig.turn(vec![RelayInput::Drained { conn: b, bytes: 20_000 }]);
         let drained = rig.relay.machine().gauges();
         assert_eq!(drained.buffered_bytes, after.buffered_bytes - 20_000, "{way}");
 
-        rig.turn(vec![In::Closed { conn: b }]);
+        rig.turn(vec![RelayInput::Closed { conn: b }]);
         assert!(rig.relay.machine().gauges().buffered_bytes < 20_000, "{way}");
         assert!(rig.look(b).is_empty(), "{way}: nothing more is said of it");
     }
@@ -413,7 +413,7 @@ fn what_a_goodbye_leaves_waiting_counts_until_the_connection_is_gone() {
 fn a_machine_that_reconnects_and_never_reads_keeps_to_the_budget() {
     let mut rig = small(|limits| limits.buffered_bytes = 60_000);
     let team = rig.team();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let big = "A".repeat(9_000);
     let env = rig.mail_with(&team, &alice, &bob, |env| env["body"] = json!(big));
@@ -424,7 +424,7 @@ fn a_machine_that_reconnects_and_never_reads_keeps_to_the_budget() {
         last = rig.connect(&bob, &team.id);
         assert!(rig.relay.machine().gauges().buffered_bytes <= 60_000);
     }
-    assert!(rig.logs.contains(&Event::ConnSlow { reason: Slow::Budget }));
+    assert!(rig.logs.contains(&RelayLogEvent::ConnSlow { reason: SlowSocketReason::Budget }));
     // Only closing connections were dropped. The device's current link and the other device's are
     // still open.
     assert!(rig.relay.machine().conns.is_open(last));
@@ -433,9 +433,9 @@ fn a_machine_that_reconnects_and_never_reads_keeps_to_the_budget() {
 
 #[test]
 fn budgets_and_counts_are_forgotten_when_they_say_nothing() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     send_many(&mut rig, &team, &alice, &bob, 3, 4);
     rig.pass(3_600_000 + 120_000);
     assert_eq!(rig.relay.machine().budgets.held(), 0);
@@ -447,7 +447,7 @@ fn budgets_and_counts_are_forgotten_when_they_say_nothing() {
 
 #[test]
 fn a_purge_of_several_batches_scans_the_devices_once_in_a_period() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     for _ in 0..3 {
         for (from, to) in
@@ -459,7 +459,7 @@ fn a_purge_of_several_batches_scans_the_devices_once_in_a_period() {
     }
 
     rig.now = Now { wall: rig.now.wall.plus(TTL_MS), mono: rig.now.mono.plus(TTL_MS) };
-    rig.turn(vec![In::Tick]);
+    rig.turn(vec![RelayInput::Tick]);
     assert!((1..1_080).contains(&rig.queued()), "one batch is done, and more remain");
 
     // This sender's budget is full again by the next batch, so a scan would forget it.
@@ -473,9 +473,9 @@ fn a_purge_of_several_batches_scans_the_devices_once_in_a_period() {
 }
 
 /// Returns the names of the events that were logged about a limit.
-fn warnings(rig: &Rig, limit: &str) -> Vec<&'static str> {
-    let is_about = |event: &&Event| matches!(event, Event::LimitNear(usage) | Event::LimitReached(usage) if usage.name == limit);
-    rig.logs.iter().filter(is_about).map(Event::name).collect()
+fn warnings(rig: &RelayEngineFixture, limit: &str) -> Vec<&'static str> {
+    let is_about = |event: &&RelayLogEvent| matches!(event, RelayLogEvent::LimitNear(usage) | RelayLogEvent::LimitReached(usage) if usage.name == limit);
+    rig.logs.iter().filter(is_about).map(RelayLogEvent::name).collect()
 }
 
 #[test]
@@ -495,7 +495,7 @@ fn each_limit_on_mail_warns_first_and_names_itself_in_its_refusal() {
         let mut rig = small(shrink);
         let team = rig.team();
         let conn = rig.connect(&team.alice, &team.id);
-        let send_one = |rig: &mut Rig| {
+        let send_one = |rig: &mut RelayEngineFixture| {
             let env = rig.mail(&team, &team.alice, &team.bob);
             rig.ask(conn, &send(&env)).remove(0)
         };

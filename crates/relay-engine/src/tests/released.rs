@@ -9,7 +9,7 @@ mod recording;
 use messaging_core::relay_auth::HostedHello;
 use messaging_store::Layout;
 
-use super::directory::Outside;
+use super::directory::MockDirectoryServices;
 use super::*;
 use crate::{DIRECTORY_RELAY, DirectoryConfig, ServiceKey};
 use recording::ReleasedDataFixture;
@@ -32,7 +32,7 @@ fn check_mail(
     old: &ReleasedDataFixture,
     file: &str,
     layout: &Layout,
-    mut rig: Rig,
+    mut rig: RelayEngineFixture,
     hello: impl FnOnce(&Challenge, &Hash, &SigningKey) -> Value,
 ) {
     let key = old.key("identity.json", "signingKey");
@@ -73,7 +73,7 @@ fn a_hosted_team_of_f5648666_opens_whole() {
 
 fn check_team(old: &ReleasedDataFixture, file: &str, store: Store) {
     let now = Now { wall: old.time(), ..START };
-    let rig = Rig::over(store, Config::new(RELAY), now);
+    let rig = RelayEngineFixture::over(store, RelayEngineConfig::new(RELAY), now);
     check_mail(old, file, &TEAM_RELAY, rig, |challenge, team, key| {
         json!(RosterHello::sign(challenge, team, now.wall, key).unwrap())
     });
@@ -103,7 +103,9 @@ fn check_directory(old: &ReleasedDataFixture, store: Store) {
     };
     let sql = "SELECT person FROM dir_persons WHERE handle = 'bob'";
     let bob: String = store.view().row(sql, (), |row| row.get(0)).unwrap().unwrap();
-    let rig = Rig::serve(store, config, Outside::new(), now).map_err(|(why, _)| why).unwrap();
+    let rig = RelayEngineFixture::serve(store, config, MockDirectoryServices::new(), now)
+        .map_err(|(why, _)| why)
+        .unwrap();
     check_mail(old, "relay.db", &DIRECTORY_RELAY, rig, |challenge, realm, key| {
         json!(HostedHello::sign(challenge, realm, &bob.parse().unwrap(), now.wall, key).unwrap())
     });

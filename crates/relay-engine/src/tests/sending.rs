@@ -5,15 +5,15 @@ use messaging_core::limits::PRESENCE_BYTES;
 
 use super::*;
 
-struct Sender {
-    rig: Rig,
-    team: Team,
+struct SendTestFixture {
+    rig: RelayEngineFixture,
+    team: TestTeamRoster,
     conn: ConnId,
 }
 
-impl Sender {
+impl SendTestFixture {
     fn new() -> Self {
-        let mut rig = Rig::new();
+        let mut rig = RelayEngineFixture::new();
         let team = rig.team();
         let conn = rig.connect(&team.alice, &team.id);
         Self { rig, team, conn }
@@ -43,7 +43,7 @@ fn long(text: usize) -> String {
 
 #[test]
 fn a_good_envelope_is_acked_and_stored_as_it_was_signed() {
-    let mut s = Sender::new();
+    let mut s = SendTestFixture::new();
     let (env, replies) = s.send(|env| env["later"] = json!({"b": [1, 2.5], "a": "é"}));
     assert_eq!(replies, [acked(&env)]);
     let stored: String =
@@ -58,8 +58,8 @@ fn a_good_envelope_is_acked_and_stored_as_it_was_signed() {
 /// checked with precomputed tables.
 #[test]
 fn a_busy_machine_gets_no_forgery_through() {
-    let Sender { mut rig, team, conn } = Sender::new();
-    let ask = |rig: &mut Rig, env: &Value| {
+    let SendTestFixture { mut rig, team, conn } = SendTestFixture::new();
+    let ask = |rig: &mut RelayEngineFixture, env: &Value| {
         let text = messaging_core::jcs::canonical(env).unwrap();
         assert!(messaging_core::envelope::Written::recognise(text.as_str()).is_some());
         rig.look(conn);
@@ -85,7 +85,7 @@ fn a_busy_machine_gets_no_forgery_through() {
 
 #[test]
 fn the_checks_and_their_codes() {
-    let mut s = Sender::new();
+    let mut s = SendTestFixture::new();
     let carol = s.team.carol.clone();
     let id = |byte| json!(Hash::from_bytes(&[byte; 32]));
 
@@ -121,7 +121,7 @@ fn the_checks_and_their_codes() {
 
 #[test]
 fn bounds_are_inclusive() {
-    let mut s = Sender::new();
+    let mut s = SendTestFixture::new();
     // An envelope anchored at an older roster head is still routed, because peers may lag behind.
     let genesis = s.team.roster.entries()[0].hash().to_string();
     let (env, replies) =
@@ -157,7 +157,7 @@ fn bounds_are_inclusive() {
 /// Each envelope breaks two rules; the earlier one gives the code.
 #[test]
 fn the_first_broken_rule_gives_the_code() {
-    let mut s = Sender::new();
+    let mut s = SendTestFixture::new();
     let pad = json!(long(4_096));
     let realm = json!(Hash::from_bytes(&[9; 32]));
     let carol = s.team.carol.clone();
@@ -211,7 +211,7 @@ fn the_first_broken_rule_gives_the_code() {
 
 #[test]
 fn without_a_usable_id_the_refusal_is_an_error() {
-    let mut s = Sender::new();
+    let mut s = SendTestFixture::new();
     for id in [json!(1), json!("white space"), Value::Null, json!("x".repeat(65))] {
         let (_, replies) = s.send(|env| env["id"] = id);
         errored(&replies, "invalid_request");
@@ -225,7 +225,7 @@ fn without_a_usable_id_the_refusal_is_an_error() {
 
 #[test]
 fn an_identical_resend_is_acked_without_a_second_copy_and_another_content_refused() {
-    let mut s = Sender::new();
+    let mut s = SendTestFixture::new();
     let (env, _) = s.send(|_| {});
     let mut reordered = serde_json::Map::new();
     for (name, value) in env.as_object().unwrap().iter().rev() {
@@ -252,7 +252,7 @@ fn an_identical_resend_is_acked_without_a_second_copy_and_another_content_refuse
 
 #[test]
 fn the_resend_of_an_uncommitted_first_copy_is_answered_after_it() {
-    let mut s = Sender::new();
+    let mut s = SendTestFixture::new();
     let alice = s.team.alice.clone();
     let bob = s.team.bob.clone();
     let env = s.rig.mail(&s.team, &alice, &bob);
@@ -265,7 +265,7 @@ fn the_resend_of_an_uncommitted_first_copy_is_answered_after_it() {
 
 #[test]
 fn the_same_id_from_another_sender_is_another_envelope() {
-    let mut s = Sender::new();
+    let mut s = SendTestFixture::new();
     let (env, _) = s.send(|_| {});
     let bob = s.team.bob.clone();
     let carol = s.team.carol.clone();
@@ -278,10 +278,10 @@ fn the_same_id_from_another_sender_is_another_envelope() {
 
 #[test]
 fn an_id_is_remembered_until_the_envelope_could_not_be_valid_any_more() {
-    let mut s = Sender::new();
+    let mut s = SendTestFixture::new();
     let conn = s.conn;
     let (env, _) = s.send(|env| env["exp"] = json!(START.wall.0 + 10_000));
-    let other = |s: &mut Sender, exp: u64| {
+    let other = |s: &mut SendTestFixture, exp: u64| {
         let id = env["id"].clone();
         s.send(|other| {
             other["id"] = id;
@@ -304,7 +304,7 @@ fn an_id_is_remembered_until_the_envelope_could_not_be_valid_any_more() {
 
 #[test]
 fn one_commit_holds_the_sends_and_acks_of_a_turn() {
-    let mut s = Sender::new();
+    let mut s = SendTestFixture::new();
     let alice = s.team.alice.clone();
     let bob = s.team.bob.clone();
     let carol = s.team.carol.clone();
@@ -333,7 +333,7 @@ fn one_commit_holds_the_sends_and_acks_of_a_turn() {
 
 #[test]
 fn presence_is_kept_fanned_out_and_an_older_one_dropped_silently() {
-    let mut s = Sender::new();
+    let mut s = SendTestFixture::new();
     let alice = s.team.alice.clone();
     let bob = s.team.bob.clone();
     let conn_b = s.rig.connect(&bob, &s.team.id);
@@ -362,7 +362,7 @@ fn presence_is_kept_fanned_out_and_an_older_one_dropped_silently() {
     let carol = s.team.carol.clone();
     let conn_c = s.rig.connect_and_keep(&carol, &s.team.id);
     assert_eq!(s.rig.frames(conn_c), [delivered(&four)]);
-    s.rig.turn(vec![In::Closed { conn: conn_c }]);
+    s.rig.turn(vec![RelayInput::Closed { conn: conn_c }]);
     s.rig.pass(TTL_MS);
     let conn_c = s.rig.connect_and_keep(&carol, &s.team.id);
     assert_eq!(s.rig.frames(conn_c), Vec::<Value>::new());
@@ -371,7 +371,7 @@ fn presence_is_kept_fanned_out_and_an_older_one_dropped_silently() {
 
 #[test]
 fn presence_is_judged_like_a_send() {
-    let mut s = Sender::new();
+    let mut s = SendTestFixture::new();
     let alice = s.team.alice.clone();
     let carol = s.team.carol.clone();
     let conn = s.conn;
@@ -414,7 +414,7 @@ fn presence_is_judged_like_a_send() {
 
 #[test]
 fn the_first_broken_rule_of_a_presence_gives_the_code() {
-    let mut s = Sender::new();
+    let mut s = SendTestFixture::new();
     let alice = s.team.alice.clone();
     let carol = s.team.carol.clone();
     let conn = s.conn;
@@ -464,7 +464,7 @@ fn the_first_broken_rule_of_a_presence_gives_the_code() {
 
 #[test]
 fn frames_are_counted_by_type_and_refusals_by_code() {
-    let mut s = Sender::new();
+    let mut s = SendTestFixture::new();
     s.send(|_| {});
     s.send(|env| env["type"] = json!("telepathy"));
     let conn = s.conn;

@@ -4,7 +4,7 @@
 use super::*;
 use messaging_core::ids::Sig;
 
-fn genesis(rig: &Rig, peer: &Peer, name: &str) -> Value {
+fn genesis(rig: &RelayEngineFixture, peer: &TestMemberDevice, name: &str) -> Value {
     sign_genesis(&name.parse().unwrap(), &peer.member, rig.now.wall, peer.key()).unwrap()
 }
 
@@ -18,7 +18,7 @@ fn founding_is_up_to_the_operator() {
         (GenesisPolicy::Any, "roster.ok"),
     ];
     for (policy, expected) in policies {
-        let mut rig = Rig::with(|config| config.genesis = policy);
+        let mut rig = RelayEngineFixture::with(|config| config.genesis = policy);
         let conn = rig.open();
         let entry = genesis(&rig, &alice(), "demo");
         let replies = rig.append(conn, "g", &entry);
@@ -34,7 +34,7 @@ fn founding_is_up_to_the_operator() {
 
 #[test]
 fn a_team_is_founded_once() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let entry = genesis(&rig, &alice(), "demo");
     let conn = rig.open();
     assert_eq!(rig.append(conn, "g", &entry)[0]["t"], "roster.ok");
@@ -46,7 +46,7 @@ fn a_team_is_founded_once() {
 
 #[test]
 fn a_genesis_must_be_fresh_signed_and_of_its_founder() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let conn = rig.open();
     let mut entry = genesis(&rig, &alice(), "demo");
     entry["name"] = json!("other");
@@ -62,8 +62,9 @@ fn a_genesis_must_be_fresh_signed_and_of_its_founder() {
 
 #[test]
 fn an_old_genesis_is_taken_back_under_the_rules_of_a_new_team() {
-    let mut rig =
-        Rig::with(|config| config.genesis = GenesisPolicy::Machines([alice().machine()].into()));
+    let mut rig = RelayEngineFixture::with(|config| {
+        config.genesis = GenesisPolicy::Machines([alice().machine()].into())
+    });
     let old = genesis(&rig, &alice(), "demo");
     let strangers = genesis(&rig, &bob(), "demo");
     let roster = Roster::from_entries([&old]).unwrap();
@@ -91,11 +92,11 @@ fn an_old_genesis_is_taken_back_under_the_rules_of_a_new_team() {
 
 #[test]
 fn the_number_of_teams_and_the_teams_of_an_address_are_bounded() {
-    let mut rig = Rig::with(|config| {
+    let mut rig = RelayEngineFixture::with(|config| {
         config.limits.max_teams = 12;
         config.limits.team_creates_per_hour = 10;
     });
-    let found = |rig: &mut Rig, n: usize, address: &str| {
+    let found = |rig: &mut RelayEngineFixture, n: usize, address: &str| {
         let conn = rig.open_from(address);
         let entry = genesis(rig, &alice(), &format!("team {n}"));
         rig.append(conn, "g", &entry).remove(0)
@@ -112,7 +113,7 @@ fn the_number_of_teams_and_the_teams_of_an_address_are_bounded() {
 
 #[test]
 fn an_open_invite_reads_the_chain_and_redeems() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let mut team = rig.team();
     let alice = rig.connect(&team.alice, &team.id);
     let (entry, invite_id, secret) = team.invite(&mut rig, "mallory");
@@ -164,7 +165,7 @@ fn an_open_invite_reads_the_chain_and_redeems() {
 
 #[test]
 fn an_expired_or_revoked_invite_reads_nothing_and_a_backdated_redeem_is_refused() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let mut team = rig.team();
     let alice = rig.connect(&team.alice, &team.id);
     let (entry, expiring, secret) = team.invite(&mut rig, "mallory");
@@ -205,7 +206,7 @@ fn an_expired_or_revoked_invite_reads_nothing_and_a_backdated_redeem_is_refused(
 
 #[test]
 fn before_hello_only_a_genesis_and_a_redeem_are_appended_and_after_it_neither() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let mut team = rig.team();
     let alice = rig.connect(&team.alice, &team.id);
     let by = team.alice.clone();
@@ -228,12 +229,12 @@ fn before_hello_only_a_genesis_and_a_redeem_are_appended_and_after_it_neither() 
 
 #[test]
 fn an_append_is_judged_told_and_kept() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let mut team = rig.team();
     let a = rig.connect(&team.alice, &team.id);
     let b = rig.connect(&team.bob, &team.id);
     rig.look(a);
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     let op = Op::MemberRole { machine: bob.machine(), role: Role::Admin };
 
     // Refused entries: signed by a device other than this link's, for another team, unauthorized,
@@ -278,7 +279,7 @@ fn an_append_is_judged_told_and_kept() {
 
 /// Returns the relay as if restored from a backup with only the team's first `entries`, ten minutes
 /// later.
-fn restored(rig: Rig, entries: i64) -> Rig {
+fn restored(rig: RelayEngineFixture, entries: i64) -> RelayEngineFixture {
     let config = rig.relay.machine().config.clone();
     let now = rig.now.plus_ms(600_000);
     let conns = rig.conns;
@@ -287,18 +288,18 @@ fn restored(rig: Rig, entries: i64) -> Rig {
     let forget = "DELETE FROM roster WHERE seq >= ?1";
     let last = "UPDATE teams SET seq = CAST(?1 AS BIGINT) - 1, hash = (SELECT hash FROM roster WHERE seq = ?1 - 1)";
     store.write(|tx| tx.execute(forget, [entries]).and(tx.execute(last, [entries]))).unwrap();
-    Rig { conns, rng, ..Rig::over(store, config, now) }
+    RelayEngineFixture { conns, rng, ..RelayEngineFixture::over(store, config, now) }
 }
 
-fn give_back(rig: &mut Rig, conn: ConnId, entry: &Value) -> Vec<Value> {
+fn give_back(rig: &mut RelayEngineFixture, conn: ConnId, entry: &Value) -> Vec<Value> {
     rig.ask(conn, &json!({"t": "roster.return", "req": "b", "entry": entry}))
 }
 
 #[test]
 fn what_an_older_copy_lacks_comes_back_from_any_member() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let mut team = rig.team();
-    let Team { alice, bob, carol, .. } = team.clone();
+    let TestTeamRoster { alice, bob, carol, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let mut lost = Vec::new();
     for enc in [bob.member.enc, carol.member.enc] {
@@ -332,9 +333,9 @@ fn what_an_older_copy_lacks_comes_back_from_any_member() {
 
 #[test]
 fn a_removal_that_comes_back_removes_again() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let mut team = rig.team();
-    let Team { alice, bob, carol, .. } = team.clone();
+    let TestTeamRoster { alice, bob, carol, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let removal = team.entry(&Op::MemberRemove { machine: bob.machine() }, rig.now, &alice);
     assert_eq!(rig.append(a, "x", &removal)[0]["t"], "roster.ok");
@@ -344,14 +345,14 @@ fn a_removal_that_comes_back_removes_again() {
     let c = rig.connect(&carol, &team.id);
     rig.look(b);
     assert_eq!(give_back(&mut rig, c, &removal)[0]["t"], "roster.ok");
-    assert_eq!(rig.look(b), [Seen::Closed(4003)]);
+    assert_eq!(rig.look(b), [ObservedConnEvent::Closed(4003)]);
 }
 
 #[test]
 fn nothing_new_gets_in_as_something_that_comes_back() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let mut team = rig.team();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let b = rig.connect(&bob, &team.id);
     let (entry, invite, secret) = team.invite(&mut rig, "mallory");
@@ -390,12 +391,12 @@ fn nothing_new_gets_in_as_something_that_comes_back() {
 
 #[test]
 fn two_appends_at_once_one_wins() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     let a = rig.connect(&team.alice, &team.id);
     let b = rig.connect(&team.bob, &team.id);
     rig.look(a);
-    let rekey = |peer: &Peer| {
+    let rekey = |peer: &TestMemberDevice| {
         let op = Op::MemberRekey { machine: peer.machine(), enc: team.carol.member.enc };
         team.roster.sign_next(&op, rig.now.wall, peer.key()).unwrap()
     };
@@ -412,7 +413,7 @@ fn two_appends_at_once_one_wins() {
 
 #[test]
 fn pages_hold_256_entries_and_say_when_there_are_more() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let mut team = rig.team();
     let conn = rig.connect(&team.alice, &team.id);
     let alice = team.alice.clone();
@@ -448,9 +449,9 @@ fn pages_hold_256_entries_and_say_when_there_are_more() {
 
 #[test]
 fn a_removed_machine_online_gets_its_entry_then_4003_and_both_queues_go() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let mut team = rig.team();
-    let Team { alice, bob, carol, .. } = team.clone();
+    let TestTeamRoster { alice, bob, carol, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let b = rig.connect(&bob, &team.id);
     let presence = rig.presence(&team, &bob, 1);
@@ -475,7 +476,10 @@ fn a_removed_machine_online_gets_its_entry_then_4003_and_both_queues_go() {
     rig.say(a, &json!({"t": "roster.append", "req": "x", "entry": entry}));
     assert_eq!(
         rig.look(b),
-        [Seen::Frame(json!({"t": "roster", "entries": [entry]})), Seen::Closed(4003)]
+        [
+            ObservedConnEvent::Frame(json!({"t": "roster", "entries": [entry]})),
+            ObservedConnEvent::Closed(4003)
+        ]
     );
     assert_eq!(
         rig.frames(a),
@@ -510,7 +514,7 @@ fn a_removed_machine_online_gets_its_entry_then_4003_and_both_queues_go() {
 
 #[test]
 fn who_removes_itself_is_answered_first() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let mut team = rig.team();
     let bob = team.bob.clone();
     let a = rig.connect(&team.alice, &team.id);
@@ -522,9 +526,9 @@ fn who_removes_itself_is_answered_first() {
     assert_eq!(
         rig.look(b),
         [
-            Seen::Frame(json!({"t": "roster.ok", "req": "x", "head": head})),
-            Seen::Frame(json!({"t": "roster", "entries": [entry]})),
-            Seen::Closed(4003),
+            ObservedConnEvent::Frame(json!({"t": "roster.ok", "req": "x", "head": head})),
+            ObservedConnEvent::Frame(json!({"t": "roster", "entries": [entry]})),
+            ObservedConnEvent::Closed(4003),
         ]
     );
     assert_eq!(
@@ -538,9 +542,9 @@ fn who_removes_itself_is_answered_first() {
 
 #[test]
 fn the_last_admin_stays_and_a_rekey_changes_nothing_but_the_chain() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let mut team = rig.team();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let op = Op::MemberRemove { machine: alice.machine() };
     let entry = team.roster.sign_next(&op, rig.now.wall, alice.key()).unwrap();
@@ -557,9 +561,9 @@ fn the_last_admin_stays_and_a_rekey_changes_nothing_but_the_chain() {
 
 #[test]
 fn an_append_in_a_turn_commits_what_came_before_it() {
-    let mut rig = Rig::new();
+    let mut rig = RelayEngineFixture::new();
     let mut team = rig.team();
-    let Team { alice, bob, .. } = team.clone();
+    let TestTeamRoster { alice, bob, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let b = rig.connect(&bob, &team.id);
     rig.look(a);
@@ -571,18 +575,18 @@ fn an_append_in_a_turn_commits_what_came_before_it() {
         (a, json!({"t": "roster.append", "req": "x", "entry": entry})),
         (b, send(&after)),
     ]);
-    assert_eq!(rig.look(b)[0], Seen::Frame(acked(&before)));
+    assert_eq!(rig.look(b)[0], ObservedConnEvent::Frame(acked(&before)));
     let frames = rig.frames(a);
     assert_eq!(frames[0], delivered(&before));
     assert_eq!(frames[1]["t"], "roster.ok");
     assert_eq!(rig.queued(), 0, "the frame behind the removal was not taken");
 }
 
-trait Later {
+trait AddMillisExt {
     fn plus_ms(self, ms: u64) -> Now;
 }
 
-impl Later for Now {
+impl AddMillisExt for Now {
     fn plus_ms(self, ms: u64) -> Now {
         Now { wall: self.wall.plus(ms), mono: self.mono.plus(ms) }
     }

@@ -5,7 +5,7 @@ use crate::dice::Dice;
 use crate::directory;
 use messaging_core::directory::testing::Issuer;
 use messaging_core::directory::{InOrder, WitnessLine};
-use messaging_relay_engine::{Answer, Errand, FeedAnswer};
+use messaging_relay_engine::{AccountFeedResponse, BackgroundJobResult, RelayBackgroundJob};
 use serde_json::{Value, json};
 
 pub(super) use messaging_core::directory::testing::{ISSUER, RESOURCE};
@@ -43,29 +43,37 @@ impl Outside {
     }
 
     /// Runs a job that the directory's engine requested, and returns its result.
-    pub(super) fn run(&mut self, errand: Errand, dice: &mut Dice) -> Answer {
+    pub(super) fn run(
+        &mut self,
+        errand: RelayBackgroundJob,
+        dice: &mut Dice,
+    ) -> BackgroundJobResult {
         match errand {
-            Errand::Keys(document) => {
+            RelayBackgroundJob::Keys(document) => {
                 let text = self.keys().to_string().into_bytes();
-                Answer::Keys { document, text: (!self.down).then_some(text) }
+                BackgroundJobResult::Keys { document, text: (!self.down).then_some(text) }
             }
-            Errand::Feed(ask) => Answer::Feed(self.feed(ask.cursor.as_deref(), dice)),
-            Errand::Witness(_) if self.witness_fails => Answer::Witness(false),
+            RelayBackgroundJob::Feed(ask) => {
+                BackgroundJobResult::Feed(self.feed(ask.cursor.as_deref(), dice))
+            }
+            RelayBackgroundJob::Witness(_) if self.witness_fails => {
+                BackgroundJobResult::Witness(false)
+            }
             other => directory::answer(other, &mut self.witness, &InOrder),
         }
     }
 
     /// Returns a page of at most two deletions. The feed may repeat entries, lose its cursor or be
     /// down.
-    fn feed(&self, cursor: Option<&str>, dice: &mut Dice) -> FeedAnswer {
+    fn feed(&self, cursor: Option<&str>, dice: &mut Dice) -> AccountFeedResponse {
         let mut at: usize = cursor.and_then(|cursor| cursor.parse().ok()).unwrap_or(0);
         if self.down {
-            return FeedAnswer::Failed;
+            return AccountFeedResponse::Failed;
         }
         if !self.calm {
             match dice.below(10) {
-                0 => return FeedAnswer::CursorExpired,
-                1 => return FeedAnswer::Unauthorized,
+                0 => return AccountFeedResponse::CursorExpired,
+                1 => return AccountFeedResponse::Unauthorized,
                 2 => at = at.saturating_sub(2),
                 _ => {}
             }
@@ -82,6 +90,6 @@ impl Outside {
         let next = at + page.len();
         let page =
             json!({"events": page, "cursor": next.to_string(), "more": next < self.deleted.len()});
-        FeedAnswer::Page(page.to_string().into_bytes())
+        AccountFeedResponse::Page(page.to_string().into_bytes())
     }
 }

@@ -8,7 +8,10 @@ use messaging_core::ids::{Hash, HostedPerson, MachineId, Nonce32};
 use messaging_core::keys::SigningKey;
 use messaging_core::random;
 use messaging_core::time::{Mono, Now};
-use messaging_relay_engine::{Config, ConnId, Errand, Event, In, Out, Preparer, RelayEngine};
+use messaging_relay_engine::{
+    ConnId, FramePreparer, RelayBackgroundJob, RelayEffect, RelayEngine, RelayEngineConfig,
+    RelayInput, RelayLogEvent,
+};
 use messaging_store::{FaultPlan, How, Loop, Store, StoreError, View};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -22,7 +25,7 @@ pub(super) struct Process {
     disk: Option<Store>,
     directory: SimulatedDirectory,
     dice: Dice,
-    errands: Vec<(Mono, Errand)>,
+    errands: Vec<(Mono, RelayBackgroundJob)>,
     /// The byte counts of sends that are not yet reported as drained.
     sent: Vec<(ConnId, usize)>,
     pub(super) lines: BTreeMap<ConnId, Line>,
@@ -35,7 +38,7 @@ pub(super) struct Process {
 
 /// A connection.
 pub(super) struct Line {
-    preparer: Preparer,
+    preparer: FramePreparer,
     pub(super) nonce: Nonce32,
     /// The device that sent `hello` on this connection.
     pub(super) device: Option<MachineId>,
@@ -133,7 +136,7 @@ impl Town {
             },
         };
         let witnessed = self.outside.witness.len();
-        let relay = Config::new(RELAY);
+        let relay = RelayEngineConfig::new(RELAY);
         match self.process.directory.load(relay, &disk, &mut self.outside.witness, self.now) {
             Ok(engine) => {
                 let missing = self.outside.witness.len() - witnessed;
@@ -141,7 +144,7 @@ impl Town {
                 let rng = Dice::stream(self.process.dice.roll(), 0);
                 self.process.engine = Some(Loop::new(disk, engine, rng));
                 self.look_at_rows();
-                self.turn(vec![In::Tick]);
+                self.turn(vec![RelayInput::Tick]);
             }
             Err(refused) => {
                 self.process.disk = Some(disk);
@@ -173,10 +176,10 @@ impl Town {
         }
     }
 
-    pub(super) fn turn(&mut self, inputs: Vec<In>) {
+    pub(super) fn turn(&mut self, inputs: Vec<RelayInput>) {
         let Some(engine) = &mut self.process.engine else { return };
         self.process.turns += 1;
-        let mut released: Vec<Out> = engine.turn(self.now, inputs).into_iter().collect();
+        let mut released: Vec<RelayEffect> = engine.turn(self.now, inputs).into_iter().collect();
         let dies = self.count_down_to_crash();
         if dies {
             // The turn is committed, but the crash drops some of its outputs.
@@ -192,14 +195,14 @@ impl Town {
         // All socket writes succeed immediately.
         let sent = std::mem::take(&mut self.process.sent);
         if !sent.is_empty() {
-            let drained = sent.into_iter().map(|(conn, bytes)| In::Drained { conn, bytes });
+            let drained = sent.into_iter().map(|(conn, bytes)| RelayInput::Drained { conn, bytes });
             self.turn(drained.collect());
         }
     }
 
-    fn carry_out(&mut self, out: Out) {
+    fn carry_out(&mut self, out: RelayEffect) {
         match out {
-            Out::Send { conn, text } => {
+            RelayEffect::Send { conn, text } => {
                 self.record(&text);
                 let bytes = text.len();
                 if let Some(line) = self.process.lines.get_mut(&conn)
@@ -209,29 +212,34 @@ impl Town {
                 }
                 self.process.sent.push((conn, bytes));
             }
-            Out::Close { conn, .. } | Out::Terminate { conn } => {
+            RelayEffect::Close { conn, .. } | RelayEffect::Terminate { conn } => {
                 self.process.lines.remove(&conn);
-                self.turn(vec![In::Closed { conn }]);
+                self.turn(vec![RelayInput::Closed { conn }]);
             }
-            Out::Errand(errand) => {
+            RelayEffect::Errand(errand) => {
                 let takes = match &errand {
-                    Errand::Resume(_) => 0,
-                    Errand::Epoch(_) | Errand::Witness(_) => self.dice.below(200),
-                    Errand::Keys(_) | Errand::Feed(_) | Errand::Wake(_) => {
-                        self.dice.below(3 * SECOND)
+                    RelayBackgroundJob::Resume(_) => 0,
+                    RelayBackgroundJob::Epoch(_) | RelayBackgroundJob::Witness(_) => {
+                        self.dice.below(200)
                     }
+                    RelayBackgroundJob::Keys(_)
+                    | RelayBackgroundJob::Feed(_)
+                    | RelayBackgroundJob::Wake(_) => self.dice.below(3 * SECOND),
                 };
                 self.process.errands.push((self.now.mono.plus(takes), errand));
             }
-            Out::Log(event) => {
+            RelayEffect::Log(event) => {
                 self.note(&format!("{event:?}"));
-                if matches!(event, Event::TailDropped { .. } | Event::PersonRefused { .. }) {
+                if matches!(
+                    event,
+                    RelayLogEvent::TailDropped { .. } | RelayLogEvent::PersonRefused { .. }
+                ) {
                     // This event is unexpected, because no simulated outage lasts long enough for a
                     // token to expire.
                     self.violation(&format!("{event:?}"));
                 }
             }
-            Out::Admitted { .. } | Out::Ready(_) => {}
+            RelayEffect::Admitted { .. } | RelayEffect::Ready(_) => {}
         }
     }
 
@@ -257,7 +265,11 @@ impl Town {
             // Even a tick that is due immediately advances time by 1 ms.
             let at = if errand == Some(next) { next } else { next.max(self.now.mono.plus(1)) };
             self.move_to(at);
-            if errand == Some(next) { self.run_errand(next) } else { self.turn(vec![In::Tick]) }
+            if errand == Some(next) {
+                self.run_errand(next)
+            } else {
+                self.turn(vec![RelayInput::Tick])
+            }
         }
     }
 
@@ -279,7 +291,7 @@ impl Town {
             // The errand ran, but the process crashes before it gets the result.
             return self.die();
         }
-        self.turn(vec![In::Answer(answer)]);
+        self.turn(vec![RelayInput::Answer(answer)]);
     }
 
     /// Opens a connection from a unique IP address.
@@ -288,17 +300,17 @@ impl Town {
         let conn = ConnId(self.process.conns);
         let nonce = Nonce32::from_bytes(&random::bytes(&mut self.dice));
         let [.., b, c, d] = self.process.conns.to_be_bytes();
-        let preparer = Preparer::new(RELAY, nonce);
+        let preparer = FramePreparer::new(RELAY, nonce);
         let line = Line { preparer, nonce, device: None, said: Vec::new() };
         self.process.lines.insert(conn, line);
         let address = IpAddr::V4(Ipv4Addr::new(10, b, c, d));
-        self.turn(vec![In::Opened { conn, address, nonce }]);
+        self.turn(vec![RelayInput::Opened { conn, address, nonce }]);
         conn
     }
 
     pub(super) fn hang_up(&mut self, conn: ConnId) {
         if self.process.lines.remove(&conn).is_some() {
-            self.turn(vec![In::Closed { conn }]);
+            self.turn(vec![RelayInput::Closed { conn }]);
         }
     }
 
@@ -313,7 +325,7 @@ impl Town {
         let line = self.process.lines.get_mut(&conn)?;
         line.said.clear();
         let frame = line.preparer.prepare(text.as_bytes());
-        self.turn(vec![In::Frame { conn, bytes: text.len(), frame }]);
+        self.turn(vec![RelayInput::Frame { conn, bytes: text.len(), frame }]);
         for _ in 0..20 {
             let line = self.process.lines.get(&conn)?;
             if let Some(answer) = line.said.iter().find(|said| is_answer(said)) {

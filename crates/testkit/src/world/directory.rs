@@ -15,7 +15,9 @@ use messaging_dev_issuer::{
 use messaging_directory_client::{
     DirectoryPins, IssuerHttpRequest, IssuerHttpResponse, WebRequestId,
 };
-use messaging_relay_engine::{Answer, Config, Errand, In, RelayEngine};
+use messaging_relay_engine::{
+    BackgroundJobResult, RelayBackgroundJob, RelayEngine, RelayEngineConfig, RelayInput,
+};
 use messaging_store::Store;
 use serde_json::json;
 
@@ -62,16 +64,16 @@ impl Outside {
     }
 
     /// Runs one of the directory's errands.
-    fn run(&mut self, errand: Errand, now: Ms) -> Answer {
+    fn run(&mut self, errand: RelayBackgroundJob, now: Ms) -> BackgroundJobResult {
         match errand {
-            Errand::Keys(document) => {
+            RelayBackgroundJob::Keys(document) => {
                 let path = match document {
                     KeyDocument::KeySet => "/.well-known/jwks.json",
                     KeyDocument::History => "/.well-known/jwks-history.json",
                 };
                 let ask = IssuerHttpRequest { url: format!("{ISSUER}{path}"), form: None };
                 let answer = self.ask(&ask, now).1.filter(|answer| answer.status == 200);
-                Answer::Keys { document, text: answer.map(|answer| answer.body) }
+                BackgroundJobResult::Keys { document, text: answer.map(|answer| answer.body) }
             }
             other => directory::answer(other, &mut self.witness, &InOrder),
         }
@@ -143,23 +145,27 @@ impl World {
     /// Loads the directory from its disk.
     pub(super) fn load_directory(&mut self, disk: &Store, now: Now) -> Result<RelayEngine, String> {
         let outside = self.outside.as_mut().ok_or("no directory")?;
-        let relay = Config::new(RELAY_ORIGIN);
+        let relay = RelayEngineConfig::new(RELAY_ORIGIN);
         SimulatedDirectory::at(RELAY_ORIGIN).load(relay, disk, &mut outside.witness, now)
     }
 
     /// Starts one of the directory's errands, which completes after a delay.
-    pub(super) fn errand_begins(&mut self, errand: Errand) {
-        let takes = if matches!(errand, Errand::Resume(_)) { 0 } else { self.dice.tail(20, 2_000) };
+    pub(super) fn errand_begins(&mut self, errand: RelayBackgroundJob) {
+        let takes = if matches!(errand, RelayBackgroundJob::Resume(_)) {
+            0
+        } else {
+            self.dice.tail(20, 2_000)
+        };
         self.agenda.after(takes, Event::Errand(self.relay.life, Box::new(errand)));
     }
 
     /// Completes an errand. The result is dropped if the requesting process has died.
-    pub(super) fn errand_ends(&mut self, life: u32, errand: Errand) {
+    pub(super) fn errand_ends(&mut self, life: u32, errand: RelayBackgroundJob) {
         let now = self.true_time();
         let Some(outside) = &mut self.outside else { return };
         let answer = outside.run(errand, now);
         if life == self.relay.life {
-            self.relay_input(In::Answer(answer));
+            self.relay_input(RelayInput::Answer(answer));
         }
     }
 

@@ -7,7 +7,8 @@ use crate::network::{Arrival, Carried, End, LinkId};
 use messaging_core::ids::Nonce32;
 use messaging_core::random;
 use messaging_relay_engine::{
-    Config, ConnId, GenesisPolicy, In, Out, Preparer, RelayEngine, TEAM_RELAY, first_records,
+    ConnId, FramePreparer, GenesisPolicy, RelayEffect, RelayEngine, RelayEngineConfig, RelayInput,
+    TEAM_RELAY, first_records,
 };
 use messaging_store::{FaultPlan, Loop, MAX_BATCH, Store, View};
 use std::collections::BTreeMap;
@@ -19,7 +20,7 @@ pub struct RelayHost {
     pub(super) disk: Option<Store>,
     pub(super) clock: Clock,
     pub(super) life: u32,
-    inbox: Vec<In>,
+    inbox: Vec<RelayInput>,
     turn_due: bool,
     tick_at: Option<At>,
     doomed: Option<Crash>,
@@ -28,7 +29,7 @@ pub struct RelayHost {
 }
 
 struct Connection {
-    preparer: Preparer,
+    preparer: FramePreparer,
     /// Bytes that reached the other end since they were last reported.
     drained: usize,
 }
@@ -95,7 +96,7 @@ impl World {
         let loaded = if self.outside.is_some() {
             self.load_directory(&disk, now)
         } else {
-            let mut config = Config::new(RELAY_ORIGIN);
+            let mut config = RelayEngineConfig::new(RELAY_ORIGIN);
             config.genesis = GenesisPolicy::Any;
             // A run creates teams far more often than people do.
             config.limits.team_creates_per_hour = 1_000;
@@ -107,7 +108,7 @@ impl World {
                 let mut engine = Loop::new(disk, engine, rng);
                 engine.set_faults(self.relay.faults.clone());
                 self.relay.engine = Some(engine);
-                self.relay_input(In::Tick);
+                self.relay_input(RelayInput::Tick);
             }
             Err(error) => {
                 self.watch.violation(format!("the relay does not start: {error}"));
@@ -127,7 +128,7 @@ impl World {
         self.network.died(&mut self.agenda, End::Relay, None, silent);
     }
 
-    pub(super) fn relay_input(&mut self, input: In) {
+    pub(super) fn relay_input(&mut self, input: RelayInput) {
         if self.relay.engine.is_none() {
             return;
         }
@@ -147,9 +148,9 @@ impl World {
                 let nonce = Nonce32::from_bytes(&random::bytes(&mut self.dice));
                 let host = u8::try_from(carried.machine).unwrap_or(u8::MAX);
                 let address = IpAddr::V4(Ipv4Addr::new(127, 0, 1, host));
-                let preparer = Preparer::new(RELAY_ORIGIN, nonce);
+                let preparer = FramePreparer::new(RELAY_ORIGIN, nonce);
                 self.relay.connections.insert(carried.link, Connection { preparer, drained: 0 });
-                self.relay_input(In::Opened { conn, address, nonce });
+                self.relay_input(RelayInput::Opened { conn, address, nonce });
             }
             Arrival::Frame(text) => {
                 let Some(connection) = self.relay.connections.get_mut(&carried.link) else {
@@ -158,11 +159,11 @@ impl World {
                 let frame = connection.preparer.prepare(text.as_bytes());
                 self.note(|| format!("relay hears on {}: {}", carried.link, brief(&text)));
                 self.watch.relay_hears(carried.link, &text);
-                self.relay_input(In::Frame { conn, bytes: text.len(), frame });
+                self.relay_input(RelayInput::Frame { conn, bytes: text.len(), frame });
             }
             Arrival::Closed(_) | Arrival::Refused => {
                 self.relay.connections.remove(&carried.link);
-                self.relay_input(In::Closed { conn });
+                self.relay_input(RelayInput::Closed { conn });
             }
         }
     }
@@ -174,7 +175,7 @@ impl World {
         connection.drained += bytes;
         if connection.drained >= REPORT_BYTES {
             let bytes = std::mem::take(&mut connection.drained);
-            self.relay_input(In::Drained { conn: ConnId(link), bytes });
+            self.relay_input(RelayInput::Drained { conn: ConnId(link), bytes });
         }
     }
 
@@ -187,10 +188,10 @@ impl World {
         host.turn_due = false;
         let doomed = host.doomed.take();
         let take = doomed.map_or(MAX_BATCH, |crash| crash.inputs).min(host.inbox.len());
-        let inputs: Vec<In> = host.inbox.drain(..take).collect();
-        let stops = inputs.iter().any(|input| matches!(input, In::Stop));
+        let inputs: Vec<RelayInput> = host.inbox.drain(..take).collect();
+        let stops = inputs.iter().any(|input| matches!(input, RelayInput::Stop));
         let now = host.clock.read(self.agenda.now());
-        let mut released: Vec<Out> = engine.turn(now, inputs).into_iter().collect();
+        let mut released: Vec<RelayEffect> = engine.turn(now, inputs).into_iter().collect();
         if let Some(crash) = doomed {
             released.truncate(crash.effects);
         }
@@ -227,9 +228,9 @@ impl World {
         }
     }
 
-    fn relay_does(&mut self, out: Out) {
+    fn relay_does(&mut self, out: RelayEffect) {
         match out {
-            Out::Send { conn, text } => {
+            RelayEffect::Send { conn, text } => {
                 self.note(|| format!("relay says on {}: {}", conn.0, brief(&text)));
                 if let Some(rows) = self.relay.rows() {
                     self.watch.relay_says(conn.0, &text, &rows);
@@ -238,24 +239,24 @@ impl World {
                 let text = self.bend(text);
                 self.network.send(&mut self.agenda, conn.0, End::Relay, text);
             }
-            Out::Close { conn, code } => {
+            RelayEffect::Close { conn, code } => {
                 self.note(|| format!("relay closes {}: {code}", conn.0));
                 self.relay.connections.remove(&conn.0);
                 let code = Some(code.number());
                 self.network.close(&mut self.agenda, conn.0, End::Relay, code);
                 // The queued frames are already in flight, so the socket can close now.
-                self.relay_input(In::Closed { conn });
+                self.relay_input(RelayInput::Closed { conn });
             }
-            Out::Terminate { conn } => {
+            RelayEffect::Terminate { conn } => {
                 self.relay.connections.remove(&conn.0);
                 self.network.close(&mut self.agenda, conn.0, End::Relay, None);
             }
-            Out::Log(event) => {
+            RelayEffect::Log(event) => {
                 self.note(|| format!("relay logs {event:?}"));
                 self.watch.relay_logs(&event);
             }
-            Out::Errand(errand) => self.errand_begins(errand),
-            Out::Admitted { .. } | Out::Ready(_) => {}
+            RelayEffect::Errand(errand) => self.errand_begins(errand),
+            RelayEffect::Admitted { .. } | RelayEffect::Ready(_) => {}
         }
     }
 }

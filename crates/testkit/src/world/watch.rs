@@ -6,7 +6,7 @@ use super::sealing::Mix;
 use crate::network::LinkId;
 use messaging_core::roster::Entry;
 use messaging_daemon_engine::events::{DaemonLogLevel, LogEvent};
-use messaging_relay_engine::Event as RelayEvent;
+use messaging_relay_engine::RelayLogEvent as RelayEvent;
 use messaging_store::{View, params};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -211,7 +211,7 @@ impl Watch {
     }
 
     pub(super) fn relay_logs(&mut self, event: &RelayEvent) {
-        if event.level() == messaging_relay_engine::Level::Error && !self.store_faults {
+        if event.level() == messaging_relay_engine::RelayLogLevel::Error && !self.store_faults {
             self.violation(format!("the relay logs an error: {}", event.name()));
         }
     }

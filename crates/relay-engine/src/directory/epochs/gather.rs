@@ -9,28 +9,28 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, View};
 use messaging_wire::directory::text;
 
-use crate::store::logs::{self, Waiting};
+use crate::store::logs::{self, UncommittedLogEntry};
 use crate::store::{devices, statements};
 
 /// What the next epoch commits of a person.
 #[derive(Debug)]
-pub(crate) struct Gathered {
+pub(crate) struct PersonEpochState {
     pub(crate) person: HostedPerson,
     pub(super) key: MapKey,
     pub(super) value: NodeHash,
     /// The value's preimage; none for an erased person.
     pub(super) value_text: Option<String>,
     /// The entries that this epoch commits for the first time.
-    pub(super) entries: Vec<Waiting>,
+    pub(super) entries: Vec<UncommittedLogEntry>,
     /// The keys statements that the map value covers.
     pub(super) statements: Vec<(MachineId, KeysSeq)>,
 }
 
 /// The result of reading a marked person.
 #[derive(Debug)]
-pub(super) enum Found {
+pub(super) enum PersonGatherOutcome {
     /// The state to commit.
-    Person(Gathered),
+    Person(PersonEpochState),
     /// The entries from this sequence number on cannot be committed before their token expires. If
     /// they were committed late, clients would reject the person forever.
     Stale(u64),
@@ -39,15 +39,21 @@ pub(super) enum Found {
 }
 
 /// Reads a changed person's state for an epoch with timestamp `ts`.
-pub(super) fn gather(rows: &View<'_>, person: &HostedPerson, ts: Ms) -> Result<Found, StoreError> {
-    let Some(head) = logs::head(rows, person, None)? else { return Ok(Found::Nobody) };
+pub(super) fn gather(
+    rows: &View<'_>,
+    person: &HostedPerson,
+    ts: Ms,
+) -> Result<PersonGatherOutcome, StoreError> {
+    let Some(head) = logs::head(rows, person, None)? else {
+        return Ok(PersonGatherOutcome::Nobody);
+    };
     let entries = logs::waiting(rows, person)?;
     let key = MapKey::of(person);
     let person = person.clone();
     if logs::is_erased(rows, &person)? {
         let value = tombstone();
         let statements = Vec::new();
-        return Ok(Found::Person(Gathered {
+        return Ok(PersonGatherOutcome::Person(PersonEpochState {
             person,
             key,
             value,
@@ -56,9 +62,10 @@ pub(super) fn gather(rows: &View<'_>, person: &HostedPerson, ts: Ms) -> Result<F
             statements,
         }));
     }
-    let late = |entry: &&Waiting| entry.ends.is_some_and(|ends| ends.plus(CLOCK_SKEW_MS) < ts);
+    let late =
+        |entry: &&UncommittedLogEntry| entry.ends.is_some_and(|ends| ends.plus(CLOCK_SKEW_MS) < ts);
     if let Some(stale) = entries.iter().find(late) {
-        return Ok(Found::Stale(stale.seq.0));
+        return Ok(PersonGatherOutcome::Stale(stale.seq.0));
     }
     let mut hashes = Vec::new();
     let mut statements = Vec::new();
@@ -72,5 +79,12 @@ pub(super) fn gather(rows: &View<'_>, person: &HostedPerson, ts: Ms) -> Result<F
     let value = MapValue::new(head, hashes).map_err(|_| StoreError::Corrupt)?;
     let digest = value.digest().map_err(|_| StoreError::Corrupt)?;
     let value_text = Some(text::json(&value));
-    Ok(Found::Person(Gathered { person, key, value: digest, value_text, entries, statements }))
+    Ok(PersonGatherOutcome::Person(PersonEpochState {
+        person,
+        key,
+        value: digest,
+        value_text,
+        entries,
+        statements,
+    }))
 }

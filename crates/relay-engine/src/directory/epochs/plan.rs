@@ -14,12 +14,12 @@ pub struct EpochPlan {
     pub(crate) number: u64,
     pub(crate) ts: Ms,
     pub(crate) before: PersonMap,
-    pub(crate) changes: Arc<[Change]>,
+    pub(crate) changes: Arc<[EpochPersonChange]>,
 }
 
 /// An epoch's change to one person.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Change {
+pub(crate) struct EpochPersonChange {
     pub(crate) key: MapKey,
     pub(crate) value: NodeHash,
     /// Whether an entry with a token is committed for the first time, and so needs a witness: proof
@@ -78,7 +78,7 @@ mod tests {
     fn an_epoch_changes_the_map_and_proves_whoever_needs_a_witness() {
         let person =
             |c: char| HostedPerson::parse(&format!("p_{}", String::from(c).repeat(26))).unwrap();
-        let change = |c, value, witnessed| Change {
+        let change = |c, value, witnessed| EpochPersonChange {
             key: MapKey::of(&person(c)),
             value: [value; 32],
             witnessed,

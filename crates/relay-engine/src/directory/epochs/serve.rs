@@ -12,16 +12,16 @@ use messaging_store::{Effects, StoreError, Turn, View};
 use messaging_wire::CloseCode;
 use messaging_wire::directory::text;
 
-use super::gather::{Found, gather};
-use super::plan::{Change, EpochPlan, PlannedEpoch};
-use super::{Epochs, Making, RETRY};
-use crate::directory::{Directory, Errand, Leaving, profiles};
+use super::gather::{PersonGatherOutcome, gather};
+use super::plan::{EpochPersonChange, EpochPlan, PlannedEpoch};
+use super::{EpochBuildStage, EpochLogState, RETRY};
+use crate::directory::{KeyDirectoryState, RelayBackgroundJob, UnreportedRemoval, profiles};
 use crate::engine::RelayEngine;
-use crate::events::{Event, Place};
-use crate::halt::{Halt, unasked};
-use crate::input::Out;
-use crate::staged::Staged;
-use crate::store::{Party, devices, logs, persons, presence, statements, wakes};
+use crate::events::{InternalErrorSite, RelayLogEvent};
+use crate::halt::{FrameHandlingError, unasked};
+use crate::input::RelayEffect;
+use crate::staged::StagedChange;
+use crate::store::{RealmDeviceId, devices, logs, persons, presence, statements, wakes};
 
 /// Persons gathered per turn, which takes a few ms.
 const PIECE: usize = 256;
@@ -31,14 +31,14 @@ const LEAP_MS: u64 = 3_600_000;
 /// Delay before the clock is checked again, in ms.
 const PAUSE_MS: u64 = 60_000;
 
-impl Epochs {
+impl EpochLogState {
     /// Begins an epoch that is due, unless the clock jumped ahead: a head signed with a future time
     /// could not be undone.
-    fn begin(&mut self, now: Now, out: &mut Effects<Out>) {
+    fn begin(&mut self, now: Now, out: &mut Effects<RelayEffect>) {
         let leap = now.wall.since(self.last.wall).saturating_sub(now.mono.since(self.last.mono));
         self.leapt = leap > LEAP_MS;
         if self.leapt {
-            out.push(Out::Log(Event::ClockLeapt { ahead_ms: leap }));
+            out.push(RelayEffect::Log(RelayLogEvent::ClockLeapt { ahead_ms: leap }));
             self.earliest = now.mono.plus(PAUSE_MS);
             self.heartbeat = self.earliest;
             return;
@@ -47,19 +47,21 @@ impl Epochs {
         self.last = now;
         self.earliest = now.mono;
         let left = std::mem::take(&mut self.marked).into_iter().collect();
-        self.making = Making::Gathering { ts, left, changes: Vec::new() };
+        self.making = EpochBuildStage::Gathering { ts, left, changes: Vec::new() };
     }
 
     /// Reads the pending changes of up to `PIECE` persons who changed since the last epoch. Once
     /// all are read, emits the job that hashes the epoch.
-    fn go_on(&mut self, rows: &View<'_>, out: &mut Effects<Out>) -> Result<(), StoreError> {
-        let Making::Gathering { ts, left, changes } = &mut self.making else { return Ok(()) };
+    fn go_on(&mut self, rows: &View<'_>, out: &mut Effects<RelayEffect>) -> Result<(), StoreError> {
+        let EpochBuildStage::Gathering { ts, left, changes } = &mut self.making else {
+            return Ok(());
+        };
         for _ in 0..PIECE {
             let Some(person) = left.last() else { break };
             match gather(rows, person, *ts)? {
-                Found::Person(gathered) => changes.push(gathered),
-                Found::Nobody => {}
-                Found::Stale(from) => {
+                PersonGatherOutcome::Person(gathered) => changes.push(gathered),
+                PersonGatherOutcome::Nobody => {}
+                PersonGatherOutcome::Stale(from) => {
                     // Dropping entries is a write, so the next tick does it. The person is then
                     // read again.
                     self.stale = Some((person.clone(), from));
@@ -79,7 +81,7 @@ impl Epochs {
             before: self.latest().map(|latest| latest.map.clone()).unwrap_or_default(),
             changes: changes
                 .iter()
-                .map(|change| Change {
+                .map(|change| EpochPersonChange {
                     key: change.key,
                     value: change.value,
                     witnessed: change.value_text.is_some()
@@ -87,18 +89,18 @@ impl Epochs {
                 })
                 .collect(),
         };
-        self.making = Making::Hashing { changes };
-        out.push(Out::Errand(Errand::Epoch(Box::new(plan))));
+        self.making = EpochBuildStage::Hashing { changes };
+        out.push(RelayEffect::Errand(RelayBackgroundJob::Epoch(Box::new(plan))));
         Ok(())
     }
 }
 
 impl RelayEngine {
     /// Advances a due epoch through its read-only steps.
-    pub(crate) fn make_epoch(&mut self, now: Now, rows: &View<'_>, out: &mut Effects<Out>) {
+    pub(crate) fn make_epoch(&mut self, now: Now, rows: &View<'_>, out: &mut Effects<RelayEffect>) {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
         let epochs = &mut directory.epochs;
-        if matches!(epochs.making, Making::Idle)
+        if matches!(epochs.making, EpochBuildStage::Idle)
             && epochs.deadline().is_some_and(|at| at <= now.mono)
         {
             epochs.begin(now, out);
@@ -108,8 +110,11 @@ impl RelayEngine {
         }
         if let Err(error) = epochs.go_on(rows, out) {
             epochs.earliest = now.mono.plus(RETRY.first_ms());
-            self.metrics.internal(Place::Epoch);
-            out.push(Out::Log(Event::Internal { place: Place::Epoch, error }));
+            self.metrics.internal(InternalErrorSite::Epoch);
+            out.push(RelayEffect::Log(RelayLogEvent::Internal {
+                place: InternalErrorSite::Epoch,
+                error,
+            }));
         }
     }
 
@@ -120,11 +125,11 @@ impl RelayEngine {
         planned: PlannedEpoch,
     ) -> Result<(), StoreError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
-        if let Making::Hashing { changes } = &mut directory.epochs.making {
+        if let EpochBuildStage::Hashing { changes } = &mut directory.epochs.making {
             let changes = std::mem::take(changes);
             let signed = Box::new(directory.sign(changes, planned)?);
             directory.epochs.making =
-                Making::Storing { signed, at: turn.now.mono, wait: RETRY.first_ms() };
+                EpochBuildStage::Storing { signed, at: turn.now.mono, wait: RETRY.first_ms() };
         }
         self.store_epoch(turn)
     }
@@ -134,7 +139,7 @@ impl RelayEngine {
     pub(crate) fn tick_directory(
         &mut self,
         turn: &mut Turn<'_>,
-        out: &mut Effects<Out>,
+        out: &mut Effects<RelayEffect>,
     ) -> Result<(), StoreError> {
         self.store_epoch(turn)?;
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
@@ -150,8 +155,8 @@ impl RelayEngine {
         turn: &mut Turn<'_>,
         person: HostedPerson,
         from: u64,
-        out: &mut Effects<Out>,
-    ) -> Result<(), Halt> {
+        out: &mut Effects<RelayEffect>,
+    ) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let realm = directory.realm.realm;
         logs::truncate(&mut turn.tx, &person, LogSeq(from))?;
@@ -166,68 +171,74 @@ impl RelayEngine {
                 }
                 None => persons::delete(&mut turn.tx, &person)?,
             },
-            Err(Halt::Refused(_)) => {}
+            Err(FrameHandlingError::Refused(_)) => {}
             Err(halt) => return Err(halt),
         }
         for device in &freed {
             statements::forget(&mut turn.tx, device)?;
             wakes::delete(&mut turn.tx, device)?;
-            let party = Party { realm, machine: *device };
+            let party = RealmDeviceId { realm, machine: *device };
             self.empty(turn, &party)?;
             presence::delete(&mut turn.tx, &party)?;
         }
-        self.staged.push(Staged::Dropped { person, from, freed });
+        self.staged.push(StagedChange::Dropped { person, from, freed });
         Ok(())
     }
 
     fn store_epoch(&mut self, turn: &mut Turn<'_>) -> Result<(), StoreError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let epochs = &mut directory.epochs;
-        let Making::Storing { at, wait, .. } = &mut epochs.making else { return Ok(()) };
+        let EpochBuildStage::Storing { at, wait, .. } = &mut epochs.making else { return Ok(()) };
         if *at > turn.now.mono {
             return Ok(());
         }
         // Schedule the retry first, in case the write fails.
         *at = turn.now.mono.plus(*wait);
         *wait = RETRY.after(*wait);
-        if let Making::Storing { signed, .. } = &epochs.making {
+        if let EpochBuildStage::Storing { signed, .. } = &epochs.making {
             epochs.write(&mut turn.tx, signed)?;
-            self.staged.push(Staged::Epoch);
+            self.staged.push(StagedChange::Epoch);
         }
         Ok(())
     }
 
     /// Sends a stored epoch's line to the witness file.
-    pub(crate) fn epoch_stored(&mut self, now: Now, out: &mut Effects<Out>) {
+    pub(crate) fn epoch_stored(&mut self, now: Now, out: &mut Effects<RelayEffect>) {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
         let epochs = &mut directory.epochs;
-        let Making::Storing { signed, .. } = std::mem::replace(&mut epochs.making, Making::Idle)
+        let EpochBuildStage::Storing { signed, .. } =
+            std::mem::replace(&mut epochs.making, EpochBuildStage::Idle)
         else {
             return;
         };
         epochs.earliest = now.mono.plus(EPOCH_MIN_MS);
         epochs.heartbeat = now.mono.plus(EPOCH_HEARTBEAT_MS);
         if let Ok(Some(rotation)) = epochs.take(&signed) {
-            out.push(Out::Log(Event::Rotated { from_size: rotation.from_size }));
+            out.push(RelayEffect::Log(RelayLogEvent::Rotated { from_size: rotation.from_size }));
             directory.rotations.push(rotation);
         }
-        out.push(Out::Errand(Errand::Witness(epochs.unwitnessed.clone())));
-        epochs.making = Making::Witnessing(signed);
+        out.push(RelayEffect::Errand(RelayBackgroundJob::Witness(epochs.unwitnessed.clone())));
+        epochs.making = EpochBuildStage::Witnessing(signed);
     }
 
     /// Serves the epoch and notifies the affected devices, whether or not the witness line was
     /// written. The database remains authoritative, and the next epoch writes any missing line.
-    pub(crate) fn epoch_witnessed(&mut self, written: bool, out: &mut Effects<Out>) {
+    pub(crate) fn epoch_witnessed(&mut self, written: bool, out: &mut Effects<RelayEffect>) {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
         let epochs = &mut directory.epochs;
-        let Making::Witnessing(signed) = std::mem::replace(&mut epochs.making, Making::Idle) else {
+        let EpochBuildStage::Witnessing(signed) =
+            std::mem::replace(&mut epochs.making, EpochBuildStage::Idle)
+        else {
             return;
         };
         if written {
             epochs.unwitnessed.clear();
         } else {
-            self.metrics.internal(Place::Witness);
-            out.push(Out::Log(Event::Internal { place: Place::Witness, error: StoreError::Io }));
+            self.metrics.internal(InternalErrorSite::Witness);
+            out.push(RelayEffect::Log(RelayLogEvent::Internal {
+                place: InternalErrorSite::Witness,
+                error: StoreError::Io,
+            }));
         }
         let through: BTreeMap<HostedPerson, u64> = signed
             .changes
@@ -250,12 +261,17 @@ impl RelayEngine {
 
     /// Sends each removed device its own removal entry and the tree head that commits it, then
     /// closes its connection.
-    fn tell_unbound(&mut self, gone: Vec<(MachineId, Leaving)>, sth: &str, out: &mut Effects<Out>) {
+    fn tell_unbound(
+        &mut self,
+        gone: Vec<(MachineId, UnreportedRemoval)>,
+        sth: &str,
+        out: &mut Effects<RelayEffect>,
+    ) {
         let Some(realm) = self.realms.directory.as_deref().map(|own| own.realm.realm) else {
             return;
         };
-        for (machine, Leaving { entry, .. }) in gone {
-            if let Some(conn) = self.conns.online(&Party { realm, machine }) {
+        for (machine, UnreportedRemoval { entry, .. }) in gone {
+            if let Some(conn) = self.conns.online(&RealmDeviceId { realm, machine }) {
                 self.send(conn, "dir.unbound", text::unbound(&entry, sth), out);
                 self.close(conn, CloseCode::Removed, out);
             }
@@ -270,7 +286,7 @@ impl RelayEngine {
         person: HostedPerson,
         seq: u64,
         mut gone: Vec<MachineId>,
-        out: &mut Effects<Out>,
+        out: &mut Effects<RelayEffect>,
     ) {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
         let realm = directory.realm.realm;
@@ -281,21 +297,25 @@ impl RelayEngine {
             }
             stays
         });
-        out.push(Out::Log(Event::TailDropped { person, seq }));
+        out.push(RelayEffect::Log(RelayLogEvent::TailDropped { person, seq }));
         for machine in gone {
-            if let Some(conn) = self.conns.online(&Party { realm, machine }) {
+            if let Some(conn) = self.conns.online(&RealmDeviceId { realm, machine }) {
                 self.close(conn, CloseCode::Removed, out);
             }
         }
     }
 }
 
-impl Directory {
+impl KeyDirectoryState {
     /// Takes the removals that an epoch commits. `through` has the last committed entry of each
     /// person's log.
-    fn take_leaving(&mut self, through: &BTreeMap<HostedPerson, u64>) -> Vec<(MachineId, Leaving)> {
-        let is_committed =
-            |leaving: &Leaving| through.get(&leaving.person).is_some_and(|seq| leaving.seq <= *seq);
+    fn take_leaving(
+        &mut self,
+        through: &BTreeMap<HostedPerson, u64>,
+    ) -> Vec<(MachineId, UnreportedRemoval)> {
+        let is_committed = |leaving: &UnreportedRemoval| {
+            through.get(&leaving.person).is_some_and(|seq| leaving.seq <= *seq)
+        };
         let (gone, left): (BTreeMap<_, _>, _) = std::mem::take(&mut self.leaving)
             .into_iter()
             .partition(|(_, leaving)| is_committed(leaving));

@@ -9,9 +9,9 @@ use crate::store::feed;
 
 const ISSUER: &str = "https://id.example";
 
-fn page(events: &[Value], cursor: &str, more: bool) -> FeedAnswer {
+fn page(events: &[Value], cursor: &str, more: bool) -> AccountFeedResponse {
     let page = json!({"events": events, "cursor": cursor, "more": more, "later": 1});
-    FeedAnswer::Page(page.to_string().into_bytes())
+    AccountFeedResponse::Page(page.to_string().into_bytes())
 }
 
 fn deleted(account: &str) -> Value {
@@ -19,15 +19,15 @@ fn deleted(account: &str) -> Value {
 }
 
 /// A feed, and its clocks.
-struct Rig {
-    feed: Feed,
+struct AccountFeedFixture {
+    feed: AccountFeedPoller,
     now: Now,
 }
 
-impl Rig {
+impl AccountFeedFixture {
     fn new() -> Self {
         let now = Now { wall: Ms(1_000 * DAY_MS), mono: Mono(0) };
-        Self { feed: Feed::new(FeedCursor::default(), now.mono), now }
+        Self { feed: AccountFeedPoller::new(FeedCursor::default(), now.mono), now }
     }
 
     fn wait(&mut self, ms: u64) {
@@ -35,7 +35,7 @@ impl Rig {
     }
 
     /// Waits for the next poll and answers it. Returns the wait and the stored step.
-    fn poll(&mut self, answer: &FeedAnswer) -> (u64, Step) {
+    fn poll(&mut self, answer: &AccountFeedResponse) -> (u64, AccountFeedUpdate) {
         let due = self.feed.due.expect("no answer is awaited");
         let wait = due.since(self.now.mono);
         if wait > 0 {
@@ -53,14 +53,14 @@ impl Rig {
 
 #[test]
 fn a_page_names_the_deleted_of_this_issuer() {
-    let mut rig = Rig::new();
+    let mut rig = AccountFeedFixture::new();
     let other =
         json!({"kind": "account.deleted", "iss": "https://other.example", "sub": "acc_bob"});
     let renamed = json!({"kind": "account.renamed", "iss": ISSUER, "sub": "acc_bob"});
     let odd = json!({"kind": "account.deleted", "iss": ISSUER, "sub": "bob"});
     let events = [deleted("ann"), other, renamed, odd, deleted("cas"), deleted("ann")];
     let (wait, step) = rig.poll(&page(&events, "1", true));
-    assert_eq!((wait, step.outcome), (0, Polled::Page), "asked at once");
+    assert_eq!((wait, step.outcome), (0, FeedPollOutcome::Page), "asked at once");
     assert_eq!(step.erase, [person("ann"), person("cas"), person("ann")]);
     let (wait, _) = rig.poll(&page(&[], "2", false));
     assert_eq!(wait, 0, "there was more");
@@ -72,52 +72,52 @@ fn a_page_names_the_deleted_of_this_issuer() {
 
 #[test]
 fn what_is_no_page_is_a_failure_and_changes_nothing() {
-    let mut rig = Rig::new();
+    let mut rig = AccountFeedFixture::new();
     rig.poll(&page(&[], "1", false));
     let many = vec![deleted("ann"); PAGE_EVENTS + 1];
     let event = json!({"kind": "account.deleted", "iss": ISSUER});
     let mut wait = 0;
     for bad in [
-        FeedAnswer::Page(b"<html>".to_vec()),
-        FeedAnswer::Page(b"{\"events\":[],\"cursor\":\"2\"}".to_vec()),
+        AccountFeedResponse::Page(b"<html>".to_vec()),
+        AccountFeedResponse::Page(b"{\"events\":[],\"cursor\":\"2\"}".to_vec()),
         page(&[], "", false),
         page(&[], &"x".repeat(CURSOR_CHARS + 1), false),
         page(&many, "2", false),
         page(&[deleted("ann"), event], "2", false),
-        FeedAnswer::Failed,
-        FeedAnswer::Failed,
+        AccountFeedResponse::Failed,
+        AccountFeedResponse::Failed,
     ] {
         let (waited, step) = rig.poll(&bad);
         assert_eq!(waited, if wait == 0 { DELETION_POLL_MS } else { wait });
-        assert_eq!((step.outcome, step.erase), (Polled::Failed, vec![]));
+        assert_eq!((step.outcome, step.erase), (FeedPollOutcome::Failed, vec![]));
         assert_eq!(step.place.cursor.as_deref(), Some("1"));
         wait = if wait == 0 { MINUTE_MS } else { (wait * 2).min(HOUR_MS) };
     }
     assert_eq!(wait, HOUR_MS, "from a minute, doubling to an hour");
     assert_eq!(rig.poll(&page(&[], "2", false)).0, HOUR_MS);
-    rig.poll(&FeedAnswer::Failed);
-    assert_eq!(rig.poll(&FeedAnswer::Failed).0, MINUTE_MS, "a success starts anew");
+    rig.poll(&AccountFeedResponse::Failed);
+    assert_eq!(rig.poll(&AccountFeedResponse::Failed).0, MINUTE_MS, "a success starts anew");
 }
 
 #[test]
 fn an_old_cursor_starts_from_none_and_a_stranger_waits_an_hour() {
-    let mut rig = Rig::new();
+    let mut rig = AccountFeedFixture::new();
     rig.poll(&page(&[], "1", false));
-    rig.poll(&FeedAnswer::Unauthorized);
+    rig.poll(&AccountFeedResponse::Unauthorized);
     assert!(rig.feed.is_unauthorized());
-    let (wait, step) = rig.poll(&FeedAnswer::CursorExpired);
+    let (wait, step) = rig.poll(&AccountFeedResponse::CursorExpired);
     assert_eq!((wait, step.place.cursor), (HOUR_MS, None));
     assert!(!rig.feed.is_unauthorized(), "this answer shows that the credentials work");
-    let (wait, step) = rig.poll(&FeedAnswer::CursorExpired);
-    assert_eq!((wait, step.outcome), (0, Polled::CursorExpired));
-    rig.poll(&FeedAnswer::Unauthorized);
+    let (wait, step) = rig.poll(&AccountFeedResponse::CursorExpired);
+    assert_eq!((wait, step.outcome), (0, FeedPollOutcome::CursorExpired));
+    rig.poll(&AccountFeedResponse::Unauthorized);
     assert!(rig.feed.is_unauthorized());
-    rig.poll(&FeedAnswer::CursorExpired);
+    rig.poll(&AccountFeedResponse::CursorExpired);
     assert!(!rig.feed.is_unauthorized(), "also without a cursor");
-    let waits = [(); 3].map(|()| rig.poll(&FeedAnswer::CursorExpired).0);
+    let waits = [(); 3].map(|()| rig.poll(&AccountFeedResponse::CursorExpired).0);
     assert_eq!(waits, [1, 2, 4].map(|n| n * MINUTE_MS), "nothing is left to start over from");
-    rig.poll(&FeedAnswer::Unauthorized);
-    rig.poll(&FeedAnswer::Failed);
+    rig.poll(&AccountFeedResponse::Unauthorized);
+    rig.poll(&AccountFeedResponse::Failed);
     assert!(rig.feed.is_unauthorized(), "silence clears no alarm");
     rig.poll(&page(&[], "1", false));
     assert!(!rig.feed.is_unauthorized());
@@ -125,7 +125,7 @@ fn an_old_cursor_starts_from_none_and_a_stranger_waits_an_hour() {
 
 #[test]
 fn a_page_that_could_not_be_stored_is_read_again() {
-    let mut rig = Rig::new();
+    let mut rig = AccountFeedFixture::new();
     assert_eq!(rig.feed.ask(rig.now.mono), Some(None));
     let answer = page(&[deleted("ann")], "1", false);
     let step = rig.feed.judge(&answer, ISSUER, rig.now.wall);
@@ -153,16 +153,16 @@ fn a_place_is_kept() {
 }
 
 /// Fails the hourly polls for `days`.
-fn silence(rig: &mut Rig, days: u64) {
+fn silence(rig: &mut AccountFeedFixture, days: u64) {
     let until = rig.now.mono.plus(days * DAY_MS);
     while rig.now.mono < until {
-        rig.poll(&FeedAnswer::Failed);
+        rig.poll(&AccountFeedResponse::Failed);
     }
 }
 
 #[test]
 fn a_silence_of_ninety_days_is_swept_once() {
-    let mut rig = Rig::new();
+    let mut rig = AccountFeedFixture::new();
     rig.poll(&page(&[], "1", false));
     silence(&mut rig, 89);
     rig.poll(&page(&[], "2", false));
@@ -179,10 +179,10 @@ fn a_silence_of_ninety_days_is_swept_once() {
     // The relay restarts in the middle of the sweep, and the feed continues.
     rig.feed.swept(Some(&person("ann")));
     assert_eq!(rig.feed.sweep(rig.now).unwrap().0, person("ann").as_str());
-    rig.feed = Feed::new(rig.feed.place.clone(), rig.now.mono);
+    rig.feed = AccountFeedPoller::new(rig.feed.place.clone(), rig.now.mono);
     rig.poll(&page(&[], "4", false));
     assert_eq!(rig.feed.sweep(rig.now), None, "those who are there have a day to come back");
-    rig.poll(&FeedAnswer::Failed);
+    rig.poll(&AccountFeedResponse::Failed);
     rig.wait(DAY_MS);
     assert_eq!(rig.feed.sweep(rig.now).unwrap().0, "");
     rig.feed.swept(None);
@@ -193,11 +193,11 @@ fn a_silence_of_ninety_days_is_swept_once() {
 
 #[test]
 fn a_relay_that_was_off_for_long_has_a_gap_too() {
-    let mut rig = Rig::new();
+    let mut rig = AccountFeedFixture::new();
     rig.poll(&page(&[], "1", false));
     let place = rig.feed.place.clone();
     rig.wait(GAP_MS + 1);
-    rig.feed = Feed::new(place, rig.now.mono);
+    rig.feed = AccountFeedPoller::new(place, rig.now.mono);
     rig.poll(&page(&[], "2", false));
     assert_eq!(rig.feed.sweep(rig.now), None);
     rig.wait(DAY_MS);
@@ -218,7 +218,7 @@ proptest! {
             page(&events, &next, at + 1 < names.len())
         };
 
-        let mut rig = Rig::new();
+        let mut rig = AccountFeedFixture::new();
         let mut erased = std::collections::BTreeSet::new();
         let calm = std::iter::repeat_n((0, true), 2 * names.len());
 
@@ -229,9 +229,9 @@ proptest! {
             let cursor = rig.feed.ask(rig.now.mono).unwrap();
             let answer = match what {
                 0..=2 => answer(cursor.as_deref()),
-                3 => FeedAnswer::CursorExpired,
-                4 => FeedAnswer::Unauthorized,
-                _ => FeedAnswer::Failed,
+                3 => AccountFeedResponse::CursorExpired,
+                4 => AccountFeedResponse::Unauthorized,
+                _ => AccountFeedResponse::Failed,
             };
             let step = rig.feed.judge(&answer, ISSUER, rig.now.wall);
             if stored {

@@ -5,18 +5,18 @@ use crate::directory::testing::{device, person, store};
 use messaging_store::Store;
 use proptest::prelude::*;
 
-struct Rig {
+struct MailPacingFixture {
     store: Store,
-    pacing: Pacing,
+    pacing: UnsolicitedMailLimiter,
     now: Ms,
 }
 
 /// Noon of some day.
 const NOON: Ms = Ms(20_000 * DAY_MS + DAY_MS / 2);
 
-impl Rig {
+impl MailPacingFixture {
     fn new() -> Self {
-        Self { store: store(), pacing: Pacing::default(), now: NOON }
+        Self { store: store(), pacing: UnsolicitedMailLimiter::default(), now: NOON }
     }
 
     /// Sends an envelope, or returns how long to wait. With `undone`, its writes are rolled back.
@@ -25,17 +25,19 @@ impl Rig {
         sender: &str,
         target: &str,
         to: u8,
-        kind: LetterKind,
+        kind: PacedEnvelopeKind,
         undone: bool,
     ) -> Result<(), u64> {
         let sender = person(sender);
         let target = person(target);
         let device = device(to);
-        let letter = Letter { sender: &sender, target: &target, device: &device, kind };
+        let letter = PacedEnvelope { sender: &sender, target: &target, device: &device, kind };
         let passed = match self.pacing.judge(&self.store.view(), &letter, self.now) {
             Ok(passed) => passed,
-            Err(Halt::Refused(refusal)) => return Err(refusal.retry_after_ms.unwrap()),
-            Err(Halt::Store(error)) => panic!("{error:?}"),
+            Err(FrameHandlingError::Refused(refusal)) => {
+                return Err(refusal.retry_after_ms.unwrap());
+            }
+            Err(FrameHandlingError::Store(error)) => panic!("{error:?}"),
         };
         let mut counts = None;
         let written = self.store.write(|tx| {
@@ -49,16 +51,16 @@ impl Rig {
         Ok(())
     }
 
-    fn send(&mut self, sender: &str, target: &str, kind: LetterKind) -> Result<(), u64> {
+    fn send(&mut self, sender: &str, target: &str, kind: PacedEnvelopeKind) -> Result<(), u64> {
         self.post(sender, target, 1, kind, false)
     }
 }
 
-use LetterKind::{Line, Receipt, Request};
+use PacedEnvelopeKind::{Line, Receipt, Request};
 
 #[test]
 fn a_stranger_gets_twenty_envelopes_a_day_receipts_included() {
-    let mut rig = Rig::new();
+    let mut rig = MailPacingFixture::new();
     for at in 0..UNSOLICITED_PER_PAIR_PER_DAY {
         let kind = if at % 2 == 0 { Line } else { Receipt };
         assert_eq!(rig.send("ann", "bob", kind), Ok(()));
@@ -73,7 +75,7 @@ fn a_stranger_gets_twenty_envelopes_a_day_receipts_included() {
 
 #[test]
 fn fifty_strangers_a_day() {
-    let mut rig = Rig::new();
+    let mut rig = MailPacingFixture::new();
     for target in 0..UNSOLICITED_TARGETS_PER_DAY {
         assert_eq!(rig.send("ann", &format!("t{target}"), Line), Ok(()));
     }
@@ -85,7 +87,7 @@ fn fifty_strangers_a_day() {
 
 #[test]
 fn only_what_the_target_wrote_opens_the_way_and_for_thirty_days() {
-    let mut rig = Rig::new();
+    let mut rig = MailPacingFixture::new();
     assert_eq!(rig.send("bob", "ann", Receipt), Ok(()));
     for _ in 0..UNSOLICITED_PER_PAIR_PER_DAY {
         assert_eq!(rig.send("ann", "bob", Line), Ok(()));
@@ -108,7 +110,7 @@ fn only_what_the_target_wrote_opens_the_way_and_for_thirty_days() {
 
 #[test]
 fn a_request_goes_once_until_it_is_answered_or_a_week_is_over() {
-    let mut rig = Rig::new();
+    let mut rig = MailPacingFixture::new();
     assert_eq!(rig.send("ann", "bob", Request), Ok(()));
     rig.now = rig.now.plus(1_000);
     assert_eq!(rig.send("ann", "bob", Request), Err(TTL_MS - 1_000));
@@ -125,7 +127,7 @@ fn a_request_goes_once_until_it_is_answered_or_a_week_is_over() {
 
 #[test]
 fn an_answer_within_the_same_millisecond_is_an_answer() {
-    let mut rig = Rig::new();
+    let mut rig = MailPacingFixture::new();
     assert_eq!(rig.send("bob", "ann", Line), Ok(()));
     for _ in 0..3 {
         assert_eq!(rig.send("ann", "bob", Request), Ok(()));
@@ -136,7 +138,7 @@ fn an_answer_within_the_same_millisecond_is_an_answer() {
 
 #[test]
 fn a_request_has_one_copy_for_each_device_within_a_minute() {
-    let mut rig = Rig::new();
+    let mut rig = MailPacingFixture::new();
     let mut copy = |to, wait| {
         rig.now = rig.now.plus(wait);
         rig.post("ann", "bob", to, Request, false).is_ok()
@@ -146,14 +148,14 @@ fn a_request_has_one_copy_for_each_device_within_a_minute() {
     assert!(copy(2, COPIES_MS));
     assert!(!copy(3, 1), "the minute is over");
 
-    let mut rig = Rig::new();
+    let mut rig = MailPacingFixture::new();
     let reached = (0..50).filter(|to| rig.post("ann", "bob", *to, Request, false).is_ok()).count();
     assert_eq!(reached, DEVICES_PER_PERSON);
 }
 
 #[test]
 fn twenty_persons_a_day_are_asked() {
-    let mut rig = Rig::new();
+    let mut rig = MailPacingFixture::new();
     for target in 0..REQUESTS_PER_DAY {
         assert_eq!(rig.send("ann", &format!("t{target}"), Request), Ok(()));
     }
@@ -167,7 +169,7 @@ fn twenty_persons_a_day_are_asked() {
 
 #[test]
 fn pairs_are_forgotten_after_a_month_and_copies_after_a_minute() {
-    let mut rig = Rig::new();
+    let mut rig = MailPacingFixture::new();
     rig.send("ann", "bob", Request).unwrap();
     rig.now = rig.now.plus(COPIES_MS + 1);
     rig.send("cas", "bob", Request).unwrap();
@@ -180,22 +182,24 @@ fn pairs_are_forgotten_after_a_month_and_copies_after_a_minute() {
 }
 
 /// One envelope that passed.
-struct Taken {
+struct AcceptedTestEnvelope {
     at: Ms,
     sender: usize,
     target: usize,
     device: u8,
-    kind: LetterKind,
+    kind: PacedEnvelopeKind,
     /// It opened a request.
     opened: bool,
 }
 
 /// A reference model of the rules, computed from the whole history each time.
-fn may_pass(history: &[Taken], next: &Taken) -> bool {
+fn may_pass(history: &[AcceptedTestEnvelope], next: &AcceptedTestEnvelope) -> bool {
     let day = |at: Ms| at.0 / DAY_MS;
-    let today = |taken: &&Taken| day(taken.at) == day(next.at) && taken.sender == next.sender;
+    let today = |taken: &&AcceptedTestEnvelope| {
+        day(taken.at) == day(next.at) && taken.sender == next.sender
+    };
     let solicited_at = |index: usize| {
-        let Taken { sender, target, at, .. } = history[index];
+        let AcceptedTestEnvelope { sender, target, at, .. } = history[index];
         history[..index].iter().any(|old| {
             old.sender == target
                 && old.target == sender
@@ -269,14 +273,14 @@ proptest! {
             1..40,
         )
     ) {
-        let mut rig = Rig::new();
-        let mut history: Vec<Taken> = Vec::new();
+        let mut rig = MailPacingFixture::new();
+        let mut history: Vec<AcceptedTestEnvelope> = Vec::new();
         let names = ["ann", "bob", "cas"];
 
         for (wait, sender, target, device, kind, times, undone) in steps {
             rig.now = rig.now.plus(wait);
             for _ in 0..times {
-                let mut next = Taken { at: rig.now, sender, target, device, kind, opened: false };
+                let mut next = AcceptedTestEnvelope { at: rig.now, sender, target, device, kind, opened: false };
                 let passes = rig.post(names[sender], names[target], device, kind, undone).is_ok();
                 prop_assert_eq!(passes, may_pass(&history, &next));
                 if passes && !undone {

@@ -26,7 +26,7 @@ fn exp(after_ms: i64) -> i64 {
 
 fn judged(url: &str, header: &Value, claims: &Value, host: Option<&str>) -> Result<Ms, Failure> {
     let ticket = ticket(header, claims);
-    let armed = Armed { url, ticket: &ticket, agents: &[], awaiting: &[] };
+    let armed = SubmittedWakeTicket { url, ticket: &ticket, agents: &[], awaiting: &[] };
     judge(&armed, ISSUER, host.map(|host| host.parse().unwrap()).as_ref(), NOW)
 }
 
@@ -89,13 +89,13 @@ fn a_ticket_is_read_and_not_verified() {
         assert!(judged(good_header(), claims).is_err(), "{claim}");
     }
 
-    let armed = Armed { url: URL, ticket: "no.ticket", agents: &[], awaiting: &[] };
+    let armed = SubmittedWakeTicket { url: URL, ticket: "no.ticket", agents: &[], awaiting: &[] };
     let host = "hst_1".parse().unwrap();
     assert_eq!(judge(&armed, ISSUER, Some(&host), NOW), Err(Failure::invalid("ticket")));
 }
 
 /// A device whose host sleeps: its agent `ada` may be woken, and it awaits one request.
-struct Rig {
+struct HostWakeFixture {
     store: Store,
     now: Ms,
 }
@@ -104,7 +104,7 @@ fn awaited() -> Ulid {
     "01HF7YAT00BBBBBBBBBBBBBBBB".parse().unwrap()
 }
 
-impl Rig {
+impl HostWakeFixture {
     fn new() -> Self {
         let rig = Self { store: store(), now: NOW };
         rig.arm("first");
@@ -113,20 +113,25 @@ impl Rig {
 
     fn arm(&self, ticket: &str) {
         let agents = ["ada".parse().unwrap()];
-        let armed = Armed { url: URL, ticket, agents: &agents, awaiting: &[awaited()] };
+        let armed =
+            SubmittedWakeTicket { url: URL, ticket, agents: &agents, awaiting: &[awaited()] };
         let exp = self.now.plus(7 * DAY_MS);
         self.store.write(|tx| arm(tx, &device(1), &armed, exp)).unwrap();
     }
 
-    fn arrives(&self, arrived: &Arrived<'_>) -> Call {
+    fn arrives(&self, arrived: &WakeTriggerEnvelope<'_>) -> HostWakeAction {
         self.store.write(|tx| super::arrived(tx, &device(1), arrived, self.now)).unwrap()
     }
 
     /// Queues the person's own mail for the agent. Returns the ticket that was presented.
     fn mail(&self) -> Option<String> {
         let ada = "ada".parse().unwrap();
-        let mail =
-            Arrived { kind: SealedType::Message, own: true, agent: Some(&ada), reply_to: None };
+        let mail = WakeTriggerEnvelope {
+            kind: SealedType::Message,
+            own: true,
+            agent: Some(&ada),
+            reply_to: None,
+        };
         presented(self.arrives(&mail))
     }
 
@@ -135,10 +140,10 @@ impl Rig {
     }
 
     fn answer(&self, status: u16, retry_after_ms: Option<u64>) -> WakeOutcome {
-        self.answered(WakeAnswer::Status { status, retry_after_ms })
+        self.answered(HostWakeResponse::Status { status, retry_after_ms })
     }
 
-    fn answered(&self, answer: WakeAnswer) -> WakeOutcome {
+    fn answered(&self, answer: HostWakeResponse) -> WakeOutcome {
         self.store.write(|tx| answered(tx, &device(1), answer, self.now)).unwrap()
     }
 
@@ -147,10 +152,10 @@ impl Rig {
     }
 }
 
-fn presented(call: Call) -> Option<String> {
+fn presented(call: HostWakeAction) -> Option<String> {
     match call {
-        Call::Present(ask, _) => Some(ask.ticket),
-        Call::Nothing | Call::Budget => None,
+        HostWakeAction::Present(ask, _) => Some(ask.ticket),
+        HostWakeAction::Nothing | HostWakeAction::Budget => None,
     }
 }
 
@@ -161,21 +166,21 @@ fn own_mail_to_an_armed_agent_and_awaited_updates_wake_and_nothing_else() {
     let ours = awaited();
     let other = "01HF7YAT00CCCCCCCCCCCCCCCC".parse().unwrap();
 
-    let wakes = |kind, own, agent: Option<&SessionName>, reply_to: Option<&Ulid>| match Rig::new()
-        .arrives(&Arrived { kind, own, agent, reply_to })
-    {
-        Call::Present(ask, why) => {
-            assert_eq!((ask.device, ask.url.as_str()), (device(1), URL));
-            Some(why)
+    let wakes = |kind, own, agent: Option<&SessionName>, reply_to: Option<&Ulid>| {
+        match HostWakeFixture::new().arrives(&WakeTriggerEnvelope { kind, own, agent, reply_to }) {
+            HostWakeAction::Present(ask, why) => {
+                assert_eq!((ask.device, ask.url.as_str()), (device(1), URL));
+                Some(why)
+            }
+            HostWakeAction::Nothing => None,
+            HostWakeAction::Budget => panic!("the first one"),
         }
-        Call::Nothing => None,
-        Call::Budget => panic!("the first one"),
     };
 
     use SealedType::{Message, Receipt, TaskArtifact, TaskCancel, TaskStatus};
-    assert_eq!(wakes(Message, true, Some(&ada), None), Some(Why::Own));
-    assert_eq!(wakes(TaskStatus, false, Some(&bob), Some(&ours)), Some(Why::Awaited));
-    assert_eq!(wakes(TaskArtifact, true, None, Some(&ours)), Some(Why::Awaited));
+    assert_eq!(wakes(Message, true, Some(&ada), None), Some(HostWakeReason::Own));
+    assert_eq!(wakes(TaskStatus, false, Some(&bob), Some(&ours)), Some(HostWakeReason::Awaited));
+    assert_eq!(wakes(TaskArtifact, true, None, Some(&ours)), Some(HostWakeReason::Awaited));
     assert_eq!(wakes(Message, true, Some(&bob), None), None, "an agent that is not armed");
     assert_eq!(wakes(Message, false, Some(&ada), None), None, "somebody else's mail");
     assert_eq!(wakes(Message, true, None, None), None, "a line");
@@ -191,10 +196,10 @@ fn own_mail_to_an_armed_agent_and_awaited_updates_wake_and_nothing_else() {
 
 #[test]
 fn a_ticket_is_used_once_and_kept_when_nobody_answered() {
-    let mut rig = Rig::new();
+    let mut rig = HostWakeFixture::new();
     assert_eq!(rig.mail().as_deref(), Some("first"));
     assert_eq!(rig.mail(), None, "one a minute");
-    assert_eq!(rig.answered(WakeAnswer::Silence), WakeOutcome::Failed);
+    assert_eq!(rig.answered(HostWakeResponse::Silence), WakeOutcome::Failed);
     assert_eq!(rig.retry_at(), Some(rig.now.plus(MINUTE_MS)));
     // The relay's clock went back meanwhile: the retry has its own timer.
     rig.now = rig.now.plus(MINUTE_MS - 3);
@@ -214,7 +219,7 @@ fn a_ticket_is_used_once_and_kept_when_nobody_answered() {
 #[test]
 fn a_ticket_that_is_refused_is_forgotten_and_one_that_is_early_waits() {
     for status in [400, 401, 404, 410] {
-        let mut rig = Rig::new();
+        let mut rig = HostWakeFixture::new();
         rig.mail().unwrap();
         assert_eq!(rig.answer(status, None), WakeOutcome::Refused);
         rig.now = rig.now.plus(HOUR_MS);
@@ -226,7 +231,7 @@ fn a_ticket_that_is_refused_is_forgotten_and_one_that_is_early_waits() {
         (Some(5 * MINUTE_MS), 5 * MINUTE_MS),
         (Some(100 * DAY_MS), DAY_MS),
     ] {
-        let mut rig = Rig::new();
+        let mut rig = HostWakeFixture::new();
         rig.mail().unwrap();
         assert_eq!(rig.answer(429, asked), WakeOutcome::Limited);
         assert_eq!(rig.retry_at(), None);
@@ -239,7 +244,7 @@ fn a_ticket_that_is_refused_is_forgotten_and_one_that_is_early_waits() {
 
 #[test]
 fn an_answer_is_about_the_ticket_that_was_presented() {
-    let mut rig = Rig::new();
+    let mut rig = HostWakeFixture::new();
     rig.mail().unwrap();
     rig.arm("second");
     assert_eq!(rig.answer(202, None), WakeOutcome::Sent);
@@ -250,7 +255,7 @@ fn an_answer_is_about_the_ticket_that_was_presented() {
 
 #[test]
 fn a_relay_that_dies_before_the_answer_tries_again() {
-    let mut rig = Rig::new();
+    let mut rig = HostWakeFixture::new();
     rig.mail().unwrap();
     assert_eq!(rig.retry_at(), Some(rig.now.plus(MINUTE_MS + ANSWER_MS)));
     rig.now = rig.now.plus(MINUTE_MS + ANSWER_MS);
@@ -259,7 +264,7 @@ fn a_relay_that_dies_before_the_answer_tries_again() {
 
 #[test]
 fn six_an_hour_and_forty_eight_a_day_retries_and_new_tickets_included() {
-    let mut rig = Rig::new();
+    let mut rig = HostWakeFixture::new();
     let mut of_day = 0;
     for minute in 0..24 * 60 {
         rig.now = NOW.plus(minute * MINUTE_MS);
@@ -278,14 +283,14 @@ fn six_an_hour_and_forty_eight_a_day_retries_and_new_tickets_included() {
 
 #[test]
 fn what_no_budget_was_left_for_is_presented_when_there_is_room_again() {
-    let mut rig = Rig::new();
+    let mut rig = HostWakeFixture::new();
     assert!(rig.mail().is_some());
     for _ in 1..PER_HOUR {
-        rig.answered(WakeAnswer::Silence);
+        rig.answered(HostWakeResponse::Silence);
         rig.now = rig.now.plus(MINUTE_MS);
         assert!(rig.retry(false).is_some());
     }
-    rig.answered(WakeAnswer::Silence);
+    rig.answered(HostWakeResponse::Silence);
     rig.now = rig.now.plus(MINUTE_MS);
     assert_eq!(rig.retry(false), None);
     assert_eq!(rig.retry_at(), Some(NOW.plus(HOUR_MS)), "the first of the six is an hour ago then");
@@ -293,7 +298,7 @@ fn what_no_budget_was_left_for_is_presented_when_there_is_room_again() {
     assert!(rig.retry(false).is_some());
 
     // The daily budget is used up, so the next call is tomorrow.
-    let mut rig = Rig::new();
+    let mut rig = HostWakeFixture::new();
     for call in 0..PER_DAY as u64 {
         rig.now = NOW.plus(call * 10 * MINUTE_MS);
         assert!(rig.mail().is_some(), "{call}");
@@ -305,9 +310,9 @@ fn what_no_budget_was_left_for_is_presented_when_there_is_room_again() {
 
 #[test]
 fn a_ticket_ends_with_its_time_and_its_device() {
-    let mut rig = Rig::new();
+    let mut rig = HostWakeFixture::new();
     let purge = |at: Ms| rig.store.write(|tx| wakes::purge(tx, at)).unwrap();
-    let held = |rig: &Rig| wakes::get(&rig.store.view(), &device(1)).unwrap();
+    let held = |rig: &HostWakeFixture| wakes::get(&rig.store.view(), &device(1)).unwrap();
     purge(NOW.plus(7 * DAY_MS - 1));
     assert_eq!(held(&rig).unwrap().ticket, "first");
     purge(NOW.plus(7 * DAY_MS));
@@ -315,13 +320,13 @@ fn a_ticket_ends_with_its_time_and_its_device() {
     purge(NOW.plus(8 * DAY_MS));
     assert_eq!(held(&rig), None);
 
-    rig = Rig::new();
+    rig = HostWakeFixture::new();
     rig.store.write(|tx| wakes::forget(tx, &device(1), NOW)).unwrap();
     assert_eq!(rig.mail(), None, "disarmed");
-    rig = Rig::new();
+    rig = HostWakeFixture::new();
     rig.store.write(|tx| wakes::delete(tx, &device(1))).unwrap();
     assert_eq!(held(&rig), None, "unbound");
-    rig = Rig::new();
+    rig = HostWakeFixture::new();
     rig.now = NOW.plus(7 * DAY_MS);
     assert_eq!((rig.mail(), rig.retry(false)), (None, None), "over, though not purged yet");
 }

@@ -1,44 +1,44 @@
 //! Suspensions, lapsed sign-ins, and how soon the feed is read.
 
 use super::*;
-use crate::{Standing, people};
+use crate::{DeviceMembership, people};
 
 const DAY_MS: u64 = 86_400_000;
 
-fn page(events: &[(&str, &str)]) -> FeedAnswer {
+fn page(events: &[(&str, &str)]) -> AccountFeedResponse {
     let events = Vec::from_iter(
         events.iter().map(|(kind, sub)| json!({"kind": kind, "iss": ISSUER, "sub": sub})),
     );
     let page = json!({"events": events, "cursor": "c", "more": false, "poll_seconds": 20});
-    FeedAnswer::Page(page.to_string().into_bytes())
+    AccountFeedResponse::Page(page.to_string().into_bytes())
 }
 
 fn following() -> DirectoryConfig {
     DirectoryConfig { deletion_feed: true, ..config() }
 }
 
-fn rig() -> Rig {
-    let mut rig = Rig::directory();
+fn rig() -> RelayEngineFixture {
+    let mut rig = RelayEngineFixture::directory();
     rig.outside().feed.push_back(page(&[]));
     rig.again_with(following())
 }
 
-fn hear(rig: &mut Rig, kind: &str, sub: &str) {
+fn hear(rig: &mut RelayEngineFixture, kind: &str, sub: &str) {
     rig.outside().feed.push_back(page(&[(kind, sub)]));
     rig.pass(20_000);
 }
 
-fn standing(rig: &mut Rig, number: u8) -> Standing {
+fn standing(rig: &mut RelayEngineFixture, number: u8) -> DeviceMembership {
     let realm = rig.realm();
     let (engine, rows) = rig.relay.machine_and_view();
     engine.standing_at(&rows, &realm, &device(number), rig.now.wall).unwrap()
 }
 
 /// Moves the wall clock, and lets one purge run.
-fn days_later(rig: &mut Rig, days: u64) {
+fn days_later(rig: &mut RelayEngineFixture, days: u64) {
     rig.now =
         Now { wall: rig.now.wall.plus(days * DAY_MS), mono: rig.now.mono.plus(days * DAY_MS) };
-    rig.turn(vec![In::Tick]);
+    rig.turn(vec![RelayInput::Tick]);
     rig.pass(60_000);
 }
 
@@ -46,18 +46,18 @@ fn days_later(rig: &mut Rig, days: u64) {
 fn a_deletion_holds_within_20_seconds_also_after_failed_polls_and_a_takeover() {
     let mut rig = rig();
     rig.bind("alice", 1);
-    rig.outside().feed.push_back(FeedAnswer::Unauthorized);
+    rig.outside().feed.push_back(AccountFeedResponse::Unauthorized);
     let mut rig = rig.again_with(following());
     rig.pass(600_000);
     hear(&mut rig, "account.deleted", "acc_alice");
-    assert_eq!(standing(&mut rig, 1), Standing::Erased);
+    assert_eq!(standing(&mut rig, 1), DeviceMembership::Erased);
 }
 
 #[test]
 fn a_suspended_person_or_device_is_shut_out_and_gets_its_mail_after_resuming() {
     for (what, sub, sibling) in [
-        ("account", "acc_alice".to_owned(), Standing::Paused),
-        ("device", device(1).to_string(), Standing::Current),
+        ("account", "acc_alice".to_owned(), DeviceMembership::Paused),
+        ("device", device(1).to_string(), DeviceMembership::Current),
     ] {
         let mut rig = rig();
         let alice = rig.join("alice", 1);
@@ -74,7 +74,10 @@ fn a_suspended_person_or_device_is_shut_out_and_gets_its_mail_after_resuming() {
         rig.look(conn);
         rig.say(conn, &hello);
         closed(&rig.look(conn), "forbidden", 4001);
-        assert_eq!([standing(&mut rig, 1), standing(&mut rig, 3)], [Standing::Paused, sibling]);
+        assert_eq!(
+            [standing(&mut rig, 1), standing(&mut rig, 3)],
+            [DeviceMembership::Paused, sibling]
+        );
         let listed = people(&rig.relay.view()).unwrap();
         let listed = listed
             .iter()
@@ -97,7 +100,7 @@ fn a_suspended_person_or_device_is_shut_out_and_gets_its_mail_after_resuming() {
 
 #[test]
 fn an_old_sign_in_is_warned_then_holds_mail_back_until_it_is_renewed() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     rig.relay.machine_and_view().0.limit_sign_in_age(Some(45));
     let alice = rig.join("alice", 1);
     rig.epoch();
@@ -117,7 +120,7 @@ fn an_old_sign_in_is_warned_then_holds_mail_back_until_it_is_renewed() {
     assert_eq!(rig.ask(bob, &send(&incoming)), [acked(&incoming)]);
     rig.pass(120_000);
     assert!(rig.frames(alice).is_empty());
-    assert_eq!(standing(&mut rig, 1), Standing::Paused);
+    assert_eq!(standing(&mut rig, 1), DeviceMembership::Paused);
 
     let attest = LogOp::Attest { label: None, kind: None };
     let entry = rig.entry("alice", &attest, 1, rig.token("alice", 1), 1);

@@ -7,7 +7,7 @@ use messaging_core::limits::ROSTER_FRAME_BYTES;
 
 #[test]
 fn a_directory_serves_its_own_frames_and_a_team_relay_ignores_them() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let conn = rig.open_and_skip_challenge();
     let team = json!({"t": "join", "req": "j", "team": rig.realm(), "inviteId": "01ARZ3NDEKTSV4RRFFQ69G5FAV",
         "proof": "A".repeat(86)});
@@ -30,7 +30,7 @@ fn a_directory_serves_its_own_frames_and_a_team_relay_ignores_them() {
         nacked(&rig.ask(alice, &frame), &json!("s"), "forbidden");
     }
 
-    let mut team = Rig::new();
+    let mut team = RelayEngineFixture::new();
     let conn = team.open();
     team.look(conn);
     assert!(team.ask(conn, &json!({"t": "dir.sth", "req": "s"})).is_empty());
@@ -42,7 +42,7 @@ fn a_directory_serves_its_own_frames_and_a_team_relay_ignores_them() {
 
 #[test]
 fn a_device_binds_and_then_says_hello() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let conn = rig.open_and_skip_challenge();
     let entry = rig.bind_entry("alice", 1);
     let ok = rig.ask(conn, &json!({"t": "dir.bind", "req": "b", "entry": entry})).remove(0);
@@ -63,7 +63,7 @@ fn a_device_binds_and_then_says_hello() {
 
 #[test]
 fn a_hello_is_judged_in_order() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     rig.bind("alice", 1);
     let mut refused = |change: &dyn Fn(&mut Value), code: &str| {
         let conn = rig.open_and_skip_challenge();
@@ -86,15 +86,15 @@ fn a_hello_is_judged_in_order() {
 
 #[test]
 fn a_first_binding_is_judged_in_order() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     rig.bind("alice", 1);
     let conn = rig.open();
 
-    let refused = |rig: &mut Rig, entry: Value, code: &str| {
+    let refused = |rig: &mut RelayEngineFixture, entry: Value, code: &str| {
         let conn = rig.open_and_skip_challenge();
         let frame = json!({"t": "dir.bind", "req": "b", "entry": entry});
         nacked(&rig.ask(conn, &frame), &json!("b"), code);
-        rig.turn(vec![In::Closed { conn }]);
+        rig.turn(vec![RelayInput::Closed { conn }]);
     };
 
     rig.look(conn);
@@ -129,7 +129,7 @@ fn a_first_binding_is_judged_in_order() {
 
 #[test]
 fn a_key_that_nobody_knows_is_fetched_and_frames_keep_their_order() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     assert_eq!(rig.outside().fetched, [KeyDocument::KeySet], "a new directory asks by itself");
     rig.outside().issuer = Issuer::new([71; 32], "k2");
     rig.outside().held = Some(vec![]);
@@ -168,7 +168,7 @@ fn a_key_that_nobody_knows_is_fetched_and_frames_keep_their_order() {
 
 #[test]
 fn frames_behind_a_key_count_before_hello() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     rig.outside().issuer = Issuer::new([71; 32], "k2");
     rig.outside().held = Some(vec![]);
     rig.now.mono = rig.now.mono.plus(60_000);
@@ -190,13 +190,15 @@ fn frames_behind_a_key_count_before_hello() {
 /// device may send six hundred requests a minute.
 #[test]
 fn refused_changes_have_no_log_verified() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     rig.bind("alice", 1);
     rig.bind("alice", 2);
     let mut rig = rig.again();
     let one = rig.enter("alice", 1);
     let two = rig.enter("alice", 2);
-    let verified = |rig: &Rig| rig.relay.machine().realms.directory.as_deref().unwrap().verified();
+    let verified = |rig: &RelayEngineFixture| {
+        rig.relay.machine().realms.directory.as_deref().unwrap().verified()
+    };
     assert_eq!(verified(&rig), 2, "once, with the first hello");
     let append = |entry: &Value| json!({"t": "dir.append", "req": "a", "entry": entry});
     let itself = LogOp::Unbind { reason: UnbindReason::Itself };
@@ -225,7 +227,7 @@ fn refused_changes_have_no_log_verified() {
 
     // If the log is evicted each time, only a few verifications run, and her other device can still
     // act.
-    let drive_out = |rig: &mut Rig| {
+    let drive_out = |rig: &mut RelayEngineFixture| {
         let directory = rig.relay.machine_mut().realms.directory.as_deref_mut().unwrap();
         directory.let_go_of(&person("alice"));
     };
@@ -242,7 +244,7 @@ fn refused_changes_have_no_log_verified() {
 
 /// Appends renewals of alice's first device with maximum-size tokens, until her served view is
 /// `bytes` long.
-fn lengthen(rig: &Rig, bytes: usize) {
+fn lengthen(rig: &RelayEngineFixture, bytes: usize) {
     let mut claims = host_claims("alice", &device(1), rig.now.wall);
     claims["more"] = json!("x".repeat(10_000));
     let token = rig.outside.as_ref().unwrap().issuer.sign(&claims);
@@ -266,10 +268,10 @@ fn lengthen(rig: &Rig, bytes: usize) {
 /// A view must fit in one frame, but a person must always be able to remove a stolen device.
 #[test]
 fn a_long_log_takes_no_renewals_then_no_devices_and_always_removals() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     rig.bind("alice", 2);
-    let renew = |rig: &mut Rig| {
+    let renew = |rig: &mut RelayEngineFixture| {
         let attest = LogOp::Attest { label: None, kind: None };
         let entry = rig.entry("alice", &attest, 1, rig.token("alice", 1), 1);
         rig.ask(alice, &json!({"t": "dir.append", "req": "a", "entry": entry}))
@@ -288,16 +290,19 @@ fn a_long_log_takes_no_renewals_then_no_devices_and_always_removals() {
 
 #[test]
 fn logs_are_verified_again_when_the_window_of_a_key_has_changed() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     rig.join("alice", 1);
     let bob = rig.join("bob", 2);
     let carol = rig.join("carol", 3);
     let iat = rig.now.wall.0 / 1_000;
-    let told = |rig: &mut Rig, revoked_at: Option<u64>| {
+    let told = |rig: &mut RelayEngineFixture, revoked_at: Option<u64>| {
         let key = json!({"kty": "OKP", "crv": "Ed25519", "x": rig.outside().issuer.public(),
             "kid": "k1", "nbf": 0, "retired_at": null, "revoked_at": revoked_at});
         let text = Some(json!({"keys": [key]}).to_string().into_bytes());
-        rig.turn(vec![In::Answer(Answer::Keys { document: KeyDocument::History, text })]);
+        rig.turn(vec![RelayInput::Answer(BackgroundJobResult::Keys {
+            document: KeyDocument::History,
+            text,
+        })]);
     };
     // The key was stolen before it signed alice's token. The revocation is stored with the next
     // entry.
@@ -317,7 +322,7 @@ fn logs_are_verified_again_when_the_window_of_a_key_has_changed() {
 /// and would reject the whole log.
 #[test]
 fn a_token_of_a_key_that_was_revoked_lately_enters_no_log() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     rig.bind("alice", 1);
     rig.now = Now { wall: rig.now.wall.plus(600_000), mono: rig.now.mono.plus(600_000) };
     rig.outside().revoked_at = Some(rig.now.wall.0 / 1_000);
@@ -330,7 +335,7 @@ fn a_token_of_a_key_that_was_revoked_lately_enters_no_log() {
 
 #[test]
 fn a_device_appends_for_itself_and_approves_others() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     let bob = rig.join("bob", 2);
     let append = |entry: Value| json!({"t": "dir.append", "req": "a", "entry": entry});
@@ -347,7 +352,7 @@ fn a_device_appends_for_itself_and_approves_others() {
     let entry = rig.entry("alice", &attest, 1, old, 1);
     nacked(&rig.ask(alice, &append(entry)), &json!("a"), "binding_invalid");
 
-    let link = |rig: &Rig, number: u8| {
+    let link = |rig: &RelayEngineFixture, number: u8| {
         let LogOp::Bind { label, kind } = bind_op() else { unreachable!() };
         let realm = rig.realm();
         let enc = EncKey::from_bytes(&[number; 32]);
@@ -365,7 +370,7 @@ fn a_device_appends_for_itself_and_approves_others() {
 
 #[test]
 fn keys_statements_are_ones_own_and_rise() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     rig.bind("alice", 2);
     assert_eq!(rig.publish(alice, "alice", 1, 3)[0]["sth"]["size"], 1);
@@ -380,7 +385,7 @@ fn keys_statements_are_ones_own_and_rise() {
 
 #[test]
 fn a_removed_device_is_refused_at_once_and_told_with_the_epoch() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let one = rig.join("alice", 1);
     let two = rig.join("alice", 2);
     let bob = rig.join("bob", 3);
@@ -403,7 +408,9 @@ fn a_removed_device_is_refused_at_once_and_told_with_the_epoch() {
 
     rig.epoch();
     let seen = rig.look(two);
-    let [Seen::Frame(unbound), Seen::Closed(4003)] = &seen[..] else { panic!("{seen:?}") };
+    let [ObservedConnEvent::Frame(unbound), ObservedConnEvent::Closed(4003)] = &seen[..] else {
+        panic!("{seen:?}")
+    };
     assert_eq!(unbound["t"], "dir.unbound");
     assert_eq!(unbound["entry"]["device"], json!(device(2)));
     assert_eq!(unbound["sth"]["size"], before + 1);
@@ -419,7 +426,7 @@ fn a_removed_device_is_refused_at_once_and_told_with_the_epoch() {
 
 #[test]
 fn envelopes_name_current_devices_of_their_persons_and_a_tree_head_of_the_log() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     let bob = rig.join("bob", 2);
     let mut refused = |change: &dyn Fn(&mut Value), code: &str| {
@@ -444,7 +451,7 @@ fn envelopes_name_current_devices_of_their_persons_and_a_tree_head_of_the_log() 
     assert_eq!(rig.frames(bob), [delivered(&old)]);
 }
 
-impl Rig {
+impl RelayEngineFixture {
     /// A sealed envelope between two hosted devices.
     pub(super) fn letter(&mut self, from: (&str, u8), to: (&str, u8)) -> Value {
         let end = |(account, number): (&str, u8)| json!({"person": person(account), "device": device(number), "agent": "api"});

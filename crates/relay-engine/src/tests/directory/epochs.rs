@@ -2,11 +2,11 @@
 //! Spec: §15.10
 
 use super::*;
-use crate::events::Place;
+use crate::events::InternalErrorSite;
 
 #[test]
 fn a_new_directory_has_an_epoch_at_once_and_then_a_heartbeat() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     assert_eq!(rig.size(), 1);
     rig.pass(599_999);
     assert_eq!(rig.size(), 1);
@@ -26,9 +26,9 @@ fn a_new_directory_has_an_epoch_at_once_and_then_a_heartbeat() {
 
 #[test]
 fn an_epoch_commits_what_was_there_and_a_client_believes_it() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
-    let mut reader = Reader::new(&rig, alice);
+    let mut reader = VerifyingTestReader::new(&rig, alice);
     reader.adopt(&mut rig);
     assert_eq!(devices_of(&reader.look_up(&mut rig, "alice")), [], "it waits for the next epoch");
     assert!(rig.publish(alice, "alice", 1, 1)[0]["t"] == "dir.ok");
@@ -47,14 +47,14 @@ fn an_epoch_commits_what_was_there_and_a_client_believes_it() {
     rig.epoch();
     reader.adopt(&mut rig);
     assert_eq!(devices_of(&reader.look_up(&mut rig, "alice")), sorted(&[1, 3]));
-    let mut fresh = Reader::new(&rig, alice);
+    let mut fresh = VerifyingTestReader::new(&rig, alice);
     fresh.adopt(&mut rig);
     assert_eq!(fresh.look_up(&mut rig, "alice"), reader.persons[&person("alice")]);
 }
 
 #[test]
 fn what_comes_while_an_epoch_is_made_waits_for_the_next() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     rig.publish(alice, "alice", 1, 1);
     rig.outside().held = Some(vec![]);
@@ -62,7 +62,7 @@ fn what_comes_while_an_epoch_is_made_waits_for_the_next() {
     rig.bind("alice", 2);
     rig.publish(alice, "alice", 1, 2);
     rig.release();
-    let mut reader = Reader::new(&rig, alice);
+    let mut reader = VerifyingTestReader::new(&rig, alice);
     assert_eq!(reader.adopt(&mut rig).size.get(), 2);
     let PersonState::Live(held) = reader.look_up(&mut rig, "alice") else { panic!("live") };
     assert_eq!((held.log.entries().len(), held.keys[&device(1)].seq), (1, KeysSeq(1)));
@@ -74,7 +74,7 @@ fn what_comes_while_an_epoch_is_made_waits_for_the_next() {
 
 #[test]
 fn a_head_is_served_when_its_line_is_on_disk() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     let ask = json!({"t": "dir.sth", "req": "s"});
     rig.outside().held = Some(vec![]);
@@ -83,7 +83,7 @@ fn a_head_is_served_when_its_line_is_on_disk() {
     rig.outside().held = Some(vec![]);
     for errand in held {
         let answer = rig.outside().run(errand);
-        rig.turn(vec![In::Answer(answer)]);
+        rig.turn(vec![RelayInput::Answer(answer)]);
     }
     assert_eq!(rig.size(), 2, "it is stored");
     assert_eq!(rig.ask(alice, &ask)[0]["sth"]["size"], 1, "and not served");
@@ -95,7 +95,9 @@ fn a_head_is_served_when_its_line_is_on_disk() {
     rig.bind("alice", 2);
     rig.epoch();
     assert_eq!(rig.ask(alice, &ask)[0]["sth"]["size"], 3, "the store is the record");
-    let failed = |event: &Event| matches!(event, Event::Internal { place: Place::Witness, .. });
+    let failed = |event: &RelayLogEvent| {
+        matches!(event, RelayLogEvent::Internal { place: InternalErrorSite::Witness, .. })
+    };
     assert!(rig.logs.iter().any(failed));
     rig.outside().witness_fails = false;
     rig.bind("alice", 3);
@@ -106,7 +108,7 @@ fn a_head_is_served_when_its_line_is_on_disk() {
 
 #[test]
 fn entries_that_no_epoch_can_witness_in_time_are_dropped_and_asked_again() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     rig.epoch();
     rig.bind("alice", 2);
@@ -120,8 +122,8 @@ fn entries_that_no_epoch_can_witness_in_time_are_dropped_and_asked_again() {
     let mut rig = rig.again();
     let two = rig.enter("alice", 2);
     rig.pass(10_000);
-    assert_eq!(rig.look(two), [Seen::Closed(4003)], "its binding is gone");
-    let dropped = Event::TailDropped { person: person("alice"), seq: 1 };
+    assert_eq!(rig.look(two), [ObservedConnEvent::Closed(4003)], "its binding is gone");
+    let dropped = RelayLogEvent::TailDropped { person: person("alice"), seq: 1 };
     assert!(rig.logs.contains(&dropped), "{:?}", rig.logs);
     let conn = rig.open_and_skip_challenge();
     let hello = rig.hosted(conn, "alice", 1);
@@ -129,14 +131,14 @@ fn entries_that_no_epoch_can_witness_in_time_are_dropped_and_asked_again() {
     closed(&rig.look(conn), "unknown_device", 4001);
     let two = rig.join("alice", 2);
     rig.epoch();
-    let mut reader = Reader::new(&rig, two);
+    let mut reader = VerifyingTestReader::new(&rig, two);
     reader.adopt(&mut rig);
     assert_eq!(devices_of(&reader.look_up(&mut rig, "alice")), sorted(&[1, 2]), "as its log says");
 }
 
 #[test]
 fn what_followed_from_dropped_entries_goes_with_them() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let bob = rig.join("bob", 2);
     rig.epoch();
 
@@ -146,7 +148,7 @@ fn what_followed_from_dropped_entries_goes_with_them() {
     let here = rig.here("dave", 5, 1);
     rig.say(dave, &json!({"t": "presence", "env": here}));
 
-    let of_dave = |rig: &Rig| {
+    let of_dave = |rig: &RelayEngineFixture| {
         let person = person("dave");
         let rows = ["dir_persons", "dir_terms", "presence"].map(|table| {
             rig.count(&format!("SELECT COUNT(*) FROM {table} WHERE person = '{person}'"))
@@ -164,7 +166,7 @@ fn what_followed_from_dropped_entries_goes_with_them() {
     rig.relay.set_faults(FaultPlan::always(StoreError::Full));
     rig.now.mono = rig.now.mono.plus(5_000);
     for _ in 0..3 {
-        rig.turn(vec![In::Tick]);
+        rig.turn(vec![RelayInput::Tick]);
     }
     assert!(rig.relay.deadline().is_some_and(|at| at > rig.now.mono));
 
@@ -177,7 +179,7 @@ fn what_followed_from_dropped_entries_goes_with_them() {
 #[test]
 fn while_the_clocks_disagree_only_removals_are_taken_and_a_dropped_one_ends_its_device() {
     const HOURS_MS: u64 = 7_200_000;
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let one = rig.join("alice", 1);
     let two = rig.join("alice", 2);
     rig.epoch();
@@ -193,7 +195,7 @@ fn while_the_clocks_disagree_only_removals_are_taken_and_a_dropped_one_ends_its_
     assert!(rig.look(two).is_empty());
     rig.now.mono = rig.now.mono.plus(HOURS_MS);
     rig.pass(70_000);
-    assert_eq!(rig.look(two), [Seen::Closed(4003)], "no epoch will tell it");
+    assert_eq!(rig.look(two), [ObservedConnEvent::Closed(4003)], "no epoch will tell it");
     let attest = LogOp::Attest { label: None, kind: None };
     let entry = rig.entry("alice", &attest, 1, rig.token("alice", 1), 1);
     rig.ask(one, &json!({"t": "dir.append", "req": "a", "entry": entry}));
@@ -203,11 +205,11 @@ fn while_the_clocks_disagree_only_removals_are_taken_and_a_dropped_one_ends_its_
 
 #[test]
 fn no_head_is_signed_while_the_clock_leaps() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     rig.now.wall = rig.now.wall.plus(3_700_000);
     rig.pass(700_000);
     assert_eq!(rig.size(), 1);
-    assert!(rig.logs.iter().any(|event| matches!(event, Event::ClockLeapt { .. })));
+    assert!(rig.logs.iter().any(|event| matches!(event, RelayLogEvent::ClockLeapt { .. })));
     rig.now.wall = Ms(rig.now.wall.0 - 3_700_000);
     rig.pass(60_000);
     assert_eq!(rig.size(), 2, "it is right again");

@@ -7,14 +7,19 @@ const WAYS: [How; 3] = [How::Lost, How::AppliedButReportedLost, How::EndsTransac
 
 /// Checks that every acknowledged change is present, and that a client with the earlier head
 /// accepts the later one.
-fn check(mut rig: Rig, known: &mut Reader, expected: &[u8], what: &str) -> Rig {
+fn check(
+    mut rig: RelayEngineFixture,
+    known: &mut VerifyingTestReader,
+    expected: &[u8],
+    what: &str,
+) -> RelayEngineFixture {
     rig.relay.set_faults(FaultPlan::none());
     rig.pass(130_000);
     let conn = rig.enter("alice", 1);
     known.conn = conn;
     known.adopt(&mut rig);
     assert_eq!(devices_of(&known.look_up(&mut rig, "alice")), sorted(expected), "{what}");
-    let mut fresh = Reader::new(&rig, conn);
+    let mut fresh = VerifyingTestReader::new(&rig, conn);
     fresh.adopt(&mut rig);
     assert_eq!(devices_of(&fresh.look_up(&mut rig, "alice")), sorted(expected), "{what}");
     let sizes: Vec<u64> = rig.outside().witness.iter().map(|line| line.size.get()).collect();
@@ -22,12 +27,12 @@ fn check(mut rig: Rig, known: &mut Reader, expected: &[u8], what: &str) -> Rig {
     rig
 }
 
-fn with_alice() -> (Rig, Reader, ConnId) {
-    let mut rig = Rig::directory();
+fn with_alice() -> (RelayEngineFixture, VerifyingTestReader, ConnId) {
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     rig.publish(alice, "alice", 1, 1);
     rig.epoch();
-    let mut reader = Reader::new(&rig, alice);
+    let mut reader = VerifyingTestReader::new(&rig, alice);
     reader.adopt(&mut rig);
     reader.look_up(&mut rig, "alice");
     (rig, reader, alice)
@@ -37,7 +42,7 @@ fn with_alice() -> (Rig, Reader, ConnId) {
 fn whoever_is_back_after_days_is_welcome_while_nothing_can_be_written() {
     const DAYS_MS: u64 = 3 * 86_400_000;
     let (mut rig, _, alice) = with_alice();
-    rig.turn(vec![In::Closed { conn: alice }]);
+    rig.turn(vec![RelayInput::Closed { conn: alice }]);
     rig.now = Now { wall: rig.now.wall.plus(DAYS_MS), mono: rig.now.mono.plus(DAYS_MS) };
     let back = rig.now.wall.as_i64();
     rig.relay.set_faults(FaultPlan::always(StoreError::Full));
@@ -56,12 +61,12 @@ fn whoever_was_here_is_remembered_although_a_write_failed() {
         let (mut rig, _, alice) = with_alice();
         let bob = rig.join("bob", 2);
         rig.epoch();
-        rig.turn(vec![In::Closed { conn: alice }, In::Closed { conn: bob }]);
+        rig.turn(vec![RelayInput::Closed { conn: alice }, RelayInput::Closed { conn: bob }]);
         rig.now = Now { wall: rig.now.wall.plus(DAYS_MS), mono: rig.now.mono.plus(DAYS_MS) };
         let back = rig.now.wall.as_i64();
         for (account, number) in [("alice", 1), ("bob", 2)] {
             let conn = rig.enter(account, number);
-            rig.turn(vec![In::Closed { conn }]);
+            rig.turn(vec![RelayInput::Closed { conn }]);
         }
         rig.relay.set_faults(FaultPlan::nth(step, how, StoreError::Full));
         rig.pass(130_000);
@@ -72,7 +77,7 @@ fn whoever_was_here_is_remembered_although_a_write_failed() {
 
 #[test]
 fn what_waits_behind_a_binding_that_cannot_be_stored_goes_on() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     rig.outside().issuer = Issuer::new([71; 32], "k2");
     rig.outside().held = Some(vec![]);
     rig.now.mono = rig.now.mono.plus(60_000);
@@ -87,19 +92,22 @@ fn what_waits_behind_a_binding_that_cannot_be_stored_goes_on() {
 
 #[test]
 fn a_failure_is_counted_by_what_was_done() {
-    use crate::events::Place;
+    use crate::events::InternalErrorSite;
     let (mut rig, ..) = with_alice();
     rig.relay.set_faults(FaultPlan::always(StoreError::Full));
     rig.pass(601_500);
     let errors = rig.relay.machine().metrics().internal_errors.clone();
-    assert!(errors[&Place::Heartbeat] >= 2, "once, and again a second later: {errors:?}");
-    let mut outside = Outside::new();
+    assert!(
+        errors[&InternalErrorSite::Heartbeat] >= 2,
+        "once, and again a second later: {errors:?}"
+    );
+    let mut outside = MockDirectoryServices::new();
     outside.down = true;
     let following = DirectoryConfig { deletion_feed: true, ..config() };
-    let rig = Rig::serve(new_store(&following), following, outside, START);
+    let rig = RelayEngineFixture::serve(new_store(&following), following, outside, START);
     let rig = rig.map_err(|(refused, _)| refused).unwrap();
     let errors = &rig.relay.machine().metrics().internal_errors;
-    assert_eq!((errors[&Place::Feed], errors[&Place::Keys]), (1, 1));
+    assert_eq!((errors[&InternalErrorSite::Feed], errors[&InternalErrorSite::Keys]), (1, 1));
 }
 
 #[test]
@@ -126,7 +134,7 @@ fn a_crash_between_any_two_steps_of_an_epoch_loses_nothing() {
             let held = rig.outside().held.replace(vec![]).unwrap();
             for errand in held {
                 let answer = rig.outside().run(errand);
-                rig.turn(vec![In::Answer(answer)]);
+                rig.turn(vec![RelayInput::Answer(answer)]);
             }
         }
         check(rig.again(), &mut reader, &[1, 2], &format!("after {steps} steps"));
@@ -174,7 +182,7 @@ fn a_change_that_cannot_be_stored_is_refused_and_can_be_made_again() {
 #[test]
 fn a_removal_that_is_stored_although_its_commit_failed_ends_the_device() {
     for step in 0.. {
-        let mut rig = Rig::directory();
+        let mut rig = RelayEngineFixture::directory();
         let one = rig.join("alice", 1);
         let two = rig.join("alice", 2);
         let bob = rig.join("bob", 3);
@@ -193,7 +201,9 @@ fn a_removal_that_is_stored_although_its_commit_failed_ends_the_device() {
         assert!(rig.frames(two).is_empty(), "she learns nothing of bob any more");
         rig.pass(10_000);
         let seen = rig.look(two);
-        let [Seen::Frame(unbound), Seen::Closed(4003)] = &seen[..] else { panic!("{seen:?}") };
+        let [ObservedConnEvent::Frame(unbound), ObservedConnEvent::Closed(4003)] = &seen[..] else {
+            panic!("{seen:?}")
+        };
         assert_eq!(unbound["t"], "dir.unbound");
         return;
     }
@@ -212,13 +222,13 @@ fn entries_that_are_dropped_although_the_commit_failed_end_their_device() {
         let mut rig = rig.again();
         let two = rig.enter("alice", 2);
         rig.relay.set_faults(FaultPlan::nth(step, How::AppliedButReportedLost, StoreError::Io));
-        rig.turn(vec![In::Tick]);
+        rig.turn(vec![RelayInput::Tick]);
         rig.relay.set_faults(FaultPlan::none());
         if rig.log_head("alice").unwrap().seq == LogSeq(1) {
             continue;
         }
         assert!(rig.relay.machine().metrics().store_errors > 0, "no step was its commit");
-        assert_eq!(rig.look(two), [Seen::Closed(4003)], "its binding is gone");
+        assert_eq!(rig.look(two), [ObservedConnEvent::Closed(4003)], "its binding is gone");
         return;
     }
 }

@@ -2,32 +2,32 @@
 //! Spec: §15.10
 
 use super::*;
-use crate::{ErasedBy, FeedAnswer};
+use crate::{AccountFeedResponse, ErasureCause};
 
 fn following() -> DirectoryConfig {
     DirectoryConfig { deletion_feed: true, ..config() }
 }
 
-fn deleted(accounts: &[&str], cursor: &str) -> FeedAnswer {
+fn deleted(accounts: &[&str], cursor: &str) -> AccountFeedResponse {
     let events: Vec<Value> = accounts
         .iter()
         .map(|account| json!({"kind": "account.deleted", "iss": ISSUER, "sub": format!("acc_{account}")}))
         .collect();
     let page = json!({"events": events, "cursor": cursor, "more": false});
-    FeedAnswer::Page(page.to_string().into_bytes())
+    AccountFeedResponse::Page(page.to_string().into_bytes())
 }
 
 /// Creates a directory that follows a feed with no events yet.
-fn rig() -> Rig {
-    let mut outside = Outside::new();
+fn rig() -> RelayEngineFixture {
+    let mut outside = MockDirectoryServices::new();
     outside.feed.push_back(deleted(&[], "0"));
-    Rig::serve(new_store(&following()), following(), outside, START)
+    RelayEngineFixture::serve(new_store(&following()), following(), outside, START)
         .map_err(|(refused, _)| refused)
         .unwrap()
 }
 
-fn tombstones(rig: &mut Rig, conn: ConnId, accounts: &[&str]) {
-    let mut reader = Reader::new(rig, conn);
+fn tombstones(rig: &mut RelayEngineFixture, conn: ConnId, accounts: &[&str]) {
+    let mut reader = VerifyingTestReader::new(rig, conn);
     reader.adopt(rig);
     for account in accounts {
         assert_eq!(reader.look_up(rig, account), PersonState::Erased, "{account}");
@@ -45,11 +45,13 @@ fn a_deleted_account_is_erased_and_its_devices_are_told() {
     rig.outside().feed.push_back(deleted(&["alice", "nobody"], "1"));
     rig.pass(21_600_000);
     let seen = rig.look(alice);
-    let [.., Seen::Frame(unbound), Seen::Closed(4003)] = &seen[..] else { panic!("{seen:?}") };
+    let [.., ObservedConnEvent::Frame(unbound), ObservedConnEvent::Closed(4003)] = &seen[..] else {
+        panic!("{seen:?}")
+    };
     assert_eq!(unbound["entry"]["reason"], "account_deleted");
     assert_eq!(unbound["entry"]["by"], json!(device(EPOCH_KEY)));
     tombstones(&mut rig, bob, &["alice"]);
-    assert_eq!(rig.relay.machine().metrics().erasures[&ErasedBy::Feed], 1);
+    assert_eq!(rig.relay.machine().metrics().erasures[&ErasureCause::Feed], 1);
     assert_eq!(rig.relay.machine().metrics().log_appends["unbind"], 2);
     let read_at = rig.relay.machine().gauges().directory.unwrap().feed_read_at;
     assert!(read_at.is_some_and(|at| rig.now.wall.since(at) < 60_000));
@@ -60,18 +62,18 @@ fn a_deleted_account_is_erased_and_its_devices_are_told() {
 
     // The feed starts over, and repeated events change nothing.
     let size = rig.size();
-    rig.outside().feed.extend([FeedAnswer::CursorExpired, deleted(&["alice"], "1")]);
+    rig.outside().feed.extend([AccountFeedResponse::CursorExpired, deleted(&["alice"], "1")]);
     rig.pass(21_600_000);
     assert_eq!(rig.outside().polled.last(), Some(&None));
-    assert_eq!(rig.relay.machine().metrics().erasures[&ErasedBy::Feed], 1);
+    assert_eq!(rig.relay.machine().metrics().erasures[&ErasureCause::Feed], 1);
     assert!(rig.size() > size);
     tombstones(&mut rig, bob, &["alice"]);
 }
 
 #[test]
 fn a_person_who_asks_is_forgotten_with_every_device_and_a_token_that_bound_none() {
-    let mut rig = Rig::directory();
-    let sign_in = |rig: &Rig, jti: &str| {
+    let mut rig = RelayEngineFixture::directory();
+    let sign_in = |rig: &RelayEngineFixture, jti: &str| {
         let issuer = &rig.outside.as_ref().unwrap().issuer;
         issuer.sign_in_token("alice", &device(1), rig.now.wall, jti)
     };
@@ -97,7 +99,7 @@ fn a_person_who_asks_is_forgotten_with_every_device_and_a_token_that_bound_none(
     let other = unbind(&head, UnbindReason::Removed, 2, rig.token("alice", 1));
     let itself = unbind(&other.head(), UnbindReason::Itself, 1, Authority::Itself);
     let entries = [other.to_value().unwrap(), itself.to_value().unwrap()];
-    let ask = |rig: &mut Rig, entries: &[Value], token: &str| {
+    let ask = |rig: &mut RelayEngineFixture, entries: &[Value], token: &str| {
         let erase = json!({"t": "dir.erase", "req": "e", "entries": entries, "token": token});
         rig.ask(one, &erase)
     };
@@ -110,10 +112,12 @@ fn a_person_who_asks_is_forgotten_with_every_device_and_a_token_that_bound_none(
     rig.epoch();
     for (conn, number) in [(one, 1), (two, 2)] {
         let seen = rig.look(conn);
-        let [Seen::Frame(unbound), Seen::Closed(4003)] = &seen[..] else { panic!("{seen:?}") };
+        let [ObservedConnEvent::Frame(unbound), ObservedConnEvent::Closed(4003)] = &seen[..] else {
+            panic!("{seen:?}")
+        };
         assert_eq!(unbound["entry"]["device"], json!(device(number)));
     }
-    assert_eq!(rig.relay.machine().metrics().erasures[&ErasedBy::Person], 1);
+    assert_eq!(rig.relay.machine().metrics().erasures[&ErasureCause::Person], 1);
     let bob = rig.join("bob", 3);
     tombstones(&mut rig, bob, &["alice"]);
 }
@@ -149,7 +153,7 @@ fn nothing_of_an_erased_person_stays_in_the_file() {
     assert_eq!(secrets.len(), 4);
 
     let folder = tempfile::TempDir::new().unwrap();
-    let found = |rig: &Rig, name: &str| {
+    let found = |rig: &RelayEngineFixture, name: &str| {
         let path = folder.path().join(name);
         // With PostgreSQL only the rows can be checked, because it does not overwrite deleted data.
         let rows = rig.relay.view();
@@ -179,8 +183,8 @@ fn a_person_who_was_erased_hides_nobody() {
     rig.epoch();
     let size = rig.size();
     rig.outside().held = Some(vec![]);
-    rig.turn(vec![In::Answer(Answer::Feed(deleted(&["alice"], "1")))]);
-    let ask = |rig: &mut Rig, t: &str, size: u64| {
+    rig.turn(vec![RelayInput::Answer(BackgroundJobResult::Feed(deleted(&["alice"], "1")))]);
+    let ask = |rig: &mut RelayEngineFixture, t: &str, size: u64| {
         let persons = ["alice", "bob"].map(|of| match t {
             "dir.heads" => json!(person(of)),
             _ => json!({"person": person(of)}),
@@ -214,10 +218,10 @@ fn a_page_is_stored_whole_or_read_again() {
         rig.epoch();
         rig.now = Now { wall: rig.now.wall.plus(21_600_000), mono: rig.now.mono.plus(21_600_000) };
         rig.outside().held = Some(vec![]);
-        rig.turn(vec![In::Tick]);
+        rig.turn(vec![RelayInput::Tick]);
         let page = deleted(&["alice", "carol"], "1");
         rig.relay.set_faults(FaultPlan::nth(step, how, StoreError::Full));
-        rig.turn(vec![In::Answer(Answer::Feed(page.clone()))]);
+        rig.turn(vec![RelayInput::Answer(BackgroundJobResult::Feed(page.clone()))]);
         rig.relay.set_faults(FaultPlan::none());
         let erased = rig.count("SELECT COUNT(*) FROM dir_persons WHERE erased_at IS NOT NULL");
         let cursor = rig.count("SELECT COUNT(*) FROM dir_feed WHERE cursor = '1'");
@@ -226,7 +230,11 @@ fn a_page_is_stored_whole_or_read_again() {
             "{step} {how:?}: {erased} {cursor}"
         );
         let held = rig.outside().held.take().unwrap();
-        rig.run(held.into_iter().filter(|errand| !matches!(errand, Errand::Feed(_))).collect());
+        rig.run(
+            held.into_iter()
+                .filter(|errand| !matches!(errand, RelayBackgroundJob::Feed(_)))
+                .collect(),
+        );
         rig.outside().feed.push_back(page);
         rig.pass(3_600_000);
         rig.epoch();
@@ -241,12 +249,12 @@ fn an_erasure_outlives_a_crash_before_its_epoch() {
     let bob = rig.join("bob", 2);
     assert_eq!(rig.unbind(alice, "alice", 1, 1)[0]["t"], "dir.ok");
     rig.epoch();
-    let mut reader = Reader::new(&rig, bob);
+    let mut reader = VerifyingTestReader::new(&rig, bob);
     reader.adopt(&mut rig);
     assert_eq!(devices_of(&reader.look_up(&mut rig, "alice")), []);
     // She has no device left, so nothing in her log says that she was erased.
     rig.outside().held = Some(vec![]);
-    rig.turn(vec![In::Answer(Answer::Feed(deleted(&["alice"], "1")))]);
+    rig.turn(vec![RelayInput::Answer(BackgroundJobResult::Feed(deleted(&["alice"], "1")))]);
     let mut rig = rig.again_with(following());
     rig.epoch();
     let bob = rig.enter("bob", 2);
@@ -256,11 +264,14 @@ fn an_erasure_outlives_a_crash_before_its_epoch() {
 #[test]
 fn a_relay_that_the_feed_does_not_know_says_so() {
     let mut rig = rig();
-    rig.outside().feed.extend([FeedAnswer::Unauthorized, FeedAnswer::Unauthorized]);
+    rig.outside()
+        .feed
+        .extend([AccountFeedResponse::Unauthorized, AccountFeedResponse::Unauthorized]);
     rig.pass(21_600_000);
-    let told =
-        |rig: &Rig| rig.logs.iter().filter(|event| **event == Event::FeedUnauthorized).count();
-    assert_eq!(rig.ready.last().unwrap(), &[Unready::FeedUnauthorized]);
+    let told = |rig: &RelayEngineFixture| {
+        rig.logs.iter().filter(|event| **event == RelayLogEvent::FeedUnauthorized).count()
+    };
+    assert_eq!(rig.ready.last().unwrap(), &[NotReadyReason::FeedUnauthorized]);
     assert_eq!(told(&rig), 1);
     rig.pass(3_600_000);
     assert_eq!(told(&rig), 1, "once");
@@ -293,7 +304,7 @@ fn after_a_long_silence_those_are_erased_of_whom_nobody_heard() {
     rig.pass(DAY_MS / 2 + 60_000);
     assert_eq!(rig.count(erased), 1);
     tombstones(&mut rig, alice, &["carol"]);
-    assert_eq!(rig.relay.machine().metrics().erasures[&ErasedBy::Dormant], 1);
+    assert_eq!(rig.relay.machine().metrics().erasures[&ErasureCause::Dormant], 1);
     assert_eq!(
         rig.count("SELECT COUNT(*) FROM dir_feed WHERE gap_from IS NULL"),
         1,
@@ -303,20 +314,20 @@ fn after_a_long_silence_those_are_erased_of_whom_nobody_heard() {
 
 #[test]
 fn a_directory_that_signs_no_heads_is_stale() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let now = rig.now.wall;
-    let unready = |rig: &Rig, after| rig.relay.machine().unready(now.plus(after));
+    let unready = |rig: &RelayEngineFixture, after| rig.relay.machine().unready(now.plus(after));
     assert_eq!(unready(&rig, 1_200_000), []);
-    assert_eq!(unready(&rig, 1_200_001), [Unready::DirectoryStale]);
+    assert_eq!(unready(&rig, 1_200_001), [NotReadyReason::DirectoryStale]);
     rig.pass(600_000);
     assert_eq!(unready(&rig, 1_200_001), []);
 
-    let mut outside = Outside::new();
+    let mut outside = MockDirectoryServices::new();
     outside.down = true;
-    let mut rig = Rig::serve(new_store(&config()), config(), outside, START)
+    let mut rig = RelayEngineFixture::serve(new_store(&config()), config(), outside, START)
         .map_err(|(refused, _)| refused)
         .unwrap();
-    assert_eq!(unready(&rig, 0), [Unready::JellyKeysMissing]);
+    assert_eq!(unready(&rig, 0), [NotReadyReason::JellyKeysMissing]);
     rig.outside().down = false;
     rig.pass(30_000);
     assert_eq!(unready(&rig, 0), []);

@@ -4,13 +4,13 @@
 use super::*;
 
 /// Creates a directory whose persons belong to no organisation.
-fn of_strangers() -> Rig {
-    Rig::directory().again_with(DirectoryConfig { org_domains: vec![], ..config() })
+fn of_strangers() -> RelayEngineFixture {
+    RelayEngineFixture::directory().again_with(DirectoryConfig { org_domains: vec![], ..config() })
 }
 
 #[test]
 fn colleagues_are_not_paced() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     rig.bind("bob", 2);
     for _ in 0..25 {
@@ -46,7 +46,7 @@ fn a_stranger_is_paced_and_a_resend_is_not_paced_again() {
 
 #[test]
 fn a_request_reaches_each_device_once() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     for number in 2..4 {
         rig.bind("bob", number);

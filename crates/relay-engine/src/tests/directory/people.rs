@@ -4,7 +4,7 @@
 use super::*;
 use messaging_core::directory::testing::host_claims;
 
-impl Rig {
+impl RelayEngineFixture {
     /// Binds and connects the device of a person whose address is in another domain.
     pub(super) fn join_from_elsewhere(&mut self, account: &str, number: u8) -> ConnId {
         let mut claims = host_claims(account, &device(number), self.now.wall);
@@ -14,7 +14,7 @@ impl Rig {
         let conn = self.open();
         let bound = self.ask(conn, &json!({"t": "dir.bind", "req": "b", "entry": entry}));
         assert_eq!(bound.last().unwrap()["t"], "dir.ok", "{bound:?}");
-        self.turn(vec![In::Closed { conn }]);
+        self.turn(vec![RelayInput::Closed { conn }]);
         self.enter(account, number)
     }
 
@@ -56,7 +56,7 @@ fn of(account: &str) -> Value {
 
 #[test]
 fn persons_are_found_within_their_organisation_and_by_their_address() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     let bob = rig.join("bob", 2);
     let eve = rig.join_from_elsewhere("eve", 3);
@@ -76,7 +76,7 @@ fn persons_are_found_within_their_organisation_and_by_their_address() {
 
 #[test]
 fn an_operator_who_changes_the_domains_changes_the_organisations() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     rig.bind("bob", 2);
     let alice = rig.join("alice", 1);
     let by_handle = json!({"t": "dir.resolve", "handle": "bob"});
@@ -91,7 +91,7 @@ fn an_operator_who_changes_the_domains_changes_the_organisations() {
 
 #[test]
 fn whoever_watches_a_person_is_told_of_each_epoch_that_changes_them() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     let bob = rig.join("bob", 2);
     rig.epoch();
@@ -122,7 +122,7 @@ fn whoever_watches_a_person_is_told_of_each_epoch_that_changes_them() {
 
 #[test]
 fn presence_is_told_to_the_persons_audience_alone() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     let bob = rig.join("bob", 2);
     let eve = rig.join_from_elsewhere("eve", 3);
@@ -136,15 +136,17 @@ fn presence_is_told_to_the_persons_audience_alone() {
     assert!(rig.frames(eve).is_empty(), "she learns nothing, not even that alice is there");
 
     // They write to each other. A receipt does not count as writing.
-    let letter =
-        |rig: &mut Rig, (conn, from): (ConnId, (&str, u8)), to: (&str, u8), receipt: bool| {
-            let mut env = rig.letter(from, to);
-            if receipt {
-                env["type"] = json!("receipt");
-                sign(&mut env, &key(from.1));
-            }
-            assert_eq!(rig.ask(conn, &send(&env)), [acked(&env)]);
-        };
+    let letter = |rig: &mut RelayEngineFixture,
+                  (conn, from): (ConnId, (&str, u8)),
+                  to: (&str, u8),
+                  receipt: bool| {
+        let mut env = rig.letter(from, to);
+        if receipt {
+            env["type"] = json!("receipt");
+            sign(&mut env, &key(from.1));
+        }
+        assert_eq!(rig.ask(conn, &send(&env)), [acked(&env)]);
+    };
     letter(&mut rig, (eve, ("eve", 3)), ("alice", 1), false);
     letter(&mut rig, (alice, ("alice", 1)), ("eve", 3), true);
     assert_eq!(
@@ -161,7 +163,7 @@ fn presence_is_told_to_the_persons_audience_alone() {
     let here = rig.here("alice", 1, 2);
     rig.say(alice, &json!({"t": "presence", "env": here}));
     assert_eq!(rig.frames(eve), [delivered(&here)]);
-    rig.turn(vec![In::Closed { conn: alice }]);
+    rig.turn(vec![RelayInput::Closed { conn: alice }]);
     assert!(
         rig.frames(bob).iter().all(|frame| frame["t"] != "peer"),
         "and no notice that she left"
@@ -170,7 +172,7 @@ fn presence_is_told_to_the_persons_audience_alone() {
 
 #[test]
 fn a_removed_device_watches_nobody_from_then_on() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let one = rig.join("alice", 1);
     let two = rig.join("alice", 2);
     let bob = rig.join("bob", 3);
@@ -190,7 +192,7 @@ fn a_removed_device_watches_nobody_from_then_on() {
 
 #[test]
 fn a_removed_device_is_not_told_the_presences_that_wait_for_its_socket() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let one = rig.join("alice", 1);
     let two = rig.join("alice", 2);
     let bob = rig.join("bob", 3);
@@ -202,14 +204,14 @@ fn a_removed_device_is_not_told_the_presences_that_wait_for_its_socket() {
     rig.done(two, &json!({"t": "presence.watch", "persons": [person("bob")]}));
     assert_eq!(rig.relay.machine().conns.link(two).unwrap().presences, [device(3)]);
     assert_eq!(rig.unbind(one, "alice", 2, 1)[0]["t"], "dir.ok");
-    rig.turn(vec![In::Drained { conn: two, bytes: usize::MAX }]);
+    rig.turn(vec![RelayInput::Drained { conn: two, bytes: usize::MAX }]);
     assert!(!rig.relay.machine().conns.link(two).unwrap().paused);
     assert!(rig.frames(two).is_empty(), "she learns nothing of bob any more");
 }
 
 #[test]
 fn budgets_are_spent_by_what_they_are_for() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     let limited = |frames: &[Value], id: &str| {
         nacked(frames, &json!(id), "rate_limited");
@@ -223,7 +225,7 @@ fn budgets_are_spent_by_what_they_are_for() {
     assert_eq!(rig.ask(alice, &json!({"t": "dir.sth", "req": "h"}))[0]["t"], "dir.sthIs");
 
     // Refused attests cost nothing. Accepted ones are limited to two a day.
-    let attest = |rig: &Rig| {
+    let attest = |rig: &RelayEngineFixture| {
         let op = LogOp::Attest { label: None, kind: None };
         let entry = rig.entry("alice", &op, 1, rig.token("alice", 1), 1);
         json!({"t": "dir.append", "req": "a", "entry": entry})
@@ -251,7 +253,7 @@ fn budgets_are_spent_by_what_they_are_for() {
         } else {
             limited(&reply, "h");
         }
-        rig.turn(vec![In::Closed { conn }]);
+        rig.turn(vec![RelayInput::Closed { conn }]);
     }
     let conn = rig.open_from("203.0.113.10");
     assert_eq!(rig.ask(conn, &read).last().unwrap()["t"], "dir.sthIs");
@@ -259,7 +261,7 @@ fn budgets_are_spent_by_what_they_are_for() {
 
 #[test]
 fn a_presence_reads_no_watchers_profile_after_another_person_signs_in() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     let watchers = Vec::from_iter((2..12).map(|n| rig.join(&format!("watcher{n}"), n)));
     for conn in &watchers {
@@ -278,11 +280,11 @@ fn a_presence_reads_no_watchers_profile_after_another_person_signs_in() {
 
 #[test]
 fn a_watcher_who_leaves_the_organisation_sees_no_further_presence() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let bob = rig.join("bob", 2);
     rig.done(bob, &json!({"t": "presence.watch", "persons": [person("alice")]}));
     let alice = rig.join("alice", 1);
-    let seen_by_bob = |rig: &mut Rig, seq| {
+    let seen_by_bob = |rig: &mut RelayEngineFixture, seq| {
         let here = rig.here("alice", 1, seq);
         rig.say(alice, &json!({"t": "presence", "env": here}));
         rig.frames(bob).contains(&delivered(&here))
@@ -296,7 +298,7 @@ fn a_watcher_who_leaves_the_organisation_sees_no_further_presence() {
 
 #[test]
 fn a_list_longer_than_one_lookup_is_answered_with_each_presence_once() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     rig.relay.machine_mut().limit_sign_ins(100);
     let accounts = Vec::from_iter((0..35).map(|n| format!("colleague{n}")));
     let mut expected = Vec::new();

@@ -4,7 +4,7 @@
 use super::*;
 use messaging_core::directory::CommittedPerson;
 
-fn proof(rig: &Rig, conn: ConnId, number: u8) -> Value {
+fn proof(rig: &RelayEngineFixture, conn: ConnId, number: u8) -> Value {
     let (_, nonce) = rig.preparers[&conn];
     let challenge = Challenge { relay: RELAY.to_owned(), nonce };
     json!(DirReadProof::sign(&challenge, &rig.realm(), &key(number)).unwrap())
@@ -12,12 +12,12 @@ fn proof(rig: &Rig, conn: ConnId, number: u8) -> Value {
 
 #[test]
 fn a_stranger_reads_heads_and_a_device_its_own_persons_log() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     rig.join("alice", 1);
     rig.join("bob", 2);
     rig.epoch();
     let conn = rig.open_and_skip_challenge();
-    let mut reader = Reader::new(&rig, conn);
+    let mut reader = VerifyingTestReader::new(&rig, conn);
     reader.adopt(&mut rig);
     let CommittedPerson::Live { value } = reader.head_of(&mut rig, "alice").committed else {
         panic!("live")
@@ -50,7 +50,7 @@ fn a_stranger_reads_heads_and_a_device_its_own_persons_log() {
 
 #[test]
 fn a_device_learns_whose_it_is_when_an_epoch_says_so() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let ask = |number| json!({"t": "dir.device", "req": "d", "device": device(number)});
     let conn = rig.open_and_skip_challenge();
     rig.bind("alice", 1);
@@ -65,7 +65,7 @@ fn a_device_learns_whose_it_is_when_an_epoch_says_so() {
 
 #[test]
 fn tree_heads_are_proven_at_every_size() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     for _ in 0..6 {
         rig.pass(600_000);
@@ -108,14 +108,14 @@ fn tree_heads_are_proven_at_every_size() {
 
 #[test]
 fn persons_are_served_at_the_last_32_epochs_as_each_committed_them() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     let name = |number: u8| format!("p{number}");
     let mut readers = Vec::new();
     for number in 10..50 {
         rig.bind(&name(number), number);
         rig.epoch();
-        let mut reader = Reader::new(&rig, alice);
+        let mut reader = VerifyingTestReader::new(&rig, alice);
         reader.adopt(&mut rig);
         readers.push((number, reader));
     }
@@ -140,9 +140,9 @@ fn persons_are_served_at_the_last_32_epochs_as_each_committed_them() {
 
 #[test]
 fn a_replaced_statement_goes_when_no_epoch_shows_it() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
-    let stored = |rig: &Rig| {
+    let stored = |rig: &RelayEngineFixture| {
         let rows = rig
             .relay
             .view()
@@ -160,7 +160,7 @@ fn a_replaced_statement_goes_when_no_epoch_shows_it() {
     rig.publish(alice, "alice", 1, 3);
     rig.epoch();
     assert_eq!(stored(&rig), [2, 3]);
-    let mut reader = Reader::new(&rig, alice);
+    let mut reader = VerifyingTestReader::new(&rig, alice);
     reader.adopt(&mut rig);
     let PersonState::Live(held) = reader.look_up(&mut rig, "alice") else { panic!("live") };
     assert_eq!(held.keys[&device(1)].seq, KeysSeq(3));
@@ -168,7 +168,7 @@ fn a_replaced_statement_goes_when_no_epoch_shows_it() {
 
 #[test]
 fn a_full_frame_holds_fewer_views_and_the_rest_is_asked_again() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     let names: Vec<String> = (0..40).map(|n| format!("p{n}")).collect();
 

@@ -3,10 +3,10 @@
 
 use super::*;
 
-fn refused(rig: Rig, config: DirectoryConfig) -> DirectoryRefused {
+fn refused(rig: RelayEngineFixture, config: DirectoryConfig) -> DirectoryStartError {
     let now = rig.now;
     let outside = rig.outside.unwrap();
-    match Rig::serve(rig.relay.into_store(), config, outside, now) {
+    match RelayEngineFixture::serve(rig.relay.into_store(), config, outside, now) {
         Ok(_) => panic!("it started"),
         Err((refused, _)) => refused,
     }
@@ -14,7 +14,7 @@ fn refused(rig: Rig, config: DirectoryConfig) -> DirectoryRefused {
 
 #[test]
 fn a_realm_is_fixed_at_its_first_start() {
-    let rig = Rig::directory();
+    let rig = RelayEngineFixture::directory();
     let documents = rig.relay.machine().documents().unwrap().clone();
     let realm: Value = serde_json::from_str(&documents.realm).unwrap();
     assert_eq!(
@@ -29,17 +29,20 @@ fn a_realm_is_fixed_at_its_first_start() {
     );
     let rig = rig.again();
     let other = DirectoryConfig { issuer: "https://other.example".to_owned(), ..config() };
-    assert_eq!(refused(rig, other), DirectoryRefused::OtherRealm("issuer"));
+    assert_eq!(refused(rig, other), DirectoryStartError::OtherRealm("issuer"));
     let other = DirectoryConfig { resource: "https://messagign.example".to_owned(), ..config() };
-    assert_eq!(refused(Rig::directory(), other), DirectoryRefused::OtherRealm("resource"));
-    assert!(Rig::new().relay.machine().documents().is_none());
+    assert_eq!(
+        refused(RelayEngineFixture::directory(), other),
+        DirectoryStartError::OtherRealm("resource")
+    );
+    assert!(RelayEngineFixture::new().relay.machine().documents().is_none());
 }
 
 #[test]
 fn a_key_is_changed_with_the_key_before_and_clients_follow() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
-    let mut reader = Reader::new(&rig, alice);
+    let mut reader = VerifyingTestReader::new(&rig, alice);
     reader.adopt(&mut rig);
     let next = |epoch_key: u8, previous: Option<u8>| DirectoryConfig {
         epoch_key: key(epoch_key),
@@ -48,7 +51,7 @@ fn a_key_is_changed_with_the_key_before_and_clients_follow() {
     };
     let mut rig = rig.again_with(next(201, Some(200)));
     assert_eq!(rig.size(), 2, "the new key signs at once");
-    assert!(rig.logs.contains(&Event::Rotated { from_size: 2 }));
+    assert!(rig.logs.contains(&RelayLogEvent::Rotated { from_size: 2 }));
     let conn = rig.enter("alice", 1);
     reader.conn = conn;
     reader.adopt(&mut rig);
@@ -58,7 +61,7 @@ fn a_key_is_changed_with_the_key_before_and_clients_follow() {
 
     let mut rig = rig.again_with(next(202, Some(201)));
     let conn = rig.enter("alice", 1);
-    let mut late = Reader::new(&rig, conn);
+    let mut late = VerifyingTestReader::new(&rig, conn);
     late.adopt(&mut rig);
     assert_eq!(
         late.adopted.as_ref().unwrap().key,
@@ -71,38 +74,47 @@ fn a_key_is_changed_with_the_key_before_and_clients_follow() {
         "homes pin the first key for ever"
     );
     let rig = rig.again_with(next(202, None));
-    assert_eq!(refused(rig, next(203, None)), DirectoryRefused::EpochKey);
+    assert_eq!(refused(rig, next(203, None)), DirectoryStartError::EpochKey);
     for (used, previous) in [(200, Some(201)), (200, None)] {
-        let rig = Rig::directory().again_with(next(201, Some(200)));
-        assert_eq!(refused(rig, next(used, previous)), DirectoryRefused::UsedKey, "{previous:?}");
+        let rig = RelayEngineFixture::directory().again_with(next(201, Some(200)));
+        assert_eq!(
+            refused(rig, next(used, previous)),
+            DirectoryStartError::UsedKey,
+            "{previous:?}"
+        );
     }
-    let rig = Rig::directory();
-    assert_eq!(refused(rig, next(203, Some(204))), DirectoryRefused::EpochKey);
+    let rig = RelayEngineFixture::directory();
+    assert_eq!(refused(rig, next(203, Some(204))), DirectoryStartError::EpochKey);
 }
 
 #[test]
 fn a_store_behind_its_witness_does_not_start() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let copy = Store::copy_of(&rig.relay.view(), &DIRECTORY_RELAY).unwrap();
     rig.bind("alice", 1);
     rig.epoch();
     let line = rig.outside().witness[1];
     let witness = rig.outside().witness.clone();
-    let outside = |witness: Vec<WitnessLine>| Outside { witness, ..Outside::new() };
-    let behind = |fork, held| DirectoryRefused::BehindWitness {
+    let outside = |witness: Vec<WitnessLine>| MockDirectoryServices {
+        witness,
+        ..MockDirectoryServices::new()
+    };
+    let behind = |fork, held| DirectoryStartError::BehindWitness {
         held,
         witnessed: 2,
         witnessed_at: line.ts,
         fork,
     };
-    let Err((found, copy)) = Rig::serve(copy, config(), outside(witness.clone()), rig.now) else {
+    let Err((found, copy)) =
+        RelayEngineFixture::serve(copy, config(), outside(witness.clone()), rig.now)
+    else {
         panic!("it started")
     };
     assert_eq!(found, behind(false, 1));
 
     // The restored backup runs on without the witness file. Once the file is back, the two
     // histories must be detected as different.
-    let mut other = Rig::serve(copy, config(), outside(vec![]), rig.now)
+    let mut other = RelayEngineFixture::serve(copy, config(), outside(vec![]), rig.now)
         .map_err(|(refused, _)| refused)
         .unwrap();
     other.pass(600_000);
@@ -111,12 +123,12 @@ fn a_store_behind_its_witness_does_not_start() {
 
     let foreign = WitnessLine { realm: Hash::from_bytes(&[1; 32]), ..line };
     rig.outside().witness = vec![foreign];
-    assert_eq!(refused(rig, config()), DirectoryRefused::OtherWitness);
+    assert_eq!(refused(rig, config()), DirectoryStartError::OtherWitness);
 }
 
 #[test]
 fn a_missing_witness_is_written_again_from_the_store() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     rig.bind("alice", 1);
     rig.epoch();
     rig.pass(600_000);
@@ -130,7 +142,7 @@ fn a_missing_witness_is_written_again_from_the_store() {
 
 #[test]
 fn missing_lines_are_made_in_pieces() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     for _ in 0..4 {
         rig.pass(600_000);
     }
@@ -150,13 +162,13 @@ fn missing_lines_are_made_in_pieces() {
 
 #[test]
 fn a_log_whose_key_is_missing_waits_for_it_and_is_not_damaged() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     rig.bind("alice", 1);
     rig.epoch();
     rig.relay.store().write(|tx| tx.execute("DELETE FROM dir_jelly_keys", ())).unwrap();
     rig.outside().down = true;
     let mut rig = rig.again();
-    let hello = |rig: &mut Rig| {
+    let hello = |rig: &mut RelayEngineFixture| {
         let conn = rig.open_and_skip_challenge();
         let hello = rig.hosted(conn, "alice", 1);
         rig.say(conn, &hello);
@@ -185,7 +197,7 @@ fn a_store_that_disagrees_with_its_last_head_does_not_start() {
         "UPDATE dir_epochs SET map_root = zeroes WHERE epoch = 1",
         "DELETE FROM dir_epochs WHERE epoch = 0",
     ] {
-        let mut rig = Rig::directory();
+        let mut rig = RelayEngineFixture::directory();
         rig.bind("alice", 1);
         rig.epoch();
         rig.outside().witness.clear();
@@ -193,22 +205,22 @@ fn a_store_that_disagrees_with_its_last_head_does_not_start() {
             .store()
             .write(|tx| tx.execute(&damage.replace("zeroes", zeroes(tx)), ()))
             .unwrap();
-        assert_eq!(refused(rig, config()), DirectoryRefused::Disagrees, "{damage}");
+        assert_eq!(refused(rig, config()), DirectoryStartError::Disagrees, "{damage}");
     }
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     rig.bind("alice", 1);
     rig.epoch();
     rig.relay.store().write(|tx| tx.execute("UPDATE dir_map SET edge = ?1", [[0_u8; 32]])).unwrap();
     let mut rig = rig.again();
     let conn = rig.enter("alice", 1);
-    let mut reader = Reader::new(&rig, conn);
+    let mut reader = VerifyingTestReader::new(&rig, conn);
     reader.adopt(&mut rig);
     assert_eq!(devices_of(&reader.look_up(&mut rig, "alice")), [device(1)], "edges are made again");
 }
 
 #[test]
 fn a_log_that_does_not_verify_is_not_served_and_the_others_are() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     rig.bind("alice", 1);
     rig.bind("bob", 2);
     rig.epoch();
@@ -235,10 +247,10 @@ fn a_log_that_does_not_verify_is_not_served_and_the_others_are() {
     assert_eq!(ask(&["alice"]), [] as [Value; 0]);
     assert_eq!(ask(&["alice", "bob"]), [json!(person("bob"))], "she hides nobody");
     assert_eq!(rig.relay.machine().gauges().directory.unwrap().refused, 1);
-    let told = |event: &Event| matches!(event, Event::PersonRefused { .. });
+    let told = |event: &RelayLogEvent| matches!(event, RelayLogEvent::PersonRefused { .. });
     assert_eq!(rig.logs.iter().filter(|event| told(event)).count(), 1);
 
-    let mut reader = Reader::new(&rig, bob);
+    let mut reader = VerifyingTestReader::new(&rig, bob);
     reader.adopt(&mut rig);
     assert_eq!(devices_of(&reader.look_up(&mut rig, "bob")), [device(2)]);
 }

@@ -4,12 +4,12 @@
 use super::*;
 use messaging_core::directory::testing::host_claims;
 
-impl Rig {
+impl RelayEngineFixture {
     /// Asks over a connection of its own, before `hello`.
     fn ask_from(&mut self, address: &str, frame: &Value) -> Vec<Value> {
         let conn = self.open_from(address);
         let replies = self.ask(conn, frame);
-        self.turn(vec![In::Closed { conn }]);
+        self.turn(vec![RelayInput::Closed { conn }]);
         replies
     }
 }
@@ -27,7 +27,7 @@ fn limited(frames: &[Value], id: &str) -> u64 {
 
 #[test]
 fn a_storm_of_bindings_costs_its_own_address_alone() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     // With another account's token, each of the first requests is validated.
     let forged = bind(&rig.entry("eve", &bind_op(), 1, rig.token("mallory", 1), 1));
     for _ in 0..20 {
@@ -48,7 +48,7 @@ fn a_storm_of_bindings_costs_its_own_address_alone() {
 
 #[test]
 fn a_person_has_ten_devices_and_binds_ten_a_day() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     for number in 2..=10 {
         rig.bind("alice", number);
@@ -65,7 +65,7 @@ fn a_person_has_ten_devices_and_binds_ten_a_day() {
 
 #[test]
 fn lookups_over_the_limit_are_refused_and_others_are_served() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     let bob = rig.join("bob", 2);
     rig.epoch();
@@ -90,13 +90,13 @@ fn lookups_over_the_limit_are_refused_and_others_are_served() {
 }
 
 /// A page of the feed that deletes these accounts.
-fn page(accounts: std::ops::Range<u32>, more: bool) -> FeedAnswer {
+fn page(accounts: std::ops::Range<u32>, more: bool) -> AccountFeedResponse {
     let events: Vec<Value> = accounts
         .clone()
         .map(|number| json!({"kind": "account.deleted", "iss": ISSUER, "sub": format!("acc_a{number}")}))
         .collect();
     let page = json!({"events": events, "cursor": accounts.end.to_string(), "more": more});
-    FeedAnswer::Page(page.to_string().into_bytes())
+    AccountFeedResponse::Page(page.to_string().into_bytes())
 }
 
 #[test]
@@ -104,9 +104,9 @@ fn a_hundred_thousand_deletions_come_page_by_page_and_others_are_served_between(
     const PAGE: u32 = 1_000;
     const PAGES: u32 = 100;
     let config = || DirectoryConfig { deletion_feed: true, ..config() };
-    let mut outside = Outside::new();
+    let mut outside = MockDirectoryServices::new();
     outside.feed.push_back(page(0..0, false));
-    let started = Rig::serve(new_store(&config()), config(), outside, START);
+    let started = RelayEngineFixture::serve(new_store(&config()), config(), outside, START);
     let mut rig = started.map_err(|(refused, _)| refused).unwrap();
     let bob = rig.join("bob", 150);
     // Every tenth page has one account that exists here.
@@ -124,39 +124,43 @@ fn a_hundred_thousand_deletions_come_page_by_page_and_others_are_served_between(
     for number in 0..PAGES {
         let asked = rig.outside().held.replace(vec![]).unwrap();
         let (feed, rest): (Vec<_>, Vec<_>) =
-            asked.into_iter().partition(|errand| matches!(errand, Errand::Feed(_)));
-        let [Errand::Feed(ask)] = &feed[..] else { panic!("one page at a time: {feed:?}") };
+            asked.into_iter().partition(|errand| matches!(errand, RelayBackgroundJob::Feed(_)));
+        let [RelayBackgroundJob::Feed(ask)] = &feed[..] else {
+            panic!("one page at a time: {feed:?}")
+        };
         assert_eq!(ask.cursor.as_deref(), Some(&*(number * PAGE).to_string()));
         for errand in rest {
             let answer = rig.outside().run(errand);
-            rig.turn(vec![In::Answer(answer)]);
+            rig.turn(vec![RelayInput::Answer(answer)]);
         }
         let steps = rig.relay.steps();
         let answer = page(number * PAGE..(number + 1) * PAGE, number + 1 < PAGES);
-        rig.turn(vec![In::Answer(Answer::Feed(answer))]);
+        rig.turn(vec![RelayInput::Answer(BackgroundJobResult::Feed(answer))]);
         let written = rig.relay.steps() - steps;
         assert!(written < 40, "page {number}: {written} writes for one person and a cursor");
         assert_eq!(rig.ask(bob, &sth)[0]["t"], "dir.sthIs", "between two pages");
-        rig.turn(vec![In::Tick]);
+        rig.turn(vec![RelayInput::Tick]);
     }
     rig.release();
     rig.pass(20_000);
-    assert_eq!(rig.relay.machine().metrics().erasures[&crate::ErasedBy::Feed], 10);
-    let mut reader = Reader::new(&rig, bob);
+    assert_eq!(rig.relay.machine().metrics().erasures[&crate::ErasureCause::Feed], 10);
+    let mut reader = VerifyingTestReader::new(&rig, bob);
     reader.adopt(&mut rig);
     for account in known {
         assert_eq!(reader.look_up(&mut rig, &format!("a{account}")), PersonState::Erased);
     }
 
     // A larger page is rejected.
-    let size = |rig: &Rig| rig.count("SELECT COUNT(*) FROM dir_feed WHERE cursor = '100000'");
+    let size = |rig: &RelayEngineFixture| {
+        rig.count("SELECT COUNT(*) FROM dir_feed WHERE cursor = '100000'")
+    };
     assert_eq!(size(&rig), 1);
-    rig.turn(vec![In::Answer(Answer::Feed(page(0..PAGE + 1, false)))]);
+    rig.turn(vec![RelayInput::Answer(BackgroundJobResult::Feed(page(0..PAGE + 1, false)))]);
     assert_eq!(size(&rig), 1, "one that is counts as no answer");
 }
 
 /// A token of each wrong kind for a device of an account.
-fn wrong_tokens(rig: &Rig, account: &str, about: u8) -> Vec<(&'static str, String)> {
+fn wrong_tokens(rig: &RelayEngineFixture, account: &str, about: u8) -> Vec<(&'static str, String)> {
     let issuer = &rig.outside.as_ref().unwrap().issuer;
     let now = rig.now.wall;
     let good = host_claims(account, &device(about), now);
@@ -208,7 +212,7 @@ fn wrong_tokens(rig: &Rig, account: &str, about: u8) -> Vec<(&'static str, Strin
 
 #[test]
 fn a_token_of_every_wrong_kind_is_refused_by_its_name() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     for (at, (what, token)) in wrong_tokens(&rig, "bob", 2).into_iter().enumerate() {
         let entry = rig.entry("bob", &bind_op(), 2, Authority::Jelly { token }, 2);
         let replies = rig.ask_from(&format!("203.0.113.{at}"), &bind(&entry));

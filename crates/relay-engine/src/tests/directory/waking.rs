@@ -2,13 +2,13 @@
 //! Spec: §7
 
 use super::*;
-use crate::Why;
+use crate::HostWakeReason;
 use messaging_core::b64;
 use messaging_core::ids::Sig;
 
 const URL: &str = "https://id.example/hosts/hst_1/wake";
 
-impl Rig {
+impl RelayEngineFixture {
     fn ticket(&self) -> String {
         let segment = |value: Value| b64::encode(value.to_string().as_bytes());
         let header = segment(json!({"typ": "jelly-wake+jwt", "alg": "EdDSA"}));
@@ -25,7 +25,7 @@ impl Rig {
 
 #[test]
 fn a_sleeping_host_is_woken_by_its_own_persons_mail() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let one = rig.join("alice", 1);
     let two = rig.join("alice", 2);
     let conn = rig.open();
@@ -33,17 +33,18 @@ fn a_sleeping_host_is_woken_by_its_own_persons_mail() {
     nacked(&rig.arm(one, "https://evil.example/hosts/hst_1/wake"), &json!("w"), "invalid_request");
     nacked(&rig.arm(one, "https://id.example/hosts/hst_2/wake"), &json!("w"), "forbidden");
     assert_eq!(rig.arm(one, URL), [json!({"t": "dir.ok", "req": "w"})]);
-    let mail = |rig: &mut Rig| {
+    let mail = |rig: &mut RelayEngineFixture| {
         let env = rig.letter(("alice", 2), ("alice", 1));
         assert_eq!(rig.ask(two, &send(&env)), [acked(&env)]);
     };
     mail(&mut rig);
     assert!(rig.outside().woken.is_empty(), "it is there");
-    rig.turn(vec![In::Closed { conn: one }]);
+    rig.turn(vec![RelayInput::Closed { conn: one }]);
     mail(&mut rig);
     let ask = rig.outside().woken.pop().unwrap();
     assert_eq!((ask.device, ask.url.as_str()), (device(1), URL));
-    let told = Event::WakePresented { device: device(1), why: Why::Own, status: 202 };
+    let told =
+        RelayLogEvent::WakePresented { device: device(1), why: HostWakeReason::Own, status: 202 };
     assert!(rig.logs.contains(&told));
     assert!(!format!("{:?}", rig.logs).contains(&ask.ticket));
     rig.pass(120_000);
@@ -53,11 +54,11 @@ fn a_sleeping_host_is_woken_by_its_own_persons_mail() {
 
 #[test]
 fn a_host_that_did_not_hear_is_asked_again_also_by_the_next_process() {
-    let mut rig = Rig::directory();
+    let mut rig = RelayEngineFixture::directory();
     let one = rig.join("alice", 1);
     let two = rig.join("alice", 2);
     rig.arm(one, URL);
-    rig.turn(vec![In::Closed { conn: one }]);
+    rig.turn(vec![RelayInput::Closed { conn: one }]);
     rig.outside().wake_status = 503;
     let env = rig.letter(("alice", 2), ("alice", 1));
     rig.ask(two, &send(&env));
@@ -77,7 +78,7 @@ fn a_host_that_did_not_hear_is_asked_again_also_by_the_next_process() {
 #[test]
 fn a_ticket_is_forgotten_when_it_is_disarmed_or_its_device_removed() {
     for removed in [false, true] {
-        let mut rig = Rig::directory();
+        let mut rig = RelayEngineFixture::directory();
         let one = rig.join("alice", 1);
         let two = rig.join("alice", 2);
         rig.arm(one, URL);

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use messaging_core::limits::EPOCH_MIN_MS;
 use messaging_core::time::{Mono, Ms, Now};
-use messaging_relay_engine::{Answer, ConnId, Errand, In};
+use messaging_relay_engine::{BackgroundJobResult, ConnId, RelayBackgroundJob, RelayInput};
 use messaging_testkit::crowd::{Crowd, Line, People, Problem, run};
 use messaging_testkit::dice::Dice;
 use sha2::{Digest as _, Sha256};
@@ -91,7 +91,7 @@ fn make(db: &Path, persons: u32) -> Result<(), Problem> {
 }
 
 /// The result of a job that ran outside the engine, and how long the job took.
-type Done = (Answer, Duration);
+type Done = (BackgroundJobResult, Duration);
 
 /// The directory, running in real time except while its clock is paused.
 struct Live {
@@ -138,15 +138,15 @@ impl Live {
             }
             let mut stores = false;
             while let Ok((answer, took)) = self.answers.try_recv() {
-                if matches!(answer, Answer::Epoch(_)) {
+                if matches!(answer, BackgroundJobResult::Epoch(_)) {
                     self.hashed = took;
                     stores = true;
                 }
-                inputs.push(In::Answer(answer));
+                inputs.push(RelayInput::Answer(answer));
             }
             let now = self.now();
             if self.crowd.deadline().is_some_and(|at| at <= now.mono) {
-                inputs.push(In::Tick);
+                inputs.push(RelayInput::Tick);
             }
             if inputs.is_empty() {
                 std::thread::sleep(Duration::from_micros(200));
@@ -172,7 +172,7 @@ impl Live {
         Ok(seen)
     }
 
-    fn lookup(&mut self) -> Result<In, Problem> {
+    fn lookup(&mut self) -> Result<RelayInput, Problem> {
         self.asked += 1;
         let person = People::person(u32::try_from(self.dice.below(self.persons.into()))?);
         let conn = usize::try_from(self.asked)? % self.askers.len().max(1);
@@ -181,7 +181,7 @@ impl Live {
         Ok(self.crowd.frame(conn, &text).ok_or("a closed connection")?)
     }
 
-    fn send(&self, errand: Errand) {
+    fn send(&self, errand: RelayBackgroundJob) {
         let answers = self.way_back.clone();
         std::thread::spawn(move || {
             let began = Instant::now();

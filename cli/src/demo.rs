@@ -12,7 +12,7 @@ mod websocket;
 use std::time::Duration;
 
 use messaging_core::code::Code;
-use messaging_runtime::stop::Endings;
+use messaging_runtime::stop::TerminationSignals;
 
 use crate::commands::ui;
 use crate::context::CliContext;
@@ -29,7 +29,7 @@ pub(crate) async fn run(
     pause: Duration,
 ) -> Result<CliOutput, CliError> {
     let mut household = DemoProcesses::found(keep)?;
-    let mut endings = Endings::listen();
+    let mut endings = TerminationSignals::listen();
     let mut teller = DemoPrinter::new(context, pause);
     let told = tokio::select! {
         told = story::tell(&mut household, &mut teller) => told,
@@ -59,7 +59,7 @@ pub(crate) async fn run(
 pub(crate) async fn run_ui(context: &CliContext, keep: bool) -> Result<CliOutput, CliError> {
     ui::require_terminal(context)?;
     let mut household = DemoProcesses::found(keep)?;
-    let mut endings = Endings::listen();
+    let mut endings = TerminationSignals::listen();
     let alice = context.with_home(household.path().join("alice"));
     let show = async {
         let scene =

@@ -3,7 +3,7 @@
 
 use std::io::{BufRead as _, IsTerminal as _, Read as _, Write as _};
 
-use messaging_runtime::terminal::{KEYBOARD, Quiet, discard_typed};
+use messaging_runtime::terminal::{EchoOffGuard, KEYBOARD, discard_typed};
 
 use crate::fault::CliError;
 use crate::render;
@@ -52,7 +52,7 @@ fn asked(sentence: &str, width: usize) -> String {
 pub(crate) async fn secret(question: &str) -> Result<String, CliError> {
     // This future holds the guard, not the reading thread, so that echo is restored when Ctrl-C
     // cancels the wait.
-    let _quiet = Quiet::begin();
+    let _quiet = EchoOffGuard::begin();
     let answer = ask(question).await;
     if answer.as_ref().is_ok_and(|line| line.ends_with('\n')) {
         write("\n");
@@ -96,7 +96,7 @@ pub(crate) async fn ask(question: &str) -> Result<String, CliError> {
 /// Shows a question whose answer the caller reads. For a secret, echo stays off until the returned
 /// guard is dropped.
 pub(crate) fn begin(question: &str, is_secret: bool) -> impl Sized + use<> {
-    let quiet = is_secret.then(Quiet::begin);
+    let quiet = is_secret.then(EchoOffGuard::begin);
     write(question);
     (PromptLineGuard { open: is_secret }, quiet)
 }

@@ -12,8 +12,8 @@ use messaging_core::backoff::Backoff;
 use messaging_core::input;
 use messaging_daemon_engine::SupervisedService;
 use messaging_daemon_engine::events::LogEvent;
-use messaging_runtime::hosting::Hosting;
-use messaging_runtime::log::Logger;
+use messaging_runtime::hosting::HostedRelayConfig;
+use messaging_runtime::log::JsonLogger;
 use messaging_runtime::{follow, program};
 use serde_json::Value;
 use tokio::io::AsyncWriteExt as _;
@@ -87,7 +87,7 @@ impl Server {
         match self {
             Self::Tau => is_enabled(home).then(|| in_home(&["tau", "hub"])),
             Self::Scp(protocol) => Some(in_home(&["scp", "serve", "--protocol", protocol])),
-            Self::Relay => Some(Hosting::read(home)?.arguments(home)),
+            Self::Relay => Some(HostedRelayConfig::read(home)?.arguments(home)),
             Self::Service(SupervisedService::Page) => {
                 home.join("web/settings.json").exists().then(|| in_home(&["web", "serve"]))
             }
@@ -114,7 +114,7 @@ pub(crate) async fn supervise(
     server: Server,
     home: PathBuf,
     services: Services,
-    log: Logger,
+    log: JsonLogger,
     mut reloads: watch::Receiver<()>,
     mut stopping: watch::Receiver<bool>,
 ) {
@@ -146,7 +146,7 @@ async fn keep_running(
     server: &Server,
     home: &Path,
     services: &Services,
-    log: &Logger,
+    log: &JsonLogger,
     slot: &mut Option<Child>,
 ) {
     let mut failures = 0;
@@ -190,7 +190,9 @@ fn is_enabled(home: &Path) -> bool {
 
 fn start(server: &Server, arguments: &[OsString], home: &Path) -> std::io::Result<Child> {
     let (name, errors) = match server {
-        Server::Relay => ("messaging-relay", std::fs::File::create(Hosting::log(home))?.into()),
+        Server::Relay => {
+            ("messaging-relay", std::fs::File::create(HostedRelayConfig::log(home))?.into())
+        }
         Server::Tau | Server::Scp(_) | Server::Service(_) => ("messaging", Stdio::null()),
     };
     let own = program::this_program()?;

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use messaging_daemon_engine::RelayLinkError;
 use messaging_egress::{ProxySettings, ProxyTunnelError, TlsTrustStore};
-use messaging_runtime::hosting::Hosting;
+use messaging_runtime::hosting::HostedRelayConfig;
 use tokio::net::TcpStream;
 
 /// The proxy and certificate settings for outgoing connections.
@@ -29,7 +29,8 @@ impl Connector {
         secure: bool,
     ) -> Result<TcpStream, RelayLinkError> {
         // A host connects to its own listener, because many cannot reach their public address.
-        let hosting = if secure { self.home.as_deref().and_then(Hosting::read) } else { None };
+        let hosting =
+            if secure { self.home.as_deref().and_then(HostedRelayConfig::read) } else { None };
         if let Some(listener) = hosting.and_then(|hosting| hosting.shortcut(host, port)) {
             return messaging_egress::race(&[listener]).await.map_err(|_| RelayLinkError::Refused);
         }

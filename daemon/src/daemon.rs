@@ -21,8 +21,8 @@ use messaging_ipc::hello::{Deployment, Hello, release};
 use messaging_ipc::shapes::DaemonHealth;
 use messaging_runtime::clock::SystemClock;
 use messaging_runtime::entropy::SystemRandom;
-use messaging_runtime::local::{self, Listener};
-use messaging_runtime::log::Logger;
+use messaging_runtime::local::{self, LocalListener};
+use messaging_runtime::log::JsonLogger;
 use messaging_store::{OpenError, Store};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
@@ -61,12 +61,12 @@ pub struct Options {
 /// A daemon that owns its home and listens on its sockets.
 pub struct Daemon {
     lock: HomeLock,
-    log: Logger,
+    log: JsonLogger,
     owner: Owner,
     reactor: Reactor,
     inbox: Inbox,
     doors: [Door; 2],
-    files: (Arc<Files>, Listener),
+    files: (Arc<Files>, LocalListener),
     link_commands: mpsc::UnboundedReceiver<link::LinkCommand>,
     ways: Connector,
     clock: SystemClock,
@@ -237,7 +237,7 @@ impl Daemon {
 
     /// Returns this daemon's logger.
     #[must_use]
-    pub fn log(&self) -> &Logger {
+    pub fn log(&self) -> &JsonLogger {
         &self.log
     }
 
@@ -345,7 +345,7 @@ impl Daemon {
 /// Waits until the home has been deleted, after which no client could reach or stop the daemon.
 ///
 /// It polls, because a network file system reports no change that another computer made.
-async fn deleted(home: PathBuf, log: Logger) {
+async fn deleted(home: PathBuf, log: JsonLogger) {
     while !messaging_runtime::files::is_gone(&home) {
         tokio::time::sleep(Duration::from_secs(5)).await;
     }
@@ -366,9 +366,10 @@ fn join(thread: std::io::Result<JoinHandle<()>>) {
     }
 }
 
-fn bind(path: &std::path::Path, group: Option<u32>) -> Result<Listener, StartError> {
+fn bind(path: &std::path::Path, group: Option<u32>) -> Result<LocalListener, StartError> {
     let mode = if group.is_some() { GROUP_SOCKET } else { OWN_SOCKET };
-    Listener::bind(path, mode, group).map_err(|error| StartError::System { what: "run", error })
+    LocalListener::bind(path, mode, group)
+        .map_err(|error| StartError::System { what: "run", error })
 }
 
 fn store_error(error: OpenError) -> StartError {

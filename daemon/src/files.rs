@@ -18,7 +18,7 @@ use std::time::Duration;
 use messaging_core::file::FileId;
 use messaging_daemon_engine::identity::PrivateKeyScanner;
 use messaging_ipc::files::Reply;
-use messaging_runtime::local::{self, Listener};
+use messaging_runtime::local::{self, LocalListener};
 use tokio::sync::{Semaphore, watch};
 
 use crate::daemon::raised;
@@ -46,7 +46,7 @@ impl Files {
     /// Resumes the uploads, and serves clients until the daemon stops.
     pub(crate) async fn serve(
         self: Arc<Self>,
-        listener: Listener,
+        listener: LocalListener,
         mut stopping: watch::Receiver<bool>,
     ) {
         for (id, is_whole) in self.spool.leftovers() {

@@ -3,14 +3,14 @@
 //! Spec: §11 "Workers"
 
 use messaging_daemon_engine::ProcessId;
-use messaging_runtime::family::Process;
-use messaging_runtime::group::Group;
+use messaging_runtime::family::ProcessIdentity;
+use messaging_runtime::group::ProcessGroup;
 
 /// Whether the keeper and all processes of its command are gone. Processes that this call kills
 /// count as gone on the next call.
 pub(crate) fn is_lost(keeper: ProcessId, command: Option<ProcessId>) -> bool {
-    let process = |id: ProcessId| Process { pid: id.pid, start: id.start };
+    let process = |id: ProcessId| ProcessIdentity { pid: id.pid, start: id.start };
     // If there is no command yet, the keeper may still have left a git process behind.
-    let left = || Group::left_by(process(keeper), process(command.unwrap_or(keeper)));
+    let left = || ProcessGroup::left_by(process(keeper), process(command.unwrap_or(keeper)));
     !process(keeper).lives() && left().inspect(|group| group.kill()).is_none()
 }

@@ -5,17 +5,17 @@
 use std::io;
 
 use messaging_daemon_engine::events::{DaemonLogLevel, LogEvent};
-use messaging_runtime::log::{self as lines, Logger};
+use messaging_runtime::log::{self as lines, JsonLogger};
 
 use crate::home::Home;
 
 /// Opens the log of a home at `level`.
-pub(crate) fn open(home: &Home, level: DaemonLogLevel) -> io::Result<Logger> {
-    Logger::file(line_level(level), &home.logs().join("messagingd.log"))
+pub(crate) fn open(home: &Home, level: DaemonLogLevel) -> io::Result<JsonLogger> {
+    JsonLogger::file(line_level(level), &home.logs().join("messagingd.log"))
 }
 
 /// Writes one event.
-pub(crate) fn write(log: &Logger, event: &LogEvent) {
+pub(crate) fn write(log: &JsonLogger, event: &LogEvent) {
     log.write(line_level(event.level()), event.name(), &event.fields());
 }
 
@@ -24,11 +24,11 @@ pub(crate) fn is_stopping(event: &LogEvent) -> bool {
     matches!(event, LogEvent::DaemonStopping { .. })
 }
 
-fn line_level(level: DaemonLogLevel) -> lines::Level {
+fn line_level(level: DaemonLogLevel) -> lines::LogSeverity {
     match level {
-        DaemonLogLevel::Error => lines::Level::Error,
-        DaemonLogLevel::Warn => lines::Level::Warn,
-        DaemonLogLevel::Info => lines::Level::Info,
-        DaemonLogLevel::Debug => lines::Level::Debug,
+        DaemonLogLevel::Error => lines::LogSeverity::Error,
+        DaemonLogLevel::Warn => lines::LogSeverity::Warn,
+        DaemonLogLevel::Info => lines::LogSeverity::Info,
+        DaemonLogLevel::Debug => lines::LogSeverity::Debug,
     }
 }

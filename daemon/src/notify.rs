@@ -16,7 +16,7 @@ use messaging_daemon_engine::UserNotification;
 use messaging_daemon_engine::config::NotifyConfig;
 use messaging_daemon_engine::events::LogEvent;
 use messaging_daemon_engine::wake::{WakeAttemptOutcome, WakeCommand};
-use messaging_runtime::log::Logger;
+use messaging_runtime::log::JsonLogger;
 use serde_json::json;
 use tokio::sync::{mpsc, watch};
 
@@ -38,7 +38,7 @@ impl Notifier {
         settings: NotifyConfig,
         page: watch::Sender<String>,
         places: &Arc<Places>,
-        log: &Logger,
+        log: &JsonLogger,
     ) -> Self {
         let desktop = settings.desktop.then_some(Destination::Desktop);
         let destinations = desktop.into_iter().chain(settings.command.map(Destination::Command));
@@ -126,7 +126,7 @@ enum Destination {
 
 impl Destination {
     /// Delivers a burst once. A failure is logged; `messaging notices` still lists everything.
-    async fn deliver(&self, burst: &Burst, places: &Places, log: &Logger) {
+    async fn deliver(&self, burst: &Burst, places: &Places, log: &JsonLogger) {
         let (through, argv, line) = match self {
             Self::Desktop => {
                 let title = burst.title();

@@ -16,7 +16,7 @@ use messaging_daemon_engine::identity::PrivateKeyScanner;
 use messaging_daemon_engine::{ConnId, DaemonEffect, DaemonEngine, DaemonInput, SupervisedService};
 use messaging_ipc::shapes::{DaemonHealth, RelayState};
 use messaging_runtime::clock::SystemClock;
-use messaging_runtime::log::Logger;
+use messaging_runtime::log::JsonLogger;
 use messaging_store::{Loop, MAX_BATCH, Released};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::task::{JoinHandle, yield_now};
@@ -130,7 +130,7 @@ pub(crate) struct Owner {
     pub(crate) identity_store: keys::IdentityStore,
     /// Tells file transfers which keys they must not send.
     pub(crate) own_keys: watch::Sender<PrivateKeyScanner>,
-    pub(crate) log: Logger,
+    pub(crate) log: JsonLogger,
     pub(crate) waker: Waker,
     pub(crate) notifier: Notifier,
     pub(crate) web: Web,

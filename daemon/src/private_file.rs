@@ -6,7 +6,7 @@ use std::fs::File;
 use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 
-use messaging_runtime::access::{self, Status, stat};
+use messaging_runtime::access::{self, FileStatus, stat};
 use messaging_runtime::files;
 
 /// Creates an empty file with mode 0600. An existing file is not even opened, because closing it
@@ -23,7 +23,7 @@ pub(crate) fn make_private_file(path: &Path) -> io::Result<()> {
 /// the caller must refuse.
 ///
 /// Errors: `InvalidInput` when it is not a regular file (a link, a pipe, a folder).
-pub(crate) fn read_private(path: &Path, max: usize) -> io::Result<Option<(Vec<u8>, Status)>> {
+pub(crate) fn read_private(path: &Path, max: usize) -> io::Result<Option<(Vec<u8>, FileStatus)>> {
     let file = match files::open_unfollowed(File::options().read(true), path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         opened => opened?,

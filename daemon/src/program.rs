@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use messaging_daemon_engine::LAYOUT;
 use messaging_ipc::hello::release;
 use messaging_runtime::access;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::StopSignal;
 use messaging_runtime::{fatal, files};
 
@@ -39,7 +39,7 @@ pub fn run_as_program(words: impl IntoIterator<Item = OsString>) -> ExitCode {
         };
     }
     access::hold_umask();
-    fatal::exit_on_panic(Logger::stderr(Level::Error), FATAL_EVENT);
+    fatal::exit_on_panic(JsonLogger::stderr(LogSeverity::Error), FATAL_EVENT);
     let served = if args.repair || args.migrates() { maintain(&args) } else { start(&args) };
     match served {
         Ok(()) => ExitCode::from(status::DONE),
@@ -88,7 +88,7 @@ fn start(args: &Args) -> Result<(), StartError> {
     let served = runtime.block_on(async {
         let mut stop =
             StopSignal::listen().map_err(|error| StartError::System { what: "signals", error })?;
-        messaging_runtime::stop::Hangups::listen()
+        messaging_runtime::stop::HangupSignal::listen()
             .map_err(|error| StartError::System { what: "signals", error })?;
         files::survive_size_limit()
             .map_err(|error| StartError::System { what: "signals", error })?;

@@ -36,7 +36,7 @@ use messaging_harness::seat;
 use messaging_ipc::event::Event;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::fatal;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::StopSignal;
 use messaging_tools::{Options, Tools};
 use rmcp::ServiceExt as _;
@@ -78,7 +78,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
             return if error.use_stderr() { ExitCode::from(USAGE) } else { ExitCode::SUCCESS };
         }
     };
-    let log = Logger::stderr(if args.verbose { Level::Info } else { Level::Warn });
+    let log = JsonLogger::stderr(if args.verbose { LogSeverity::Info } else { LogSeverity::Warn });
     log.install();
     fatal::exit_on_panic(log.clone(), "mcp.fatal");
     let environment = Environment::read();
@@ -129,7 +129,7 @@ struct Prepared {
 }
 
 impl Prepared {
-    fn new(args: &Args, environment: &Environment, log: Logger) -> Result<Self, &'static str> {
+    fn new(args: &Args, environment: &Environment, log: JsonLogger) -> Result<Self, &'static str> {
         let (told, heard) = mpsc::channel(HEARD);
         let (ask, asks) = mpsc::channel(HEARD);
         let handover = Handover::read().unwrap_or_default();

@@ -24,7 +24,7 @@ use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::scalars::{Secret, SessionKey};
 use messaging_ipc::shapes::{A2aObject, SessionState, SessionTier, Worker};
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_tools::link::{AgentLink, Attachment, LinkError, Session, SpawnRequest};
 use serde_json::Value;
 use tokio::sync::{Mutex, Notify, mpsc, watch};
@@ -82,7 +82,7 @@ pub(crate) struct DaemonLink {
     lapsed: Arc<Notify>,
     began: Instant,
     heard: mpsc::Sender<Heard>,
-    log: Logger,
+    log: JsonLogger,
 }
 
 /// A connection that holds the session.
@@ -114,7 +114,7 @@ impl DaemonLink {
         fresh: SessionKey,
         waiting: Waiting,
         heard: mpsc::Sender<Heard>,
-        log: Logger,
+        log: JsonLogger,
     ) -> Self {
         Self {
             place,
@@ -279,7 +279,7 @@ impl DaemonLink {
             );
             if seat.is_none() {
                 // Without a seat, hooks stay silent but the tools still work.
-                self.log.write(Level::Info, "mcp.no_seat", &[]);
+                self.log.write(LogSeverity::Info, "mcp.no_seat", &[]);
             }
             seat.map(StdMutex::new)
         });
@@ -309,7 +309,7 @@ impl DaemonLink {
         };
         let made = made.inspect_err(|error| {
             let code = Value::from(error.code().as_str());
-            self.log.write(Level::Info, "mcp.refused", &[("code", code)]);
+            self.log.write(LogSeverity::Info, "mcp.refused", &[("code", code)]);
         })?;
         *open = Some(made.clone());
         Ok(made)
@@ -326,7 +326,7 @@ impl DaemonLink {
         });
         // This fails only if the process is ending.
         let _ = self.heard.send(Heard::Connected).await;
-        self.log.write(Level::Info, "mcp.connected", &[]);
+        self.log.write(LogSeverity::Info, "mcp.connected", &[]);
         Ok(open)
     }
 

@@ -14,7 +14,7 @@ use messaging_core::ids::Nonce32;
 use messaging_core::random;
 use messaging_relay_engine::{ConnId, FramePreparer, WellKnownDocuments};
 use messaging_runtime::entropy::SystemRandom;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_rustls::server::TlsStream;
@@ -52,7 +52,7 @@ pub(crate) struct Door {
     tally: Arc<Tally>,
     documents: Option<WellKnownDocuments>,
     pub(crate) files: Arc<Files>,
-    log: Logger,
+    log: JsonLogger,
     timings: Timings,
     next_conn: AtomicU64,
     /// Each connection holds one permit, so that shutdown can wait for all connections to close.
@@ -69,7 +69,7 @@ impl Door {
         relay_id: &RelayId,
         (inbox, documents, objects): (Inbox, Option<WellKnownDocuments>, Option<Objects>),
         health: Arc<Health>,
-        log: Logger,
+        log: JsonLogger,
         most_connections: usize,
     ) -> Self {
         Self {
@@ -98,7 +98,7 @@ impl Door {
         }
     }
 
-    pub(crate) fn log(&self) -> &Logger {
+    pub(crate) fn log(&self) -> &JsonLogger {
         &self.log
     }
 
@@ -112,7 +112,7 @@ impl Door {
     pub(crate) fn tell_http_failed(&self, error: std::io::ErrorKind) {
         self.tally.http_failed();
         let fields = [("where", "http".into()), ("error", error.to_string().into())];
-        self.log.write(Level::Error, "relay.internal", &fields);
+        self.log.write(LogSeverity::Error, "relay.internal", &fields);
     }
 
     pub(crate) fn request_time(&self) -> Duration {
@@ -209,7 +209,11 @@ impl Door {
             Full::Address => &self.full_for_address,
         };
         if throttle.passes(Instant::now()) {
-            self.log.write(Level::Warn, "conn.preauth_full", &[("scope", full.scope().into())]);
+            self.log.write(
+                LogSeverity::Warn,
+                "conn.preauth_full",
+                &[("scope", full.scope().into())],
+            );
         }
     }
 }

@@ -20,7 +20,7 @@ use messaging_core::{input, limits, url};
 use messaging_egress::IpRange;
 use messaging_postgres::{PostgresConfig, ShardName};
 use messaging_relay_engine::{GenesisPolicy, RelayLimits};
-use messaging_runtime::log::Level;
+use messaging_runtime::log::LogSeverity;
 
 use crate::directory::{DirectoryFlags, DirectorySettings};
 use crate::files::{FileFlags, FileSettings};
@@ -64,7 +64,7 @@ pub struct Config {
     /// The address for metrics, if enabled. Port 0 picks a free port.
     pub metrics: Option<Listen>,
     /// Events of this level and above are logged.
-    pub log_level: Level,
+    pub log_level: LogSeverity,
     /// Connection timeouts. They have no flags, because the protocol fixes them.
     pub timings: Timings,
 }
@@ -224,7 +224,7 @@ impl Config {
             directory: None,
             limits: RelayLimits::default(),
             metrics: None,
-            log_level: Level::Info,
+            log_level: LogSeverity::Info,
             timings: Timings::default(),
         }
     }
@@ -469,7 +469,7 @@ pub(crate) struct Flags {
 
     /// Set the log level: error, warn, info or debug
     #[arg(long, value_name = "LEVEL", env = "MESSAGING_RELAY_LOG_LEVEL", default_value = "info", value_parser = level)]
-    log_level: Level,
+    log_level: LogSeverity,
 
     #[command(flatten)]
     directory: DirectoryFlags,
@@ -519,7 +519,7 @@ mod tests {
         );
         assert_eq!((config.limits.seen_total, config.limits.seen_per_sender), (5_000_000, 200_000));
         assert_eq!((config.limits.max_teams, config.limits.frames_per_minute), (10_000, 600));
-        assert_eq!(config.log_level, Level::Info);
+        assert_eq!(config.log_level, LogSeverity::Info);
     }
 
     #[test]

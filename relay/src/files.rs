@@ -21,7 +21,7 @@ use std::time::Duration;
 use messaging_core::file::FileId;
 use messaging_relay_engine::DeviceMembership;
 use messaging_runtime::clock;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use tokio::sync::watch;
 
 use crate::inbox::Inbox;
@@ -49,7 +49,7 @@ pub(crate) struct Files {
     must_check_owners: AtomicBool,
     relay_id: Arc<str>,
     inbox: Inbox,
-    log: Logger,
+    log: JsonLogger,
     failures: Throttle,
     misses: Throttle,
     pub(crate) counts: Counts,
@@ -73,7 +73,7 @@ impl Files {
         settings: &FileSettings,
         relay_id: &str,
         inbox: Inbox,
-        log: Logger,
+        log: JsonLogger,
     ) -> Self {
         Self {
             objects,
@@ -150,7 +150,7 @@ impl Files {
     fn tell_missing(&self) {
         self.counts.missing.fetch_add(1, Ordering::Relaxed);
         if self.misses.passes(std::time::Instant::now()) {
-            self.log.write(Level::Warn, "files.missing", &[]);
+            self.log.write(LogSeverity::Warn, "files.missing", &[]);
         }
     }
 
@@ -166,7 +166,7 @@ impl Files {
         let failed = |error: &&'static str| {
             self.counts.storage_errors.fetch_add(1, Ordering::Relaxed);
             if self.failures.passes(std::time::Instant::now()) {
-                self.log.write(Level::Error, "files.failed", &[("error", (*error).into())]);
+                self.log.write(LogSeverity::Error, "files.failed", &[("error", (*error).into())]);
             }
         };
         result.inspect_err(failed).ok()

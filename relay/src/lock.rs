@@ -10,7 +10,7 @@ use std::fs::TryLockError;
 use std::io::{Error, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use messaging_runtime::lock::Locked;
+use messaging_runtime::lock::FileLockGuard;
 
 use crate::start::StartError;
 
@@ -18,7 +18,7 @@ use crate::start::StartError;
 /// reason.
 #[derive(Debug)]
 pub(crate) struct Lock {
-    _file: Option<Locked>,
+    _file: Option<FileLockGuard>,
     /// Why the lock could not be taken: no disk space for the file, or a file system without locks.
     /// This does not prevent startup.
     pub(crate) missing: Option<ErrorKind>,
@@ -33,7 +33,7 @@ impl Lock {
         if db == Path::new(":memory:") {
             return Ok(Self { _file: None, missing: None });
         }
-        match Locked::open(&beside(db)) {
+        match FileLockGuard::open(&beside(db)) {
             Ok(file) => Ok(Self { _file: Some(file), missing: None }),
             Err(TryLockError::WouldBlock) => Err(StartError::InUse),
             Err(TryLockError::Error(error)) => Ok(Self::missing(&error)),

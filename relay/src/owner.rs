@@ -17,7 +17,7 @@ use messaging_relay_engine::{
 };
 use messaging_runtime::clock::{self, SystemClock};
 use messaging_runtime::entropy::SystemRandom;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_store::{Layout, Loop, MAX_BATCH, Released, Remote, StoreError};
 use messaging_wire::CloseCode;
 use tokio::sync::{OwnedSemaphorePermit, oneshot, watch};
@@ -53,7 +53,7 @@ pub(crate) fn start(
     config: &Config,
     relay_id: &RelayId,
     health: &Arc<Health>,
-    log: &Logger,
+    log: &JsonLogger,
 ) -> Result<Started, StartError> {
     // A directory compares this clock with the wall clock, and signs nothing while they disagree.
     let clock = SystemClock::start_sleepless();
@@ -71,7 +71,7 @@ pub(crate) fn start(
         engine.suspect_store(clock.now());
     }
     if let Some(kind) = lock.as_ref().and_then(|lock| lock.missing) {
-        log.write(Level::Warn, "store.unlocked", &[("error", kind.to_string().into())]);
+        log.write(LogSeverity::Warn, "store.unlocked", &[("error", kind.to_string().into())]);
     }
     let documents = engine.documents().cloned();
 
@@ -130,7 +130,7 @@ struct Owner {
     jobs: Jobs,
     clock: SystemClock,
     health: Arc<Health>,
-    log: Logger,
+    log: JsonLogger,
     /// Every connection whose task has not ended.
     links: HashMap<ConnId, Link>,
     /// The limit on connections before `hello`, which the engine does not know.
@@ -185,7 +185,7 @@ impl Owner {
         self.health.set_store_closed();
         if let Err(error) = self.turns.into_store().checkpoint() {
             let fields = [("where", "probe".into()), ("error", error.name().into())];
-            self.log.write(Level::Error, "relay.internal", &fields);
+            self.log.write(LogSeverity::Error, "relay.internal", &fields);
         }
     }
 
@@ -302,14 +302,14 @@ impl Owner {
     /// that was deleted, and empties the write-ahead log, which may be filling the disk.
     fn repair_store(&mut self) {
         match self.turns.share(self.layout).and_then(|_| self.turns.put_back(self.layout)) {
-            Ok(true) => self.log.write(Level::Warn, "store.put_back", &[]),
+            Ok(true) => self.log.write(LogSeverity::Warn, "store.put_back", &[]),
             // The checkpoint fails if the disk is full. The probe then reports that.
             Ok(false) => {
                 let _ = self.turns.view().fold_log();
             }
             Err(error) => {
                 let fields = [("where", "probe".into()), ("error", error.name().into())];
-                self.log.write(Level::Error, "relay.internal", &fields);
+                self.log.write(LogSeverity::Error, "relay.internal", &fields);
             }
         }
     }
@@ -447,10 +447,10 @@ impl Owner {
 
     fn tell(&self, event: &RelayLogEvent) {
         let level = match event.level() {
-            Loudness::Error => Level::Error,
-            Loudness::Warn => Level::Warn,
-            Loudness::Info => Level::Info,
-            Loudness::Debug => Level::Debug,
+            Loudness::Error => LogSeverity::Error,
+            Loudness::Warn => LogSeverity::Warn,
+            Loudness::Info => LogSeverity::Info,
+            Loudness::Debug => LogSeverity::Debug,
         };
         if self.log.wants(level) {
             let fields: Vec<_> = event

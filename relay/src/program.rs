@@ -5,8 +5,8 @@ use std::ffi::OsString;
 use std::io::{IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
-use messaging_runtime::log::{Level, Logger};
-use messaging_runtime::stop::{Hangups, StopSignal};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
+use messaging_runtime::stop::{HangupSignal, StopSignal};
 use messaging_runtime::{fatal, files};
 
 use crate::commands::Call;
@@ -35,7 +35,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
         }
     };
-    let log = Logger::stderr(config.log_level);
+    let log = JsonLogger::stderr(config.log_level);
     log.install();
     fatal::exit_on_panic(log.clone(), "relay.fatal");
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
@@ -48,9 +48,9 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     status
 }
 
-async fn run(config: Config, log: Logger) -> ExitCode {
+async fn run(config: Config, log: JsonLogger) -> ExitCode {
     let signals = files::survive_size_limit().and_then(|()| {
-        let hangup = config.tls.as_ref().map(|_| Hangups::listen()).transpose()?;
+        let hangup = config.tls.as_ref().map(|_| HangupSignal::listen()).transpose()?;
         Ok((StopSignal::listen()?, hangup))
     });
     let (mut stop, hangup) = match signals {
@@ -77,14 +77,14 @@ async fn run(config: Config, log: Logger) -> ExitCode {
             let error = error.to_string();
             let fields =
                 [("origin", "owner".into()), ("error", error.into()), ("at", "owner".into())];
-            log.write(Level::Error, "relay.fatal", &fields);
+            log.write(LogSeverity::Error, "relay.fatal", &fields);
             ExitCode::from(ESCAPED)
         }
     }
 }
 
 /// Logs why the relay cannot start, and also prints a readable message if stderr is a terminal.
-fn refuse(log: &Logger, config: &Config, error: StartError) -> ExitCode {
+fn refuse(log: &JsonLogger, config: &Config, error: StartError) -> ExitCode {
     error.tell(log, config);
     let mut stderr = std::io::stderr();
     if stderr.is_terminal() {

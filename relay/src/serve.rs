@@ -15,7 +15,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use messaging_egress::{ClientAddress, SocketLimiter};
 use messaging_runtime::files;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, lookup_host};
 use tokio::sync::{OwnedSemaphorePermit, oneshot, watch};
@@ -47,7 +47,7 @@ pub struct Relay {
 struct Front {
     config: Config,
     relay_id: RelayId,
-    log: Logger,
+    log: JsonLogger,
     listener: TcpListener,
     metrics: Option<TcpListener>,
     sockets: SocketLimiter,
@@ -92,7 +92,7 @@ impl Relay {
     ///
     /// Must be called inside a tokio runtime with time and IO enabled. Errors: see [`StartError`];
     /// nothing keeps running.
-    pub async fn start(config: Config, log: Logger) -> Result<Self, StartError> {
+    pub async fn start(config: Config, log: JsonLogger) -> Result<Self, StartError> {
         if config.is_self_signed
             && let Some(files) = config.tls.as_ref()
         {
@@ -138,13 +138,13 @@ impl Relay {
         if let Some(address) = metrics_address {
             fields.push(("metrics", address.to_string().into()));
         }
-        log.write(Level::Info, "relay.listening", &fields);
+        log.write(LogSeverity::Info, "relay.listening", &fields);
         if let Some(address) = metrics_address
             && !address.ip().to_canonical().is_loopback()
         {
             // Metrics have no authentication, so warn that other hosts can reach them.
             let fields = [("metrics", address.to_string().into())];
-            log.write(Level::Warn, "relay.insecure", &fields);
+            log.write(LogSeverity::Warn, "relay.insecure", &fields);
         }
 
         Ok(Self { term: front.term(started), front, address, metrics_address, certificate })
@@ -213,7 +213,11 @@ impl Front {
             };
         };
         if let Some(database) = &config.postgres {
-            log.write(Level::Info, "lease.taken", &[("shard", database.shard().as_str().into())]);
+            log.write(
+                LogSeverity::Info,
+                "lease.taken",
+                &[("shard", database.shard().as_str().into())],
+            );
         }
         let objects = Objects::open(&config.files.store).ok().flatten();
         Term { door: door((inbox, documents, objects), health), erasures, owner: Some(ended) }
@@ -235,7 +239,7 @@ impl Front {
             if owner.await.is_err() || self.config.postgres.is_none() {
                 return Err(Broken);
             }
-            self.log.write(Level::Warn, "lease.lost", &[]);
+            self.log.write(LogSeverity::Warn, "lease.lost", &[]);
             door.health.set_standby(true);
             Ok(self.term(None))
         };
@@ -252,7 +256,7 @@ impl Front {
             None => false,
         };
         let _ = timeout(CLOSE_TIMEOUT, door.empty()).await;
-        door.log().write(Level::Info, "relay.stopped", &[]);
+        door.log().write(LogSeverity::Info, "relay.stopped", &[]);
         if is_broken { Err(Broken) } else { Ok(None) }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use messaging_postgres::PostgresError;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 
 use crate::config::{Config, RelayId};
 use crate::health::Health;
@@ -19,7 +19,7 @@ const PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from
 pub(crate) async fn attempt(
     config: &Config,
     relay_id: &RelayId,
-    log: &Logger,
+    log: &JsonLogger,
 ) -> Result<(Started, Arc<Health>), StartError> {
     let config = config.clone();
     let relay_id = relay_id.clone();
@@ -42,7 +42,7 @@ pub(crate) async fn take_over(
     config: &Config,
     relay_id: &RelayId,
     health: &Health,
-    log: &Logger,
+    log: &JsonLogger,
 ) -> (Started, Arc<Health>) {
     let mut last = None;
     loop {
@@ -54,7 +54,11 @@ pub(crate) async fn take_over(
         health.set_standby(!is_held);
         if last.replace(error) != Some(error) {
             let fields = [("error", error.name().into()), ("at", error.place().into())];
-            log.write(if is_held { Level::Info } else { Level::Error }, "relay.standby", &fields);
+            log.write(
+                if is_held { LogSeverity::Info } else { LogSeverity::Error },
+                "relay.standby",
+                &fields,
+            );
         }
         tokio::time::sleep(if error.is_temporary() { PAUSES.0 } else { PAUSES.1 }).await;
     }

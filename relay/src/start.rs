@@ -5,7 +5,7 @@ use std::fmt;
 use std::io::ErrorKind;
 
 use messaging_relay_engine::DirectoryStartError;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_store::{OpenError, StoreError};
 
 use crate::config::Config;
@@ -62,12 +62,12 @@ impl StartError {
     }
 
     /// Logs the error.
-    pub(crate) fn tell(self, log: &Logger, config: &Config) {
+    pub(crate) fn tell(self, log: &JsonLogger, config: &Config) {
         match self {
             Self::Store(OpenError::Refused(refusal)) => {
                 let db = config.db.display().to_string();
                 let fields = [("db", db.into()), ("reason", refusal.name().into())];
-                log.write(Level::Error, "relay.store_refused", &fields);
+                log.write(LogSeverity::Error, "relay.store_refused", &fields);
             }
             Self::Directory(DirectoryStartError::BehindWitness {
                 held,
@@ -81,7 +81,7 @@ impl StartError {
                     ("witnessedAt", witnessed_at.0.into()),
                     ("fork", fork.into()),
                 ];
-                log.write(Level::Error, "directory.behind_witness", &fields);
+                log.write(LogSeverity::Error, "directory.behind_witness", &fields);
             }
             Self::Tls(error) => {
                 if let Some(files) = &config.tls {
@@ -94,7 +94,7 @@ impl StartError {
                     ("error", error.name().into()),
                     ("at", error.place().into()),
                 ];
-                log.write(Level::Error, "relay.fatal", &fields);
+                log.write(LogSeverity::Error, "relay.fatal", &fields);
             }
         }
     }

@@ -9,8 +9,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock};
 
-use messaging_runtime::log::{Level, Logger};
-use messaging_runtime::stop::Hangups;
+use messaging_runtime::log::{JsonLogger, LogSeverity};
+use messaging_runtime::stop::HangupSignal;
 use rustls::{InconsistentKeys, ServerConfig};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
@@ -53,14 +53,14 @@ impl TlsFiles {
     }
 
     /// Logs an error with its file, its cause and the remedy.
-    pub(crate) fn log(&self, log: &Logger, event: &'static str, error: TlsError) {
+    pub(crate) fn log(&self, log: &JsonLogger, event: &'static str, error: TlsError) {
         let fields = [
             ("file", self.blamed(error).display().to_string().into()),
             ("error", error.name().into()),
             ("message", error.to_string().into()),
             ("next", error.next().into()),
         ];
-        log.write(Level::Error, event, &fields);
+        log.write(LogSeverity::Error, event, &fields);
     }
 }
 
@@ -76,7 +76,7 @@ impl Certificate {
     }
 
     /// Reloads the files at every signal. Open connections are not affected.
-    pub(crate) async fn reload_at(self: Arc<Self>, mut signal: Hangups, log: Logger) {
+    pub(crate) async fn reload_at(self: Arc<Self>, mut signal: HangupSignal, log: JsonLogger) {
         loop {
             signal.next().await;
             let certificate = Arc::clone(&self);
@@ -86,11 +86,11 @@ impl Certificate {
     }
 
     /// Keeps the old certificate when the new files cannot be used.
-    fn reload(&self, log: &Logger) {
+    fn reload(&self, log: &JsonLogger) {
         match self.files.load() {
             Ok(config) => {
                 *self.config.write().unwrap_or_else(PoisonError::into_inner) = config;
-                log.write(Level::Info, "tls.reloaded", &[]);
+                log.write(LogSeverity::Info, "tls.reloaded", &[]);
             }
             Err(error) => self.files.log(log, "tls.reload_failed", error),
         }

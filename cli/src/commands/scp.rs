@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use messaging_core::peer_text::one_line;
 use messaging_runtime::follow;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_scp::{Failure, Options, Protocol};
 use serde_json::{Value, json};
 
@@ -67,9 +67,9 @@ impl ScpServeArgs {
         let home = context.home()?;
         let is_child = follow::parent_if_asked();
         let log = is_child
-            .then(|| Logger::file(Level::Info, &home.join("logs/scp.log")).ok())
+            .then(|| JsonLogger::file(LogSeverity::Info, &home.join("logs/scp.log")).ok())
             .flatten()
-            .unwrap_or_else(|| Logger::stderr(Level::Info));
+            .unwrap_or_else(|| JsonLogger::stderr(LogSeverity::Info));
         log.install();
         let mailbox = CliMailbox::of(context, None)?;
         let mailbox = Box::new(move || {
@@ -90,7 +90,11 @@ impl ScpServeArgs {
         messaging_scp::main(options).map(|()| ExitCode::SUCCESS).map_err(
             |Failure(code, message, next)| {
                 if is_child {
-                    log.write(Level::Error, "scp.failed", &[("error", message.as_str().into())]);
+                    log.write(
+                        LogSeverity::Error,
+                        "scp.failed",
+                        &[("error", message.as_str().into())],
+                    );
                 }
                 CliError::new(code, message).next(next)
             },

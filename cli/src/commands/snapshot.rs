@@ -11,7 +11,7 @@ use messaging_ipc::params::daemon::Snapshot as Ask;
 use messaging_ipc::results::daemon::{SnapshotFile, Snapshotted};
 use messaging_ipc::scalars::True;
 use messaging_runtime::files as disk;
-use messaging_runtime::hosting::Hosting;
+use messaging_runtime::hosting::HostedRelayConfig;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
@@ -81,7 +81,7 @@ impl SnapshotArgs {
         staged.keep(&to)?;
 
         let bytes: u64 = files.iter().map(|file| file.bytes).sum();
-        let hosts = context.home().is_ok_and(|home| Hosting::certificate(&home).exists());
+        let hosts = context.home().is_ok_and(|home| HostedRelayConfig::certificate(&home).exists());
         let relay = if hosts {
             "The hosted relay's key and data are not included: back up the `relay` folder too.\n"
         } else {

@@ -15,7 +15,7 @@ use messaging_harness::table::Harness;
 use messaging_ipc::results::worker::{OneWorker, WaitedWorkers};
 use messaging_ipc::scalars::Printable;
 use messaging_ipc::shapes::WorkerScope;
-use messaging_runtime::family::Family;
+use messaging_runtime::family::ProcessAncestry;
 use messaging_runtime::files;
 use messaging_worker::{Job, Preset, Record, Refused, Request};
 use serde_json::json;
@@ -144,7 +144,7 @@ impl SpawnArgs {
         let is_typed = self.prompt.as_deref() != Some("-")
             && !self.stdin
             && matches!(context.caller(), caller::ProcessCallerKind::Person)
-            && Family::mine().is_some_and(|family| family.is_typed());
+            && ProcessAncestry::mine().is_some_and(|family| family.is_typed());
         let request = Request { is_typed, ..self.request(&caller, prompt).await? };
         if !confirm_settings(context, &request).await? {
             return Ok(CliOutput::declined());

@@ -14,7 +14,7 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::worker::{ListWorkers, StopWorkers};
 use messaging_ipc::shapes::Worker;
 use messaging_runtime::files;
-use messaging_runtime::hosting::Hosting;
+use messaging_runtime::hosting::HostedRelayConfig;
 use messaging_web::Settings;
 use messaging_worker::{Worktree, Worktrees, worktrees};
 use serde_json::{Value, json};
@@ -78,7 +78,7 @@ impl UninstallArgs {
         let has_page = page.is_some();
         let routes = [
             page.as_ref().and_then(TailscaleRoute::of_page),
-            Hosting::read(&home).as_ref().and_then(TailscaleRoute::of_relay),
+            HostedRelayConfig::read(&home).as_ref().and_then(TailscaleRoute::of_relay),
         ];
 
         let mut steps = Vec::new();
@@ -113,7 +113,7 @@ impl UninstallArgs {
         if is_running {
             steps.push("Stop the daemon".to_owned());
         }
-        if Hosting::read(&home).is_some() && (is_running || purges) {
+        if HostedRelayConfig::read(&home).is_some() && (is_running || purges) {
             steps.push(
                 "This computer hosts your team's relay, so THE TEAM LOSES ITS RELAY.".to_owned(),
             );

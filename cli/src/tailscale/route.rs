@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use messaging_runtime::hosting::Hosting;
+use messaging_runtime::hosting::HostedRelayConfig;
 use messaging_web::{Listen, Settings};
 use serde::Deserialize;
 
@@ -34,7 +34,7 @@ impl TailscaleRoute {
     }
 
     /// Returns a hosted relay's route, if we manage it.
-    pub(crate) fn of_relay(hosting: &Hosting) -> Option<Self> {
+    pub(crate) fn of_relay(hosting: &HostedRelayConfig) -> Option<Self> {
         hosting.funnel.then_some(Self::Relay(hosting.listen))
     }
 

@@ -27,7 +27,7 @@ const CLOSED: ClientError = ClientError::Unavailable("the daemon closed the conn
 /// A blocking connection with a deadline.
 #[derive(Debug)]
 pub struct Blocking {
-    socket: local::Blocking,
+    socket: local::BlockingLocalStream,
     lines: Lines,
     hello: Hello,
     calls: i64,

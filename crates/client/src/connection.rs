@@ -19,7 +19,7 @@ use messaging_ipc::line::{IN_FLIGHT, LINE_BYTES, Lines};
 use messaging_ipc::reply::Incoming;
 use messaging_ipc::request::{Request, RequestId};
 use messaging_runtime::access::HAS_MODES;
-use messaging_runtime::local::{self, ReadHalf, Stream, WriteHalf};
+use messaging_runtime::local::{self, LocalStream, ReadHalf, WriteHalf};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::sync::{mpsc, oneshot};
@@ -214,7 +214,7 @@ async fn open(
     place: &Place,
     socket: Socket,
     patience: Duration,
-) -> Result<(Hello, Stream, Lines), ClientError> {
+) -> Result<(Hello, LocalStream, Lines), ClientError> {
     let path = place.check(socket)?;
     let greet = async {
         let mut stream = local::connect(&path).await.map_err(|error| match error.kind() {

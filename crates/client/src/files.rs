@@ -249,7 +249,7 @@ fn pieces(bytes: u64) -> impl Iterator<Item = usize> {
         .map(move |at| usize::try_from(bytes - at).map_or(PIECE, |rest| rest.min(PIECE)))
 }
 
-struct Connection(BufReader<local::Blocking>);
+struct Connection(BufReader<local::BlockingLocalStream>);
 
 impl Connection {
     fn open(place: &Place, request: &Request) -> Result<Self, Error> {

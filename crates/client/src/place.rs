@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
-use messaging_runtime::access::{self, Status};
+use messaging_runtime::access::{self, FileStatus};
 use messaging_runtime::local;
 
 use crate::ClientError;
@@ -154,7 +154,7 @@ impl Place {
     }
 }
 
-fn lstat(path: &Path, missing: ClientError) -> Result<Status, ClientError> {
+fn lstat(path: &Path, missing: ClientError) -> Result<FileStatus, ClientError> {
     access::of_path(path).map_err(|error| match error.kind() {
         std::io::ErrorKind::PermissionDenied => {
             ClientError::Untrusted("this user has no access to the daemon's socket folder")

@@ -68,7 +68,8 @@ impl FakeDaemon {
         let path = crate::Place::home(home.path()).socket(crate::Socket::Admin);
         let listener = {
             let _context = runtime.enter();
-            local::Listener::bind(&path, 0o600, None).unwrap_or_else(|error| fail("bind", &error))
+            local::LocalListener::bind(&path, 0o600, None)
+                .unwrap_or_else(|error| fail("bind", &error))
         };
         let seen = Arc::default();
         let script = Arc::new(script);
@@ -107,7 +108,7 @@ pub fn private_home() -> tempfile::TempDir {
 }
 
 fn serve(
-    mut stream: local::Blocking,
+    mut stream: local::BlockingLocalStream,
     greeting: &[u8],
     script: &dyn Fn(&str, &Value) -> Step,
     log: &Mutex<Vec<Seen>>,

@@ -12,7 +12,7 @@ use messaging_client::{Place, Socket};
 use messaging_ipc::call::CallerCheck;
 use messaging_ipc::params::session::{CheckCaller, ProcessRef};
 use messaging_ipc::scalars::List;
-use messaging_runtime::family::{self, Family, Process};
+use messaging_runtime::family::{self, ProcessAncestry, ProcessIdentity};
 
 use crate::folder;
 use crate::seat::{self, SessionFileRecord, worker};
@@ -39,7 +39,7 @@ impl ProcessCallerKind {
     /// Identifies this process, as a client of the daemon at `place`.
     #[must_use]
     pub fn of_this_process(place: Option<&Place>) -> Self {
-        let found = Self::identify(place, Family::mine().as_ref());
+        let found = Self::identify(place, ProcessAncestry::mine().as_ref());
         // A sandbox may hide a worker's keeper process. So if no session was found, fall back to
         // the environment variable that the keeper sets.
         match found {
@@ -52,7 +52,7 @@ impl ProcessCallerKind {
 
     /// Identifies a process from the process table, this user's files and the daemon at `place`.
     #[must_use]
-    pub fn identify(place: Option<&Place>, family: Option<&Family>) -> Self {
+    pub fn identify(place: Option<&Place>, family: Option<&ProcessAncestry>) -> Self {
         let Some(family) = family else {
             let is_marked = variables().any(|name| std::env::var_os(name).is_some());
             return if is_marked { Self::SomeAgent } else { Self::Unknown };
@@ -81,7 +81,7 @@ impl ProcessCallerKind {
     pub fn is_persons_command(&self) -> bool {
         let Self::Agent(record) = self else { return false };
         let mut marks = Harness::EVERY.iter().flat_map(|harness| harness.row().variables);
-        let is_below_harness = |family: Family| {
+        let is_below_harness = |family: ProcessAncestry| {
             let mut between =
                 family.ancestors.iter().take_while(|(process, _)| *process != record.server);
             between.any(|(_, program)| Harness::parse(program).is_some())
@@ -89,7 +89,7 @@ impl ProcessCallerKind {
         record.agent.as_str() == "worker"
             && std::env::var_os(worker::PERSONS_COMMAND).is_some()
             && !marks.any(|name| std::env::var_os(name).is_some())
-            && !Family::mine().is_none_or(is_below_harness)
+            && !ProcessAncestry::mine().is_none_or(is_below_harness)
     }
 
     /// Whether the caller is an agent, in which case a model reads the output.
@@ -103,7 +103,7 @@ impl ProcessCallerKind {
 /// run one of this user's agents, or if it is orphaned and has inherited a harness's environment
 /// variables.
 #[must_use]
-pub fn shows_agent(family: &Family) -> bool {
+pub fn shows_agent(family: &ProcessAncestry) -> bool {
     let is_below_host = hosts().is_some_and(|(folder, world)| {
         family
             .ancestors
@@ -127,7 +127,7 @@ pub fn variables() -> impl Iterator<Item = &'static str> {
 ///
 /// Markers are ignored while the harness that set them is still running. If it was not set up for
 /// messaging, that harness counts as the person's own tool.
-fn inherited(family: &Family) -> Vec<String> {
+fn inherited(family: &ProcessAncestry) -> Vec<String> {
     family
         .job_variables()
         .into_iter()
@@ -138,7 +138,7 @@ fn inherited(family: &Family) -> Vec<String> {
 
 /// Asks the daemon whether the process belongs to an agent. The daemon also knows agents whose
 /// clients write no seat file.
-fn daemon_knows(place: &Place, family: &Family) -> bool {
+fn daemon_knows(place: &Place, family: &ProcessAncestry) -> bool {
     let ask = || {
         let named = family
             .ancestors
@@ -159,7 +159,7 @@ fn daemon_knows(place: &Place, family: &Family) -> bool {
 
 /// Records, for all of this user's homes, that a process runs an agent. Deletes the records of
 /// exited processes.
-pub(crate) fn record_host(host: Process) {
+pub(crate) fn record_host(host: ProcessIdentity) {
     let Some((folder, world)) = hosts().filter(|(folder, _)| folder::prepare(folder)) else {
         return;
     };
@@ -169,7 +169,7 @@ pub(crate) fn record_host(host: Process) {
         let process =
             name.strip_prefix(&world).and_then(|rest| rest.strip_prefix('.')?.split_once('.'));
         let process = process.and_then(|(pid, start)| {
-            Some(Process { pid: pid.parse().ok()?, start: start.parse().ok()? })
+            Some(ProcessIdentity { pid: pid.parse().ok()?, start: start.parse().ok()? })
         });
         let is_old = || {
             entry
@@ -204,7 +204,7 @@ fn hosts() -> Option<(PathBuf, String)> {
     Some((folder, seat::short_hash(family::world()?)?)).filter(|(folder, _)| folder.is_absolute())
 }
 
-fn file_name(world: &str, process: Process) -> String {
+fn file_name(world: &str, process: ProcessIdentity) -> String {
     format!("{world}.{}.{}", process.pid, process.start)
 }
 

@@ -9,7 +9,7 @@ use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 
-use messaging_runtime::family::{self, Process};
+use messaging_runtime::family::{self, ProcessIdentity};
 use serde::Deserialize;
 
 use crate::turn::{AgentTurnState, UnreportedTurnEnd};
@@ -71,7 +71,7 @@ pub(crate) fn is_headless(transcript: &Path) -> bool {
 ///
 /// The count is needed because Codex reports `/new` exactly like a second window, and does not end
 /// a conversation until a minute after its window has left it.
-pub(crate) fn windows(host: Process, cwd: &Path) -> usize {
+pub(crate) fn windows(host: ProcessIdentity, cwd: &Path) -> usize {
     // Without the shared background server, the `host` process is itself the only window.
     if host.reads_terminal() { 1 } else { family::windows("codex", cwd) }
 }

@@ -7,7 +7,7 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use messaging_client::Place;
-use messaging_runtime::access::{self, Status};
+use messaging_runtime::access::{self, FileStatus};
 use messaging_runtime::files;
 
 /// The folder's name, in a home or in the user's state folder.
@@ -24,7 +24,7 @@ pub fn of(place: &Place) -> Option<PathBuf> {
 }
 
 fn of_with(place: &Place, state: Option<OsString>, user: Option<PathBuf>) -> Option<PathBuf> {
-    let is_own = |home: &&Path| access::of_path(home).is_ok_and(Status::is_mine);
+    let is_own = |home: &&Path| access::of_path(home).is_ok_and(FileStatus::is_mine);
     if let Some(home) = place.home_folder().filter(is_own) {
         return Some(home.join(NAME));
     }

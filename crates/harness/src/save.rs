@@ -29,7 +29,7 @@ const RAW: &str = "read it with --raw instead.";
 /// An open folder. Names are resolved relative to its handle, so a symlink that is swapped in later
 /// has no effect.
 #[derive(Debug)]
-pub struct SaveFolder(disk::Folder);
+pub struct SaveFolder(disk::FolderHandle);
 
 /// A file to be saved.
 #[derive(Debug)]
@@ -161,7 +161,7 @@ fn is_safe(name: &str) -> bool {
 impl SaveFolder {
     /// Opens a folder that the caller chose, and creates it if it is missing.
     pub fn open(path: &Path) -> Result<Self, Error> {
-        disk::Folder::open(path).map(Self).map_err(|_| no_folder())
+        disk::FolderHandle::open(path).map(Self).map_err(|_| no_folder())
     }
 
     /// Opens or creates a folder in this one. A symbolic link is refused.
@@ -261,7 +261,7 @@ impl SaveFolder {
 
 /// Downloads the rest of a hidden file, and checks its hash.
 fn download(
-    folder: &disk::Folder,
+    folder: &disk::FolderHandle,
     mut file: &File,
     stored: &StoredFile,
     place: &Place,

@@ -28,8 +28,8 @@ use messaging_core::{b64, jcs};
 use messaging_ipc::params::session::{HostLocation, Register};
 use messaging_ipc::scalars::{List, Secret, SessionKey, Str};
 use messaging_ipc::shapes::{SessionState, SessionTier};
-use messaging_runtime::family::{self, Family, Process};
-use messaging_runtime::lock::Locked;
+use messaging_runtime::family::{self, ProcessAncestry, ProcessIdentity};
+use messaging_runtime::lock::FileLockGuard;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -52,7 +52,7 @@ pub struct SessionFileRecord {
     /// The session's key.
     pub key: SessionKey,
     /// The server that holds the seat.
-    pub server: Process,
+    pub server: ProcessIdentity,
     /// The client kind that the session registers as.
     pub agent: ClientKind,
     /// The requested session name.
@@ -148,7 +148,7 @@ impl SessionFile {
     /// or no folder is private.
     #[must_use]
     pub fn take(place: &Place, wish: SessionFileOptions) -> Option<Self> {
-        let family = Family::mine()?;
+        let family = ProcessAncestry::mine()?;
         let host = family.agents_host()?;
         caller::record_host(host);
         let harness = Harness::parse(wish.agent.as_str());
@@ -173,7 +173,7 @@ impl SessionFile {
     fn take_in(
         folder: &Path,
         place: &Place,
-        family: &Family,
+        family: &ProcessAncestry,
         wish: SessionFileOptions,
     ) -> Option<Self> {
         let host = family.agents_host()?;
@@ -331,7 +331,7 @@ impl LoadedSessionFile {
     }
 
     /// The process that runs the agent.
-    pub(crate) fn host(&self) -> Option<Process> {
+    pub(crate) fn host(&self) -> Option<ProcessIdentity> {
         parse_name(self.shown.with_extension("seat").file_name()?.to_str()?).map(|name| name.host)
     }
 }
@@ -339,16 +339,16 @@ impl LoadedSessionFile {
 /// Returns the seats with a running server that belong to the host that started this process.
 #[must_use]
 pub fn around(place: &Place) -> Vec<LoadedSessionFile> {
-    let found = || Some(around_in(&folder::of(place)?, place, &Family::mine()?));
+    let found = || Some(around_in(&folder::of(place)?, place, &ProcessAncestry::mine()?));
     found().unwrap_or_default()
 }
 
 /// Returns the seats with a running server that belong to `host`.
-pub(crate) fn of_host(place: &Place, host: Process) -> Vec<LoadedSessionFile> {
+pub(crate) fn of_host(place: &Place, host: ProcessIdentity) -> Vec<LoadedSessionFile> {
     folder::of(place).map_or_else(Vec::new, |folder| nearest(&folder, place, [host]))
 }
 
-fn around_in(folder: &Path, place: &Place, family: &Family) -> Vec<LoadedSessionFile> {
+fn around_in(folder: &Path, place: &Place, family: &ProcessAncestry) -> Vec<LoadedSessionFile> {
     // Check only the parent, and no earlier ancestor. An agent may start another harness in its
     // shell, and that harness has its own session or none.
     nearest(folder, place, family.parent_program())
@@ -358,14 +358,14 @@ fn around_in(folder: &Path, place: &Place, family: &Family) -> Vec<LoadedSession
 fn nearest(
     folder: &Path,
     place: &Place,
-    hosts: impl IntoIterator<Item = Process>,
+    hosts: impl IntoIterator<Item = ProcessIdentity>,
 ) -> Vec<LoadedSessionFile> {
     if !folder::is_usable(folder) {
         return Vec::new();
     }
     let Some(scope) = scope(place) else { return Vec::new() };
     let names = names(folder, &scope);
-    let of_host = |host: Process| -> Vec<LoadedSessionFile> {
+    let of_host = |host: ProcessIdentity| -> Vec<LoadedSessionFile> {
         let own = names.iter().filter(|(of, _)| *of == host);
         own.filter_map(|(_, name)| LoadedSessionFile::at(&folder.join(name))).collect()
     };
@@ -377,7 +377,7 @@ fn nearest(
 /// sessions of the nearest ancestor that has any, narrowed to one if the environment names its
 /// conversation. The list is empty for a person's own program.
 #[must_use]
-pub fn above(place: &Place, family: &Family) -> Vec<SessionFileRecord> {
+pub fn above(place: &Place, family: &ProcessAncestry) -> Vec<SessionFileRecord> {
     let named: Vec<String> =
         CONVERSATION.iter().filter_map(|name| std::env::var(name).ok()).collect();
     folder::of(place).map_or_else(Vec::new, |folder| above_in(&folder, place, family, &named))
@@ -399,7 +399,7 @@ const CONVERSATION: [&str; 3] = ["MESSAGING_CONVERSATION", "CODEX_THREAD_ID", "C
 fn above_in(
     folder: &Path,
     place: &Place,
-    family: &Family,
+    family: &ProcessAncestry,
     named: &[String],
 ) -> Vec<SessionFileRecord> {
     let hosts = family.ancestors.iter().map(|(host, _)| *host);
@@ -435,24 +435,25 @@ pub(crate) fn short_hash(text: String) -> Option<String> {
 /// The parts of a seat's file name.
 struct SessionFileName<'a> {
     scope: &'a str,
-    host: Process,
+    host: ProcessIdentity,
     number: u32,
 }
 
-fn path_of(folder: &Path, scope: &str, host: Process, number: u32) -> PathBuf {
+fn path_of(folder: &Path, scope: &str, host: ProcessIdentity, number: u32) -> PathBuf {
     folder.join(format!("{scope}.{}.{}.{number}.seat", host.pid, host.start))
 }
 
 fn parse_name(name: &str) -> Option<SessionFileName<'_>> {
     let mut parts = name.strip_suffix(".seat")?.split('.');
     let scope = parts.next()?;
-    let host = Process { pid: parts.next()?.parse().ok()?, start: parts.next()?.parse().ok()? };
+    let host =
+        ProcessIdentity { pid: parts.next()?.parse().ok()?, start: parts.next()?.parse().ok()? };
     let number = parts.next()?.parse().ok()?;
     parts.next().is_none().then_some(SessionFileName { scope, host, number })
 }
 
 /// Lists a scope's seats in number order, each as its host and file name.
-fn names(folder: &Path, scope: &str) -> Vec<(Process, String)> {
+fn names(folder: &Path, scope: &str) -> Vec<(ProcessIdentity, String)> {
     let Ok(entries) = std::fs::read_dir(folder) else { return Vec::new() };
     let files = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
     let read = |file: String| {
@@ -490,9 +491,9 @@ fn remove(seat: &Path) {
 }
 
 /// The lock under which seats are taken. It is held for a moment only.
-fn lock(folder: &Path) -> Option<Locked> {
+fn lock(folder: &Path) -> Option<FileLockGuard> {
     for _ in 0..TRIES {
-        if let Ok(locked) = Locked::take(folder::open(&folder.join("lock"), true)?) {
+        if let Ok(locked) = FileLockGuard::take(folder::open(&folder.join("lock"), true)?) {
             return Some(locked);
         }
         std::thread::sleep(BETWEEN);

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::time::Ms;
-use messaging_runtime::lock::Locked;
+use messaging_runtime::lock::FileLockGuard;
 use serde::{Deserialize, Serialize};
 
 use crate::folder;
@@ -142,7 +142,7 @@ impl HookState {
 /// The file of a session's [`HookState`], locked for this process.
 #[derive(Debug)]
 pub struct LockedHookState {
-    locked: Locked,
+    locked: FileLockGuard,
     /// The file's contents.
     pub shown: HookState,
 }
@@ -152,7 +152,7 @@ impl LockedHookState {
     /// session holds the lock.
     #[must_use]
     pub fn open(path: &Path) -> Option<Self> {
-        let mut locked = Locked::take(folder::open(path, true)?).ok()?;
+        let mut locked = FileLockGuard::take(folder::open(path, true)?).ok()?;
         let shown = parse(folder::read_open(locked.file()));
         Some(Self { locked, shown })
     }

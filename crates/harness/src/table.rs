@@ -7,7 +7,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use messaging_ipc::params::activity::{Dialog, MOST_WAIT_SECONDS};
-use messaging_runtime::family::Process;
+use messaging_runtime::family::ProcessIdentity;
 use serde_json::{Value, json};
 
 use crate::input::HookEvent;
@@ -202,7 +202,7 @@ pub struct HarnessHookSpec {
     pub ask: Option<fn(&str) -> Value>,
     /// Builds the output that approves a call of our tools, for a harness that has no setting for
     /// that. It also gets the harness's process.
-    pub allow: Option<fn(&ToolCall, Process) -> Option<Value>>,
+    pub allow: Option<fn(&ToolCall, ProcessIdentity) -> Option<Value>>,
     /// What the person must also do before mail can wake an agent, as the end of a sentence.
     pub wake_step: Option<&'static str>,
     /// Sends an idle harness a prompt, for [`WakeMethod::Server`] or an [`EmbeddedHarnessSupport`].
@@ -254,7 +254,7 @@ pub struct HarnessHookSpec {
     pub(crate) start_joins_prompt: bool,
     /// Checks whether a harness process exits after one prompt. A waiter must not delay such a
     /// process.
-    pub(crate) is_headless: fn(Process) -> bool,
+    pub(crate) is_headless: fn(ProcessIdentity) -> bool,
     /// How an application, such as an editor, drives a process that counts as headless.
     pub(crate) embedding: Option<EmbeddedHarnessSupport>,
     /// The start of its name as an MCP client, if it also starts the servers in Claude Code's
@@ -269,9 +269,9 @@ pub struct HarnessHookSpec {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct EmbeddedHarnessSupport {
     /// Checks whether the application is asked about permission prompts while our hook runs.
-    pub(crate) asks: fn(Process) -> bool,
+    pub(crate) asks: fn(ProcessIdentity) -> bool,
     /// Checks whether our MCP server must wake the agent, with [`HarnessHookSpec::start_turn`].
-    pub(crate) has_inbox: fn(Process) -> bool,
+    pub(crate) has_inbox: fn(ProcessIdentity) -> bool,
 }
 
 impl HarnessHookSpec {

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 use std::{fmt, fs};
 
-use messaging_runtime::command::Invocation;
+use messaging_runtime::command::CommandInvocation;
 use messaging_runtime::{files, program};
 use serde::Deserialize;
 
@@ -82,7 +82,7 @@ async fn of_program(harness: Harness, program: &Path) -> Option<HarnessVersion> 
     // An empty folder keeps the harness from reading a project's settings, or writing the person's.
     let empty = tempfile::tempdir().ok()?;
     let moved = harness.row().folder_variable.map(|name| (name.into(), empty.path().into()));
-    let invocation = Invocation {
+    let invocation = CommandInvocation {
         argv: &[program.to_str()?.to_owned(), "--version".to_owned()],
         variables: &Vec::from_iter(std::env::vars_os().chain(moved)),
         folder: empty.path(),

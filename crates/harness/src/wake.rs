@@ -14,7 +14,7 @@ use messaging_core::ids::PersonId;
 use messaging_ipc::call::{NewsDismiss, NewsWait};
 use messaging_ipc::params::news::{Dismiss, WaitForNews};
 use messaging_ipc::results::news::Waited;
-use messaging_runtime::family::Family;
+use messaging_runtime::family::ProcessAncestry;
 use messaging_runtime::files::is_gone;
 use serde_json::json;
 
@@ -66,7 +66,7 @@ fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
         WakeMethod::Background => None,
         _ => Some(hook::read_event(harness)?),
     };
-    if (hooks.is_headless)(Family::mine()?.parent_program()?)
+    if (hooks.is_headless)(ProcessAncestry::mine()?.parent_program()?)
         || seat::worker::of_hook(place).is_some()
     {
         return None;
@@ -127,8 +127,9 @@ fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
 /// Prints a prompt for an extension each time that its agent should wake. Standard error has
 /// lines for the window.
 fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<()> {
-    let extension = Family::mine()?.parent_program()?;
-    let host = if is_forked { Family::of(extension.pid)?.parent_program()? } else { extension };
+    let extension = ProcessAncestry::mine()?.parent_program()?;
+    let host =
+        if is_forked { ProcessAncestry::of(extension.pid)?.parent_program()? } else { extension };
     if (harness.row().hooks.is_headless)(host) {
         return None;
     }
@@ -242,7 +243,7 @@ fn is_unclaimed(seat: &LoadedSessionFile, event: &HookEvent) -> bool {
 }
 
 fn has_parent() -> bool {
-    Family::mine().is_some_and(|family| family.agents_host().is_some())
+    ProcessAncestry::mine().is_some_and(|family| family.agents_host().is_some())
 }
 
 /// Blocks until the session should wake, surviving daemon restarts. If the wake is for a separate

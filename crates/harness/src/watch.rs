@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
 use messaging_client::{Place, Socket};
-use messaging_runtime::family::{self, Process};
+use messaging_runtime::family::{self, ProcessIdentity};
 
 use crate::codex;
 use crate::hook::direct;
@@ -113,7 +113,7 @@ fn windows(
     is_open: impl Fn(bool),
 ) {
     let Some(cwd) = &seat.record.cwd else { return };
-    let mut windows: Vec<Process> = Vec::new();
+    let mut windows: Vec<ProcessIdentity> = Vec::new();
     // `None` until a window is seen. An editor's conversations never have one.
     let mut has_window = None;
     // This waiter wakes only once. If no hook runs in that turn, a second wake would show the model
@@ -121,7 +121,7 @@ fn windows(
     let mut waiter: Option<JoinHandle<Option<()>>> = None;
     for tick in 0.. {
         let is_due = has_window.is_some() || tick < EAGER_TICKS || tick % EAGER_TICKS == 0;
-        if is_due && !windows.iter().any(Process::lives) {
+        if is_due && !windows.iter().any(ProcessIdentity::lives) {
             windows = family::window_processes(harness.row().command, cwd);
         }
         if !windows.is_empty() && has_window.replace(true) == Some(false) {

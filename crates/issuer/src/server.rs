@@ -13,7 +13,7 @@ use messaging_core::time::{Mono, Now};
 use messaging_egress::{ClientAddress, IpRange, TlsTrustStore};
 use messaging_runtime::clock::SystemClock;
 use messaging_runtime::entropy::SystemRandom;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_store::StoreError;
 use serde_json::json;
 use tokio::net::TcpListener;
@@ -58,7 +58,7 @@ pub struct IssuerServer {
     config: IssuerConfig,
     trust: TlsTrustStore,
     clock: SystemClock,
-    log: Logger,
+    log: JsonLogger,
     state: Mutex<IssuerServerState>,
 }
 
@@ -86,7 +86,7 @@ impl IssuerServer {
     pub async fn start(
         config: IssuerConfig,
         records: IssuerDatabase,
-        log: Logger,
+        log: JsonLogger,
     ) -> Result<Self, &'static str> {
         let trust = TlsTrustStore::default();
         let provider =
@@ -164,7 +164,7 @@ impl IssuerServer {
                     self.state().counts.refused += 1;
                     let mut fields = vec![("reason", why.into())];
                     fields.extend(code.map(|code| ("providerError", code.into())));
-                    self.log.write(Level::Warn, "issuer.refused", &fields);
+                    self.log.write(LogSeverity::Warn, "issuer.refused", &fields);
                     pages::refused(403, why)
                 }
             },
@@ -175,7 +175,7 @@ impl IssuerServer {
             }
             _ => self.state().serve_program(&request, from, now).unwrap_or_else(|error| {
                 self.log.write(
-                    Level::Error,
+                    LogSeverity::Error,
                     "issuer.store_failed",
                     &[("error", error.name().into())],
                 );
@@ -258,7 +258,7 @@ impl IssuerServer {
         let mut state = self.state();
         state.client_keys.1 = keys.is_some_and(|keys| state.service.clients.trust(&keys));
         if !state.client_keys.1 {
-            self.log.write(Level::Warn, "issuer.relay_unreachable", &[]);
+            self.log.write(LogSeverity::Warn, "issuer.relay_unreachable", &[]);
         }
         state.client_keys.1
     }
@@ -292,7 +292,7 @@ impl IssuerServerState {
         request: &BufferedHttpRequest,
         cookie: &str,
         now: Now,
-        log: &Logger,
+        log: &JsonLogger,
     ) -> IssuerServiceResponse {
         let ask = request.ask();
         let csrf = self.visits.csrf(cookie);
@@ -330,7 +330,7 @@ impl IssuerServerState {
             ("device", one.device.as_str().into()),
             ("approved", is_approved.into()),
         ];
-        log.write(Level::Info, "issuer.decided", &fields);
+        log.write(LogSeverity::Info, "issuer.decided", &fields);
 
         self.service.sign_ins.decide(code, is_approved.then_some(&id), now.wall);
         self.visits.end(cookie);

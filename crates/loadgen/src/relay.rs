@@ -10,7 +10,7 @@ use messaging_core::keys::SigningKey;
 use messaging_relay::{
     Config, DirectorySettings, GenesisPolicy, KeyFile, Listen, PostgresConfig, Relay,
 };
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use tempfile::TempDir;
 use tokio::io::AsyncReadExt as _;
 
@@ -171,7 +171,7 @@ fn run(db: &Path, issuer: Option<&str>, port: u16) -> Result<(), LoadgenError> {
             // The load generator sets each device's IP address in a proxy header.
             config.trusted_proxies = vec!["127.0.0.1/32".parse()?];
         }
-        let relay = Relay::start(config, Logger::stderr(Level::Warn)).await?;
+        let relay = Relay::start(config, JsonLogger::stderr(LogSeverity::Warn)).await?;
         let metrics = relay.metrics_address().ok_or("no metrics")?;
         writeln!(std::io::stdout(), "{}/v1/connect\n{metrics}", relay.relay_id())?;
         let end = async {

@@ -11,7 +11,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use messaging_relay::{Config, GenesisPolicy, Relay};
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use serde_json::Value;
 use tokio::sync::oneshot;
 
@@ -38,7 +38,8 @@ fn with_relay<T>(genesis: GenesisPolicy, talk: impl FnOnce(SocketAddr) -> T) -> 
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let mut config = Config::loopback(folder.path().join("relay.db"));
     config.genesis = genesis;
-    let relay = runtime.block_on(Relay::start(config, Logger::stderr(Level::Error))).unwrap();
+    let relay =
+        runtime.block_on(Relay::start(config, JsonLogger::stderr(LogSeverity::Error))).unwrap();
     let address = relay.address();
     let (stop, stopped) = oneshot::channel::<()>();
     let served = runtime.spawn(relay.serve(async move {

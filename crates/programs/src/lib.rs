@@ -14,7 +14,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use messaging_cli::SiblingProgramsFn;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::{fatal, follow, program};
 
 /// One of the programs.
@@ -57,7 +57,7 @@ fn dispatch(built_as: MultiCallProgram, args: Vec<OsString>) -> ExitCode {
     let (program, args) = choose(built_as, args);
     match program {
         MultiCallProgram::CommandLine => {
-            let log = Logger::stderr(Level::Error);
+            let log = JsonLogger::stderr(LogSeverity::Error);
             log.install();
             fatal::exit_on_panic(log, "cli.fatal");
             messaging_cli::main(args, SIBLINGS)

@@ -1,7 +1,7 @@
 //! File ownership and permissions.
 //! Spec: §8.1
 //!
-//! Windows has access control lists instead. There a [`Status`] is emulated: the owner is this
+//! Windows has access control lists instead. There a [`FileStatus`] is emulated: the owner is this
 //! user, and the mode is 0700 for a private list, 0777 for one that lets others write, and 0755 for
 //! any other.
 
@@ -16,7 +16,7 @@ pub use crate::os::access::{
 
 /// The type, owner and mode of a file or folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Status {
+pub struct FileStatus {
     /// Its owner.
     pub uid: u32,
     /// Its group.
@@ -26,12 +26,12 @@ pub struct Status {
     /// The sticky bit: whether entries in this folder may be removed only by their owners.
     pub sticky: bool,
     /// Its file type.
-    pub kind: Kind,
+    pub kind: FileEntryKind,
 }
 
 /// The type of a file system entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum FileEntryKind {
     /// A folder.
     Directory,
     /// A regular file.
@@ -42,7 +42,7 @@ pub enum Kind {
     Other,
 }
 
-impl Kind {
+impl FileEntryKind {
     pub(crate) fn of(found: &Metadata) -> Self {
         match () {
             () if found.is_dir() => Self::Directory,
@@ -52,17 +52,17 @@ impl Kind {
     }
 }
 
-impl Status {
+impl FileStatus {
     /// Whether it is a real folder.
     #[must_use]
     pub fn is_directory(self) -> bool {
-        self.kind == Kind::Directory
+        self.kind == FileEntryKind::Directory
     }
 
     /// Whether it is a regular file.
     #[must_use]
     pub fn is_regular(self) -> bool {
-        self.kind == Kind::Regular
+        self.kind == FileEntryKind::Regular
     }
 
     /// Whether this user owns it.
@@ -91,7 +91,7 @@ impl Status {
 }
 
 /// Returns the status of a path without following a link, or `None` if it does not exist.
-pub fn stat(path: &Path) -> io::Result<Option<Status>> {
+pub fn stat(path: &Path) -> io::Result<Option<FileStatus>> {
     match of_path(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         found => found.map(Some),

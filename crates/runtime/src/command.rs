@@ -10,12 +10,12 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::Command;
 
 use crate::os::access::is_safe_program;
-use crate::os::group::Tree;
+use crate::os::group::ProcessTree;
 use crate::os::program::{USUAL_PATH, VARIABLES};
 
 /// One run of a command.
 #[derive(Clone, Copy)]
-pub struct Invocation<'a> {
+pub struct CommandInvocation<'a> {
     /// The program's path, and its arguments.
     pub argv: &'a [String],
     /// Its whole environment.
@@ -34,7 +34,7 @@ pub struct Invocation<'a> {
 
 /// Why a command failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Failure {
+pub enum CommandRunError {
     /// The program is missing, or could not be started.
     NotStarted,
     /// Another user could have changed the program.
@@ -57,23 +57,23 @@ pub fn inherited(variable: impl Fn(&str) -> Option<OsString>) -> Vec<(OsString, 
 
 /// Checks that a path is absolute, and leads to a regular file of this user or root that no other
 /// user can write.
-pub fn check_program(path: &Path) -> Result<(), Failure> {
+pub fn check_program(path: &Path) -> Result<(), CommandRunError> {
     if !path.is_absolute() {
-        return Err(Failure::NotStarted);
+        return Err(CommandRunError::NotStarted);
     }
-    let found = std::fs::metadata(path).map_err(|_| Failure::NotStarted)?;
-    if found.is_file() && is_safe_program(path) { Ok(()) } else { Err(Failure::Unsafe) }
+    let found = std::fs::metadata(path).map_err(|_| CommandRunError::NotStarted)?;
+    if found.is_file() && is_safe_program(path) { Ok(()) } else { Err(CommandRunError::Unsafe) }
 }
 
-impl Invocation<'_> {
+impl CommandInvocation<'_> {
     /// Runs the command, and returns its output if it exits with 0. Dropping the future kills it.
-    pub async fn run(self) -> Result<Vec<u8>, Failure> {
-        let [program, arguments @ ..] = self.argv else { return Err(Failure::NotStarted) };
+    pub async fn run(self) -> Result<Vec<u8>, CommandRunError> {
+        let [program, arguments @ ..] = self.argv else { return Err(CommandRunError::NotStarted) };
         check_program(Path::new(program))?;
 
         let mut command = Command::new(program);
         // Use a separate process group, so that a timeout also kills the command's children.
-        Tree::prepare(command.as_std_mut());
+        ProcessTree::prepare(command.as_std_mut());
         let mut child = command
             .args(arguments)
             .env_clear()
@@ -84,8 +84,8 @@ impl Invocation<'_> {
             .stderr(Stdio::null())
             .kill_on_drop(true)
             .spawn()
-            .map_err(|_| Failure::NotStarted)?;
-        let group = child.id().and_then(Tree::adopt).ok_or(Failure::NotStarted)?;
+            .map_err(|_| CommandRunError::NotStarted)?;
+        let group = child.id().and_then(ProcessTree::adopt).ok_or(CommandRunError::NotStarted)?;
 
         let input = child.stdin.take();
         let output = child.stdout.take();
@@ -106,11 +106,13 @@ impl Invocation<'_> {
             .await
         {
             Ok(Ok(status)) if status.success() => Ok(printed),
-            Ok(status) => Err(Failure::Status(status.ok().and_then(|status| status.code()))),
+            Ok(status) => {
+                Err(CommandRunError::Status(status.ok().and_then(|status| status.code())))
+            }
             Err(_) => {
                 group.kill();
                 let _ = child.wait().await;
-                Err(Failure::Killed)
+                Err(CommandRunError::Killed)
             }
         }
     }
@@ -129,13 +131,24 @@ mod tests {
             let argv = &argv;
             let variables = &variables;
             let folder = &std::env::temp_dir();
-            Invocation { argv, variables, folder, input: "", time, output_bytes: 99, drains: true }
-                .run()
-                .await
+            CommandInvocation {
+                argv,
+                variables,
+                folder,
+                input: "",
+                time,
+                output_bytes: 99,
+                drains: true,
+            }
+            .run()
+            .await
         };
         let long = Duration::from_secs(60);
         assert_eq!(run("echo %CARGO%", long).await.unwrap(), b"%CARGO%\r\n");
-        assert_eq!(run("exit 3", long).await, Err(Failure::Status(Some(3))));
-        assert_eq!(run("ping -n 999 127.0.0.1", Duration::ZERO).await, Err(Failure::Killed));
+        assert_eq!(run("exit 3", long).await, Err(CommandRunError::Status(Some(3))));
+        assert_eq!(
+            run("ping -n 999 127.0.0.1", Duration::ZERO).await,
+            Err(CommandRunError::Killed)
+        );
     }
 }

@@ -9,19 +9,19 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::table::{Entry, System, Table};
+use crate::table::{ProcessTable, ProcessTableEntry, SystemProcessTable};
 
 /// A process identity that stays unique when ids are reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Process {
+pub struct ProcessIdentity {
     /// Its id.
     pub pid: u32,
     /// When it started: clock ticks since the boot on Linux, microseconds since 1970 on macOS and Windows.
     pub start: u64,
 }
 
-impl Process {
+impl ProcessIdentity {
     /// Returns how long before `later` this process started, in ms.
     #[must_use]
     pub fn started_before(&self, later: &Self) -> u64 {
@@ -33,25 +33,27 @@ impl Process {
     /// Returns the calling process.
     #[must_use]
     pub fn own() -> Option<Self> {
-        Some(System.own_entry()?.process)
+        Some(SystemProcessTable.own_entry()?.process)
     }
 
     /// Whether the process is still running.
     #[must_use]
     pub fn lives(&self) -> bool {
-        System.entry(self.pid).is_some_and(|found| found.process == *self && !found.is_zombie)
+        SystemProcessTable
+            .entry(self.pid)
+            .is_some_and(|found| found.process == *self && !found.is_zombie)
     }
 
     /// Returns the path of its executable.
     #[must_use]
     pub fn program(&self) -> Option<PathBuf> {
-        System.program(self.pid)
+        SystemProcessTable.program(self.pid)
     }
 
     /// Whether one of its arguments is among `words`, alone or as `word=value`.
     #[must_use]
     pub fn has_argument(&self, words: &[&str]) -> bool {
-        let arguments = System.arguments(self.pid);
+        let arguments = SystemProcessTable.arguments(self.pid);
         let mut names =
             arguments.iter().skip(1).filter_map(|argument| argument.to_str()?.split('=').next());
         names.any(|name| words.contains(&name))
@@ -63,42 +65,42 @@ impl Process {
         let pair = |line: &OsString| {
             line.to_str()?.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned()))
         };
-        System.environment(self.pid).iter().filter_map(pair).collect()
+        SystemProcessTable.environment(self.pid).iter().filter_map(pair).collect()
     }
 
     /// Whether its standard input is a terminal.
     #[must_use]
     pub fn reads_terminal(&self) -> bool {
-        System.reads_terminal(self.pid)
+        SystemProcessTable.reads_terminal(self.pid)
     }
 }
 
 /// A process and its ancestors.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Family {
+pub struct ProcessAncestry {
     /// The process itself.
-    pub me: Process,
+    pub me: ProcessIdentity,
     /// Its parent, the parent's parent and so on, with the names of their programs.
-    pub ancestors: Vec<(Process, String)>,
+    pub ancestors: Vec<(ProcessIdentity, String)>,
 }
 
 /// The most ancestors to read.
 const DEPTH: usize = 64;
 
-impl Family {
+impl ProcessAncestry {
     /// Returns this process's ancestry, or `None` if the system does not provide it.
     #[must_use]
     pub fn mine() -> Option<Self> {
-        Some(Self::read(&System, System.own_entry()?))
+        Some(Self::read(&SystemProcessTable, SystemProcessTable.own_entry()?))
     }
 
     /// Returns another process's ancestry, or `None` if it has exited or is not visible.
     #[must_use]
     pub fn of(pid: u32) -> Option<Self> {
-        Some(Self::read(&System, System.entry(pid)?))
+        Some(Self::read(&SystemProcessTable, SystemProcessTable.entry(pid)?))
     }
 
-    fn read(table: &impl Table, me: Entry) -> Self {
+    fn read(table: &impl ProcessTable, me: ProcessTableEntry) -> Self {
         let mut ancestors = Vec::new();
         let mut parent = me.parent;
         while parent > 0 && ancestors.len() < DEPTH {
@@ -112,14 +114,14 @@ impl Family {
     /// Returns the process that runs the agent: the nearest ancestor that is not a shell or
     /// launcher. An orphan has none, because process 1 adopts every orphan.
     #[must_use]
-    pub fn host(&self) -> Option<Process> {
+    pub fn host(&self) -> Option<ProcessIdentity> {
         self.parent_program().filter(|process| process.pid != 1)
     }
 
     /// Returns the nearest ancestor that is not a shell or launcher, even if it is process 1. In a
     /// container, process 1 may be the program that runs the agent, or just the reaper of orphans.
     #[must_use]
-    pub fn parent_program(&self) -> Option<Process> {
+    pub fn parent_program(&self) -> Option<ProcessIdentity> {
         self.starter().map(|(process, _)| *process)
     }
 
@@ -127,11 +129,11 @@ impl Family {
     /// or launcher, or this process itself if a person started it by hand. The terminal cannot
     /// count as that process, because the person's other commands descend from it too.
     #[must_use]
-    pub fn agents_host(&self) -> Option<Process> {
-        self.agents_host_in(&System)
+    pub fn agents_host(&self) -> Option<ProcessIdentity> {
+        self.agents_host_in(&SystemProcessTable)
     }
 
-    fn agents_host_in(&self, table: &impl Table) -> Option<Process> {
+    fn agents_host_in(&self, table: &impl ProcessTable) -> Option<ProcessIdentity> {
         let (process, name) = self.starter()?;
         // Process 1 started this process only if they share a session. An adopted orphan keeps its
         // own session.
@@ -154,8 +156,8 @@ impl Family {
     }
 
     /// Lists the processes from the child of init or another reaper down to this one.
-    fn job(&self) -> Vec<Process> {
-        let adopts = |(process, name): &(Process, String)| {
+    fn job(&self) -> Vec<ProcessIdentity> {
+        let adopts = |(process, name): &(ProcessIdentity, String)| {
             process.pid == 1 || REAPERS.contains(&name.as_str()) || name.starts_with("Relay(")
         };
         // Windows does not reparent orphans: their parent is simply gone.
@@ -174,10 +176,10 @@ impl Family {
     /// terminal, and has only shells between it and a known terminal program or editor.
     #[must_use]
     pub fn is_typed(&self) -> bool {
-        self.is_typed_in(&System)
+        self.is_typed_in(&SystemProcessTable)
     }
 
-    fn is_typed_in(&self, table: &impl Table) -> bool {
+    fn is_typed_in(&self, table: &impl ProcessTable) -> bool {
         // Process 1 adopts orphans, whatever its name.
         let starter = self.starter().filter(|(process, _)| process.pid != 1);
         starter.is_some_and(|(_, name)| {
@@ -187,7 +189,7 @@ impl Family {
     }
 
     /// Returns the nearest ancestor that is not a shell or launcher.
-    fn starter(&self) -> Option<&(Process, String)> {
+    fn starter(&self) -> Option<&(ProcessIdentity, String)> {
         self.ancestors.iter().find(|(_, name)| !is_between(name))
     }
 }
@@ -201,11 +203,11 @@ pub fn windows(name: &str, folder: &Path) -> usize {
 
 /// Lists the processes that [`windows`] counts.
 #[must_use]
-pub fn window_processes(name: &str, folder: &Path) -> Vec<Process> {
-    windows_in(&System, name, folder)
+pub fn window_processes(name: &str, folder: &Path) -> Vec<ProcessIdentity> {
+    windows_in(&SystemProcessTable, name, folder)
 }
 
-fn windows_in(table: &impl Table, name: &str, folder: &Path) -> Vec<Process> {
+fn windows_in(table: &impl ProcessTable, name: &str, folder: &Path) -> Vec<ProcessIdentity> {
     let entries = table.pids().into_iter().filter_map(|pid| table.entry(pid));
     let named = entries.filter(|found| found.name == name).map(|found| found.process);
     named
@@ -218,7 +220,7 @@ fn windows_in(table: &impl Table, name: &str, folder: &Path) -> Vec<Process> {
 
 /// A process whose working folder is in a given folder.
 #[derive(Clone, Debug)]
-pub struct FolderUser {
+pub struct ProcessInFolder {
     /// Its id.
     pub pid: u32,
     /// Its program's name.
@@ -229,24 +231,25 @@ pub struct FolderUser {
 
 /// Lists the processes that work in or below a folder, apart from this one and the shells that started it.
 #[must_use]
-pub fn working_in(folder: &Path) -> Vec<FolderUser> {
-    let ancestors = Family::mine().map(|family| family.ancestors).unwrap_or_default();
+pub fn working_in(folder: &Path) -> Vec<ProcessInFolder> {
+    let ancestors = ProcessAncestry::mine().map(|family| family.ancestors).unwrap_or_default();
     let shells = ancestors.iter().take_while(|(_, name)| is_between(name));
     let own = Vec::from_iter(shells.map(|(process, _)| process.pid).chain([std::process::id()]));
 
     let is_inside = |pid: &u32| {
-        !own.contains(pid) && System.folder(*pid).is_some_and(|cwd| cwd.starts_with(folder))
+        !own.contains(pid)
+            && SystemProcessTable.folder(*pid).is_some_and(|cwd| cwd.starts_with(folder))
     };
-    let user = |Entry { process, name, .. }: Entry| FolderUser {
+    let user = |ProcessTableEntry { process, name, .. }: ProcessTableEntry| ProcessInFolder {
         pid: process.pid,
         is_window: process.reads_terminal() && !is_between(&name),
         name,
     };
-    System
+    SystemProcessTable
         .pids()
         .into_iter()
         .filter(is_inside)
-        .filter_map(|pid| System.entry(pid))
+        .filter_map(|pid| SystemProcessTable.entry(pid))
         .map(user)
         .collect()
 }
@@ -254,7 +257,7 @@ pub fn working_in(folder: &Path) -> Vec<FolderUser> {
 /// Identifies the scope in which process ids are valid: this boot and this container.
 #[must_use]
 pub fn world() -> Option<String> {
-    System.world()
+    SystemProcessTable.world()
 }
 
 /// Programs that only start other programs or adopt orphans.

@@ -11,7 +11,7 @@ use std::panic::Location;
 use serde_json::Value;
 
 use crate::clock;
-use crate::log::{self, Level, Logger};
+use crate::log::{self, JsonLogger, LogSeverity};
 
 /// The exit status after an error that escaped every handler.
 pub const EXIT: i32 = 70;
@@ -20,11 +20,11 @@ pub const EXIT: i32 = 70;
 ///
 /// The line is `{ts, level, event, origin: "panic", error: "panic", at: "<file>:<line>"}`. It goes to the log, and to
 /// stderr when the log is a file.
-pub fn exit_on_panic(log: Logger, event: &'static str) {
+pub fn exit_on_panic(log: JsonLogger, event: &'static str) {
     std::panic::set_hook(Box::new(move |info| {
         let at = info.location().map_or_else(|| "unknown".to_owned(), place);
         let fields = fields("panic", "panic", &at);
-        if !log.write_without_waiting(Level::Error, event, &fields) || !log.is_stderr() {
+        if !log.write_without_waiting(LogSeverity::Error, event, &fields) || !log.is_stderr() {
             to_stderr(event, &fields);
         }
         std::process::exit(EXIT);
@@ -42,7 +42,7 @@ fn fields(origin: &str, error: &str, at: &str) -> [(&'static str, Value); 3] {
 }
 
 fn to_stderr(event: &'static str, fields: &[(&'static str, Value)]) {
-    let line = log::line(clock::wall(), Level::Error, event, fields);
+    let line = log::line(clock::wall(), LogSeverity::Error, event, fields);
     // Nothing can be done about a closed stderr at this point.
     let _ = std::io::stderr().write_all(line.as_bytes());
 }
@@ -70,7 +70,7 @@ mod tests {
     fn a_panic_in_a_thread_ends_the_process_and_its_message_stays_inside() {
         const CHILD: &str = "MESSAGING_RUNTIME_TEST_PANIC";
         if std::env::var_os(CHILD).is_some() {
-            exit_on_panic(Logger::stderr(Level::Info), "test.fatal");
+            exit_on_panic(JsonLogger::stderr(LogSeverity::Info), "test.fatal");
             let _ = std::thread::spawn(|| panic!("the peer said SECRET")).join();
             std::process::exit(0);
         }

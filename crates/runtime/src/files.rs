@@ -12,7 +12,7 @@ pub use crate::os::files::{
     is_on_read_only_disk, lock_against_sqlite, may_write, number_and_links, open_unfollowed,
     plain_name, private, rename, shared_kind, stamp, survive_size_limit, sync,
 };
-pub use crate::os::folder::{Folder, open_without_links};
+pub use crate::os::folder::{FolderHandle, open_without_links};
 
 /// Whether a path is known not to exist. An error, such as from a disconnected disk, gives false.
 #[must_use]
@@ -144,7 +144,7 @@ mod tests {
     #[test]
     fn a_held_folder_never_replaces_a_name() {
         let root = tempfile::tempdir().unwrap();
-        let folder = Folder::open(&root.path().join("a")).unwrap().child("b").unwrap();
+        let folder = FolderHandle::open(&root.path().join("a")).unwrap().child("b").unwrap();
         let one = folder.file("one").unwrap();
         let two = folder.file("two").unwrap();
         assert_eq!(

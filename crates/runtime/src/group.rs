@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-pub use crate::os::group::{Group, adopt_orphans, signal_of, wait};
-use crate::table::{Entry, System, Table as _};
+pub use crate::os::group::{ProcessGroup, adopt_orphans, signal_of, wait};
+use crate::table::{ProcessTable as _, ProcessTableEntry, SystemProcessTable};
 
 /// The first argument of a keeper, the process that supervises a worker.
 pub const KEEPER: &str = "--worker-keeper";
@@ -18,7 +18,7 @@ pub const VARIABLE: &str = "MESSAGING_WORKER_GROUP";
 pub const GRACE: Duration = Duration::from_secs(5);
 
 /// Asks every member to exit, and kills those that are left after `grace`.
-pub fn end(group: Group, grace: Duration) {
+pub fn end(group: ProcessGroup, grace: Duration) {
     group.terminate();
     if !wait_until(grace, || !group.has_members()) {
         wait_until(GRACE, || {
@@ -45,11 +45,13 @@ pub fn wait_until(within: Duration, mut holds: impl FnMut() -> bool) -> bool {
 /// Another worker's keeper (its supervising process) and that keeper's descendants are excluded,
 /// because the keeper must still commit that worker's files and report the result. A daemon is
 /// excluded too, because other clients depend on it.
-pub(crate) fn members(is_root: impl Fn(&Entry) -> bool) -> Vec<Entry> {
-    let table = Vec::from_iter(System.pids().into_iter().filter_map(|pid| System.entry(pid)));
-    let mut children = BTreeMap::<u32, Vec<&Entry>>::new();
+pub(crate) fn members(is_root: impl Fn(&ProcessTableEntry) -> bool) -> Vec<ProcessTableEntry> {
+    let table = Vec::from_iter(
+        SystemProcessTable.pids().into_iter().filter_map(|pid| SystemProcessTable.entry(pid)),
+    );
+    let mut children = BTreeMap::<u32, Vec<&ProcessTableEntry>>::new();
     table.iter().for_each(|entry| children.entry(entry.parent).or_default().push(entry));
-    let below = |is_top: &dyn Fn(&Entry) -> bool| {
+    let below = |is_top: &dyn Fn(&ProcessTableEntry) -> bool| {
         let mut open = Vec::from_iter(table.iter().filter(|entry| is_top(entry)));
         let mut found = BTreeMap::new();
         while let Some(entry) = open.pop() {
@@ -66,8 +68,8 @@ pub(crate) fn members(is_root: impl Fn(&Entry) -> bool) -> Vec<Entry> {
         .collect()
 }
 
-fn is_independent(entry: &Entry) -> bool {
-    match &System.arguments(entry.process.pid)[..] {
+fn is_independent(entry: &ProcessTableEntry) -> bool {
+    match &SystemProcessTable.arguments(entry.process.pid)[..] {
         [_, role] if role == KEEPER => true,
         [name, ..] => std::path::Path::new(name).ends_with("messagingd"),
         [] => false,

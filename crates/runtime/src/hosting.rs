@@ -21,7 +21,7 @@ const STOPPED: &str = "relay/stopped.json";
 
 /// The content of `relay/host.json`, which exists while the home hosts a relay.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Hosting {
+pub struct HostedRelayConfig {
     /// The URL that members connect to.
     pub relay: RelayUrl,
     /// The address to listen on.
@@ -33,7 +33,7 @@ pub struct Hosting {
     pub funnel: bool,
 }
 
-impl Hosting {
+impl HostedRelayConfig {
     /// Reads a home's settings; `None` if it hosts nothing.
     #[must_use]
     pub fn read(home: &Path) -> Option<Self> {

@@ -4,8 +4,8 @@
 use std::path::{Path, PathBuf};
 
 pub use crate::os::local::{
-    Blocking, KIND, Listener, PATH_BYTES, ReadHalf, Stream, WriteHalf, connect, dial,
-    into_blocking, peer,
+    BlockingLocalStream, KIND, LocalListener, LocalStream, PATH_BYTES, ReadHalf, WriteHalf,
+    connect, dial, into_blocking, peer,
 };
 
 /// Returns the address of a socket in a folder. On Windows it is a pointer file, whose name ends in `.pipe` instead of `.sock`.
@@ -23,10 +23,10 @@ mod tests {
 
     use super::*;
 
-    fn listen() -> (tempfile::TempDir, PathBuf, Listener) {
+    fn listen() -> (tempfile::TempDir, PathBuf, LocalListener) {
         let folder = crate::files::private_temporary_folder("t", &std::env::temp_dir()).unwrap();
         let path = address(folder.path(), "agent.sock");
-        let listener = Listener::bind(&path, 0o600, None).unwrap();
+        let listener = LocalListener::bind(&path, 0o600, None).unwrap();
         (folder, path, listener)
     }
 

@@ -8,9 +8,9 @@ use std::fs::{File, TryLockError};
 
 /// A file that is exclusively locked until this is dropped or the process ends.
 #[derive(Debug)]
-pub struct Locked(File);
+pub struct FileLockGuard(File);
 
-impl Locked {
+impl FileLockGuard {
     /// Locks a file without waiting.
     ///
     /// Errors: [`TryLockError::WouldBlock`] if the file is already locked, or the system's error if
@@ -37,7 +37,7 @@ impl Locked {
     }
 }
 
-impl Drop for Locked {
+impl Drop for FileLockGuard {
     fn drop(&mut self) {
         // If unlocking fails, the lock ends when the last descriptor is closed.
         let _ = crate::os::files::unlock(&self.0);
@@ -52,7 +52,7 @@ mod tests {
     fn it_is_free_when_dropped_whoever_holds_a_copy_of_the_descriptor() {
         let named = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(named.path(), "content").unwrap();
-        let take = || Locked::take(named.reopen().unwrap());
+        let take = || FileLockGuard::take(named.reopen().unwrap());
         let mut first = take().unwrap();
         assert_eq!(std::fs::read(named.path()).unwrap(), b"content", "others can still read it");
         let _inherited = first.file().try_clone().unwrap();

@@ -3,9 +3,9 @@
 //!
 //! The engines' event tables decide what a line may contain; this module only writes.
 //!
-//! A program calls [`Logger::install`] once; after that, `tracing` macros in our crates write to
+//! A program calls [`JsonLogger::install`] once; after that, `tracing` macros in our crates write to
 //! that logger. Events from dependencies are dropped, because they may contain secrets.
-//! [`Logger::write`] writes to the logger it is called on, not the installed one, so tests can run
+//! [`JsonLogger::write`] writes to the logger it is called on, not the installed one, so tests can run
 //! several servers in one process with separate logs.
 
 mod rotate;
@@ -22,11 +22,11 @@ use tracing::Dispatch;
 
 use crate::clock;
 use rotate::RotatingFile;
-use subscriber::{JsonLines, Output, Sink, TARGET};
+use subscriber::{JsonLogSubscriber, LogDestination, LogSink, TARGET};
 
 /// The severity of an event, most severe first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Level {
+pub enum LogSeverity {
     /// An internal error or a system failure.
     Error,
     /// Something a person should look at.
@@ -37,18 +37,19 @@ pub enum Level {
     Debug,
 }
 
-impl Level {
+impl LogSeverity {
     /// Every level, most important first.
-    pub const ALL: [Level; 4] = [Level::Error, Level::Warn, Level::Info, Level::Debug];
+    pub const ALL: [LogSeverity; 4] =
+        [LogSeverity::Error, LogSeverity::Warn, LogSeverity::Info, LogSeverity::Debug];
 
     /// Returns the level's name.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
-            Level::Error => "error",
-            Level::Warn => "warn",
-            Level::Info => "info",
-            Level::Debug => "debug",
+            LogSeverity::Error => "error",
+            LogSeverity::Warn => "warn",
+            LogSeverity::Info => "info",
+            LogSeverity::Debug => "debug",
         }
     }
 
@@ -64,17 +65,17 @@ impl Level {
 /// A line that cannot be written is lost: a full disk must not stop a server. Each line is one write, so the lines of
 /// several threads do not mix.
 #[derive(Clone)]
-pub struct Logger {
-    level: Level,
+pub struct JsonLogger {
+    level: LogSeverity,
     is_stderr: bool,
-    sink: Sink,
+    sink: LogSink,
     dispatch: Dispatch,
 }
 
-impl Logger {
+impl JsonLogger {
     /// Returns a logger that writes events of `level` and above to stderr.
     #[must_use]
-    pub fn stderr(level: Level) -> Self {
+    pub fn stderr(level: LogSeverity) -> Self {
         Self { is_stderr: true, ..Self::to(level, io::stderr()) }
     }
 
@@ -82,26 +83,29 @@ impl Logger {
     /// before it would exceed 10 MiB, and five old files are kept.
     ///
     /// Errors: the file cannot be created, opened or made private.
-    pub fn file(level: Level, path: &Path) -> io::Result<Self> {
+    pub fn file(level: LogSeverity, path: &Path) -> io::Result<Self> {
         Ok(Self::to(level, RotatingFile::open(path)?))
     }
 
     /// Returns a logger that writes to any writer.
     #[must_use]
-    pub fn to(level: Level, writer: impl Write + Send + 'static) -> Self {
-        let sink: Sink = Arc::new(Mutex::new(writer));
-        let dispatch = Dispatch::new(JsonLines::Own(Output { level, sink: Arc::clone(&sink) }));
+    pub fn to(level: LogSeverity, writer: impl Write + Send + 'static) -> Self {
+        let sink: LogSink = Arc::new(Mutex::new(writer));
+        let dispatch = Dispatch::new(JsonLogSubscriber::Own(LogDestination {
+            level,
+            sink: Arc::clone(&sink),
+        }));
         Self { level, is_stderr: false, sink, dispatch }
     }
 
     /// Makes this logger the destination of the process's `tracing` events, replacing any earlier one.
     pub fn install(&self) {
-        subscriber::install(Output { level: self.level, sink: Arc::clone(&self.sink) });
+        subscriber::install(LogDestination { level: self.level, sink: Arc::clone(&self.sink) });
     }
 
     /// Whether lines of `level` are written.
     #[must_use]
-    pub fn wants(&self, level: Level) -> bool {
+    pub fn wants(&self, level: LogSeverity) -> bool {
         level <= self.level
     }
 
@@ -112,16 +116,16 @@ impl Logger {
     }
 
     /// Writes one line, stamped with the wall clock.
-    pub fn write(&self, level: Level, event: &'static str, fields: &[(&'static str, Value)]) {
+    pub fn write(&self, level: LogSeverity, event: &'static str, fields: &[(&'static str, Value)]) {
         if !self.wants(level) {
             return;
         }
-        let json_members = tracing::field::display(Members(fields));
+        let json_members = tracing::field::display(JsonLogFields(fields));
         tracing::dispatcher::with_default(&self.dispatch, || match level {
-            Level::Error => tracing::error!(target: TARGET, event, json_members),
-            Level::Warn => tracing::warn!(target: TARGET, event, json_members),
-            Level::Info => tracing::info!(target: TARGET, event, json_members),
-            Level::Debug => tracing::debug!(target: TARGET, event, json_members),
+            LogSeverity::Error => tracing::error!(target: TARGET, event, json_members),
+            LogSeverity::Warn => tracing::warn!(target: TARGET, event, json_members),
+            LogSeverity::Info => tracing::info!(target: TARGET, event, json_members),
+            LogSeverity::Debug => tracing::debug!(target: TARGET, event, json_members),
         });
     }
 
@@ -129,7 +133,7 @@ impl Logger {
     /// written.
     pub(crate) fn write_without_waiting(
         &self,
-        level: Level,
+        level: LogSeverity,
         event: &'static str,
         fields: &[(&'static str, Value)],
     ) -> bool {
@@ -143,7 +147,7 @@ impl Logger {
     }
 }
 
-impl fmt::Debug for Logger {
+impl fmt::Debug for JsonLogger {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Logger").field("level", &self.level).finish_non_exhaustive()
     }
@@ -152,20 +156,25 @@ impl fmt::Debug for Logger {
 /// Formats one line, including its line feed. `ts`, `level` and `event` come first, then the fields
 /// in order.
 #[must_use]
-pub fn line(at: Ms, level: Level, event: &'static str, fields: &[(&'static str, Value)]) -> String {
-    format_line(at, level, event, Members(fields))
+pub fn line(
+    at: Ms,
+    level: LogSeverity,
+    event: &'static str,
+    fields: &[(&'static str, Value)],
+) -> String {
+    format_line(at, level, event, JsonLogFields(fields))
 }
 
-fn format_line(at: Ms, level: Level, event: &str, members: impl Display) -> String {
+fn format_line(at: Ms, level: LogSeverity, event: &str, members: impl Display) -> String {
     let event = Value::from(event);
     format!("{{\"ts\":{at},\"level\":\"{}\",\"event\":{event}{members}}}\n", level.as_str())
 }
 
 /// An event's fields as JSON members, each after a comma. They are passed as a single `tracing`
 /// field, because `tracing` fixes field names per call site.
-struct Members<'a>(&'a [(&'static str, Value)]);
+struct JsonLogFields<'a>(&'a [(&'static str, Value)]);
 
-impl Display for Members<'_> {
+impl Display for JsonLogFields<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Field names are our own and need no escapes.
         self.0.iter().try_for_each(|(name, value)| write!(f, r#","{name}":{value}"#))
@@ -178,9 +187,9 @@ mod tests {
     use std::sync::mpsc;
 
     /// A writer that sends each line to a channel.
-    struct Lines(mpsc::Sender<String>);
+    struct LogChannelWriter(mpsc::Sender<String>);
 
-    impl Write for Lines {
+    impl Write for LogChannelWriter {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
             self.0.send(String::from_utf8(bytes.to_vec()).unwrap()).unwrap();
             Ok(bytes.len())
@@ -192,13 +201,17 @@ mod tests {
 
     #[test]
     fn a_line_is_one_json_object_with_the_fixed_members_first() {
-        let text =
-            line(Ms(7), Level::Warn, "conn.slow", &[("reason", "socket".into()), ("n", 3.into())]);
+        let text = line(
+            Ms(7),
+            LogSeverity::Warn,
+            "conn.slow",
+            &[("reason", "socket".into()), ("n", 3.into())],
+        );
         assert_eq!(
             text,
             "{\"ts\":7,\"level\":\"warn\",\"event\":\"conn.slow\",\"reason\":\"socket\",\"n\":3}\n"
         );
-        let odd = line(Ms(7), Level::Info, "x", &[("text", "a\"b\nc".into())]);
+        let odd = line(Ms(7), LogSeverity::Info, "x", &[("text", "a\"b\nc".into())]);
         assert_eq!(odd.matches('\n').count(), 1);
         assert_eq!(serde_json::from_str::<Value>(&odd).unwrap()["text"], "a\"b\nc");
     }
@@ -206,8 +219,8 @@ mod tests {
     #[test]
     fn only_the_wanted_levels_are_written() {
         let (sender, lines) = mpsc::channel();
-        let log = Logger::to(Level::Warn, Lines(sender));
-        for level in Level::ALL {
+        let log = JsonLogger::to(LogSeverity::Warn, LogChannelWriter(sender));
+        for level in LogSeverity::ALL {
             log.write(level, "x", &[]);
         }
         drop(log);
@@ -222,10 +235,10 @@ mod tests {
     fn each_logger_writes_its_own_events_and_none_of_a_dependency() {
         let [(first, firsts), (second, seconds)] = [(); 2].map(|()| {
             let (sender, lines) = mpsc::channel();
-            (Logger::to(Level::Debug, Lines(sender)), lines)
+            (JsonLogger::to(LogSeverity::Debug, LogChannelWriter(sender)), lines)
         });
         let fields = [("text", "a\"b\n".into()), ("n", 3.into())];
-        for level in Level::ALL {
+        for level in LogSeverity::ALL {
             first.write(level, "x", &fields);
             let written = firsts.try_recv().unwrap();
             let at = serde_json::from_str::<Value>(&written).unwrap()["ts"].clone();
@@ -240,8 +253,8 @@ mod tests {
     #[test]
     fn a_macro_on_any_thread_writes_to_the_installed_logger_unless_it_is_a_dependencys() {
         let (sender, lines) = mpsc::channel();
-        Logger::to(Level::Debug, io::sink()).install();
-        Logger::to(Level::Info, Lines(sender)).install();
+        JsonLogger::to(LogSeverity::Debug, io::sink()).install();
+        JsonLogger::to(LogSeverity::Info, LogChannelWriter(sender)).install();
         let log = || {
             tracing::warn!(event = "a\"b", count = 3, offset = -1, is_on = true, name = "x\ny");
             tracing::info!(at = ?Ms(7).0, "two {}", "words");
@@ -261,9 +274,9 @@ mod tests {
 
     #[test]
     fn every_level_reads_back_and_nothing_else_does() {
-        for level in Level::ALL {
-            assert_eq!(Level::parse(level.as_str()), Some(level));
+        for level in LogSeverity::ALL {
+            assert_eq!(LogSeverity::parse(level.as_str()), Some(level));
         }
-        assert_eq!(Level::parse("INFO"), None);
+        assert_eq!(LogSeverity::parse("INFO"), None);
     }
 }

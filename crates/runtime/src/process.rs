@@ -8,7 +8,7 @@ use std::time::Duration;
 pub use crate::os::process::{
     USER_VARIABLES, exists, host_name, inspect_and_kill_commands, kill, parent_id, terminate,
 };
-use crate::table::{System, Table as _, Usage as _};
+use crate::table::{ProcessTable as _, ProcessUsageSource as _, SystemProcessTable};
 
 /// Returns the resident memory of this process, in bytes.
 #[must_use]
@@ -25,31 +25,31 @@ pub fn open_files() -> Option<u64> {
 /// Returns the resident memory of a process, in bytes.
 #[must_use]
 pub fn resident_bytes_of(pid: u32) -> Option<u64> {
-    System.resident_bytes(pid)
+    SystemProcessTable.resident_bytes(pid)
 }
 
 /// Counts the open files and sockets of a process.
 #[must_use]
 pub fn open_files_of(pid: u32) -> Option<u64> {
-    System.open_files(pid)
+    SystemProcessTable.open_files(pid)
 }
 
 /// Returns the CPU time of a process. Linux leaves out threads that have ended.
 #[must_use]
 pub fn cpu_of(pid: u32) -> Option<Duration> {
-    System.cpu(pid)
+    SystemProcessTable.cpu(pid)
 }
 
 /// Whether a process has ended and is waiting to be reaped by its parent.
 #[must_use]
 pub fn is_zombie(pid: u32) -> bool {
-    System.entry(pid).is_some_and(|entry| entry.is_zombie)
+    SystemProcessTable.entry(pid).is_some_and(|entry| entry.is_zombie)
 }
 
 /// Whether the program file of a process was deleted or replaced after the process started.
 #[must_use]
 pub fn is_replaced(pid: u32) -> bool {
-    System.is_replaced(pid)
+    SystemProcessTable.is_replaced(pid)
 }
 
 /// Blocks until a process exits or `patience` has passed. Where the system does not report exits,

@@ -3,19 +3,19 @@
 
 use std::io;
 
-use crate::os::signals::Signals;
+use crate::os::signals::SignalListeners;
 
 /// A listener for SIGTERM and SIGINT. It is active from its creation, so no signal before the first
 /// wait is missed. On Windows it listens for Ctrl+C, Ctrl+Break and the closing of the console.
 #[derive(Debug)]
-pub struct StopSignal(Signals);
+pub struct StopSignal(SignalListeners);
 
 impl StopSignal {
     /// Starts to listen. Call it inside a tokio runtime.
     ///
     /// Errors: the handlers cannot be installed.
     pub fn listen() -> io::Result<Self> {
-        Signals::stop().map(Self)
+        SignalListeners::stop().map(Self)
     }
 
     /// Waits for a stop signal.
@@ -27,13 +27,13 @@ impl StopSignal {
 /// A listener for the signals that would end an interactive program before it has cleaned up:
 /// SIGTERM, SIGINT, SIGHUP and SIGQUIT.
 #[derive(Debug)]
-pub struct Endings(Signals);
+pub struct TerminationSignals(SignalListeners);
 
-impl Endings {
+impl TerminationSignals {
     /// Starts to listen. Call it inside a tokio runtime. A signal that cannot be handled keeps its default action.
     #[must_use]
     pub fn listen() -> Self {
-        Self(Signals::endings())
+        Self(SignalListeners::endings())
     }
 
     /// Waits for one of these signals.
@@ -45,15 +45,15 @@ impl Endings {
 /// A listener for a shell's job control signals. Windows has none.
 #[derive(Debug)]
 pub struct JobControl {
-    suspend: Signals,
-    resume: Signals,
+    suspend: SignalListeners,
+    resume: SignalListeners,
 }
 
 impl JobControl {
     /// Starts to listen. Call it inside a tokio runtime. SIGTSTP then no longer suspends the process by itself.
     #[must_use]
     pub fn listen() -> Self {
-        Self { suspend: Signals::suspend(), resume: Signals::resume() }
+        Self { suspend: SignalListeners::suspend(), resume: SignalListeners::resume() }
     }
 
     /// Waits until the process continues after a suspension. On SIGTSTP it calls `before` and
@@ -73,14 +73,14 @@ impl JobControl {
 
 /// A listener for SIGHUP, which then no longer ends the process. Windows has no such signal.
 #[derive(Debug)]
-pub struct Hangups(Signals);
+pub struct HangupSignal(SignalListeners);
 
-impl Hangups {
+impl HangupSignal {
     /// Starts to listen. Call it inside a tokio runtime.
     ///
     /// Errors: the handler cannot be installed.
     pub fn listen() -> io::Result<Self> {
-        Signals::hangup().map(Self)
+        SignalListeners::hangup().map(Self)
     }
 
     /// Waits for the next SIGHUP.

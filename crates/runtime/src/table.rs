@@ -14,15 +14,15 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::family::Process;
+use crate::family::ProcessIdentity;
 
 /// The process table of the running system.
-pub(crate) struct System;
+pub(crate) struct SystemProcessTable;
 
 /// One row of the table.
 #[derive(Clone, Debug)]
-pub(crate) struct Entry {
-    pub(crate) process: Process,
+pub(crate) struct ProcessTableEntry {
+    pub(crate) process: ProcessIdentity,
     /// The parent's id; 0 if there is none.
     pub(crate) parent: u32,
     /// The process group's id; 0 if it is unknown.
@@ -38,17 +38,17 @@ pub(crate) struct Entry {
 }
 
 /// Reads facts about processes. A fact is `None` or empty if the process is gone or the system hides it.
-pub(crate) trait Table {
-    /// Names the scope in which a [`Process`] is unique.
+pub(crate) trait ProcessTable {
+    /// Names the scope in which a [`ProcessIdentity`] is unique.
     fn world(&self) -> Option<String>;
     /// The ids of all processes.
     fn pids(&self) -> Vec<u32>;
     /// The row of the calling process.
-    fn own_entry(&self) -> Option<Entry> {
+    fn own_entry(&self) -> Option<ProcessTableEntry> {
         self.entry(std::process::id())
     }
     /// The row of any user's process.
-    fn entry(&self, pid: u32) -> Option<Entry>;
+    fn entry(&self, pid: u32) -> Option<ProcessTableEntry>;
     /// The program's file.
     fn program(&self, pid: u32) -> Option<PathBuf>;
     /// The command line, starting with the program's name.
@@ -76,7 +76,7 @@ pub(crate) trait Table {
 }
 
 /// Reads a process's resource usage, and the state of its program file.
-pub(crate) trait Usage {
+pub(crate) trait ProcessUsageSource {
     /// Resident memory, in bytes.
     fn resident_bytes(&self, pid: u32) -> Option<u64>;
     /// Open files and sockets.

@@ -2,5 +2,5 @@
 //! Spec: §11
 
 pub use crate::os::terminal::{
-    KEYBOARD, MARKS_PASTES, Quiet, discard_typed, enable_escapes, has_input, size,
+    EchoOffGuard, KEYBOARD, MARKS_PASTES, discard_typed, enable_escapes, has_input, size,
 };

@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use messaging_runtime::local::{self, ReadHalf, Stream};
+use messaging_runtime::local::{self, LocalStream, ReadHalf};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::spawn_local;
@@ -57,7 +57,7 @@ impl Connection {
     }
 }
 
-pub(crate) async fn serve(broker: Rc<Broker>, stream: Stream) {
+pub(crate) async fn serve(broker: Rc<Broker>, stream: LocalStream) {
     let (output, mut lines) = mpsc::unbounded_channel::<String>();
     let connection = Rc::new(Connection {
         pid: local::peer(&stream),
@@ -167,7 +167,7 @@ async fn read(
 #[cfg(unix)]
 mod tests {
     use messaging_client::Place;
-    use messaging_runtime::log::{Level, Logger};
+    use messaging_runtime::log::{JsonLogger, LogSeverity};
     use tokio::time::Instant;
 
     use super::*;
@@ -185,11 +185,11 @@ mod tests {
             folder: None,
             ignores_policy: false,
             mailbox: Box::new(|| None),
-            log: Logger::to(Level::Error, std::io::sink()),
+            log: JsonLogger::to(LogSeverity::Error, std::io::sink()),
         };
         let db = Db::open(&home.path().join("db")).unwrap();
         let broker = Rc::new(Broker::load(options, About::default(), db).unwrap());
-        let (mut client, server) = Stream::pair().unwrap();
+        let (mut client, server) = LocalStream::pair().unwrap();
         client.write_all(b"{").await.unwrap();
         let began = Instant::now();
         let mut answer = String::new();

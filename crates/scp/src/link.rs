@@ -16,8 +16,8 @@ use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_ipc::scalars::{Count, SessionKey};
 use messaging_ipc::shapes::{EntryCursor, InboxItem, SessionTier};
 use messaging_runtime::clock::wall;
-use messaging_runtime::family::Process;
-use messaging_runtime::log::Level;
+use messaging_runtime::family::ProcessIdentity;
+use messaging_runtime::log::LogSeverity;
 use tokio::sync::oneshot;
 use tokio::time::{Duration, sleep};
 
@@ -50,7 +50,11 @@ pub(crate) async fn follow(broker: &Rc<Broker>, tried: oneshot::Sender<()>) -> I
             *broker.link.borrow_mut() = None;
             // An event that could not be stored is found again with the next connection.
             let why = done.err().map_or("closed", |error| error.kind.code());
-            broker.options.log.write(Level::Warn, "scp.daemon_away", &[("error", why.into())]);
+            broker.options.log.write(
+                LogSeverity::Warn,
+                "scp.daemon_away",
+                &[("error", why.into())],
+            );
         }
         tried.take().map(|tried| tried.send(()));
         sleep(Duration::from_millis(250)).await;
@@ -150,7 +154,8 @@ async fn make_room(broker: &Broker) -> Result<()> {
 /// Makes `messaging` commands that run in the harness's shell act as this endpoint.
 pub(crate) fn take_seat(broker: &Broker, row: &Endpoint) {
     broker.live(&row.id, |live| live.seat = None);
-    let (Some(host), Some(server), Ok(agent)) = (row.seat, Process::own(), row.client_kind())
+    let (Some(host), Some(server), Ok(agent)) =
+        (row.seat, ProcessIdentity::own(), row.client_kind())
     else {
         return;
     };

@@ -6,8 +6,8 @@ use std::path::Path;
 
 use messaging_core::time::Ms;
 use messaging_runtime::clock::wall;
-use messaging_runtime::family::{Family, Process};
-use messaging_runtime::lock::Locked;
+use messaging_runtime::family::{ProcessAncestry, ProcessIdentity};
+use messaging_runtime::lock::FileLockGuard;
 
 /// The tolerance when comparing a process's start time with the time in a lock file, in ms. The
 /// file has only whole seconds, and its holder may be slow to write it.
@@ -15,8 +15,8 @@ const SLACK_MS: u64 = 1_500;
 
 /// Both locks of a server, held until it is dropped.
 pub(crate) struct Locks {
-    shared: Locked,
-    _own: Locked,
+    shared: FileLockGuard,
+    _own: FileLockGuard,
 }
 
 impl Locks {
@@ -25,8 +25,8 @@ impl Locks {
     /// Another broker may rely on that line alone, so a line that names a live process counts as a
     /// lock. The exception is a line that is in both files, which this server wrote before a crash.
     pub(crate) fn take(shared_path: &Path, own_path: &Path) -> Result<Self, TryLockError> {
-        let mut shared = Locked::open(shared_path)?;
-        let mut own = Locked::open(own_path)?;
+        let mut shared = FileLockGuard::open(shared_path)?;
+        let mut own = FileLockGuard::open(own_path)?;
         let line = read(shared_path);
         if line != read(own_path) && names_holder(&line, started) {
             return Err(TryLockError::WouldBlock);
@@ -51,7 +51,7 @@ fn read(path: &Path) -> String {
     line
 }
 
-fn write(lock: &mut Locked, line: &str) -> io::Result<()> {
+fn write(lock: &mut FileLockGuard, line: &str) -> io::Result<()> {
     let file = lock.file();
     file.set_len(0)?;
     file.rewind()?;
@@ -61,8 +61,8 @@ fn write(lock: &mut Locked, line: &str) -> io::Result<()> {
 /// Returns the start time of another live process. It is measured relative to this process, which
 /// has only just started.
 fn started(pid: u32) -> Option<Ms> {
-    let own = Process::own().filter(|own| own.pid != pid)?;
-    let other = Family::of(pid)?.me;
+    let own = ProcessIdentity::own().filter(|own| own.pid != pid)?;
+    let other = ProcessAncestry::of(pid)?.me;
     other.lives().then(|| wall().minus(other.started_before(&own)))
 }
 

@@ -2,7 +2,7 @@
 
 use messaging_harness::caller::ProcessCallerKind;
 use messaging_harness::seat;
-use messaging_runtime::family::{Family, Process};
+use messaging_runtime::family::{ProcessAncestry, ProcessIdentity};
 
 use crate::broker::Broker;
 use crate::error::{Error, Result};
@@ -11,12 +11,12 @@ use crate::store::Endpoint;
 /// The process behind a connection, with its ancestors.
 pub(crate) struct Origin<'a> {
     broker: &'a Broker,
-    family: Option<Family>,
+    family: Option<ProcessAncestry>,
 }
 
 impl<'a> Origin<'a> {
     pub(crate) fn of(broker: &'a Broker, pid: Option<u32>) -> Self {
-        Self { broker, family: pid.and_then(Family::of) }
+        Self { broker, family: pid.and_then(ProcessAncestry::of) }
     }
 
     pub(crate) fn is_person(&self) -> bool {
@@ -27,7 +27,7 @@ impl<'a> Origin<'a> {
     }
 
     /// Returns the client's process and its ancestors, the nearest first.
-    fn processes(&self) -> impl Iterator<Item = Process> {
+    fn processes(&self) -> impl Iterator<Item = ProcessIdentity> {
         let ancestors = self.family.iter().flat_map(|family| &family.ancestors);
         self.family.iter().map(|family| family.me).chain(ancestors.map(|(process, _)| *process))
     }
@@ -36,7 +36,7 @@ impl<'a> Origin<'a> {
     /// that process in the endpoint.
     pub(crate) fn verify(&self, row: &mut Endpoint) {
         let claimed = row.process.as_deref().and_then(pid).filter(|pid| *pid > 1);
-        let is_claimed = |process: &Process| Some(process.pid) == claimed;
+        let is_claimed = |process: &ProcessIdentity| Some(process.pid) == claimed;
         row.client = self.processes().next().filter(is_claimed);
         row.seat = self.processes().skip(1).find(is_claimed);
     }
@@ -67,7 +67,7 @@ impl<'a> Origin<'a> {
 
     /// Checks that the client may act as an endpoint whose process key or session key it names.
     pub(crate) fn check_asserted(&self, row: &Endpoint) -> Result<()> {
-        if let Some(holder) = row.verified_process().filter(Process::lives)
+        if let Some(holder) = row.verified_process().filter(ProcessIdentity::lives)
             && !self.processes().any(|process| process == holder)
         {
             return Err(Error::unauthorized(
@@ -84,7 +84,7 @@ pub(crate) fn pid(key: &str) -> Option<u32> {
 }
 
 pub(crate) fn is_alive(key: &str) -> bool {
-    pid(key).and_then(Family::of).is_some_and(|family| family.me.lives())
+    pid(key).and_then(ProcessAncestry::of).is_some_and(|family| family.me.lives())
 }
 
 /// Returns the process keys in `lineage` that can determine a client's place in the tree: the first

@@ -8,8 +8,8 @@ use std::rc::Rc;
 use messaging_client::Place;
 use messaging_core::code::Code;
 use messaging_ipc::params::session::Register;
-use messaging_runtime::family::Process;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::family::ProcessIdentity;
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::StopSignal;
 use messaging_runtime::{access, fatal, files, local};
 use tokio::task::{LocalSet, spawn_local};
@@ -37,7 +37,7 @@ pub struct Options {
     /// Returns the registration of the person's mailbox.
     pub mailbox: Box<dyn Fn() -> Option<Register>>,
     /// Where log lines go.
-    pub log: Logger,
+    pub log: JsonLogger,
 }
 
 /// Why a server did not start: a code, the cause, and the next step.
@@ -56,7 +56,7 @@ fn unusable(path: &Path) -> impl Fn(io::Error) -> Failure {
 
 /// Serves until SIGTERM or SIGINT.
 pub fn main(options: Options) -> Result<(), Failure> {
-    if local::KIND != access::Kind::Socket {
+    if local::KIND != access::FileEntryKind::Socket {
         let cause = "SCP defines only a Unix socket, so it cannot be served on Windows".to_owned();
         return Err(Failure(Code::InvalidState, cause, "run the client and messaging in WSL."));
     }
@@ -155,10 +155,10 @@ fn socket_path(protocol: Protocol, folder: &Path) -> Result<PathBuf, Failure> {
 
 async fn listen(broker: &Rc<Broker>, socket: &Path, record: &Path) -> Result<(), Failure> {
     let _ = fs::remove_file(socket);
-    let listener = local::Listener::bind(socket, 0o600, None).map_err(unusable(socket))?;
+    let listener = local::LocalListener::bind(socket, 0o600, None).map_err(unusable(socket))?;
     let running = Running {
         socket: broker.about.socket.clone(),
-        process: Process::own(),
+        process: ProcessIdentity::own(),
         policy_file: policy::watched_file(&broker.options),
     };
     serde_json::to_vec(&running)
@@ -167,7 +167,7 @@ async fn listen(broker: &Rc<Broker>, socket: &Path, record: &Path) -> Result<(),
         .map_err(unusable(record))?;
     let fields =
         [("socket", running.socket.into()), ("protocol", broker.options.protocol.name().into())];
-    broker.options.log.write(Level::Info, "scp.listening", &fields);
+    broker.options.log.write(LogSeverity::Info, "scp.listening", &fields);
     loop {
         match listener.accept().await {
             Ok(stream) => drop(spawn_local(connection::serve(Rc::clone(broker), stream))),

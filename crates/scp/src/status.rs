@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use messaging_runtime::family::Process;
+use messaging_runtime::family::ProcessIdentity;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -44,7 +44,7 @@ const DIFFERENCES: &[&str] = &[
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Running {
     pub(crate) socket: String,
-    pub(crate) process: Option<Process>,
+    pub(crate) process: Option<ProcessIdentity>,
     /// The file whose presence stops every send; `None` with `--ignore-policy`.
     pub(crate) policy_file: Option<PathBuf>,
 }
@@ -77,7 +77,7 @@ pub fn servers(home: &Path) -> Vec<Value> {
     let describe = |protocol: Protocol| {
         let Running { socket, process, policy_file } =
             serde_json::from_slice(&fs::read(Running::path(home, protocol)).ok()?).ok()?;
-        let pid = process.filter(Process::lives)?.pid;
+        let pid = process.filter(ProcessIdentity::lives)?.pid;
         let unapplied = NOT_APPLIED.map(|(name, _)| name).join(", ");
         let limits = format!(
             "Appendix D: hello reports these limits with the values that the schema requires, but they do not apply: {unapplied}."

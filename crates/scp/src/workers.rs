@@ -10,7 +10,7 @@ use messaging_ipc::params::worker::{End, External, Report, Spawn, Start, Watch};
 use messaging_ipc::scalars::{List, SessionKey, Str};
 use messaging_ipc::shapes::{EndReason, Kinship, WorkState, WorkerScope};
 use messaging_runtime::clock::wall;
-use messaging_runtime::family::Process;
+use messaging_runtime::family::ProcessIdentity;
 use messaging_runtime::process::{kill, terminate};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Duration, sleep};
@@ -110,7 +110,7 @@ fn keep(broker: &Rc<Broker>, row: Endpoint, grant: String) {
 }
 
 /// Sends SIGTERM, and SIGKILL after five seconds.
-async fn stop(process: Process) {
+async fn stop(process: ProcessIdentity) {
     for (signal, polls) in [(terminate as fn(u32) -> _, 50), (kill, 10)] {
         let _ = process.lives().then(|| signal(process.pid));
         for _ in (0..polls).take_while(|_| process.lives()) {

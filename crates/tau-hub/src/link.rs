@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::{SinkExt as _, StreamExt as _};
 use messaging_core::code::Code;
 use messaging_runtime::clock::wall;
-use messaging_runtime::log::Level;
+use messaging_runtime::log::LogSeverity;
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_tungstenite::tungstenite::Message;
 
@@ -49,7 +49,7 @@ pub(crate) async fn serve(hub: &Hub, spine: Spine, settings: Settings) {
     };
     waiter.report();
     let Err(error) = waiter.run().await;
-    hub.log.write(Level::Error, "tau.failed", &[("error", error.message.as_str().into())]);
+    hub.log.write(LogSeverity::Error, "tau.failed", &[("error", error.message.as_str().into())]);
     waiter.status.state = State::Failed;
     waiter.status.last_error = Some(error.message);
     waiter.report();
@@ -184,7 +184,8 @@ impl Waiter<'_> {
             let updates = self.spine.updates(std::mem::take(&mut seconds)).await?;
             for update in &updates {
                 if let Err(why) = receive::receive(&self.hub.node, &update.envelope).await? {
-                    let level = if why == "key_changed" { Level::Warn } else { Level::Info };
+                    let level =
+                        if why == "key_changed" { LogSeverity::Warn } else { LogSeverity::Info };
                     self.hub.log.write(
                         level,
                         "tau.dropped",

@@ -15,7 +15,7 @@ use messaging_ipc::params::{KeyOnly, Nothing, msg};
 use messaging_ipc::scalars::{Count, List, Printable, SessionKey, Target};
 use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage, Part};
 use messaging_runtime::clock::wall;
-use messaging_runtime::log::Level;
+use messaging_runtime::log::LogSeverity;
 use messaging_tau::Address;
 use tokio::time::sleep;
 
@@ -173,7 +173,11 @@ impl Mailroom<'_> {
             // This happens on a device without a team, for example. The message is still in the
             // network log.
             code => {
-                hub.log.write(Level::Info, "tau.not_filed", &[("code", code.as_str().into())]);
+                hub.log.write(
+                    LogSeverity::Info,
+                    "tau.not_filed",
+                    &[("code", code.as_str().into())],
+                );
                 return hub.node.write(|tx| Ok(work::remove(tx, seq).map(|_| true)?));
             }
         };

@@ -8,8 +8,8 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use messaging_client::Place;
 use messaging_ipc::params::session::Register;
-use messaging_runtime::lock::Locked;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::lock::FileLockGuard;
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::StopSignal;
 use messaging_runtime::{fatal, files};
 use messaging_tau::Identity;
@@ -34,7 +34,7 @@ pub struct Options {
     /// such session.
     pub mailbox: Box<dyn Fn() -> Result<Register, Error>>,
     /// Where log lines go.
-    pub log: Logger,
+    pub log: JsonLogger,
 }
 
 /// What the loops share.
@@ -44,7 +44,7 @@ pub(crate) struct Hub {
     pub(crate) home: PathBuf,
     pub(crate) place: Place,
     pub(crate) mailbox: Box<dyn Fn() -> Result<Register, Error>>,
-    pub(crate) log: Logger,
+    pub(crate) log: JsonLogger,
     stirs: watch::Sender<()>,
 }
 
@@ -69,10 +69,10 @@ pub fn main(node: Node, options: Options) -> Result<bool, Error> {
 }
 
 /// Takes the lock. It tries several times, because `status` holds the lock for a moment, and so does a hub that is ending.
-async fn lock(node: &Node) -> Result<Option<Locked>, Error> {
+async fn lock(node: &Node) -> Result<Option<FileLockGuard>, Error> {
     let path = node.path(status::LOCK);
     for _ in 0..10 {
-        match Locked::open(&path) {
+        match FileLockGuard::open(&path) {
             Ok(lock) => return Ok(Some(lock)),
             Err(TryLockError::WouldBlock) => sleep(Duration::from_millis(50)).await,
             Err(TryLockError::Error(why)) => return Err(Error::file(&path, why)),
@@ -91,7 +91,11 @@ async fn serve(node: Node, Options { home, place, mailbox, log }: Options) {
         Ok(read) => read,
         // A restart would not help, so the hub keeps running and reports the error.
         Err(error) => {
-            log.write(Level::Error, "tau.failed", &[("error", error.message.as_str().into())]);
+            log.write(
+                LogSeverity::Error,
+                "tau.failed",
+                &[("error", error.message.as_str().into())],
+            );
             let _ = Status {
                 state: State::Failed,
                 last_error: Some(error.message),
@@ -101,7 +105,7 @@ async fn serve(node: Node, Options { home, place, mailbox, log }: Options) {
             return std::future::pending().await;
         }
     };
-    log.write(Level::Info, "tau.started", &[("spine", spine.url.as_str().into())]);
+    log.write(LogSeverity::Info, "tau.started", &[("spine", spine.url.as_str().into())]);
     let hub = Hub { node, identity, home, place, mailbox, log, stirs: watch::Sender::new(()) };
     tokio::join!(
         link::serve(&hub, spine, settings),
@@ -129,7 +133,9 @@ impl Hub {
         let fields = |error: &Error| {
             [("code", error.code.as_str().into()), ("error", error.message.as_str().into())]
         };
-        result.inspect_err(|error| self.log.write(Level::Warn, "tau.error", &fields(error))).ok()
+        result
+            .inspect_err(|error| self.log.write(LogSeverity::Warn, "tau.error", &fields(error)))
+            .ok()
     }
 
     /// Pauses after a local fault, so that the same work is not tried in a tight loop.

@@ -4,7 +4,7 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
 use messaging_runtime::clock::wall;
-use messaging_runtime::log::Level;
+use messaging_runtime::log::LogSeverity;
 use messaging_store::{Tx, View};
 use messaging_tau::contact::{self, State};
 use messaging_tau::turn::clean_name;
@@ -61,7 +61,7 @@ pub(crate) async fn check_requests(hub: &Hub) {
             Err(_) => Err("malformed"),
         };
         if let Err(why) = outcome {
-            hub.log.write(Level::Info, "tau.dropped", &[("why", why.into())]);
+            hub.log.write(LogSeverity::Info, "tau.dropped", &[("why", why.into())]);
         }
         node.write(|tx| Ok(work::remove(tx, seq).map(drop)?))
     };

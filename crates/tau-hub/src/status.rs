@@ -4,7 +4,7 @@ use std::fs::TryLockError;
 use std::io::Write as _;
 
 use messaging_core::time::Ms;
-use messaging_runtime::lock::Locked;
+use messaging_runtime::lock::FileLockGuard;
 use serde::{Deserialize, Serialize};
 
 use crate::settings::Link;
@@ -68,7 +68,7 @@ pub struct Doorbell {
 impl Status {
     /// Reads the report of the running hub.
     pub fn read(node: &Node) -> Result<Self, Error> {
-        if !matches!(Locked::open(&node.path(LOCK)), Err(TryLockError::WouldBlock)) {
+        if !matches!(FileLockGuard::open(&node.path(LOCK)), Err(TryLockError::WouldBlock)) {
             return Ok(Self {
                 doorbell: Doorbell { setting: node.settings()?.link, ..Doorbell::default() },
                 ..Self::default()

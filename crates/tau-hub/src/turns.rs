@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use messaging_core::code::Code;
 use messaging_runtime::clock::wall;
-use messaging_runtime::command::{self, Invocation};
-use messaging_runtime::log::Level;
+use messaging_runtime::command::{self, CommandInvocation};
+use messaging_runtime::log::LogSeverity;
 use messaging_tau::Id;
 use messaging_tau::turn::{self, Frame};
 
@@ -113,7 +113,7 @@ async fn run(
     variables.extend(own.map(|(name, value)| (name.into(), value)));
 
     let home = std::env::home_dir().filter(|home| home.is_dir());
-    let invocation = Invocation {
+    let invocation = CommandInvocation {
         argv,
         variables: &variables,
         folder: home.as_deref().unwrap_or(Path::new("/")),
@@ -127,7 +127,7 @@ async fn run(
         Ok(output) => String::from_utf8_lossy(&output).into_owned(),
         Err(why) => {
             hub.log.write(
-                Level::Warn,
+                LogSeverity::Warn,
                 "tau.turn_failed",
                 &[("contact", address.as_str().into()), ("why", format!("{why:?}").into())],
             );

@@ -6,8 +6,8 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use messaging_runtime::lock::Locked;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::lock::FileLockGuard;
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::StopSignal;
 use messaging_runtime::{clock, fatal, files, variables};
 use tokio::net::TcpListener;
@@ -25,7 +25,7 @@ const CLOUD_WARNING: &str = "cloud mode stores the tau's sessions, files, contac
 ///
 /// Exit statuses: 0 after a clean stop, 1 if the start was refused, 2 for a wrong setting, 70 after a bug.
 pub fn main(flags: &Flags) -> ExitCode {
-    let log = Logger::stderr(Level::Info);
+    let log = JsonLogger::stderr(LogSeverity::Info);
     log.install();
     fatal::exit_on_panic(log.clone(), FATAL);
     let variable =
@@ -37,19 +37,23 @@ pub fn main(flags: &Flags) -> ExitCode {
             Err(why) => (1, why),
         },
     };
-    log.write(Level::Error, FATAL, &[("origin", "start".into()), ("error", why.as_str().into())]);
+    log.write(
+        LogSeverity::Error,
+        FATAL,
+        &[("origin", "start".into()), ("error", why.as_str().into())],
+    );
     if std::io::stderr().is_terminal() {
         let _ = writeln!(std::io::stderr(), "messaging tau spine: {why}");
     }
     ExitCode::from(status)
 }
 
-fn start(flags: &Flags, config: Config, log: &Logger) -> Result<(), String> {
+fn start(flags: &Flags, config: Config, log: &JsonLogger) -> Result<(), String> {
     let failed =
         |error: &dyn std::fmt::Display| format!("cannot open {}: {error}", flags.db.display());
     let mut lock = flags.db.canonicalize().unwrap_or_else(|_| flags.db.clone()).into_os_string();
     lock.push("-lock");
-    let _lock = Locked::open(lock.as_ref()).map_err(|error| match error {
+    let _lock = FileLockGuard::open(lock.as_ref()).map_err(|error| match error {
         TryLockError::WouldBlock => failed(&"another spine is using it"),
         TryLockError::Error(error) => failed(&error),
     })?;
@@ -70,18 +74,18 @@ fn start(flags: &Flags, config: Config, log: &Logger) -> Result<(), String> {
             .await
             .map_err(|error| format!("cannot listen on {}: {error}", flags.listen))?;
         if config.is_cloud {
-            log.write(Level::Warn, "spine.cloud_mode", &[("warning", CLOUD_WARNING.into())]);
+            log.write(LogSeverity::Warn, "spine.cloud_mode", &[("warning", CLOUD_WARNING.into())]);
         }
         if config.token.is_none() {
             log.write(
-                Level::Warn,
+                LogSeverity::Warn,
                 "spine.no_token",
                 &[("warning", "set HUB_TOKEN, or no hub can fetch mail".into())],
             );
         }
         let address = listener.local_addr().unwrap_or(flags.listen).to_string();
         log.write(
-            Level::Info,
+            LogSeverity::Info,
             "spine.listening",
             &[("address", address.into()), ("mode", config.mode().into())],
         );
@@ -92,7 +96,7 @@ fn start(flags: &Flags, config: Config, log: &Logger) -> Result<(), String> {
             () = stop.requested() => {}
         }
         spine.db.checkpoint().await;
-        log.write(Level::Info, "spine.stopped", &[]);
+        log.write(LogSeverity::Info, "spine.stopped", &[]);
         Ok(())
     });
 

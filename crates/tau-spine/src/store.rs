@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_store::{Layout, OpenError, Pages, SchemaAt, Store, StoreError, Tx};
 use tokio::sync::{mpsc, oneshot};
 
@@ -56,7 +56,7 @@ pub(crate) struct Db(mpsc::Sender<Order>);
 pub(crate) struct Failed;
 
 impl Db {
-    pub(crate) fn open(path: &Path, log: Logger) -> Result<Self, OpenError> {
+    pub(crate) fn open(path: &Path, log: JsonLogger) -> Result<Self, OpenError> {
         let store = Store::open(path, &LAYOUT, &[])?;
         let (send, mut orders) = mpsc::channel(BATCH);
         std::thread::spawn(move || {
@@ -64,7 +64,7 @@ impl Db {
             while orders.blocking_recv_many(&mut batch, BATCH) > 0 {
                 if let Err(error) = commit(&store, std::mem::take(&mut batch)) {
                     log.write(
-                        Level::Error,
+                        LogSeverity::Error,
                         "spine.store_failing",
                         &[("error", error.name().into())],
                     );

@@ -5,7 +5,7 @@ use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use messaging_runtime::stop::{Endings, JobControl};
+use messaging_runtime::stop::{JobControl, TerminationSignals};
 use messaging_runtime::terminal::MARKS_PASTES;
 use ratatui::crossterm::cursor::Show;
 pub use ratatui::crossterm::event::Event;
@@ -44,7 +44,7 @@ pub enum Input {
 #[derive(Debug)]
 pub struct Keyboard {
     events: mpsc::Receiver<Event>,
-    signals: Endings,
+    signals: TerminationSignals,
     mode: Mode,
     jobs: JobControl,
     checks: Interval,
@@ -67,8 +67,13 @@ impl Keyboard {
         // Create the keyboard before changing the terminal, so that an early return drops it and
         // restores the terminal.
         let checks = tokio::time::interval(CHECK);
-        let keyboard =
-            Self { mode, events, signals: Endings::listen(), jobs: JobControl::listen(), checks };
+        let keyboard = Self {
+            mode,
+            events,
+            signals: TerminationSignals::listen(),
+            jobs: JobControl::listen(),
+            checks,
+        };
         // A read from a terminal cannot be cancelled, so these threads end with the process.
         if mode == Mode::Lines {
             std::thread::spawn(move || {

@@ -12,7 +12,7 @@ use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::web::{SetPush, Subscription};
 use messaging_runtime::files;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
@@ -61,14 +61,14 @@ pub(crate) struct Delivery<'a> {
     home: &'a Path,
     client: &'a Client,
     pusher: &'a Pusher,
-    log: Logger,
+    log: JsonLogger,
     waiting: JoinSet<Push>,
 }
 
 impl<'a> Delivery<'a> {
     pub(crate) fn new(home: &'a Path, client: &'a Client, pusher: &'a Pusher) -> Self {
-        let log = Logger::file(Level::Info, &home.join("logs/web.log"))
-            .unwrap_or_else(|_| Logger::stderr(Level::Info));
+        let log = JsonLogger::file(LogSeverity::Info, &home.join("logs/web.log"))
+            .unwrap_or_else(|_| JsonLogger::stderr(LogSeverity::Info));
         Self { home, client, pusher, log, waiting: JoinSet::new() }
     }
 
@@ -157,7 +157,7 @@ impl<'a> Delivery<'a> {
         let outcome = if status.is_some() { "refused" } else { "unreachable" };
         let mut fields = vec![("name", name.as_str().into()), ("outcome", outcome.into())];
         fields.extend(status.map(|status| ("status", u64::from(status).into())));
-        self.log.write(Level::Warn, "push.failed", &fields);
+        self.log.write(LogSeverity::Warn, "push.failed", &fields);
     }
 }
 

@@ -54,7 +54,7 @@ pub struct Options {
 
 enum Listener {
     Port(TcpListener),
-    Socket(local::Listener),
+    Socket(local::LocalListener),
 }
 
 /// Serves the page until the daemon goes away. A failure to start is reported to the daemon.
@@ -101,7 +101,7 @@ async fn start(options: &Options) -> io::Result<(Settings, Listener, Pusher)> {
                 return Err(failed(&"another program listens there"));
             }
             Listener::Socket(
-                local::Listener::bind(path, 0o600, None).map_err(|error| failed(&error))?,
+                local::LocalListener::bind(path, 0o600, None).map_err(|error| failed(&error))?,
             )
         }
     };

@@ -21,7 +21,7 @@ use messaging_ipc::params::worker::{End, Finish, Report, Watch};
 use messaging_ipc::results::worker::Spawned;
 use messaging_ipc::scalars::{SessionKey, Str};
 use messaging_ipc::shapes::{EndReason, Worker};
-use messaging_runtime::group::{self, GRACE, Group};
+use messaging_runtime::group::{self, GRACE, ProcessGroup};
 use messaging_runtime::program;
 use messaging_worktree::{Claimed, suggested_subject};
 
@@ -318,7 +318,7 @@ impl Keeper {
     /// Waits until the command and all its descendants have ended.
     fn supervise(
         self: &Arc<Self>,
-        group: Group,
+        group: ProcessGroup,
         mut child: Child,
         format: Format,
         events: &Receiver<Event>,

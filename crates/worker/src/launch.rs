@@ -16,7 +16,7 @@ use messaging_harness::table::{Harness, WorkerLaunchContext};
 use messaging_harness::transcript::HarnessEventParser;
 use messaging_ipc::params::worker::Start;
 use messaging_ipc::shapes::{SessionTier, Worker};
-use messaging_runtime::group::Group;
+use messaging_runtime::group::ProcessGroup;
 use messaging_runtime::program;
 use messaging_worktree::git;
 use tempfile::NamedTempFile;
@@ -27,7 +27,7 @@ use super::{GATE, Job, Offered, Plan, Refused, Worktree, acp};
 
 /// A command that has been started.
 pub(super) struct Launched {
-    pub(super) group: Group,
+    pub(super) group: ProcessGroup,
     pub(super) child: Child,
     pub(super) seat: WorkerSessionFile,
     pub(super) format: Format,
@@ -132,7 +132,7 @@ pub(super) fn launch(
     let order =
         Order { daemon, start, input: input.as_ref().map(|path| path.to_path_buf()), is_piped };
     command.env(gate::VARIABLE, serde_json::to_string(&order)?);
-    let (group, mut child) = Group::spawn(&mut command)?;
+    let (group, mut child) = ProcessGroup::spawn(&mut command)?;
     // Close our copy of the pipe's write end, so that reading ends when the gate executes the
     // command.
     drop(command);

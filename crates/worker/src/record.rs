@@ -15,7 +15,7 @@ use messaging_core::output;
 use messaging_harness::folder;
 use messaging_ipc::params::worker::Finish;
 use messaging_ipc::shapes::{Observed, Worker, WorkerResult, WorkerState};
-use messaging_runtime::family::Process;
+use messaging_runtime::family::ProcessIdentity;
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
@@ -42,7 +42,7 @@ pub struct Record {
     pub outcome: Option<Stage>,
     /// How it was started. Unknown for a plain command, an offer, and an earlier version's worker.
     pub(super) options: Option<Options>,
-    pub(super) keeper: Option<Process>,
+    pub(super) keeper: Option<ProcessIdentity>,
     /// Whether a later worker has taken its name.
     pub(super) is_shadowed: bool,
     /// The worktrees of the home that it was read from.

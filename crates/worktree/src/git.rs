@@ -15,7 +15,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use messaging_runtime::group::{self, Group};
+use messaging_runtime::group::{self, ProcessGroup};
 use messaging_runtime::program;
 use tempfile::TempDir;
 
@@ -382,7 +382,7 @@ pub(crate) fn capture(
 
 /// Runs a command, and ends it with its descendants if it is cancelled.
 fn run_until(command: &mut Command, cancel: Cancel<'_>) -> io::Result<Output> {
-    let (group, child) = Group::spawn(command)?;
+    let (group, child) = ProcessGroup::spawn(command)?;
     let (sender, ended) = mpsc::channel();
     std::thread::spawn(move || sender.send(child.wait_with_output()));
     while !cancel() {

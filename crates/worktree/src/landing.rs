@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use messaging_core::peer_text::one_line;
 use messaging_runtime::files;
-use messaging_runtime::lock::Locked;
+use messaging_runtime::lock::FileLockGuard;
 use serde::{Deserialize, Serialize};
 
 use crate::attributes::TreeAttributes;
@@ -33,7 +33,7 @@ const NAME_BYTES: usize = 255;
 pub(crate) struct MergeLock {
     /// A copy of the lock's handle. Git inherits it, and so holds the lock if we are killed.
     handle: Arc<File>,
-    _lock: Locked,
+    _lock: FileLockGuard,
 }
 
 impl MergeLock {
@@ -43,7 +43,7 @@ impl MergeLock {
             notes(worktrees).join(place::short_hash(&checkout.common)).with_extension("lock");
         let deadline = Instant::now() + LOCK_TIMEOUT;
         let mut lock = loop {
-            match Locked::open(&file) {
+            match FileLockGuard::open(&file) {
                 Err(TryLockError::WouldBlock) if Instant::now() < deadline => {
                     std::thread::sleep(Duration::from_millis(10))
                 }

@@ -55,7 +55,7 @@ use std::path::{Path, PathBuf};
 use messaging_core::random;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::files;
-use messaging_runtime::lock::Locked;
+use messaging_runtime::lock::FileLockGuard;
 use serde::{Deserialize, Serialize};
 
 use crate::checkout::Checkout;
@@ -97,7 +97,7 @@ pub struct Claimed {
     origin: Origin,
     /// The branches that existed when the worktree was locked, each with its commit.
     existing: BTreeMap<String, String>,
-    _lock: Locked,
+    _lock: FileLockGuard,
 }
 
 impl Worktree {
@@ -193,9 +193,9 @@ impl Worktree {
     }
 
     /// Locks the worktree. Errors: a worker is running in it.
-    fn lock(&self) -> io::Result<Locked> {
+    fn lock(&self) -> io::Result<FileLockGuard> {
         files::create_private_folders(&self.records())?;
-        Locked::open(&self.records().join("lock")).map_err(|error| match error {
+        FileLockGuard::open(&self.records().join("lock")).map_err(|error| match error {
             TryLockError::WouldBlock => {
                 io::Error::other("a worker or another command is using its worktree")
             }
@@ -222,9 +222,9 @@ impl Worktree {
 
     /// Waits until none of our other processes is adding or removing a worktree, because git's own
     /// steps for that are racy.
-    fn lock_repository(&self, cancel: Cancel<'_>) -> io::Result<Locked> {
+    fn lock_repository(&self, cancel: Cancel<'_>) -> io::Result<FileLockGuard> {
         loop {
-            match Locked::take(files::folder_lock(&self.checkout.common)?) {
+            match FileLockGuard::take(files::folder_lock(&self.checkout.common)?) {
                 Err(TryLockError::WouldBlock) if !cancel() => {
                     std::thread::sleep(std::time::Duration::from_millis(10))
                 }

@@ -14,7 +14,7 @@ use messaging_core::{random, secrets};
 use messaging_daemon_engine::identity::PrivateKeyScanner;
 use messaging_ipc::files::{Error, LINE_BYTES, Reply, Request};
 use messaging_runtime::entropy::SystemRandom;
-use messaging_runtime::local::Blocking;
+use messaging_runtime::local::BlockingLocalStream;
 use tokio::runtime::Handle;
 
 use super::Files;
@@ -34,10 +34,10 @@ const OVERLAP: usize = 16 * 1_024;
 
 struct Client<'a> {
     files: &'a Arc<Files>,
-    socket: BufReader<Blocking>,
+    socket: BufReader<BlockingLocalStream>,
 }
 
-pub(super) fn client(files: &Arc<Files>, stream: Blocking) {
+pub(super) fn client(files: &Arc<Files>, stream: BlockingLocalStream) {
     let _ = stream.set_read_timeout(Some(IDLE)).and(stream.set_write_timeout(Some(IDLE)));
     let mut client = Client { files, socket: BufReader::new(stream) };
     let last = client.answer().unwrap_or_else(Reply::Error);

@@ -14,8 +14,8 @@ use messaging_ipc::methods::Method;
 use messaging_ipc::reply::{error_line, result_line};
 use messaging_ipc::request::Request;
 use messaging_ipc::shapes::DaemonHealth;
-use messaging_runtime::family::{Family, Process};
-use messaging_runtime::local::{self, ReadHalf, Stream};
+use messaging_runtime::family::{ProcessAncestry, ProcessIdentity};
+use messaging_runtime::local::{self, LocalStream, ReadHalf};
 use serde_json::{Map, Value};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::watch;
@@ -38,7 +38,7 @@ pub(super) struct Engine {
 /// Serves one connection until it ends. The owner thread, which runs the engine, is notified of it
 /// only after the hello is written.
 pub(super) async fn serve(
-    stream: Stream,
+    stream: LocalStream,
     conn: ConnId,
     tier: SocketTier,
     hello: &[u8],
@@ -111,14 +111,14 @@ enum Ended {
 
 /// Returns the client's process ancestry, starting from the pid that the kernel reports. A pid that
 /// was reused meanwhile gives another process's ancestry.
-fn lineage(stream: &Stream, services: &Services) -> ClientProcessAncestry {
+fn lineage(stream: &LocalStream, services: &Services) -> ClientProcessAncestry {
     let pid = local::peer(stream);
     let service = pid.and_then(|pid| services.of_process(pid));
-    let family = if service.is_none() { pid.and_then(Family::of) } else { None };
+    let family = if service.is_none() { pid.and_then(ProcessAncestry::of) } else { None };
     let Some(family) = family else {
         return ClientProcessAncestry { service, ..ClientProcessAncestry::default() };
     };
-    let id = |process: Process| ProcessId { pid: process.pid, start: process.start };
+    let id = |process: ProcessIdentity| ProcessId { pid: process.pid, start: process.start };
     ClientProcessAncestry {
         process: Some(id(family.me)),
         host: family.agents_host().map(id),
@@ -216,7 +216,7 @@ mod tests {
         let (inbox, mut arrivals) = Inbox::new();
         let (told, seen) = watch::channel(health(false));
         let engine = Engine { inbox, health: seen, services: Services::default() };
-        let (ours, theirs) = Stream::pair().unwrap();
+        let (ours, theirs) = LocalStream::pair().unwrap();
         let serving = tokio::spawn(async move {
             serve(theirs, ConnId(1), SocketTier::Agent, b"hello\n", &engine).await;
         });

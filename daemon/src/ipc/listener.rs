@@ -11,8 +11,8 @@ use messaging_daemon_engine::events::LogEvent;
 use messaging_daemon_engine::{ConnId, SocketTier};
 use messaging_ipc::line::CONNECTIONS;
 use messaging_ipc::shapes::DaemonHealth;
-use messaging_runtime::local::{Listener, Stream};
-use messaging_runtime::log::Logger;
+use messaging_runtime::local::{LocalListener, LocalStream};
+use messaging_runtime::log::JsonLogger;
 use tokio::sync::{Semaphore, watch};
 
 use super::connection::{self, Engine};
@@ -23,7 +23,7 @@ use crate::owner::Inbox;
 
 /// An IPC socket that is not served yet.
 pub(crate) struct Door {
-    pub(crate) listener: Listener,
+    pub(crate) listener: LocalListener,
     pub(crate) tier: SocketTier,
 }
 
@@ -35,7 +35,7 @@ pub(crate) struct Shared {
     pub(crate) hello: Arc<[u8]>,
     /// The counter for connection ids, shared by both sockets.
     pub(crate) ids: Arc<AtomicU64>,
-    pub(crate) log: Logger,
+    pub(crate) log: JsonLogger,
     pub(crate) stopping: watch::Receiver<bool>,
     /// The engine's health after its last turn.
     pub(crate) health: watch::Receiver<DaemonHealth>,
@@ -64,7 +64,7 @@ impl Door {
         }
     }
 
-    fn admit(&self, stream: Stream, room: &Arc<Semaphore>, shared: &mut Shared) {
+    fn admit(&self, stream: LocalStream, room: &Arc<Semaphore>, shared: &mut Shared) {
         let Ok(place) = Arc::clone(room).try_acquire_owned() else {
             // Closed without a hello: the client reads it as `daemon_unavailable`.
             log::write(&shared.log, &LogEvent::IpcRefused { reason: "full" });

@@ -9,7 +9,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use messaging_core::peer_text::one_line;
-use messaging_runtime::family::{self, Process};
+use messaging_runtime::family::{self, ProcessIdentity};
 use messaging_runtime::{files, process};
 use serde::{Deserialize, Serialize};
 
@@ -24,7 +24,7 @@ struct Owner {
     host: String,
     /// The scope in which the process id is valid: the boot id, a space, and the container.
     world: String,
-    process: Option<Process>,
+    process: Option<ProcessIdentity>,
     /// Whether the daemon sees the home on a shared file system.
     shared: bool,
 }
@@ -36,7 +36,7 @@ impl Claim {
         let me = Owner {
             host: process::host_name(),
             world: family::world().unwrap_or_default(),
-            process: Process::own(),
+            process: ProcessIdentity::own(),
             shared: files::shared_kind(home).is_some(),
         };
         if let Ok(bytes) = std::fs::read(&path) {
@@ -91,12 +91,14 @@ mod tests {
         let me = Owner {
             host: "desk".into(),
             world: "boot ns".into(),
-            process: Process::own(),
+            process: ProcessIdentity::own(),
             shared: true,
         };
         let local = Owner { shared: false, ..me.clone() };
         let dead = Owner {
-            process: me.process.map(|process| Process { start: process.start + 1, ..process }),
+            process: me
+                .process
+                .map(|process| ProcessIdentity { start: process.start + 1, ..process }),
             ..me.clone()
         };
         for (other, may_run) in [

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_daemon_engine::wake::{WakeAttemptOutcome, WakeCommand};
-use messaging_runtime::command::{Failure, Invocation};
+use messaging_runtime::command::{CommandInvocation, CommandRunError};
 use serde_json::json;
 
 use super::{LIMIT, Places};
@@ -53,7 +53,7 @@ pub(crate) async fn call(
     let Limits { time, output_bytes } = limits;
     let argv = &command.argv;
     let input = &(line + "\n");
-    let invocation = Invocation {
+    let invocation = CommandInvocation {
         argv,
         variables: &variables,
         folder,
@@ -63,11 +63,11 @@ pub(crate) async fn call(
         drains: false,
     };
     invocation.run().await.map_err(|failure| match failure {
-        Failure::NotStarted => WakeAttemptOutcome::NotStarted,
-        Failure::Unsafe => WakeAttemptOutcome::UnsafeCommand,
-        Failure::Status(Some(TRY_AGAIN)) => WakeAttemptOutcome::AgainLater,
-        Failure::Status(_) => WakeAttemptOutcome::Failed,
-        Failure::Killed => WakeAttemptOutcome::Killed,
+        CommandRunError::NotStarted => WakeAttemptOutcome::NotStarted,
+        CommandRunError::Unsafe => WakeAttemptOutcome::UnsafeCommand,
+        CommandRunError::Status(Some(TRY_AGAIN)) => WakeAttemptOutcome::AgainLater,
+        CommandRunError::Status(_) => WakeAttemptOutcome::Failed,
+        CommandRunError::Killed => WakeAttemptOutcome::Killed,
     })
 }
 

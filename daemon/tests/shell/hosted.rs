@@ -15,7 +15,7 @@ use messaging_core::ids::MachineId;
 use messaging_core::keys::SigningKey;
 use messaging_dev_issuer::DevIssuer;
 use messaging_relay::{Config, DirectorySettings, KeyFile, Relay};
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use rcgen::{CertificateParams, KeyPair};
 use rustls::ServerConfig;
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
@@ -69,7 +69,7 @@ impl Realm {
                 }),
                 ..Config::loopback(folder.path().join("relay.db"))
             };
-            let relay = Relay::start(config, Logger::stderr(Level::Error)).await.unwrap();
+            let relay = Relay::start(config, JsonLogger::stderr(LogSeverity::Error)).await.unwrap();
             let behind = relay.address();
             let (stop, stopped) = oneshot::channel::<()>();
             let served = tokio::spawn(async move {

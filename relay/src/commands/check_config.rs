@@ -232,7 +232,7 @@ mod tests {
     use crate::serve::Relay;
     use messaging_core::keys::SigningKey;
     use messaging_relay_engine::DirectoryStartError;
-    use messaging_runtime::log::{Level, Logger};
+    use messaging_runtime::log::{JsonLogger, LogSeverity};
     use tempfile::TempDir;
 
     #[tokio::test]
@@ -268,7 +268,7 @@ mod tests {
         assert_eq!(values[1..], [Some("off"), witness.to_str()]);
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0, "it changes nothing");
 
-        let log = Logger::to(Level::Error, std::io::sink());
+        let log = JsonLogger::to(LogSeverity::Error, std::io::sink());
         let mut lost = good.clone();
         if let Some(settings) = &mut lost.directory {
             settings.witness = folder.path().join("none").join("witness");

@@ -13,7 +13,7 @@ use messaging_core::keys::SigningKey;
 use messaging_core::random;
 use messaging_dev_issuer::{DevIssuer, DevIssuerSettings};
 use messaging_runtime::entropy::SystemRandom;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::StopSignal;
 use serde_json::json;
 
@@ -83,12 +83,12 @@ impl DevDirectory {
             ..Config::loopback(db)
         };
         let relay =
-            Relay::start(config, Logger::stderr(Level::Warn)).await.map_err(
-                |error| match error {
+            Relay::start(config, JsonLogger::stderr(LogSeverity::Warn)).await.map_err(|error| {
+                match error {
                     StartError::Listen(kind) => no_start(&kind.to_string()),
                     error => Refusal::failed(error.to_string(), error.next()),
-                },
-            )?;
+                }
+            })?;
 
         // Ignore write errors: a reader that closed the pipe wants no output.
         let _ = std::io::stdout().write_all(words(relay.address(), issuer.url()).as_bytes());

@@ -10,7 +10,7 @@ use messaging_core::{input, url};
 use messaging_egress::IpRange;
 use messaging_issuer::{IssuerConfig, IssuerDatabase, ProviderSettings};
 use messaging_runtime::entropy::SystemRandom;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::StopSignal;
 use messaging_runtime::{fatal, variables};
 
@@ -143,7 +143,7 @@ impl Issuer {
             ));
         }
 
-        let log = Logger::stderr(Level::Info);
+        let log = JsonLogger::stderr(LogSeverity::Info);
         let fields =
             [("issuer", config.url.as_str().into()), ("resource", config.resource.as_str().into())];
         log.install();
@@ -173,7 +173,7 @@ impl Issuer {
         };
 
         log.write(
-            Level::Info,
+            LogSeverity::Info,
             "issuer.listening",
             &[
                 &[("address", listener.local_addr().map_err(unusable)?.to_string().into())],

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use clap::builder::{PathBufValueParser, PossibleValue, TypedValueParser};
 use clap::{Arg, Command};
 use messaging_core::input;
-use messaging_runtime::log::Level;
+use messaging_runtime::log::LogSeverity;
 use messaging_runtime::variables;
 
 use super::Wrong;
@@ -100,9 +100,9 @@ pub(super) fn bytes(text: &str) -> Result<usize, Wrong> {
     usize::try_from(at_least_1(text)?).map_err(|_| POSITIVE)
 }
 
-pub(super) fn level(text: &str) -> Result<Level, Wrong> {
+pub(super) fn level(text: &str) -> Result<LogSeverity, Wrong> {
     let word = input::value(text).to_ascii_lowercase().replace("warning", "warn");
-    Level::parse(&word).ok_or(Wrong("give one of error, warn, info, debug"))
+    LogSeverity::parse(&word).ok_or(Wrong("give one of error, warn, info, debug"))
 }
 
 /// The upper limit for connection counts, which is more than one process can handle.

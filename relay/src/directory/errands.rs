@@ -14,7 +14,7 @@ use messaging_relay_engine::{
     AccountFeedRequest, AccountFeedResponse, BackgroundJobResult, HostWakeRequest,
     HostWakeResponse, RelayBackgroundJob,
 };
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use serde_json::Value;
 use tokio::runtime::Handle;
 
@@ -36,7 +36,7 @@ pub(crate) struct Outside {
     witness: Mutex<Witness>,
     /// The URL of the deletion feed, cached from the account service's metadata.
     feed: Mutex<Option<String>>,
-    log: Logger,
+    log: JsonLogger,
 }
 
 impl Errands {
@@ -84,7 +84,7 @@ impl Errands {
 }
 
 impl Outside {
-    pub(crate) fn new(issuer: &str, witness: Witness, log: &Logger) -> Self {
+    pub(crate) fn new(issuer: &str, witness: Witness, log: &JsonLogger) -> Self {
         Self {
             issuer: issuer.to_owned(),
             egress: Egress::default(),
@@ -191,7 +191,7 @@ impl Outside {
 
     fn tell(&self, place: &'static str, error: &str) {
         let fields = [("where", place.into()), ("error", error.to_owned().into())];
-        self.log.write(Level::Warn, "relay.internal", &fields);
+        self.log.write(LogSeverity::Warn, "relay.internal", &fields);
     }
 }
 

@@ -4,7 +4,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 
 use crate::throttle::Throttle;
 
@@ -74,7 +74,7 @@ impl Warnings {
     }
 
     /// Warns if a request needs at least 80% of a limit.
-    pub(super) fn note(&self, demand: Demand, log: &Logger) {
+    pub(super) fn note(&self, demand: Demand, log: &JsonLogger) {
         let found = self.0.iter().find(|(cap, ..)| *cap == demand.cap && demand.is_near());
         let Some((cap, count, throttle)) = found else { return };
 
@@ -85,7 +85,7 @@ impl Warnings {
                 ("wanted", demand.wanted().into()),
                 ("limit", demand.limit.into()),
             ];
-            log.write(Level::Warn, "files.nearly_full", &fields);
+            log.write(LogSeverity::Warn, "files.nearly_full", &fields);
         }
     }
 

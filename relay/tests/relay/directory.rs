@@ -20,7 +20,7 @@ use messaging_core::time::{Mono, Now};
 use messaging_dev_issuer::{DevIssuer, IssuerResponseBody, IssuerServiceRequest};
 use messaging_relay::{Config, DirectorySettings, DirectoryStartError, KeyFile, Relay, StartError};
 use messaging_runtime::entropy::SystemRandom;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_wire::directory::{DirAsk, DirReply, DirRequest, Done, Lookup, PersonsAt, SthAsk};
 use messaging_wire::{ClientFrame, RelayFrame};
 use serde_json::{Value, json};
@@ -344,7 +344,7 @@ async fn a_database_behind_its_witness_does_not_start() {
         // The realm's id is derived from the origin, so another origin would be another directory.
         config.relay_id = Some(id.parse().unwrap());
         config.directory = Some(settings(&issuer, folder.path()));
-        Relay::start(config, Logger::to(Level::Error, std::io::sink())).await
+        Relay::start(config, JsonLogger::to(LogSeverity::Error, std::io::sink())).await
     };
     let again = start("relay.db").await.unwrap();
     again.serve(async {}).await.unwrap();

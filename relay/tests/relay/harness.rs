@@ -20,7 +20,7 @@ use messaging_core::ticket::InviteTicket;
 use messaging_core::time::Ms;
 use messaging_relay::{Broken, Config, GenesisPolicy, Relay};
 use messaging_runtime::entropy::SystemRandom;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_wire::{Challenge, ClientFrame, CloseCode, Hello, RelayFrame, RosterAppend};
 use rustls::ClientConfig;
 use serde_json::{Value, json};
@@ -98,7 +98,7 @@ impl TestRelay {
         config.metrics = Some("127.0.0.1:0".parse().unwrap());
         adjust(&mut config);
         let (sender, lines) = mpsc::channel();
-        let log = Logger::to(Level::Debug, Lines(sender));
+        let log = JsonLogger::to(LogSeverity::Debug, Lines(sender));
         let relay = Relay::start(config, log).await.unwrap();
         let address = relay.address();
         let id = relay.relay_id().to_owned();

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use messaging_runtime::hosting::Hosting;
+use messaging_runtime::hosting::HostedRelayConfig;
 
 use super::service::{DaemonUserService, ServiceManager};
 use crate::context::CliContext;
@@ -44,7 +44,7 @@ pub(in crate::commands) async fn offer_lingering(context: &CliContext) {
 fn served(home: &Path) -> Vec<&'static str> {
     let offers = messaging_worker::offer::Offers::read(home);
     let all = [
-        (Hosting::read(home).is_some(), "your team's relay"),
+        (HostedRelayConfig::read(home).is_some(), "your team's relay"),
         (home.join("web/settings.json").exists(), "the phone's page"),
         (offers.is_ok_and(|file| !file.offers.is_empty()), "your offers"),
     ];

@@ -9,7 +9,7 @@ use messaging_client::{Place, Socket};
 use messaging_core::json;
 use messaging_core::time::Ms;
 use messaging_daemon_engine::LAYOUT;
-use messaging_runtime::access::{self, HAS_MODES, Status, closing_command};
+use messaging_runtime::access::{self, FileStatus, HAS_MODES, closing_command};
 use messaging_runtime::{files, process};
 use messaging_store::{OpenError, Store, StoreError};
 use messaging_worker::offer::Offers;
@@ -49,7 +49,7 @@ pub(super) fn folder(id: &'static str, path: &Path) -> DoctorCheck {
     }
 }
 
-fn private(id: &'static str, path: &Path, found: Status) -> DoctorCheck {
+fn private(id: &'static str, path: &Path, found: FileStatus) -> DoctorCheck {
     if !found.is_directory() {
         DoctorCheck::fail(
             id,

@@ -6,7 +6,7 @@ use std::net::TcpListener;
 use std::path::Path;
 
 use messaging_ipc::shapes::{DaemonStatus, RelayState};
-use messaging_runtime::hosting::Hosting;
+use messaging_runtime::hosting::HostedRelayConfig;
 
 use super::DoctorCheck;
 use crate::commands::config::ConfigFile;
@@ -44,14 +44,14 @@ pub(super) async fn all(
     }));
 
     let relay = status.and_then(|status| status.relay.url.as_ref());
-    match Hosting::read(home) {
+    match HostedRelayConfig::read(home) {
         Some(hosting) if status.is_some() => checks.push(hosted(home, &hosting).await),
         Some(_) => {}
-        None if Hosting::is_damaged(home) => checks.push(
+        None if HostedRelayConfig::is_damaged(home) => checks.push(
             DoctorCheck::fail("host", "relay/host.json cannot be read, so the relay does not start", HOST_AGAIN)
                 .coded("host_damaged"),
         ),
-        None if is_cut_off && Hosting::stopped(home, relay).is_some() => checks.push(
+        None if is_cut_off && HostedRelayConfig::stopped(home, relay).is_some() => checks.push(
             DoctorCheck::fail("host", "this computer has stopped hosting the relay", "run `messaging team host`.")
                 .coded("host_stopped"),
         ),
@@ -94,7 +94,7 @@ fn installed(text: &str, service: &DaemonUserService) -> DoctorCheck {
 }
 
 /// Checks that the hosted relay is listening and that this computer still has its address.
-async fn hosted(home: &Path, hosting: &Hosting) -> DoctorCheck {
+async fn hosted(home: &Path, hosting: &HostedRelayConfig) -> DoctorCheck {
     let listen = hosting.listen;
     if TcpListener::bind((listen.ip(), 0))
         .is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
@@ -117,7 +117,7 @@ async fn hosted(home: &Path, hosting: &Hosting) -> DoctorCheck {
         Ok(_) => DoctorCheck::fail(
             "host",
             "the hosted relay is not running",
-            format!("see {}.", path_of(&Hosting::log(home))),
+            format!("see {}.", path_of(&HostedRelayConfig::log(home))),
         ),
     }
 }

@@ -15,7 +15,7 @@ use messaging_ipc::params::offer::SetOffer;
 use messaging_ipc::scalars::{Count, List};
 use messaging_ipc::shapes::{Relation, WorkerScope};
 use messaging_runtime::entropy::SystemRandom;
-use messaging_runtime::family::Family;
+use messaging_runtime::family::ProcessAncestry;
 use messaging_runtime::{files, program};
 use messaging_worker::offer::{Offer, Offers, Requester};
 use messaging_worker::{Draft, Preset, worktrees};
@@ -251,7 +251,8 @@ async fn check_harness(
         .ok_or_else(|| missing("is not on PATH"))?;
 
     let daemon = hello(&context.place()?, Socket::Admin).await?.pid;
-    let variables = Family::of(daemon).map(|family| family.me.variables()).unwrap_or_default();
+    let variables =
+        ProcessAncestry::of(daemon).map(|family| family.me.variables()).unwrap_or_default();
     let mut command = tokio::process::Command::from(program::command(file.as_os_str()));
     // Some systems do not show another process's variables.
     if !variables.is_empty() {

@@ -7,7 +7,7 @@ use messaging_ipc::latest::{Approval, call};
 use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::scalars::Str;
-use messaging_runtime::family::Family;
+use messaging_runtime::family::ProcessAncestry;
 use serde_json::json;
 
 use super::answer::RequestAnswerOptions;
@@ -69,7 +69,7 @@ fn before_question(approval: &Approval) -> String {
 
 /// Whether `request always` would accept this prompt from this caller.
 pub(super) fn offers_always(approval: &Approval) -> bool {
-    approval.can_always && Family::mine().is_some_and(|family| family.is_typed())
+    approval.can_always && ProcessAncestry::mine().is_some_and(|family| family.is_typed())
 }
 
 /// Answers a permission prompt. Before allowing it, shows the prompt and asks for confirmation.

@@ -6,7 +6,7 @@ use clap::ArgGroup;
 use messaging_core::ids::SessionName;
 use messaging_core::input;
 use messaging_core::peer_text::one_line;
-use messaging_runtime::command::{self, Failure};
+use messaging_runtime::command::{self, CommandRunError};
 use messaging_runtime::program::{is_executable, on_path};
 use messaging_tau::{Address, Sub};
 use messaging_tau_hub::settings::Exposed;
@@ -151,7 +151,7 @@ fn checked(context: &CliContext, argv: Vec<String>) -> Result<Option<Vec<String>
     let shown = one_line(program, 200);
     match command::check_program(path) {
         Ok(()) if is_executable(path) => Ok(Some(argv)),
-        Err(Failure::Unsafe) => Err(CliError::usage(
+        Err(CommandRunError::Unsafe) => Err(CliError::usage(
             format!("{shown} is not a file that only you or root can change"),
             "choose another program, or run chmod go-w on it.",
         )),

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use messaging_egress::IpRange;
 use messaging_runtime::follow;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_tau_hub::{Error, Options};
 use messaging_tau_spine::Flags;
 
@@ -49,13 +49,18 @@ impl TauSpineArgs {
 pub(super) fn hub(context: &CliContext) -> Result<ExitCode, CliError> {
     let home = context.home()?;
     let is_child = follow::parent_if_asked();
-    let file =
-        is_child.then(|| Logger::file(Level::Info, &home.join("logs/tau.log")).ok()).flatten();
-    let log = file.unwrap_or_else(|| Logger::stderr(Level::Info));
+    let file = is_child
+        .then(|| JsonLogger::file(LogSeverity::Info, &home.join("logs/tau.log")).ok())
+        .flatten();
+    let log = file.unwrap_or_else(|| JsonLogger::stderr(LogSeverity::Info));
     log.install();
     let node = super::open(context).inspect_err(|fault| {
         if is_child {
-            log.write(Level::Error, "tau.failed", &[("error", fault.message.as_ref().into())]);
+            log.write(
+                LogSeverity::Error,
+                "tau.failed",
+                &[("error", fault.message.as_ref().into())],
+            );
         }
     })?;
     let mailbox = CliMailbox::of(context, None)?;

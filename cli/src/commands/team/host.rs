@@ -14,7 +14,7 @@ use messaging_core::ids::{Hash, MachineId, RelayUrl};
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::RealmKind;
-use messaging_runtime::hosting::{FILE_BYTES, Hosting, QUEUE_BYTES};
+use messaging_runtime::hosting::{FILE_BYTES, HostedRelayConfig, QUEUE_BYTES};
 use serde_json::json;
 
 use crate::commands::config::ConfigFile;
@@ -99,8 +99,8 @@ impl RelayAddressArgs {
         let home = context.home()?;
         let old_relay = status.relay.url.as_ref();
         let old_key = ConfigFile::read(&home)?.get(&["relayKey"])?;
-        let before = Hosting::read(&home);
-        let last = before.clone().or_else(|| Hosting::stopped(&home, old_relay));
+        let before = HostedRelayConfig::read(&home);
+        let last = before.clone().or_else(|| HostedRelayConfig::stopped(&home, old_relay));
         let own = before.as_ref().map(|old| old.listen);
         let (hosting, opening) =
             self.settle(context, founder(link).await?, last.as_ref(), own).await?;
@@ -146,9 +146,9 @@ impl RelayAddressArgs {
         self,
         context: &CliContext,
         founder: MachineId,
-        last: Option<&Hosting>,
+        last: Option<&HostedRelayConfig>,
         own: Option<SocketAddr>,
-    ) -> Result<(Hosting, Option<PendingTailscaleRoute>), CliError> {
+    ) -> Result<(HostedRelayConfig, Option<PendingTailscaleRoute>), CliError> {
         let kept = last.filter(|last| self.address.is_none() && (last.funnel || !self.funnel));
         let funnel = self.funnel || kept.is_some_and(|kept| kept.funnel);
         let listen = self.listen.or(kept.map(|kept| kept.listen));
@@ -158,7 +158,7 @@ impl RelayAddressArgs {
                 None => address::choose().await?,
             };
             let listen = address::listener(&relay, listen, own)?;
-            return Ok((Hosting { relay, listen, founder, funnel }, None));
+            return Ok((HostedRelayConfig { relay, listen, founder, funnel }, None));
         }
 
         crate::access::require_person(context)?;
@@ -169,7 +169,7 @@ impl RelayAddressArgs {
         let listen = address::listener(&relay, listen.or(Some(BEHIND_FUNNEL)), own)?;
         let earlier = last.and_then(TailscaleRoute::of_relay);
         let opening = tailscale.plan(name, TailscaleRoute::Relay(listen), earlier.as_ref()).await?;
-        Ok((Hosting { relay, listen, founder, funnel }, opening))
+        Ok((HostedRelayConfig { relay, listen, founder, funnel }, opening))
     }
 }
 
@@ -185,11 +185,11 @@ enum HostedRelayChange<'a> {
 fn report(
     context: &CliContext,
     home: &Path,
-    hosting: &Hosting,
+    hosting: &HostedRelayConfig,
     key: Hash,
     change: Option<HostedRelayChange<'_>>,
 ) -> CliOutput {
-    let certificate = Hosting::certificate(home);
+    let certificate = HostedRelayConfig::certificate(home);
     let mut facts = KeyValueList::default();
     facts.add("Relay", &hosting.relay).add("Key", key).add("Certificate", path_of(&certificate));
 
@@ -209,7 +209,7 @@ fn report(
 
 /// Returns the pin of the hosted relay's key, once the relay has made one.
 fn key(home: &Path) -> Option<Hash> {
-    messaging_egress::pin_of_pem(&std::fs::read(Hosting::certificate(home)).ok()?)
+    messaging_egress::pin_of_pem(&std::fs::read(HostedRelayConfig::certificate(home)).ok()?)
 }
 
 /// Returns this device, if it created the team. A new relay accepts the team only from that device.
@@ -225,7 +225,7 @@ async fn founder(link: &DaemonLink<'_>) -> Result<MachineId, CliError> {
 }
 
 fn plan(
-    hosting: &Hosting,
+    hosting: &HostedRelayConfig,
     opening: Option<&PendingTailscaleRoute>,
     change: Option<HostedRelayChange<'_>>,
 ) -> Vec<String> {
@@ -255,7 +255,7 @@ fn plan(
 
 async fn stop(context: &CliContext, link: &DaemonLink<'_>) -> Result<CliOutput, CliError> {
     let home = context.home()?;
-    let Some(hosting) = Hosting::read(&home) else {
+    let Some(hosting) = HostedRelayConfig::read(&home) else {
         return Ok(CliOutput::new(json!({"stopped": false}), "This computer hosts no relay.\n"));
     };
     if !context
@@ -283,11 +283,11 @@ async fn stop(context: &CliContext, link: &DaemonLink<'_>) -> Result<CliOutput, 
 async fn apply(
     link: &DaemonLink<'_>,
     home: &Path,
-    hosting: Option<&Hosting>,
+    hosting: Option<&HostedRelayConfig>,
 ) -> Result<(), CliError> {
     // Call this first, so that an older daemon fails before anything is written.
     link.call::<call::TeamReloadHost>(&Nothing {}).await?;
-    Hosting::write(home, hosting).map_err(|error| {
+    HostedRelayConfig::write(home, hosting).map_err(|error| {
         CliError::local(
             format!("cannot write relay/host.json: {}", error.kind()),
             "check the home's permissions and free space.",
@@ -309,7 +309,7 @@ async fn connect(link: &DaemonLink<'_>, home: &Path, relay: &RelayUrl) -> Result
             None => CliError::new(Code::RelayUnavailable, "the relay did not start"),
         };
         if fault.code != Code::RelayUnavailable || Instant::now() >= until {
-            let log = path_of(&Hosting::log(home));
+            let log = path_of(&HostedRelayConfig::log(home));
             return Err(fault.next_if(Code::RelayUnavailable, format!("see {log}.")));
         }
     }

@@ -184,7 +184,7 @@ impl MergeArgs {
         };
 
         // No signal ends the program before the merge is done.
-        let _endings = messaging_runtime::stop::Endings::listen();
+        let _endings = messaging_runtime::stop::TerminationSignals::listen();
         let (merged, _) = merge.run(runs_hooks).map_err(refused)?;
         warn(context, &name, &merged.warnings);
         if let Some(worker) = &worker {

@@ -17,7 +17,7 @@ const MESSAGES: usize = 1_000;
 
 /// A connection.
 pub(super) struct CodexAppServerClient {
-    socket: WebSocket<local::Blocking>,
+    socket: WebSocket<local::BlockingLocalStream>,
     calls: u64,
 }
 

@@ -9,7 +9,7 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use messaging_client::Place;
-use messaging_runtime::family::Process;
+use messaging_runtime::family::ProcessIdentity;
 use messaging_runtime::program;
 
 use super::app_server::{CodexAppServerClient, CodexThread};
@@ -118,7 +118,7 @@ fn start_turn(seat: &LoadedSessionFile) -> Option<()> {
     })
 }
 
-fn queue(host: Process, thread: &str) -> Option<()> {
+fn queue(host: ProcessIdentity, thread: &str) -> Option<()> {
     let own =
         host.program().filter(|file| file.is_file() && file.ends_with(program::file_name("codex")));
     let mut queue = program::command(own.unwrap_or_else(|| "codex".into()).as_os_str());

@@ -18,8 +18,8 @@ impl TestProcessGuard {
         )
     }
 
-    fn process(&self) -> Process {
-        Family::of(self.0.id()).unwrap().me
+    fn process(&self) -> ProcessIdentity {
+        ProcessAncestry::of(self.0.id()).unwrap().me
     }
 }
 
@@ -63,9 +63,9 @@ impl SessionFileFixture {
         self.home.path().join("harness")
     }
 
-    fn family(me: Process, host: Process) -> Family {
+    fn family(me: ProcessIdentity, host: ProcessIdentity) -> ProcessAncestry {
         let ancestors = vec![(me, "sh".to_owned()), (host, "claude".to_owned())];
-        Family { me, ancestors }
+        ProcessAncestry { me, ancestors }
     }
 
     fn take(&self, server: &TestProcessGuard, wish: SessionFileOptions) -> SessionFile {
@@ -104,8 +104,10 @@ fn the_agents_shell_is_known_through_the_programs_between() {
     scene.take(&server, wish(1, "mcp"));
     let above = |ancestors: &[&TestProcessGuard]| {
         let named = |living: &&TestProcessGuard| (living.process(), "x".to_owned());
-        let family =
-            Family { me: shell.process(), ancestors: ancestors.iter().map(named).collect() };
+        let family = ProcessAncestry {
+            me: shell.process(),
+            ancestors: ancestors.iter().map(named).collect(),
+        };
         let found = above_in(&scene.folder(), &scene.place(), &family, &[]);
         found.iter().map(|record| record.key.clone()).collect::<Vec<_>>()
     };
@@ -188,9 +190,9 @@ impl WorkerSessionFixture {
         Self { keeper, _seat: seat.unwrap() }
     }
 
-    fn family(&self, me: &TestProcessGuard, between: &[&TestProcessGuard]) -> Family {
+    fn family(&self, me: &TestProcessGuard, between: &[&TestProcessGuard]) -> ProcessAncestry {
         let all = between.iter().copied().chain([&self.keeper]);
-        Family {
+        ProcessAncestry {
             me: me.process(),
             ancestors: all.map(|child| (child.process(), "x".into())).collect(),
         }

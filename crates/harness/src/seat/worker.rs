@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use messaging_client::Place;
 use messaging_core::ids::{ChannelName, SessionName};
-use messaging_runtime::family::{Family, Process};
+use messaging_runtime::family::{ProcessAncestry, ProcessIdentity};
 
 use super::{
     LoadedSessionFile, SessionFileRecord, folder, names, nearest, path_of, read, remove, scope,
@@ -48,7 +48,11 @@ impl WorkerSessionFile {
 
     /// Writes a seat whose host is another process. `None` if no folder is private, or the host has no free seat.
     #[must_use]
-    pub fn take_for(place: &Place, host: Process, record: &SessionFileRecord) -> Option<Self> {
+    pub fn take_for(
+        place: &Place,
+        host: ProcessIdentity,
+        record: &SessionFileRecord,
+    ) -> Option<Self> {
         let folder = folder::of(place).filter(|folder| folder::prepare(folder))?;
         let scope = scope(place)?;
         crate::caller::record_host(host);
@@ -97,21 +101,25 @@ pub fn hidden(place: &Place) -> Option<LoadedSessionFile> {
 
 /// Returns the nearest worker among a process's ancestors, unless another harness has already
 /// joined that worker's session.
-pub(super) fn vacant(folder: &Path, place: &Place, family: &Family) -> Option<SessionFileRecord> {
+pub(super) fn vacant(
+    folder: &Path,
+    place: &Place,
+    family: &ProcessAncestry,
+) -> Option<SessionFileRecord> {
     let seats = scope(place).map(|scope| names(folder, &scope)).unwrap_or_default();
-    let workers: Vec<(Process, SessionFileRecord)> = seats
+    let workers: Vec<(ProcessIdentity, SessionFileRecord)> = seats
         .into_iter()
         .filter_map(|(host, name)| Some((host, read(&folder.join(name))?)))
         .filter(|(_, record)| record.is_worker)
         .collect();
-    let of_keeper = |(keeper, _): &(Process, String)| {
+    let of_keeper = |(keeper, _): &(ProcessIdentity, String)| {
         workers.iter().find(|(host, record)| host == keeper && record.server == *keeper)
     };
     let worker = match family.ancestors.iter().find_map(of_keeper) {
         Some((_, record)) => record.clone(),
         None => hidden(place)?.record,
     };
-    let has_joined = |(host, record): &(Process, SessionFileRecord)| {
+    let has_joined = |(host, record): &(ProcessIdentity, SessionFileRecord)| {
         // A harness still counts as joined while it restarts its server.
         let is_other = *host != worker.server && Some(*host) != family.parent_program();
         // An ACP agent may run two servers: the keeper's, and the one from its own settings.
@@ -127,7 +135,7 @@ pub(super) fn vacant(folder: &Path, place: &Place, family: &Family) -> Option<Se
 /// Returns the channels of the worker whose session this server is about to join.
 #[must_use]
 pub fn channels(place: &Place) -> Vec<ChannelName> {
-    let worker = || match Family::mine() {
+    let worker = || match ProcessAncestry::mine() {
         Some(family) => vacant(&folder::of(place)?, place, &family),
         None => Some(named(place)?.record),
     };
@@ -137,7 +145,7 @@ pub fn channels(place: &Place) -> Vec<ChannelName> {
 /// Finds the worker that this hook process acts for. All hooks of one worker get the same seat, so
 /// they share their state whether or not a server has started.
 pub(crate) fn of_hook(place: &Place) -> Option<LoadedSessionFile> {
-    match Family::mine() {
+    match ProcessAncestry::mine() {
         Some(family) => of_hook_in(&folder::of(place)?, place, &family),
         None => named(place),
     }
@@ -146,7 +154,7 @@ pub(crate) fn of_hook(place: &Place) -> Option<LoadedSessionFile> {
 pub(super) fn of_hook_in(
     folder: &Path,
     place: &Place,
-    family: &Family,
+    family: &ProcessAncestry,
 ) -> Option<LoadedSessionFile> {
     let seats = nearest(folder, place, family.parent_program());
     let worker = match seats.is_empty() {
@@ -158,9 +166,9 @@ pub(super) fn of_hook_in(
 }
 
 /// Returns this process as a seat records it, even if the process table cannot be read.
-pub fn this_process() -> Process {
-    let unknown = Process { pid: std::process::id(), start: 0 };
-    Family::mine().map_or(unknown, |family| family.me)
+pub fn this_process() -> ProcessIdentity {
+    let unknown = ProcessIdentity { pid: std::process::id(), start: 0 };
+    ProcessAncestry::mine().map_or(unknown, |family| family.me)
 }
 
 /// The line before a prompt that the person did not type, which keeps it from being a command.

@@ -10,7 +10,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use messaging_core::{b64, random};
 use messaging_ipc::latest::Question;
 use messaging_runtime::entropy::SystemRandom;
-use messaging_runtime::family::Process;
+use messaging_runtime::family::ProcessIdentity;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
@@ -189,12 +189,12 @@ fn is_foreign(event: &HookEvent, input: &[u8]) -> bool {
 }
 
 /// Whether the Agent SDK drives the process, for an editor or for a script.
-fn is_embedded(host: Process) -> bool {
+fn is_embedded(host: ProcessIdentity) -> bool {
     is_headless(host) && host.has_argument(&["--input-format"])
 }
 
 /// Whether an embedded process has its own inbox. An inherited one belongs to another agent.
-fn has_inbox(host: Process) -> bool {
+fn has_inbox(host: ProcessIdentity) -> bool {
     let is_own = |address| !host.variables().contains(&(INBOX.to_owned(), address));
     is_embedded(host) && std::env::var(INBOX).is_ok_and(is_own)
 }
@@ -207,7 +207,7 @@ fn start_turn(prompt: &str) -> Option<()> {
     super::inbox::post(INBOX, &hello, &message)
 }
 
-fn is_headless(host: Process) -> bool {
+fn is_headless(host: ProcessIdentity) -> bool {
     let entry = std::env::var("CLAUDE_CODE_ENTRYPOINT").unwrap_or_default();
     entry.starts_with("sdk") || host.has_argument(&["-p", "--print"])
 }

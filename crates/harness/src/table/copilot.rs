@@ -9,7 +9,7 @@ mod events;
 use std::path::PathBuf;
 
 use messaging_ipc::scalars::Str;
-use messaging_runtime::family::Process;
+use messaging_runtime::family::ProcessIdentity;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -137,7 +137,7 @@ fn decision(word: &str, reason: &str) -> Value {
 
 /// Approves one of our tools, unless the person has denied any tool. A hook's approval would
 /// override that rule.
-fn allow(call: &ToolCall, host: Process) -> Option<Value> {
+fn allow(call: &ToolCall, host: ProcessIdentity) -> Option<Value> {
     let tool = call.tool.as_str().strip_prefix("messaging-")?;
     let is_ours = TOOLS.contains(&tool) || WORKER_TOOLS.contains(&tool);
     (is_ours && !host.has_argument(&["--deny-tool"])).then(|| decision("allow", "messaging setup"))

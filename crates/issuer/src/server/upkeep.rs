@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use hyper::header::CONTENT_TYPE;
 use messaging_core::time::Ms;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use serde_json::json;
 use tokio::net::TcpListener;
 use tokio::time::sleep;
@@ -32,8 +32,8 @@ pub(super) struct IssuerCounters {
     is_backup_failing: bool,
 }
 
-pub(super) fn tell_provider_down(log: &Logger, why: &'static str) {
-    log.write(Level::Warn, "issuer.provider_unreachable", &[("reason", why.into())]);
+pub(super) fn tell_provider_down(log: &JsonLogger, why: &'static str) {
+    log.write(LogSeverity::Warn, "issuer.provider_unreachable", &[("reason", why.into())]);
 }
 
 impl IssuerServer {
@@ -64,7 +64,7 @@ impl IssuerServer {
                     && let Err(error) = result
                 {
                     self.log.write(
-                        Level::Error,
+                        LogSeverity::Error,
                         "issuer.backup_failed",
                         &[("error", error.name().into())],
                     );

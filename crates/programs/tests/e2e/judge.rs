@@ -5,7 +5,7 @@
 use std::fs;
 use std::path::Path;
 
-use messaging_runtime::family::Family;
+use messaging_runtime::family::ProcessAncestry;
 use messaging_runtime::process::is_zombie;
 use serde_json::{Value, json};
 
@@ -58,7 +58,7 @@ fn incoming_mail_gets_its_verdict_and_a_broken_judge_holds_it() {
 
     let pid = hanging(house.path());
     wait("the end of the judge's child", || {
-        (Family::of(pid).is_none() || is_zombie(pid)).then_some(())
+        (ProcessAncestry::of(pid).is_none() || is_zombie(pid)).then_some(())
     });
 
     let asked = fs::read_to_string(house.path().join("asked")).unwrap();

@@ -11,7 +11,7 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use messaging_runtime::hosting::Hosting;
+use messaging_runtime::hosting::HostedRelayConfig;
 use messaging_testkit::programs::Process;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -156,7 +156,7 @@ fn a_phone_page_of_f5648666_keeps_its_address_and_push_key() {
 fn a_hosted_relay_of_f5648666_starts_with_its_key() {
     let old = RestoredHomeFixture::of("f5648666/host");
     let recorded = old.json("answers.json");
-    let mut hosting = Hosting::read(&old.path).unwrap();
+    let mut hosting = HostedRelayConfig::read(&old.path).unwrap();
     assert_eq!(json!(hosting.relay), recorded["relay"]);
     assert_eq!(json!(hosting.listen), recorded["listen"]);
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use messaging_core::random;
 use messaging_core::testing::SeededRandom;
-use messaging_runtime::family::Family;
+use messaging_runtime::family::ProcessAncestry;
 use messaging_runtime::process::is_zombie;
 use messaging_testkit::programs::{CommandOutput, command_lines};
 use rustix::process::{Pid, Signal, kill_process};
@@ -53,7 +53,7 @@ pub(crate) fn signal(process: &Value, signal: Signal) {
 }
 
 fn lives(pid: u32) -> bool {
-    Family::of(pid).is_some() && !is_zombie(pid)
+    ProcessAncestry::of(pid).is_some() && !is_zombie(pid)
 }
 
 #[test]

@@ -6,18 +6,18 @@ use std::process::{Command, Stdio};
 use super::*;
 
 /// A chain of processes with the ids 1, 2, 3 and so on, each the parent of the next.
-struct Chain {
-    entries: Vec<Entry>,
+struct MockProcessChain {
+    entries: Vec<ProcessTableEntry>,
     /// Standard input and working folder, by position.
     files: Vec<(&'static str, &'static str)>,
 }
 
-impl Chain {
+impl MockProcessChain {
     /// Every process but the first is in session 2.
     fn of(names: &[&str]) -> Self {
-        let entry = |(name, pid): (&&str, u32)| Entry {
+        let entry = |(name, pid): (&&str, u32)| ProcessTableEntry {
             // As on macOS: microseconds since 1970.
-            process: Process { pid, start: 1_790_000_000_000_000 + u64::from(pid) },
+            process: ProcessIdentity { pid, start: 1_790_000_000_000_000 + u64::from(pid) },
             parent: pid - 1,
             #[cfg(unix)]
             group: pid,
@@ -28,16 +28,16 @@ impl Chain {
         Self { entries: names.iter().zip(1..).map(entry).collect(), files: Vec::new() }
     }
 
-    fn family(&self) -> Family {
-        Family::read(self, self.entries.last().unwrap().clone())
+    fn family(&self) -> ProcessAncestry {
+        ProcessAncestry::read(self, self.entries.last().unwrap().clone())
     }
 
-    fn name(&self, process: Option<Process>) -> Option<&str> {
+    fn name(&self, process: Option<ProcessIdentity>) -> Option<&str> {
         Some(&self.entries[process?.pid as usize - 1].name)
     }
 }
 
-impl Table for Chain {
+impl ProcessTable for MockProcessChain {
     fn world(&self) -> Option<String> {
         None
     }
@@ -46,7 +46,7 @@ impl Table for Chain {
         self.entries.iter().map(|entry| entry.process.pid).collect()
     }
 
-    fn entry(&self, pid: u32) -> Option<Entry> {
+    fn entry(&self, pid: u32) -> Option<ProcessTableEntry> {
         self.entries.iter().find(|entry| entry.process.pid == pid).cloned()
     }
 
@@ -75,7 +75,7 @@ impl Table for Chain {
 /// `agents_host_in`.
 #[track_caller]
 fn check(names: &[&str], host: Option<&str>, agents_host: Option<&str>) {
-    let chain = Chain::of(&[names, &["me"]].concat());
+    let chain = MockProcessChain::of(&[names, &["me"]].concat());
     let family = chain.family();
     assert_eq!(family.ancestors.len(), names.len());
     assert_eq!(chain.name(family.host()), host);
@@ -110,7 +110,7 @@ fn only_a_command_that_reads_a_known_terminal_through_shells_is_typed() {
         (&["systemd", "bash", "messaging"], "/dev/pts/3", false),
         (&["sshd", "bash", "messaging"], "/dev/pts/3", false),
     ] {
-        let mut table = Chain::of(names);
+        let mut table = MockProcessChain::of(names);
         table.files = vec![(input, "/"); names.len()];
         assert_eq!(table.family().is_typed_in(&table), is_typed, "{names:?} {input}");
     }
@@ -125,7 +125,7 @@ fn the_adopted_process_is_the_one_below_whatever_takes_up_orphans() {
         (&["init", "Relay(12)", "sh", "messaging"], Some("sh")),
         (&["messaging"], None),
     ] {
-        let chain = Chain::of(names);
+        let chain = MockProcessChain::of(names);
         assert_eq!(chain.name(chain.family().job().first().copied()), adopted, "{names:?}");
     }
 }
@@ -166,7 +166,7 @@ fn a_macos_agent_is_found_behind_its_launchers() {
 
 #[test]
 fn launchd_is_no_host_even_of_a_process_in_its_session() {
-    let mut chain = Chain::of(&["launchd", "sh", "me"]);
+    let mut chain = MockProcessChain::of(&["launchd", "sh", "me"]);
     chain.entries.iter_mut().for_each(|entry| entry.session = 1);
     let family = chain.family();
     assert_eq!((family.parent_program(), family.agents_host_in(&chain)), (None, None));
@@ -174,7 +174,7 @@ fn launchd_is_no_host_even_of_a_process_in_its_session() {
 
 #[test]
 fn process_1_hosts_only_the_processes_of_its_session() {
-    let mut chain = Chain::of(&["claude", "sh", "me"]);
+    let mut chain = MockProcessChain::of(&["claude", "sh", "me"]);
     assert_eq!(chain.family().agents_host_in(&chain), None);
     chain.entries[2].session = 1;
     assert_eq!(chain.name(chain.family().agents_host_in(&chain)), Some("claude"));
@@ -182,7 +182,7 @@ fn process_1_hosts_only_the_processes_of_its_session() {
 
 #[test]
 fn the_walk_ends_at_a_hidden_parent_and_in_a_loop() {
-    let mut chain = Chain::of(&["launchd", "claude", "zsh", "me"]);
+    let mut chain = MockProcessChain::of(&["launchd", "claude", "zsh", "me"]);
     chain.entries.remove(1);
     assert_eq!(chain.family().ancestors.len(), 1);
     chain.entries[1].parent = 3;
@@ -191,7 +191,7 @@ fn the_walk_ends_at_a_hidden_parent_and_in_a_loop() {
 
 #[test]
 fn windows_read_a_terminal_in_the_folder() {
-    let mut chain = Chain::of(&["codex", "codex", "codex", "codex", "zsh", "codex"]);
+    let mut chain = MockProcessChain::of(&["codex", "codex", "codex", "codex", "zsh", "codex"]);
     chain.files = vec![
         ("/dev/ttys003", "/app"),
         ("/dev/pts/3", "/app"),
@@ -204,15 +204,15 @@ fn windows_read_a_terminal_in_the_folder() {
 
 #[test]
 fn this_process_lives_and_one_that_had_its_id_does_not() {
-    let family = Family::mine().unwrap();
+    let family = ProcessAncestry::mine().unwrap();
     assert_eq!(family.me.pid, std::process::id());
     assert!(family.me.lives());
-    assert!(!Process { start: family.me.start + 1, ..family.me }.lives());
-    assert_eq!(Family::of(std::process::id()), Some(family.clone()));
+    assert!(!ProcessIdentity { start: family.me.start + 1, ..family.me }.lives());
+    assert_eq!(ProcessAncestry::of(std::process::id()), Some(family.clone()));
     assert!(world().is_some());
     let mut child = crate::program::shell("exit".as_ref()).spawn().unwrap();
     child.wait().unwrap();
-    assert!(!Process { pid: child.id(), start: family.me.start }.lives());
+    assert!(!ProcessIdentity { pid: child.id(), start: family.me.start }.lives());
 }
 
 #[test]
@@ -227,14 +227,14 @@ fn the_real_table_describes_a_child() {
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     BufReader::new(child.stdout.take().unwrap()).read_line(&mut String::new()).unwrap();
 
-    let family = Family::of(child.id()).unwrap();
-    assert_eq!(family.ancestors[0].0, Family::mine().unwrap().me);
-    assert_eq!(System.entry(child.id()).unwrap().name, "bash");
-    assert!(System.pids().contains(&child.id()));
+    let family = ProcessAncestry::of(child.id()).unwrap();
+    assert_eq!(family.ancestors[0].0, ProcessAncestry::mine().unwrap().me);
+    assert_eq!(SystemProcessTable.entry(child.id()).unwrap().name, "bash");
+    assert!(SystemProcessTable.pids().contains(&child.id()));
     assert!(family.me.program().unwrap().ends_with("bash"));
     assert!(family.me.has_argument(&["--print"]) && !family.me.has_argument(&["-p", "bash"]));
-    assert_eq!(System.input(child.id()), Some("/dev/null".into()));
-    assert_eq!(System.folder(child.id()), Some(folder));
+    assert_eq!(SystemProcessTable.input(child.id()), Some("/dev/null".into()));
+    assert_eq!(SystemProcessTable.folder(child.id()), Some(folder));
     child.wait().unwrap();
 }
 
@@ -251,11 +251,11 @@ fn a_windows_agent_is_found_behind_its_shell_and_a_terminal_is_the_persons() {
 fn the_real_table_describes_a_child_until_it_has_ended() {
     let mut child =
         Command::new("cmd").args(["/c", "set /p never="]).stdin(Stdio::piped()).spawn().unwrap();
-    let family = Family::of(child.id()).unwrap();
-    let me = Family::mine().unwrap().me;
+    let family = ProcessAncestry::of(child.id()).unwrap();
+    let me = ProcessAncestry::mine().unwrap().me;
     assert_eq!(family.ancestors[0].0, me);
     assert!(family.me.start >= me.start && me.start < 1 << 53);
-    assert_eq!(System.entry(child.id()).unwrap().name, "cmd");
+    assert_eq!(SystemProcessTable.entry(child.id()).unwrap().name, "cmd");
     assert!(family.me.lives() && family.me.program().unwrap().ends_with("cmd.exe"));
     crate::process::terminate(child.id()).unwrap();
     assert!(child.wait().unwrap().success());

@@ -10,51 +10,51 @@ use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Metadata, Subscriber};
 
-use super::{Level, format_line};
+use super::{LogSeverity, format_line};
 use crate::clock;
 
-/// The `tracing` target that [`super::Logger::write`] uses. It is also the prefix of all our crate
+/// The `tracing` target that [`super::JsonLogger::write`] uses. It is also the prefix of all our crate
 /// names. Events with any other target are dropped.
 pub(super) const TARGET: &str = "messaging";
 
 /// The destination of lines.
-pub(super) type Sink = Arc<Mutex<dyn Write + Send>>;
+pub(super) type LogSink = Arc<Mutex<dyn Write + Send>>;
 
 /// A destination, and the least important level that is written to it.
 #[derive(Clone)]
-pub(super) struct Output {
-    pub(super) level: Level,
-    pub(super) sink: Sink,
+pub(super) struct LogDestination {
+    pub(super) level: LogSeverity,
+    pub(super) sink: LogSink,
 }
 
-static INSTALLED: Mutex<Option<Output>> = Mutex::new(None);
+static INSTALLED: Mutex<Option<LogDestination>> = Mutex::new(None);
 
 /// Sends the process's events to `output`.
-pub(super) fn install(output: Output) {
+pub(super) fn install(output: LogDestination) {
     *INSTALLED.lock().unwrap_or_else(PoisonError::into_inner) = Some(output);
     // This fails on every call but the first, which is harmless: the subscriber that is already set
     // picks up the new output.
-    let _ = tracing::subscriber::set_global_default(JsonLines::Global);
+    let _ = tracing::subscriber::set_global_default(JsonLogSubscriber::Global);
 }
 
 /// Writes one line for each event, and ignores spans.
-pub(super) enum JsonLines {
-    Own(Output),
+pub(super) enum JsonLogSubscriber {
+    Own(LogDestination),
     /// Writes to the output that was installed last.
     Global,
 }
 
-impl Subscriber for JsonLines {
+impl Subscriber for JsonLogSubscriber {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         metadata.target().starts_with(TARGET)
     }
 
     fn event(&self, event: &Event<'_>) {
         let level = match *event.metadata().level() {
-            tracing::Level::ERROR => Level::Error,
-            tracing::Level::WARN => Level::Warn,
-            tracing::Level::INFO => Level::Info,
-            _ => Level::Debug,
+            tracing::Level::ERROR => LogSeverity::Error,
+            tracing::Level::WARN => LogSeverity::Warn,
+            tracing::Level::INFO => LogSeverity::Info,
+            _ => LogSeverity::Debug,
         };
         let output = match self {
             Self::Own(output) => Some(output.clone()),
@@ -62,7 +62,7 @@ impl Subscriber for JsonLines {
         };
         let Some(output) = output.filter(|output| level <= output.level) else { return };
         let mut parts =
-            Parts { event: event.metadata().target().to_owned(), members: String::new() };
+            LogFieldVisitor { event: event.metadata().target().to_owned(), members: String::new() };
         event.record(&mut parts);
         let line = format_line(clock::wall(), level, &parts.event, &parts.members);
         // A panic ends the process, so a poisoned sink still holds whole lines.
@@ -84,18 +84,18 @@ impl Subscriber for JsonLines {
 }
 
 /// An event's name, which is its `event` field or else its module, and its other fields as JSON members.
-struct Parts {
+struct LogFieldVisitor {
     event: String,
     members: String,
 }
 
-impl Parts {
+impl LogFieldVisitor {
     fn push(&mut self, field: &Field, value: impl Into<Value>) {
         let _ = write!(self.members, ",{}:{}", Value::from(field.name()), value.into());
     }
 }
 
-impl Visit for Parts {
+impl Visit for LogFieldVisitor {
     fn record_str(&mut self, field: &Field, value: &str) {
         match field.name() {
             "event" => value.clone_into(&mut self.event),

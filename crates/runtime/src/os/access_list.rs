@@ -17,11 +17,11 @@ const INHERIT_ONLY: u8 = 0x8;
 const DENIES: [u8; 4] = [1, 6, 10, 12];
 
 /// One entry: its type, its flags, and, if the entry could be read, its rights and SID.
-pub(super) type Entry<'a> = (u8, u8, Option<(u32, &'a str)>);
+pub(super) type AclEntryTuple<'a> = (u8, u8, Option<(u32, &'a str)>);
 
 /// The access that untrusted users have, from the most to the least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Privacy {
+pub(super) enum AclPrivacy {
     /// Another user may write.
     Open,
     /// No other user may write, but the owner may change the list and could be another user.
@@ -34,9 +34,9 @@ pub(super) enum Privacy {
 }
 
 /// Classifies an access list. `None` means that the object has no list.
-pub(super) fn judge(entries: Option<&[Entry<'_>]>, trusted: &[&str]) -> Privacy {
-    let Some(entries) = entries else { return Privacy::Open };
-    let mut worst = Privacy::Closed;
+pub(super) fn judge(entries: Option<&[AclEntryTuple<'_>]>, trusted: &[&str]) -> AclPrivacy {
+    let Some(entries) = entries else { return AclPrivacy::Open };
+    let mut worst = AclPrivacy::Closed;
     let mut binds_owner = false;
     for (_, flags, grant) in entries.iter().filter(|(kind, ..)| !DENIES.contains(kind)) {
         // An entry that could not be read may grant anything.
@@ -47,12 +47,12 @@ pub(super) fn judge(entries: Option<&[Entry<'_>]>, trusted: &[&str]) -> Privacy 
             continue;
         }
         if applies && rights & WRITES != 0 {
-            worst = Privacy::Open;
+            worst = AclPrivacy::Open;
         } else if rights & (READS | WRITES) != 0 {
-            worst = worst.min(Privacy::Readable);
+            worst = worst.min(AclPrivacy::Readable);
         }
     }
-    if binds_owner { worst } else { worst.min(Privacy::Loose) }
+    if binds_owner { worst } else { worst.min(AclPrivacy::Loose) }
 }
 
 /// Returns the access list of a private folder, as SDDL: all rights for the user and read-control
@@ -63,7 +63,7 @@ pub(super) fn private(user: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::Privacy::{Closed, Loose, Open, Readable};
+    use super::AclPrivacy::{Closed, Loose, Open, Readable};
     use super::*;
 
     const ME: &str = "S-1-5-21-1-2-3-1001";
@@ -71,15 +71,15 @@ mod tests {
     const FULL: u32 = 0x1F_01FF;
     const READ_CONTROL: u32 = 0x2_0000;
 
-    fn allow(who: &str, rights: u32) -> Entry<'_> {
+    fn allow(who: &str, rights: u32) -> AclEntryTuple<'_> {
         (0, 0x3, Some((rights, who)))
     }
 
-    fn of(entries: &[Entry<'_>]) -> Privacy {
+    fn of(entries: &[AclEntryTuple<'_>]) -> AclPrivacy {
         judge(Some(entries), &[ME, SYSTEM, ADMINISTRATORS])
     }
 
-    fn with(entry: Entry<'_>) -> Privacy {
+    fn with(entry: AclEntryTuple<'_>) -> AclPrivacy {
         of(&[allow(ME, FULL), allow(OWNER_RIGHTS, READ_CONTROL), entry])
     }
 

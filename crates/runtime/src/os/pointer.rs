@@ -11,12 +11,12 @@ pub(super) const BYTES: usize = 256;
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Pointer {
+pub(super) struct PipePointerFile {
     pub(super) pipe: String,
     pub(super) pid: u32,
 }
 
-impl Pointer {
+impl PipePointerFile {
     /// Chooses an unguessable pipe name, because any user can create any pipe.
     pub(super) fn fresh(tier: &str, pid: u32, rng: &mut impl Random) -> Self {
         let number = u128::from_be_bytes(random::bytes(rng));
@@ -43,9 +43,9 @@ mod tests {
 
     #[test]
     fn only_the_exact_shape_is_read() {
-        let parse = |value: Value| Pointer::parse(value.to_string().as_bytes(), "agent");
-        let fresh = Pointer::fresh("agent", 7, &mut SystemRandom);
-        assert_ne!(fresh, Pointer::fresh("agent", 7, &mut SystemRandom));
+        let parse = |value: Value| PipePointerFile::parse(value.to_string().as_bytes(), "agent");
+        let fresh = PipePointerFile::fresh("agent", 7, &mut SystemRandom);
+        assert_ne!(fresh, PipePointerFile::fresh("agent", 7, &mut SystemRandom));
         assert_eq!(parse(json!(fresh)).as_ref(), Some(&fresh));
         let pipe = &fresh.pipe;
         for wrong in [

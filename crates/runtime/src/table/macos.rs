@@ -15,10 +15,10 @@ use libproc::task_info::TaskInfo;
 use rustix::process::{Pid, getpgid, getsid};
 use sysinfo::{ProcessRefreshKind, UpdateKind};
 
-use super::{Entry, System, Table, Usage, details};
-use crate::family::Process;
+use super::{ProcessTable, ProcessTableEntry, ProcessUsageSource, SystemProcessTable, details};
+use crate::family::ProcessIdentity;
 
-impl Table for System {
+impl ProcessTable for SystemProcessTable {
     /// Start times are wall-clock times, so a process is unique across boots.
     fn world(&self) -> Option<String> {
         Some("macos".to_owned())
@@ -29,7 +29,7 @@ impl Table for System {
     }
 
     /// Uses `sysctl`: `proc_pidinfo` refuses root's processes, and a terminal's shell is a child of root's `login`.
-    fn entry(&self, pid: u32) -> Option<Entry> {
+    fn entry(&self, pid: u32) -> Option<ProcessTableEntry> {
         let id = i32::try_from(pid).ok()?;
         let raw = kproc_info_raw(id).ok()?;
         let info = KProcInfo::from(&raw);
@@ -37,8 +37,8 @@ impl Table for System {
         let start = started.tv_sec.checked_mul(MICROS)?.checked_add(started.tv_usec.into())?;
         let id = Some(Pid::from_raw(id)?);
         let number = |leader: Pid| leader.as_raw_nonzero().get().unsigned_abs();
-        Some(Entry {
-            process: Process { pid, start: u64::try_from(start).ok()? },
+        Some(ProcessTableEntry {
+            process: ProcessIdentity { pid, start: u64::try_from(start).ok()? },
             parent: u32::try_from(info.ppid).ok()?,
             group: getpgid(id).map_or(0, number),
             session: getsid(id).map_or(0, number),
@@ -74,7 +74,7 @@ impl Table for System {
     }
 }
 
-impl Usage for System {
+impl ProcessUsageSource for SystemProcessTable {
     fn resident_bytes(&self, pid: u32) -> Option<u64> {
         Some(pidinfo::<TaskInfo>(i32::try_from(pid).ok()?, 0).ok()?.pti_resident_size)
     }

@@ -7,10 +7,10 @@ use std::io::Read as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::{Entry, System, Table, Usage};
-use crate::family::Process;
+use super::{ProcessTable, ProcessTableEntry, ProcessUsageSource, SystemProcessTable};
+use crate::family::ProcessIdentity;
 
-impl Table for System {
+impl ProcessTable for SystemProcessTable {
     /// Combines the boot id and the pid namespace, because start times count from boot and each
     /// container has its own process ids.
     fn world(&self) -> Option<String> {
@@ -26,11 +26,11 @@ impl Table for System {
 
     /// Reads `/proc/self`, because a sandbox may mount a `/proc` in which this process has another
     /// id.
-    fn own_entry(&self) -> Option<Entry> {
+    fn own_entry(&self) -> Option<ProcessTableEntry> {
         stat("self")
     }
 
-    fn entry(&self, pid: u32) -> Option<Entry> {
+    fn entry(&self, pid: u32) -> Option<ProcessTableEntry> {
         stat(&pid.to_string())
     }
 
@@ -62,7 +62,7 @@ impl Table for System {
     }
 }
 
-impl Usage for System {
+impl ProcessUsageSource for SystemProcessTable {
     fn resident_bytes(&self, pid: u32) -> Option<u64> {
         resident_in(&fs::read_to_string(format!("/proc/{pid}/status")).ok()?)
     }
@@ -94,7 +94,7 @@ fn strings(pid: u32, file: &str) -> Vec<OsString> {
 }
 
 /// Reads `/proc/<who>/stat` in one call, because the kernel formats the line again for each read.
-fn stat(who: &str) -> Option<Entry> {
+fn stat(who: &str) -> Option<ProcessTableEntry> {
     let mut line = [0; LINE_BYTES];
     let read = File::open(format!("/proc/{who}/stat")).ok()?.read(&mut line).ok()?;
     parse(&String::from_utf8_lossy(line.get(..read)?))
@@ -103,7 +103,7 @@ fn stat(who: &str) -> Option<Entry> {
 /// Enough for a `stat` line: 52 numbers of at most 20 digits, and a name of at most 64 bytes.
 const LINE_BYTES: usize = 2_048;
 
-fn parse(text: &str) -> Option<Entry> {
+fn parse(text: &str) -> Option<ProcessTableEntry> {
     let (pid, rest) = text.split_once(" (")?;
     // A program's name may contain any character, including parentheses.
     let (name, rest) = rest.rsplit_once(')')?;
@@ -115,8 +115,8 @@ fn parse(text: &str) -> Option<Entry> {
     // The start time is the 22nd field of the line. Four fields after the name are already
     // consumed.
     let start = fields.nth(15)?.parse().ok()?;
-    let process = Process { pid: pid.parse().ok()?, start };
-    Some(Entry { process, parent, group, session, name: name.to_owned(), is_zombie })
+    let process = ProcessIdentity { pid: pid.parse().ok()?, start };
+    Some(ProcessTableEntry { process, parent, group, session, name: name.to_owned(), is_zombie })
 }
 
 fn resident_in(status: &str) -> Option<u64> {
@@ -133,7 +133,7 @@ mod tests {
     fn a_line_is_read_whatever_the_program_is_called() {
         let line = "12 (a) b (c) S 7 12 12 0 -1 4194560 1 0 0 0 0 0 0 0 20 0 1 0 9876 1 2 3";
         let read = parse(line).unwrap();
-        assert_eq!(read.process, Process { pid: 12, start: 9_876 });
+        assert_eq!(read.process, ProcessIdentity { pid: 12, start: 9_876 });
         assert_eq!((read.parent, read.name.as_str(), read.is_zombie), (7, "a) b (c", false));
         for bad in [
             "",

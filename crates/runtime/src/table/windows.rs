@@ -8,13 +8,13 @@ use std::time::Duration;
 use messaging_win32::process::Process as Open;
 use sysinfo::{ProcessRefreshKind, ProcessesToUpdate};
 
-use super::{Entry, System, Table, Usage, details};
-use crate::family::Process;
+use super::{ProcessTable, ProcessTableEntry, ProcessUsageSource, SystemProcessTable, details};
+use crate::family::ProcessIdentity;
 
 /// 1970, in units of 100 ns since 1601.
 const UNIX_EPOCH: u64 = 116_444_736_000_000_000;
 
-impl Table for System {
+impl ProcessTable for SystemProcessTable {
     /// Start times are wall-clock times, so a process is unique across boots.
     fn world(&self) -> Option<String> {
         Some("windows".to_owned())
@@ -30,7 +30,7 @@ impl Table for System {
         system.processes().keys().map(|pid| pid.as_u32()).collect()
     }
 
-    fn entry(&self, pid: u32) -> Option<Entry> {
+    fn entry(&self, pid: u32) -> Option<ProcessTableEntry> {
         let process = Open::open(pid).ok()?;
         let start = process.start().ok()?;
         // A process keeps its parent's id after the parent has ended, and a newer process may have
@@ -42,9 +42,9 @@ impl Table for System {
             .program()
             .ok()
             .and_then(|file| Some(file.file_stem()?.to_str()?.to_lowercase()));
-        Some(Entry {
+        Some(ProcessTableEntry {
             // Microseconds, because JSON numbers are exact only up to 2^53.
-            process: Process { pid, start: start.saturating_sub(UNIX_EPOCH) / 10 },
+            process: ProcessIdentity { pid, start: start.saturating_sub(UNIX_EPOCH) / 10 },
             parent: process.parent().filter(is_older).unwrap_or(0),
             session: 0,
             name: name.unwrap_or_default(),
@@ -79,7 +79,7 @@ impl Table for System {
     }
 }
 
-impl Usage for System {
+impl ProcessUsageSource for SystemProcessTable {
     fn resident_bytes(&self, pid: u32) -> Option<u64> {
         details::read(pid, ProcessRefreshKind::nothing().with_memory(), |process| {
             Some(process.memory())

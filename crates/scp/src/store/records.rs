@@ -6,7 +6,7 @@ use messaging_harness::seat::fresh_key;
 use messaging_ipc::scalars::{SessionKey, True};
 use messaging_ipc::shapes::WorkerScope;
 use messaging_runtime::entropy::SystemRandom;
-use messaging_runtime::family::Process;
+use messaging_runtime::family::ProcessIdentity;
 use serde::{Deserialize, Serialize};
 
 use crate::address::{self, MAILBOX};
@@ -40,9 +40,9 @@ pub(crate) struct Endpoint {
     pub(crate) process: Option<String>,
     /// The process that `process` names, if it is an ancestor of the client. The server keeps a
     /// seat for it: a file that makes `messaging` commands below that process act as this endpoint.
-    pub(crate) seat: Option<Process>,
+    pub(crate) seat: Option<ProcessIdentity>,
     /// The process that `process` names, if it is the client itself or a subagent's root.
-    pub(crate) client: Option<Process>,
+    pub(crate) client: Option<ProcessIdentity>,
     pub(crate) parent: Option<String>,
     /// The scope that its session is registered with: the narrowest of `caps`.
     pub(crate) scope: Option<WorkerScope>,
@@ -120,7 +120,7 @@ impl Endpoint {
     }
 
     /// Returns its process, if the kernel confirmed the claim's key.
-    pub(crate) fn verified_process(&self) -> Option<Process> {
+    pub(crate) fn verified_process(&self) -> Option<ProcessIdentity> {
         self.seat.or(self.client)
     }
 

@@ -15,7 +15,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use messaging_runtime::fatal;
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_testkit::chaos;
 use messaging_testkit::party::LoadgenError;
 use messaging_testkit::siege::{herd, kills, mutants};
@@ -93,7 +93,7 @@ fn besiege(arguments: &[OsString]) -> Result<Vec<String>, LoadgenError> {
         }
         "mutants" => {
             // This run looks for panics in the relay's tasks, so exit on the first one.
-            fatal::exit_on_panic(Logger::stderr(Level::Info), "siege.fatal");
+            fatal::exit_on_panic(JsonLogger::stderr(LogSeverity::Info), "siege.fatal");
             let time = Duration::from_secs(number("--seconds"));
             let kind = numbers.get("--kind").map(|kind| usize::try_from(*kind)).transpose()?;
             let report = mutants::run(&mutants::Plan { folder, time, seed, kind })?;

@@ -16,7 +16,7 @@ use messaging_core::ids::{Hash, MachineId, Ulid};
 use messaging_core::roster::Roster;
 use messaging_core::testing::SeededRandom;
 use messaging_relay::{Config, GenesisPolicy};
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_wire::{RelayFrame, text};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
@@ -162,7 +162,8 @@ async fn fill(
     config.genesis = GenesisPolicy::Any;
     config.limits.frames_per_minute = 1 << 40;
     config.limits.bytes_per_minute = 1 << 50;
-    let relay = messaging_relay::Relay::start(config, Logger::stderr(Level::Warn)).await?;
+    let relay =
+        messaging_relay::Relay::start(config, JsonLogger::stderr(LogSeverity::Warn)).await?;
     let url = format!("{}/v1/connect", relay.relay_id());
     let (stop, stopped) = oneshot::channel::<()>();
     let served = tokio::spawn(relay.serve(async move {

@@ -29,7 +29,7 @@ use messaging_core::relay_auth::Challenge;
 use messaging_core::seal::{self, PresenceRequest};
 use messaging_core::testing::SeededRandom;
 use messaging_relay::{Broken, Config};
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_wire::{CONNECT_PATH, RelayFrame, text};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -250,7 +250,8 @@ impl Target {
     async fn start(mut config: Config) -> Result<Self, LoadgenError> {
         config.limits.frames_per_minute = 1 << 40;
         config.limits.bytes_per_minute = 1 << 50;
-        let relay = messaging_relay::Relay::start(config, Logger::stderr(Level::Error)).await?;
+        let relay =
+            messaging_relay::Relay::start(config, JsonLogger::stderr(LogSeverity::Error)).await?;
         let (stop, stopped) = oneshot::channel::<()>();
         Ok(Self {
             url: format!("{}{CONNECT_PATH}", relay.relay_id()),

@@ -28,7 +28,7 @@ use messaging_ipc::shapes::{
     A2aObject, ActivityState, ConsentClass, InboxItem, Part, SessionTier, TaskOrMessage,
     TaskRecord, TaskRole, Worker,
 };
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use tokio::task::{JoinSet, LocalSet, spawn_blocking};
 use tokio::time::timeout;
 
@@ -47,11 +47,11 @@ const IDLE: Duration = Duration::from_secs(3_600);
 ///
 /// Errors: the daemon has gone away, or the offers cannot be read.
 pub async fn run(home: &Path, place: &Place) -> Result<(), Refused> {
-    let log = Logger::file(Level::Info, &home.join("logs/offers.log"))
-        .unwrap_or_else(|_| Logger::stderr(Level::Info));
+    let log = JsonLogger::file(LogSeverity::Info, &home.join("logs/offers.log"))
+        .unwrap_or_else(|_| JsonLogger::stderr(LogSeverity::Info));
     let failed = |name: &str, fault: &Refused| {
         log.write(
-            Level::Error,
+            LogSeverity::Error,
             "offer.failed",
             &[("name", name.into()), ("code", fault.code.as_str().into())],
         );

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use messaging_core::url;
 use messaging_egress::{EgressRequest, HttpRequestError, TlsTrustStore};
-use messaging_runtime::hosting::Hosting;
+use messaging_runtime::hosting::HostedRelayConfig;
 
 const WAIT: Duration = Duration::from_secs(3);
 
@@ -15,7 +15,10 @@ pub(in crate::commands) const REMEDY: &str = "check the tunnel or port forward f
     from outside, and a new Funnel name can take ten minutes.";
 
 /// Describes the problem, if the relay with our key does not answer at its public address.
-pub(in crate::commands) async fn problem(home: &Path, hosting: &Hosting) -> Option<String> {
+pub(in crate::commands) async fn problem(
+    home: &Path,
+    hosting: &HostedRelayConfig,
+) -> Option<String> {
     let origin = url::origin(hosting.relay.as_str())?;
     let address =
         origin.strip_prefix("wss://").filter(|address| *address != hosting.listen.to_string())?;

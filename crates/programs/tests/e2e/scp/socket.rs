@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
-use messaging_runtime::family::Family;
+use messaging_runtime::family::ProcessAncestry;
 use serde_json::json;
 
 use super::alone;
@@ -112,7 +112,7 @@ fn the_daemon_runs_the_server_that_its_settings_name() {
     assert!(folder.join("relay.sock").exists());
     alice.stop();
     wait("its end", || {
-        Family::of(running.try_into().unwrap())
+        ProcessAncestry::of(running.try_into().unwrap())
             .is_none_or(|family| !family.me.lives())
             .then_some(())
     });

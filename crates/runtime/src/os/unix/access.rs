@@ -9,25 +9,29 @@ use std::path::Path;
 use rustix::fs::{Gid, Mode, RawMode};
 use rustix::process::{getegid, geteuid, getgroups};
 
-use crate::access::{Kind, Status};
+use crate::access::{FileEntryKind, FileStatus};
 
 /// Whether users and groups have numbers, and files have modes.
 pub const HAS_MODES: bool = true;
 
-fn status(found: &Metadata) -> Status {
-    let kind = if found.file_type().is_socket() { Kind::Socket } else { Kind::of(found) };
+fn status(found: &Metadata) -> FileStatus {
+    let kind = if found.file_type().is_socket() {
+        FileEntryKind::Socket
+    } else {
+        FileEntryKind::of(found)
+    };
     let mode = found.mode() & 0o777;
     let sticky = found.mode() & 0o1000 != 0;
-    Status { uid: found.uid(), gid: found.gid(), mode, sticky, kind }
+    FileStatus { uid: found.uid(), gid: found.gid(), mode, sticky, kind }
 }
 
 /// Returns the status of a path, without following a symbolic link.
-pub fn of_path(path: &Path) -> io::Result<Status> {
+pub fn of_path(path: &Path) -> io::Result<FileStatus> {
     path.symlink_metadata().map(|found| status(&found))
 }
 
 /// Returns the status of an open file.
-pub fn of_file(file: &File) -> io::Result<Status> {
+pub fn of_file(file: &File) -> io::Result<FileStatus> {
     file.metadata().map(|found| status(&found))
 }
 

@@ -15,9 +15,9 @@ const UNFOLLOWED: OFlags = OFlags::NOFOLLOW.union(OFlags::NONBLOCK).union(OFlags
 /// An open folder. Names are resolved relative to it, so a link that later replaces the folder has
 /// no effect.
 #[derive(Debug)]
-pub struct Folder(OwnedFd);
+pub struct FolderHandle(OwnedFd);
 
-impl Folder {
+impl FolderHandle {
     /// Opens a folder, creating it as private if it is missing.
     pub fn open(path: &Path) -> io::Result<Self> {
         let _ = fs::mkdir(path, Mode::RWXU);

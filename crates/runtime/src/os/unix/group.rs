@@ -12,22 +12,22 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{self, Pid, Signal, WaitOptions};
 
-use crate::family::Process;
+use crate::family::ProcessIdentity;
 use crate::group::{VARIABLE, members};
-use crate::table::{Entry, System, Table as _};
+use crate::table::{ProcessTable as _, ProcessTableEntry, SystemProcessTable};
 
 /// A command and its descendants, including those that have left its process group or session.
 #[derive(Clone, Copy, Debug)]
-pub struct Group {
+pub struct ProcessGroup {
     /// The command's process group id, as long as it is known not to have been reused.
     leader: Option<Pid>,
     /// The process that started the command. `None` without a usable process table.
-    keeper: Option<Process>,
+    keeper: Option<ProcessIdentity>,
     /// Whether every child of the keeper is a member.
     adopts: bool,
 }
 
-impl Group {
+impl ProcessGroup {
     /// Starts a command as the leader of a new group.
     ///
     /// Errors: the command could not be started.
@@ -42,11 +42,16 @@ impl Group {
     /// Finds the processes that have outlived their keeper, the process that started the command.
     /// Returns `None` if there are none.
     #[must_use]
-    pub fn left_by(keeper: Process, leader: Process) -> Option<Self> {
-        let is_ours = |entry: Entry| entry.group == leader.pid && entry.session == keeper.pid;
-        let is_same = match System.entry(leader.pid) {
+    pub fn left_by(keeper: ProcessIdentity, leader: ProcessIdentity) -> Option<Self> {
+        let is_ours =
+            |entry: ProcessTableEntry| entry.group == leader.pid && entry.session == keeper.pid;
+        let is_same = match SystemProcessTable.entry(leader.pid) {
             Some(found) => found.process == leader,
-            None => System.pids().into_iter().filter_map(|id| System.entry(id)).any(is_ours),
+            None => SystemProcessTable
+                .pids()
+                .into_iter()
+                .filter_map(|id| SystemProcessTable.entry(id))
+                .any(is_ours),
         };
         let leader = if is_same { pid(leader.pid) } else { None };
         Some(Self { leader, keeper: Some(keeper), adopts: false })
@@ -91,13 +96,13 @@ impl Group {
         }
     }
 
-    fn members(self) -> Vec<Entry> {
+    fn members(self) -> Vec<ProcessTableEntry> {
         let Some(keeper) = self.keeper else { return Vec::new() };
         let marked = OsString::from(format!("{VARIABLE}={}", mark(keeper)));
-        let is_root = |entry: &Entry| {
+        let is_root = |entry: &ProcessTableEntry| {
             (self.leader.is_some() && pid(entry.group) == self.leader)
                 || (entry.process.start >= keeper.start
-                    && System.environment(entry.process.pid).contains(&marked))
+                    && SystemProcessTable.environment(entry.process.pid).contains(&marked))
         };
         match self.adopts {
             true => descendants(keeper, is_root),
@@ -106,17 +111,23 @@ impl Group {
     }
 }
 
-fn this_process() -> Option<Process> {
+fn this_process() -> Option<ProcessIdentity> {
     // A sandbox may mount a process table whose ids differ from the ones that signals use.
-    System.own_entry().map(|entry| entry.process).filter(|own| own.pid == std::process::id())
+    SystemProcessTable
+        .own_entry()
+        .map(|entry| entry.process)
+        .filter(|own| own.pid == std::process::id())
 }
 
-fn mark(keeper: Process) -> String {
+fn mark(keeper: ProcessIdentity) -> String {
     format!("{}.{}", keeper.pid, keeper.start)
 }
 
 /// Lists the descendants of this process, the keeper, and the processes that `is_root` picks.
-fn descendants(keeper: Process, is_root: impl Fn(&Entry) -> bool) -> Vec<Entry> {
+fn descendants(
+    keeper: ProcessIdentity,
+    is_root: impl Fn(&ProcessTableEntry) -> bool,
+) -> Vec<ProcessTableEntry> {
     static SESSIONS: Mutex<BTreeSet<u32>> = Mutex::new(BTreeSet::new());
 
     let mut sessions = SESSIONS.lock().unwrap_or_else(PoisonError::into_inner);
@@ -130,10 +141,10 @@ fn descendants(keeper: Process, is_root: impl Fn(&Entry) -> bool) -> Vec<Entry> 
 /// An orphan keeps its session. That is the only trace of a shell on macOS, which hides the
 /// variables of its own programs.
 fn with_sessions(
-    keeper: Process,
-    is_root: impl Fn(&Entry) -> bool,
+    keeper: ProcessIdentity,
+    is_root: impl Fn(&ProcessTableEntry) -> bool,
     sessions: &mut BTreeSet<u32>,
-) -> Vec<Entry> {
+) -> Vec<ProcessTableEntry> {
     loop {
         let found = members(|entry| {
             entry.process != keeper && (sessions.contains(&entry.session) || is_root(entry))
@@ -153,13 +164,14 @@ fn with_sessions(
 
 /// Removes the sessions that the keeper's descendants did not create, such as a terminal's: those
 /// with this process in them, or with one that is older than the keeper.
-fn without_shared(keeper: Process, mut sessions: BTreeSet<u32>) -> BTreeSet<u32> {
+fn without_shared(keeper: ProcessIdentity, mut sessions: BTreeSet<u32>) -> BTreeSet<u32> {
     sessions.retain(|session| pid(*session).is_some());
     if sessions.is_empty() {
         return sessions;
     }
 
-    for entry in System.pids().into_iter().filter_map(|id| System.entry(id)) {
+    for entry in SystemProcessTable.pids().into_iter().filter_map(|id| SystemProcessTable.entry(id))
+    {
         if entry.process.start < keeper.start || entry.process.pid == std::process::id() {
             sessions.remove(&entry.session);
         }
@@ -183,14 +195,14 @@ pub fn adopt_orphans() {
 }
 
 /// Records the sessions that descendants create, on a system that gives their orphans to init.
-fn watch_sessions(keeper: Process) {
+fn watch_sessions(keeper: ProcessIdentity) {
     const INTERVAL: Duration = Duration::from_millis(20);
 
     let mut before = Vec::new();
     let mut had_changed = false;
     loop {
         let began = Instant::now();
-        let pids = System.pids();
+        let pids = SystemProcessTable.pids();
         let has_changed = pids != before;
         // Look twice, because a process creates its session just after it appears.
         if has_changed || had_changed {
@@ -225,9 +237,9 @@ fn pid(id: u32) -> Option<Pid> {
 }
 
 /// A short-lived command and its children, which can be killed together.
-pub(crate) struct Tree(Pid);
+pub(crate) struct ProcessTree(Pid);
 
-impl Tree {
+impl ProcessTree {
     pub(crate) fn prepare(command: &mut Command) -> &mut Command {
         command.process_group(0)
     }
@@ -253,20 +265,21 @@ mod tests {
     use std::process::Stdio;
 
     use super::*;
-    use crate::family::Family;
+    use crate::family::ProcessAncestry;
 
     #[test]
     fn a_group_is_found_among_all_processes_until_its_members_have_ended() {
         let (group, mut child) =
-            Group::spawn(Command::new("tail").args(["-f", "/dev/null"])).unwrap();
-        let me = Family::mine().unwrap().me;
-        let leader = Family::of(child.id()).unwrap().me;
+            ProcessGroup::spawn(Command::new("tail").args(["-f", "/dev/null"])).unwrap();
+        let me = ProcessAncestry::mine().unwrap().me;
+        let leader = ProcessAncestry::of(child.id()).unwrap().me;
         assert_eq!(Vec::from_iter(group.members().iter().map(|entry| entry.process)), [leader]);
-        let reused = |process: Process| Process { start: process.start + 1, ..process };
-        assert!(Group::left_by(reused(me), reused(leader)).is_none());
-        Group::left_by(me, leader).unwrap().kill();
+        let reused =
+            |process: ProcessIdentity| ProcessIdentity { start: process.start + 1, ..process };
+        assert!(ProcessGroup::left_by(reused(me), reused(leader)).is_none());
+        ProcessGroup::left_by(me, leader).unwrap().kill();
         assert_eq!(signal_of(child.wait().unwrap()), Some(9));
-        assert!(!group.has_members() && Group::left_by(me, leader).is_none());
+        assert!(!group.has_members() && ProcessGroup::left_by(me, leader).is_none());
     }
 
     #[test]
@@ -280,10 +293,11 @@ mod tests {
         command.args(arguments);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         io::read_to_string(child.stdout.take().unwrap()).unwrap();
-        let other = System.entry(child.id()).unwrap();
-        let sessions = BTreeSet::from([0, 1, System.own_entry().unwrap().session, other.session]);
+        let other = SystemProcessTable.entry(child.id()).unwrap();
+        let sessions =
+            BTreeSet::from([0, 1, SystemProcessTable.own_entry().unwrap().session, other.session]);
 
-        let keeper = |start| Process { pid: 2, start };
+        let keeper = |start| ProcessIdentity { pid: 2, start };
         assert_eq!(without_shared(keeper(0), sessions.clone()), [other.session].into());
         assert_eq!(without_shared(keeper(other.process.start + 1), sessions), [].into());
         child.wait().unwrap();

@@ -8,33 +8,33 @@ use std::time::Duration;
 
 use rustix::net::{self, AddressFamily, SocketAddrUnix, SocketType};
 
-use crate::access::{self, Kind};
+use crate::access::{self, FileEntryKind};
 
 /// One end of a connection.
-pub type Stream = tokio::net::UnixStream;
-/// The half of a [`Stream`] that reads.
+pub type LocalStream = tokio::net::UnixStream;
+/// The half of a [`LocalStream`] that reads.
 pub type ReadHalf = tokio::net::unix::OwnedReadHalf;
-/// The half of a [`Stream`] that writes.
+/// The half of a [`LocalStream`] that writes.
 pub type WriteHalf = tokio::net::unix::OwnedWriteHalf;
 /// One end of a blocking connection.
-pub type Blocking = std::os::unix::net::UnixStream;
+pub type BlockingLocalStream = std::os::unix::net::UnixStream;
 
 /// The maximum length of an address's path, in bytes.
 pub const PATH_BYTES: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
 /// The file type at an address.
-pub const KIND: Kind = Kind::Socket;
+pub const KIND: FileEntryKind = FileEntryKind::Socket;
 pub(crate) const EXTENSION: &str = "sock";
 /// The listen backlog.
 const BACKLOG: i32 = 256;
 
 /// A bound socket, which is removed when this is dropped.
 #[derive(Debug)]
-pub struct Listener {
+pub struct LocalListener {
     socket: tokio::net::UnixListener,
     path: PathBuf,
 }
 
-impl Listener {
+impl LocalListener {
     /// Binds a socket, replacing a stale one. The caller must hold a lock that keeps other servers
     /// out. The mode and group are set before any client can connect. Must be called inside a tokio
     /// runtime.
@@ -54,12 +54,12 @@ impl Listener {
     }
 
     /// Waits for the next connection.
-    pub async fn accept(&self) -> io::Result<Stream> {
+    pub async fn accept(&self) -> io::Result<LocalStream> {
         Ok(self.socket.accept().await?.0)
     }
 }
 
-impl Drop for Listener {
+impl Drop for LocalListener {
     fn drop(&mut self) {
         // If this fails, the next start removes the file.
         let _ = std::fs::remove_file(&self.path);
@@ -67,28 +67,28 @@ impl Drop for Listener {
 }
 
 /// Connects to a listener.
-pub async fn connect(path: &Path) -> io::Result<Stream> {
-    Stream::connect(path).await
+pub async fn connect(path: &Path) -> io::Result<LocalStream> {
+    LocalStream::connect(path).await
 }
 
 /// Connects without waiting, because a blocking connect to a suspended server with a full backlog
 /// would never return.
-pub fn dial(path: &Path, _patience: Duration) -> io::Result<Blocking> {
-    let socket = Blocking::from(socket()?);
+pub fn dial(path: &Path, _patience: Duration) -> io::Result<BlockingLocalStream> {
+    let socket = BlockingLocalStream::from(socket()?);
     net::connect(&socket, &SocketAddrUnix::new(path)?)?;
     socket.set_nonblocking(false).map(|()| socket)
 }
 
 /// Converts a connection into a blocking one, for use on another thread while the runtime keeps
 /// running.
-pub fn into_blocking(stream: Stream) -> io::Result<Blocking> {
+pub fn into_blocking(stream: LocalStream) -> io::Result<BlockingLocalStream> {
     let socket = stream.into_std()?;
     socket.set_nonblocking(false).map(|()| socket)
 }
 
 /// Returns the peer's process id, as reported by the kernel.
 #[must_use]
-pub fn peer(stream: &Stream) -> Option<u32> {
+pub fn peer(stream: &LocalStream) -> Option<u32> {
     stream.peer_cred().ok()?.pid()?.try_into().ok()
 }
 
@@ -117,10 +117,10 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("s.sock");
         drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
-        let listener = Listener::bind(&path, 0o600, None).unwrap();
+        let listener = LocalListener::bind(&path, 0o600, None).unwrap();
         assert_eq!(access::of_path(&path).unwrap().mode, 0o600);
         drop(listener);
         std::fs::write(&path, "").unwrap();
-        assert!(Listener::bind(&path, 0o600, None).is_err());
+        assert!(LocalListener::bind(&path, 0o600, None).is_err());
     }
 }

@@ -10,9 +10,9 @@ use tokio::signal::unix::{Signal, SignalKind as Kind, signal};
 /// A set of signal listeners. Once a signal has had a listener, its default action is never
 /// restored.
 #[derive(Debug)]
-pub(crate) struct Signals(Vec<Signal>);
+pub(crate) struct SignalListeners(Vec<Signal>);
 
-impl Signals {
+impl SignalListeners {
     pub(crate) fn stop() -> io::Result<Self> {
         Ok(Self(vec![signal(Kind::terminate())?, signal(Kind::interrupt())?]))
     }

@@ -38,9 +38,9 @@ pub fn discard_typed(terminal: &impl AsFd) {
 
 /// A guard that keeps the terminal's echo off until it is dropped.
 #[derive(Debug)]
-pub struct Quiet(Termios);
+pub struct EchoOffGuard(Termios);
 
-impl Quiet {
+impl EchoOffGuard {
     /// Turns echo off. Returns `None` if standard input is not a terminal.
     #[must_use]
     pub fn begin() -> Option<Self> {
@@ -51,7 +51,7 @@ impl Quiet {
     }
 }
 
-impl Drop for Quiet {
+impl Drop for EchoOffGuard {
     fn drop(&mut self) {
         let _ = tcsetattr(stdin(), OptionalActions::Flush, &self.0);
     }

@@ -9,8 +9,8 @@ use std::path::Path;
 use messaging_win32::security;
 
 use super::files::{FOLDERS_TOO, UNFOLLOWED, verbatim};
-use crate::access::{Kind, Status};
-use crate::os::access_list::{self, ADMINISTRATORS, Privacy, SYSTEM};
+use crate::access::{FileEntryKind, FileStatus};
+use crate::os::access_list::{self, ADMINISTRATORS, AclPrivacy, SYSTEM};
 
 /// Whether users and groups have numbers, and files have modes.
 pub const HAS_MODES: bool = false;
@@ -22,7 +22,7 @@ const TRUSTED_INSTALLER: &str = "S-1-5-80-956008885-3418522649-1831038044-185329
 
 /// Classifies the access list of an open file. This user, SYSTEM, Administrators and `more` are
 /// trusted.
-pub(super) fn privacy(file: &File, more: &[&str]) -> io::Result<Privacy> {
+pub(super) fn privacy(file: &File, more: &[&str]) -> io::Result<AclPrivacy> {
     let list = security::access_list(file)?;
     let user = security::user()?;
     let entries: Option<Vec<_>> = list.as_ref().map(|list| {
@@ -40,7 +40,7 @@ pub(super) fn privacy(file: &File, more: &[&str]) -> io::Result<Privacy> {
     // Wine does not store access lists. This override exists only in debug builds.
     #[cfg(debug_assertions)]
     if std::env::var_os("WINE_IGNORE_ACCESS_LISTS").is_some() {
-        return Ok(Privacy::Closed);
+        return Ok(AclPrivacy::Closed);
     }
     Ok(access_list::judge(entries.as_deref(), &[&[&user, SYSTEM, ADMINISTRATORS], more].concat()))
 }
@@ -55,18 +55,24 @@ pub(super) fn private_list() -> io::Result<String> {
 }
 
 /// Returns the status of a path, without following a link or junction.
-pub fn of_path(path: &Path) -> io::Result<Status> {
+pub fn of_path(path: &Path) -> io::Result<FileStatus> {
     of_file(&look(path)?)
 }
 
 /// Returns the status of an open file.
-pub fn of_file(file: &File) -> io::Result<Status> {
+pub fn of_file(file: &File) -> io::Result<FileStatus> {
     let mode = match privacy(file, &[])? {
-        Privacy::Open => 0o777,
-        Privacy::Loose | Privacy::Readable => 0o755,
-        Privacy::Closed => 0o700,
+        AclPrivacy::Open => 0o777,
+        AclPrivacy::Loose | AclPrivacy::Readable => 0o755,
+        AclPrivacy::Closed => 0o700,
     };
-    Ok(Status { uid: user_id(), gid: 0, mode, sticky: false, kind: Kind::of(&file.metadata()?) })
+    Ok(FileStatus {
+        uid: user_id(),
+        gid: 0,
+        mode,
+        sticky: false,
+        kind: FileEntryKind::of(&file.metadata()?),
+    })
 }
 
 /// Whether only this user and the system can change a program's file.
@@ -74,10 +80,10 @@ pub(crate) fn is_safe_program(path: &Path) -> bool {
     let found = File::options().access_mode(INSPECT_RIGHTS).open(path);
     found
         .and_then(|file| privacy(&file, &[TRUSTED_INSTALLER]))
-        .is_ok_and(|level| level > Privacy::Open)
+        .is_ok_and(|level| level > AclPrivacy::Open)
 }
 
-/// Returns the placeholder id that represents this user in a [`Status`]. It differs from root's.
+/// Returns the placeholder id that represents this user in a [`FileStatus`]. It differs from root's.
 #[must_use]
 pub const fn user_id() -> u32 {
     1
@@ -119,7 +125,7 @@ pub fn set_mode_and_group(path: &Path, mode: u32, group: Option<u32>) -> io::Res
 /// it.
 #[must_use]
 pub fn is_protected(path: &Path) -> bool {
-    of_path(path).is_ok_and(Status::is_private)
+    of_path(path).is_ok_and(FileStatus::is_private)
 }
 
 /// Returns a mode as permissions; `None` where files have no modes.

@@ -13,12 +13,12 @@ use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::runtime::{Builder, Handle};
 
-use super::local::{PAUSE, Stream, open};
+use super::local::{LocalStream, PAUSE, open};
 
 /// One end of a blocking connection.
 #[derive(Debug)]
-pub struct Blocking {
-    stream: Stream,
+pub struct BlockingLocalStream {
+    stream: LocalStream,
     read_limit: Cell<Option<Duration>>,
     write_limit: Cell<Option<Duration>>,
 }
@@ -32,7 +32,7 @@ static DRIVER: LazyLock<Option<Handle>> = LazyLock::new(|| {
 });
 
 /// Connects to a listener, waiting at most `patience` if it is busy.
-pub fn dial(path: &Path, patience: Duration) -> io::Result<Blocking> {
+pub fn dial(path: &Path, patience: Duration) -> io::Result<BlockingLocalStream> {
     let _context = DRIVER.as_ref().ok_or(ErrorKind::OutOfMemory)?.enter();
     let began = Instant::now();
     loop {
@@ -46,11 +46,11 @@ pub fn dial(path: &Path, patience: Duration) -> io::Result<Blocking> {
 
 /// Converts a connection into a blocking one, for use on another thread while the runtime keeps
 /// running.
-pub fn into_blocking(stream: Stream) -> io::Result<Blocking> {
-    Ok(Blocking { stream, read_limit: Cell::default(), write_limit: Cell::default() })
+pub fn into_blocking(stream: LocalStream) -> io::Result<BlockingLocalStream> {
+    Ok(BlockingLocalStream { stream, read_limit: Cell::default(), write_limit: Cell::default() })
 }
 
-impl Blocking {
+impl BlockingLocalStream {
     /// Limits how long a read waits.
     pub fn set_read_timeout(&self, limit: Option<Duration>) -> io::Result<()> {
         self.read_limit.set(limit);
@@ -64,13 +64,13 @@ impl Blocking {
     }
 }
 
-impl Read for Blocking {
+impl Read for BlockingLocalStream {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         wait(self.stream.read(into), self.read_limit.get())
     }
 }
 
-impl Write for Blocking {
+impl Write for BlockingLocalStream {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         wait(self.stream.write(bytes), self.write_limit.get())
     }
@@ -80,9 +80,9 @@ impl Write for Blocking {
     }
 }
 
-struct Unpark(Thread);
+struct ThreadUnparkWaker(Thread);
 
-impl Wake for Unpark {
+impl Wake for ThreadUnparkWaker {
     fn wake(self: Arc<Self>) {
         self.0.unpark();
     }
@@ -93,7 +93,7 @@ fn wait<T>(future: impl Future<Output = io::Result<T>>, limit: Option<Duration>)
     // Opt out of tokio's cooperative budget. A caller inside a task would otherwise hang, because
     // only yielding renews the budget.
     let mut future = std::pin::pin!(tokio::task::unconstrained(future));
-    let waker = Waker::from(Arc::new(Unpark(thread::current())));
+    let waker = Waker::from(Arc::new(ThreadUnparkWaker(thread::current())));
     let began = Instant::now();
     loop {
         if let Poll::Ready(result) = future.as_mut().poll(&mut Context::from_waker(&waker)) {

@@ -13,13 +13,13 @@ const SHARE_WITHOUT_DELETE: u32 = 0x3;
 
 /// An open folder, which cannot be replaced by a link.
 #[derive(Debug)]
-pub struct Folder {
+pub struct FolderHandle {
     /// A verbatim path, in which reserved device names have no special meaning.
     path: PathBuf,
     _held: File,
 }
 
-impl Folder {
+impl FolderHandle {
     /// Opens a folder, creating it as private if it is missing.
     pub fn open(path: &Path) -> io::Result<Self> {
         let _ = files::create_private_folder(path);
@@ -81,7 +81,7 @@ pub fn open_without_links(root: &Path, inside: &Path) -> io::Result<File> {
     let mut path = root.to_owned();
     let mut held = Vec::new();
     for name in inside {
-        held.push(Folder::hold(path.clone())?);
+        held.push(FolderHandle::hold(path.clone())?);
         path.push(name);
     }
     open_unfollowed(File::options().read(true), &path)

@@ -7,29 +7,29 @@ use std::process::{Child, Command, ExitStatus};
 
 use messaging_win32::process::Job;
 
-use crate::family::Process;
+use crate::family::ProcessIdentity;
 use crate::group::members;
-use crate::table::Entry;
+use crate::table::ProcessTableEntry;
 
 const CREATE_SUSPENDED: u32 = 0x4;
 
 /// A process and its descendants. They all end with the process that started the group.
 #[derive(Clone, Copy, Debug)]
-pub struct Group(&'static Job);
+pub struct ProcessGroup(&'static Job);
 
-impl Group {
+impl ProcessGroup {
     /// Starts a command as the leader of a new group. Its job stays open until this process ends.
     ///
     /// Errors: the command could not be started.
     pub fn spawn(command: &mut Command) -> io::Result<(Self, Child)> {
-        let mut child = Tree::prepare(command).spawn()?;
+        let mut child = ProcessTree::prepare(command).spawn()?;
         let job = Job::adopt(child.id(), true).inspect_err(|_| drop(child.kill()))?;
         Ok((Self(Box::leak(Box::new(job))), child))
     }
 
     /// Returns `None`: no group outlives its keeper, the process that started it.
     #[must_use]
-    pub const fn left_by(_keeper: Process, _leader: Process) -> Option<Self> {
+    pub const fn left_by(_keeper: ProcessIdentity, _leader: ProcessIdentity) -> Option<Self> {
         None
     }
 
@@ -59,7 +59,7 @@ impl Group {
         self.0.members().is_ok_and(|members| members > 0)
     }
 
-    fn members(self) -> Vec<Entry> {
+    fn members(self) -> Vec<ProcessTableEntry> {
         members(|entry| self.0.contains(entry.process.pid))
     }
 }
@@ -74,9 +74,9 @@ pub fn wait(mut child: Child) -> Option<ExitStatus> {
 }
 
 /// A short-lived command and its children, which can be killed together.
-pub(crate) struct Tree(Job);
+pub(crate) struct ProcessTree(Job);
 
-impl Tree {
+impl ProcessTree {
     /// Makes the command start suspended until [`adopt`](Self::adopt), so that it spawns nothing
     /// outside its job.
     pub(crate) fn prepare(command: &mut Command) -> &mut Command {
@@ -109,7 +109,7 @@ mod tests {
     fn a_kill_reaches_what_the_leader_has_started() {
         let mut command = crate::program::shell(r#"cmd /c "echo ready & set /p never=""#.as_ref());
         let (group, mut child) =
-            Group::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped())).unwrap();
+            ProcessGroup::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped())).unwrap();
         let _input = child.stdin.take();
         let mut output = BufReader::new(child.stdout.take().unwrap());
         output.read_line(&mut String::new()).unwrap();

@@ -19,22 +19,22 @@ use tokio::net::windows::named_pipe::{
 use tokio::sync::Mutex;
 
 use super::access::{look, privacy};
-pub use super::blocking::{Blocking, dial, into_blocking};
-use crate::access::Kind;
+pub use super::blocking::{BlockingLocalStream, dial, into_blocking};
+use crate::access::FileEntryKind;
 use crate::entropy::SystemRandom;
 use crate::files;
-use crate::os::access_list::Privacy;
-use crate::os::pointer::{self, Pointer};
+use crate::os::access_list::AclPrivacy;
+use crate::os::pointer::{self, PipePointerFile};
 
-/// The half of a [`Stream`] that reads. A pipe closes only when both halves are dropped.
-pub type ReadHalf = Stream;
-/// The half of a [`Stream`] that writes.
-pub type WriteHalf = Stream;
+/// The half of a [`LocalStream`] that reads. A pipe closes only when both halves are dropped.
+pub type ReadHalf = LocalStream;
+/// The half of a [`LocalStream`] that writes.
+pub type WriteHalf = LocalStream;
 
 /// The maximum length of an address's path, in bytes.
 pub const PATH_BYTES: usize = 32_767;
 /// The file type at an address.
-pub const KIND: Kind = Kind::Regular;
+pub const KIND: FileEntryKind = FileEntryKind::Regular;
 pub(crate) const EXTENSION: &str = "pipe";
 /// The pause before another try, while the server prepares the pipe for its next client.
 pub(super) const PAUSE: Duration = Duration::from_millis(1);
@@ -42,7 +42,7 @@ const ERROR_PIPE_BUSY: i32 = 231;
 
 /// A pipe and its pointer file. The file is removed when this is dropped.
 #[derive(Debug)]
-pub struct Listener {
+pub struct LocalListener {
     /// The pipe instance for the next client. One always exists, so that no other process can take
     /// the name.
     next: Mutex<NamedPipeServer>,
@@ -50,7 +50,7 @@ pub struct Listener {
     path: PathBuf,
 }
 
-impl Listener {
+impl LocalListener {
     /// Creates a pipe with a fresh name that only this user can open, and writes its pointer file.
     /// Must be called inside a tokio runtime.
     ///
@@ -63,22 +63,22 @@ impl Listener {
         if open(path).is_ok() {
             return Err(ErrorKind::AddrInUse.into());
         }
-        let pointer = Pointer::fresh(tier(path), std::process::id(), &mut SystemRandom);
+        let pointer = PipePointerFile::fresh(tier(path), std::process::id(), &mut SystemRandom);
         let first = create(ServerOptions::new().first_pipe_instance(true), &pointer.pipe)?;
         files::replace(path, &serde_json::to_vec(&pointer)?)?;
         Ok(Self { next: Mutex::new(first), pipe: pointer.pipe, path: path.to_owned() })
     }
 
     /// Waits for the next connection.
-    pub async fn accept(&self) -> io::Result<Stream> {
+    pub async fn accept(&self) -> io::Result<LocalStream> {
         let mut next = self.next.lock().await;
         let connected = next.connect().await;
         let pipe = std::mem::replace(&mut *next, create(&ServerOptions::new(), &self.pipe)?);
-        connected.map(|()| Stream(Arc::new(End::Server(pipe))))
+        connected.map(|()| LocalStream(Arc::new(NamedPipeEnd::Server(pipe))))
     }
 }
 
-impl Drop for Listener {
+impl Drop for LocalListener {
     fn drop(&mut self) {
         // If this fails, the next start replaces the pointer.
         let _ = std::fs::remove_file(&self.path);
@@ -96,7 +96,7 @@ fn tier(path: &Path) -> &str {
 }
 
 /// Reads a pointer, and checks that no other user could have written it.
-fn read_pointer(path: &Path) -> io::Result<Pointer> {
+fn read_pointer(path: &Path) -> io::Result<PipePointerFile> {
     // A pointer that is being removed also gives "access denied", which only means that the server
     // is stopping.
     let file = files::open_unfollowed(File::options().read(true), path)
@@ -104,13 +104,16 @@ fn read_pointer(path: &Path) -> io::Result<Pointer> {
     let least = privacy(&look(files::folder_of(path))?, &[])?.min(privacy(&file, &[])?);
     let mut bytes = Vec::new();
     file.take(pointer::BYTES as u64 + 1).read_to_end(&mut bytes)?;
-    let pointer =
-        if least >= Privacy::Readable { Pointer::parse(&bytes, tier(path)) } else { None };
+    let pointer = if least >= AclPrivacy::Readable {
+        PipePointerFile::parse(&bytes, tier(path))
+    } else {
+        None
+    };
     pointer.ok_or(ErrorKind::PermissionDenied.into())
 }
 
 /// Connects to the pipe that a pointer file names. Returns `None` while the pipe is busy.
-pub(super) fn open(path: &Path) -> io::Result<Option<Stream>> {
+pub(super) fn open(path: &Path) -> io::Result<Option<LocalStream>> {
     let pointer = read_pointer(path)?;
     let pipe = match ClientOptions::new().open(&pointer.pipe) {
         Err(error) if error.raw_os_error() == Some(ERROR_PIPE_BUSY) => return Ok(None),
@@ -121,14 +124,14 @@ pub(super) fn open(path: &Path) -> io::Result<Option<Stream>> {
     if pipe_server(pipe.as_handle())? != pointer.pid {
         return Err(ErrorKind::PermissionDenied.into());
     }
-    Ok(Some(Stream(Arc::new(End::Client(pipe)))))
+    Ok(Some(LocalStream(Arc::new(NamedPipeEnd::Client(pipe)))))
 }
 
 /// Connects to a listener.
 ///
 /// Errors: `PermissionDenied` if the pointer is not private, or the pipe belongs to a different
 /// process than the pointer names.
-pub async fn connect(path: &Path) -> io::Result<Stream> {
+pub async fn connect(path: &Path) -> io::Result<LocalStream> {
     loop {
         match open(path)? {
             Some(stream) => return Ok(stream),
@@ -139,15 +142,15 @@ pub async fn connect(path: &Path) -> io::Result<Stream> {
 
 /// Returns the peer's process id, as reported by the kernel.
 #[must_use]
-pub fn peer(stream: &Stream) -> Option<u32> {
+pub fn peer(stream: &LocalStream) -> Option<u32> {
     match &*stream.0 {
-        End::Server(pipe) => pipe_client(pipe.as_handle()).ok(),
-        End::Client(pipe) => pipe_server(pipe.as_handle()).ok(),
+        NamedPipeEnd::Server(pipe) => pipe_client(pipe.as_handle()).ok(),
+        NamedPipeEnd::Client(pipe) => pipe_server(pipe.as_handle()).ok(),
     }
 }
 
 #[derive(Debug)]
-enum End {
+enum NamedPipeEnd {
     Server(NamedPipeServer),
     Client(NamedPipeClient),
 }
@@ -156,17 +159,17 @@ enum End {
 macro_rules! pipe {
     ($stream:ident.$method:ident($argument:expr)) => {
         match &*$stream.0 {
-            End::Server(pipe) => pipe.$method($argument),
-            End::Client(pipe) => pipe.$method($argument),
+            NamedPipeEnd::Server(pipe) => pipe.$method($argument),
+            NamedPipeEnd::Client(pipe) => pipe.$method($argument),
         }
     };
 }
 
 /// One end of a connection.
 #[derive(Clone, Debug)]
-pub struct Stream(Arc<End>);
+pub struct LocalStream(Arc<NamedPipeEnd>);
 
-impl Stream {
+impl LocalStream {
     /// Returns a half for each direction.
     #[must_use]
     pub fn into_split(self) -> (ReadHalf, WriteHalf) {
@@ -185,7 +188,7 @@ impl Stream {
     }
 }
 
-impl AsyncRead for Stream {
+impl AsyncRead for LocalStream {
     fn poll_read(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -201,7 +204,7 @@ impl AsyncRead for Stream {
     }
 }
 
-impl AsyncWrite for Stream {
+impl AsyncWrite for LocalStream {
     fn poll_write(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -233,20 +236,23 @@ mod tests {
     async fn a_pointer_leads_only_to_the_process_that_wrote_it() {
         let folder = crate::files::private_temporary_folder("t", &std::env::temp_dir()).unwrap();
         let path = folder.path().join("agent.pipe");
-        let listener = Listener::bind(&path, 0o600, None).unwrap();
-        let Pointer { pipe, pid } = read_pointer(&path).unwrap();
+        let listener = LocalListener::bind(&path, 0o600, None).unwrap();
+        let PipePointerFile { pipe, pid } = read_pointer(&path).unwrap();
         assert_eq!(pid, std::process::id());
-        assert_eq!(Listener::bind(&path, 0o600, None).unwrap_err().kind(), ErrorKind::AddrInUse);
+        assert_eq!(
+            LocalListener::bind(&path, 0o600, None).unwrap_err().kind(),
+            ErrorKind::AddrInUse
+        );
         drop(listener.accept().await);
 
-        let stale = serde_json::to_vec(&Pointer { pipe, pid: pid + 4 }).unwrap();
+        let stale = serde_json::to_vec(&PipePointerFile { pipe, pid: pid + 4 }).unwrap();
         for text in [&stale[..], b"{}"] {
             std::fs::write(&path, text).unwrap();
             assert_eq!(connect(&path).await.unwrap_err().kind(), ErrorKind::PermissionDenied);
         }
-        let gone = Pointer::fresh("agent", pid, &mut SystemRandom);
+        let gone = PipePointerFile::fresh("agent", pid, &mut SystemRandom);
         std::fs::write(&path, serde_json::to_vec(&gone).unwrap()).unwrap();
         assert_eq!(connect(&path).await.unwrap_err().kind(), ErrorKind::NotFound);
-        Listener::bind(&path, 0o600, None).unwrap();
+        LocalListener::bind(&path, 0o600, None).unwrap();
     }
 }

@@ -5,7 +5,7 @@ use std::io;
 
 use messaging_win32::process::Process;
 
-use crate::table::{System, Table as _};
+use crate::table::{ProcessTable as _, SystemProcessTable};
 
 /// Whether a process of any user has this id.
 #[must_use]
@@ -33,7 +33,7 @@ pub fn kill(pid: u32) -> io::Result<()> {
 /// Returns the id of this process's parent, or `None` once the parent has ended.
 #[must_use]
 pub fn parent_id() -> Option<i32> {
-    Some(System.own_entry()?.parent).filter(|pid| exists(*pid))?.try_into().ok()
+    Some(SystemProcessTable.own_entry()?.parent).filter(|pid| exists(*pid))?.try_into().ok()
 }
 
 /// Returns the shell commands that a user can run to inspect a process and to kill it.

@@ -7,9 +7,9 @@ use tokio::signal::windows::{CtrlBreak, CtrlC, CtrlClose, ctrl_break, ctrl_c, ct
 
 /// Listeners for Ctrl+C, Ctrl+Break and the closing of the console. `None` never fires.
 #[derive(Debug)]
-pub(crate) struct Signals(Option<(CtrlC, CtrlBreak, CtrlClose)>);
+pub(crate) struct SignalListeners(Option<(CtrlC, CtrlBreak, CtrlClose)>);
 
-impl Signals {
+impl SignalListeners {
     pub(crate) fn stop() -> io::Result<Self> {
         Ok(Self(Some((ctrl_c()?, ctrl_break()?, ctrl_close()?))))
     }

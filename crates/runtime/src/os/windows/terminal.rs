@@ -48,9 +48,9 @@ pub fn discard_typed(terminal: &impl AsHandle) {
 
 /// A guard that keeps the console's echo off until it is dropped.
 #[derive(Debug)]
-pub struct Quiet(u32);
+pub struct EchoOffGuard(u32);
 
-impl Quiet {
+impl EchoOffGuard {
     /// Turns echo off. Returns `None` if standard input is not a console.
     #[must_use]
     pub fn begin() -> Option<Self> {
@@ -59,7 +59,7 @@ impl Quiet {
     }
 }
 
-impl Drop for Quiet {
+impl Drop for EchoOffGuard {
     fn drop(&mut self) {
         let _ = set_mode(stdin(), self.0);
     }

@@ -18,7 +18,7 @@ use messaging_core::roster::{Member, Roster};
 use messaging_core::testing::SeededRandom;
 use messaging_daemon_engine::identity::IdentityFile;
 use messaging_relay::{Config, GenesisPolicy, Relay};
-use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_store::Store;
 use messaging_testkit::party::{LoadgenError, SimTeamDevice, login, mail};
 use messaging_testkit::programs::{Daemon, Ipc, WAIT_TIMEOUT, until};
@@ -106,7 +106,7 @@ pub(crate) fn run(messages: usize, store: &Path) -> Result<Report, LoadgenError>
     config.limits.bytes_per_minute = 1 << 50;
     config.limits.queue_per_sender = 1 << 40;
     config.limits.queue_per_machine = 1 << 40;
-    let served = threads.block_on(Relay::start(config, Logger::stderr(Level::Warn)))?;
+    let served = threads.block_on(Relay::start(config, JsonLogger::stderr(LogSeverity::Warn)))?;
     let url = format!("{}/v1/connect", served.relay_id());
     let (stop, stopped) = oneshot::channel::<()>();
     let relay = threads.spawn(served.serve(async move {

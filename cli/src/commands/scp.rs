@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use messaging_core::peer_text::one_line;
 use messaging_runtime::follow;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
-use messaging_scp::{Failure, Options, Protocol};
+use messaging_scp::{ScpProtocolRevision, ScpServerOptions, ScpStartError};
 use serde_json::{Value, json};
 
 use crate::context::CliContext;
@@ -53,7 +53,7 @@ pub(crate) enum ScpCommand {
 pub(crate) struct ScpServeArgs {
     /// Speak this protocol: kyora-relay/1 or scp/1
     #[arg(long, value_name = "NAME", default_value = "kyora-relay/1")]
-    protocol: Protocol,
+    protocol: ScpProtocolRevision,
     /// Put the socket in this folder, not where clients look by default
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
@@ -78,7 +78,7 @@ impl ScpServeArgs {
         let place = context.place()?;
         let protocol = self.protocol;
         let folder = self.dir.clone();
-        let options = Options {
+        let options = ScpServerOptions {
             home,
             place,
             protocol,
@@ -88,7 +88,7 @@ impl ScpServeArgs {
             log: log.clone(),
         };
         messaging_scp::main(options).map(|()| ExitCode::SUCCESS).map_err(
-            |Failure(code, message, next)| {
+            |ScpStartError(code, message, next)| {
                 if is_child {
                     log.write(
                         LogSeverity::Error,

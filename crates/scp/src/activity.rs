@@ -5,20 +5,20 @@ use messaging_core::output;
 use messaging_runtime::clock::wall;
 use serde::{Deserialize, Serialize};
 
-use crate::error::Result;
-use crate::fleet::{self, Event};
-use crate::hello::Mode;
+use crate::error::ScpResult;
+use crate::fleet::{self, ScpWatchEvent};
+use crate::hello::ScpConnectionMode;
 use crate::limits::{ACTIVITY_KEEP, SUMMARY_CHARS};
 use crate::link;
-use crate::methods::Call;
-use crate::params::Nothing;
-use crate::protocol::Timestamp;
-use crate::store::Budgets;
-use crate::titles::Changed;
+use crate::methods::ScpCallContext;
+use crate::params::ScpEmptyParams;
+use crate::protocol::ScpTimestamp;
+use crate::store::ScpHookCounters;
+use crate::titles::ScpChangedResult;
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum ActivityKind {
+pub(crate) enum ScpActivityKind {
     SessionStart,
     Tool,
     Stop,
@@ -27,39 +27,39 @@ pub(crate) enum ActivityKind {
 }
 
 #[derive(Clone, Serialize)]
-pub(crate) struct Activity {
+pub(crate) struct ScpActivity {
     id: u64,
-    at: Timestamp,
+    at: ScpTimestamp,
     pub(crate) endpoint: String,
-    kind: ActivityKind,
+    kind: ScpActivityKind,
     pub(crate) tool: Option<String>,
     summary: Option<String>,
     agent: Option<String>,
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Params {
-    kind: ActivityKind,
+pub(crate) struct ScpActivityParams {
+    kind: ScpActivityKind,
     tool: Option<String>,
     summary: Option<String>,
     agent: Option<String>,
 }
 
 pub(crate) async fn event(
-    Call { broker, me, mode, .. }: &Call<'_>,
-    params: Params,
-) -> Result<Activity> {
+    ScpCallContext { broker, me, mode, .. }: &ScpCallContext<'_>,
+    params: ScpActivityParams,
+) -> ScpResult<ScpActivity> {
     let short = |text: String| utf16_cut(&output::clean(&text), SUMMARY_CHARS).to_owned();
-    let row = Activity {
+    let row = ScpActivity {
         id: broker.activity.borrow().back().map_or(1, |last| last.id + 1),
-        at: Timestamp::now(),
+        at: ScpTimestamp::now(),
         endpoint: me.address(),
         kind: params.kind,
         tool: params.tool.map(short),
         summary: params.summary.map(short),
         agent: params.agent.map(short),
     };
-    if *mode == Mode::ForeignHook {
+    if *mode == ScpConnectionMode::ForeignHook {
         return Ok(row);
     }
 
@@ -68,25 +68,26 @@ pub(crate) async fn event(
         broker.activity.borrow_mut().pop_front();
     }
 
-    let Activity { id, endpoint, kind, tool, summary, agent, .. } = &row;
+    let ScpActivity { id, endpoint, kind, tool, summary, agent, .. } = &row;
     fleet::notify(
         broker,
         me,
-        &Event::Activity { id: *id, endpoint, kind: *kind, tool, summary, agent },
+        &ScpWatchEvent::Activity { id: *id, endpoint, kind: *kind, tool, summary, agent },
     );
 
     match kind {
         // A subagent's tool call does not count as a tool call of its root agent.
-        ActivityKind::Tool if agent.is_none() || me.is_subagent() => {
+        ScpActivityKind::Tool if agent.is_none() || me.is_subagent() => {
             broker.live(&me.id, |live| live.tool_at = wall())
         }
-        ActivityKind::SessionStart | ActivityKind::SessionEnd => {
-            let is_start = *kind == ActivityKind::SessionStart;
+        ScpActivityKind::SessionStart | ScpActivityKind::SessionEnd => {
+            let is_start = *kind == ScpActivityKind::SessionStart;
             broker.live(&me.id, |live| live.ended_at = (!is_start).then(wall));
             broker.update(&me.id, |row| {
-                row.hook_at = (is_start && *mode == Mode::Hook).then(wall);
-                let Budgets { is_introduced, prompts, .. } = row.budgets;
-                row.budgets = Budgets { is_introduced, prompts, ..Budgets::default() };
+                row.hook_at = (is_start && *mode == ScpConnectionMode::Hook).then(wall);
+                let ScpHookCounters { is_introduced, prompts, .. } = row.budgets;
+                row.budgets =
+                    ScpHookCounters { is_introduced, prompts, ..ScpHookCounters::default() };
             })?;
             link::settle(broker, &me.id).await?;
         }
@@ -96,6 +97,6 @@ pub(crate) async fn event(
 }
 
 /// Accepts a hook's offer to be woken, and changes nothing: this server wakes no endpoint.
-pub(crate) async fn wake(_: &Call<'_>, _: Nothing) -> Result<Changed> {
-    Ok(Changed { changed: false })
+pub(crate) async fn wake(_: &ScpCallContext<'_>, _: ScpEmptyParams) -> ScpResult<ScpChangedResult> {
+    Ok(ScpChangedResult { changed: false })
 }

@@ -2,15 +2,15 @@
 
 use messaging_core::ids::{Label, PersonId, SessionAddress, SessionName};
 
-use crate::error::{Error, Result};
-use crate::protocol::Protocol;
+use crate::error::{ScpError, ScpResult};
+use crate::protocol::ScpProtocolRevision;
 
 /// The name of the person's session.
 pub(crate) const MAILBOX: &str = "cli";
 
 /// A session on any device.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Address {
+pub(crate) enum ScpAddress {
     /// On this device.
     Local(SessionName),
     /// On another device of the same person.
@@ -19,7 +19,7 @@ pub(crate) enum Address {
     Other(PersonId, Label, SessionName),
 }
 
-impl Address {
+impl ScpAddress {
     pub(crate) fn name(&self) -> &SessionName {
         let (Self::Local(name) | Self::Own(_, name) | Self::Other(_, _, name)) = self;
         name
@@ -42,7 +42,7 @@ impl Address {
     }
 
     /// Formats the address in SCP's format.
-    pub(crate) fn shown(&self, protocol: Protocol) -> String {
+    pub(crate) fn shown(&self, protocol: ScpProtocolRevision) -> String {
         let name = if self.is_human() { "me" } else { self.name().as_str() };
         match self {
             Self::Local(handle) => local(handle),
@@ -59,42 +59,42 @@ pub(crate) fn local(handle: &SessionName) -> String {
 
 /// This device, to which addresses are relative.
 #[derive(Clone)]
-pub(crate) struct Device {
+pub(crate) struct ScpLocalDevice {
     pub(crate) person: PersonId,
     pub(crate) label: Label,
 }
 
-impl Device {
-    pub(crate) fn address(&self, person: PersonId, label: Label, name: SessionName) -> Address {
+impl ScpLocalDevice {
+    pub(crate) fn address(&self, person: PersonId, label: Label, name: SessionName) -> ScpAddress {
         match (person == self.person, label == self.label) {
-            (true, true) => Address::Local(name),
-            (true, false) => Address::Own(label, name),
-            (false, _) => Address::Other(person, label, name),
+            (true, true) => ScpAddress::Local(name),
+            (true, false) => ScpAddress::Own(label, name),
+            (false, _) => ScpAddress::Other(person, label, name),
         }
     }
 
     /// Parses an SCP address. A malformed part cannot name anybody, so the error is `not_found`.
-    pub(crate) fn parse(&self, text: &str) -> Result<Address> {
+    pub(crate) fn parse(&self, text: &str) -> ScpResult<ScpAddress> {
         let (person, label, name) = match text.split('/').collect::<Vec<_>>()[..] {
             [name] | ["me" | "local", name] => (self.person.as_str(), self.label.as_str(), name),
             [label, name] | ["me", label, name] => (self.person.as_str(), label, name),
             [person, label, name] => (person, label, name),
-            _ => return Err(Error::invalid("an address has at most three parts")),
+            _ => return Err(ScpError::invalid("an address has at most three parts")),
         };
         let is_human = ["", "me", "user"].contains(&name) && !text.is_empty();
         let name = SessionName::parse(if is_human { MAILBOX } else { name });
         match (PersonId::parse(person), Label::parse(label), name) {
             (Ok(person), Ok(label), Ok(name)) => Ok(self.address(person, label, name)),
-            _ => Err(Error::not_found()),
+            _ => Err(ScpError::not_found()),
         }
     }
 
     /// Converts an address to the daemon's format.
-    pub(crate) fn full(&self, address: &Address) -> SessionAddress {
+    pub(crate) fn full(&self, address: &ScpAddress) -> SessionAddress {
         match address {
-            Address::Local(name) => SessionAddress::new(&self.person, name, &self.label),
-            Address::Own(label, name) => SessionAddress::new(&self.person, name, label),
-            Address::Other(person, label, name) => SessionAddress::new(person, name, label),
+            ScpAddress::Local(name) => SessionAddress::new(&self.person, name, &self.label),
+            ScpAddress::Own(label, name) => SessionAddress::new(&self.person, name, label),
+            ScpAddress::Other(person, label, name) => SessionAddress::new(person, name, label),
         }
     }
 }
@@ -102,10 +102,10 @@ impl Device {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::error::Kind;
+    use crate::error::ScpErrorKind;
 
-    fn device() -> Device {
-        Device { person: "alice".parse().unwrap(), label: "laptop".parse().unwrap() }
+    fn device() -> ScpLocalDevice {
+        ScpLocalDevice { person: "alice".parse().unwrap(), label: "laptop".parse().unwrap() }
     }
 
     #[test]
@@ -123,7 +123,7 @@ mod tests {
         ] {
             let address = device().parse(text).unwrap();
             assert_eq!(device().full(&address).as_str(), full);
-            for protocol in Protocol::ALL {
+            for protocol in ScpProtocolRevision::ALL {
                 assert_eq!(device().parse(&address.shown(protocol)).unwrap(), address);
             }
         }
@@ -132,7 +132,7 @@ mod tests {
     #[test]
     fn a_malformed_address_cannot_name_another_session() {
         for text in ["", "api@desk", "/api", "bob//api", "API", "#general"] {
-            assert_eq!(device().parse(text).unwrap_err().kind, Kind::NotFound, "{text}");
+            assert_eq!(device().parse(text).unwrap_err().kind, ScpErrorKind::NotFound, "{text}");
         }
     }
 }

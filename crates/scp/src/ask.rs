@@ -12,13 +12,13 @@ use messaging_runtime::clock::wall;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use crate::broker::{Broker, Presence};
-use crate::envelope::{Envelope, MessageKind};
-use crate::error::{Error, Result};
-use crate::methods::Call;
-use crate::params::{ById, Wait};
-use crate::protocol::Timestamp;
-use crate::store::{Delivery, Endpoint, Sent};
+use crate::broker::{ScpBroker, ScpPresence};
+use crate::envelope::{ScpEnvelope, ScpMessageKind};
+use crate::error::{ScpError, ScpResult};
+use crate::methods::ScpCallContext;
+use crate::params::{ScpIdParams, ScpWaitSeconds};
+use crate::protocol::ScpTimestamp;
+use crate::store::{ScpDelivery, ScpEndpoint, ScpSentCopy};
 use crate::{delivery, inbox, send};
 
 /// How long a recipient is offline before it counts as gone, in ms.
@@ -26,9 +26,9 @@ const GONE_AFTER_MS: u64 = 10_000;
 
 #[derive(Serialize)]
 #[serde(untagged)]
-enum Answer {
+enum ScpAskOutcome {
     Reply {
-        reply: Box<Envelope>,
+        reply: Box<ScpEnvelope>,
     },
     Expired {
         expired: True,
@@ -36,67 +36,79 @@ enum Answer {
     Pending {
         pending: True,
         #[serde(skip_serializing_if = "Option::is_none")]
-        ended: Option<Vec<Ended>>,
+        ended: Option<Vec<ScpEndedRecipient>>,
     },
     Held {
-        held: Held,
+        held: ScpHoldRef,
     },
 }
 
 #[derive(Serialize)]
-struct Ended {
+struct ScpEndedRecipient {
     address: String,
     state: Option<WorkState>,
 }
 
 #[derive(Serialize)]
-struct Held {
+struct ScpHoldRef {
     hold_id: Ulid,
     side: &'static str,
 }
 
 #[derive(Serialize)]
-pub(crate) struct Asked<Request> {
+pub(crate) struct ScpAskResult<Request> {
     #[serde(flatten)]
     request: Request,
     #[serde(flatten)]
-    answer: Answer,
+    answer: ScpAskOutcome,
 }
 
-pub(crate) async fn ask(call: &Call<'_>, params: send::Params) -> Result<Asked<send::Outcome>> {
-    let until = params.wait_s.unwrap_or_else(Wait::longest).deadline();
+pub(crate) async fn ask(
+    call: &ScpCallContext<'_>,
+    params: send::ScpSendParams,
+) -> ScpResult<ScpAskResult<send::ScpSendResult>> {
+    let until = params.wait_s.unwrap_or_else(ScpWaitSeconds::longest).deadline();
     let request = send::post(call, params, true).await?;
-    Ok(Asked { answer: wait(call, &request.id, until, true).await?, request })
+    Ok(ScpAskResult { answer: wait(call, &request.id, until, true).await?, request })
 }
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Resume {
+pub(crate) struct ScpAskResumeParams {
     id: String,
     #[serde(skip_serializing)]
-    wait_s: Option<Wait>,
+    wait_s: Option<ScpWaitSeconds>,
 }
 
-pub(crate) async fn resume(call: &Call<'_>, request: Resume) -> Result<Asked<Resume>> {
-    let until = request.wait_s.unwrap_or_else(Wait::longest).deadline();
-    Ok(Asked { answer: wait(call, &request.id, until, false).await?, request })
+pub(crate) async fn resume(
+    call: &ScpCallContext<'_>,
+    request: ScpAskResumeParams,
+) -> ScpResult<ScpAskResult<ScpAskResumeParams>> {
+    let until = request.wait_s.unwrap_or_else(ScpWaitSeconds::longest).deadline();
+    Ok(ScpAskResult { answer: wait(call, &request.id, until, false).await?, request })
 }
 
 /// The delivery progress of one recipient's copy of a message.
-pub(crate) struct Progress {
+pub(crate) struct ScpDeliveryProgress {
     pub(crate) stage: Stage,
     pub(crate) code: Option<Code>,
     history: Vec<StageAt>,
 }
 
-pub(crate) async fn progress(broker: &Broker, sender: &Endpoint, sent: &Sent) -> Result<Progress> {
+pub(crate) async fn progress(
+    broker: &ScpBroker,
+    sender: &ScpEndpoint,
+    sent: &ScpSentCopy,
+) -> ScpResult<ScpDeliveryProgress> {
     match broker
         .call::<ipc::ItemRead>(&ReadItem { key: sender.key.clone(), id: sent.envelope })
         .await?
     {
-        ItemRead::Sent { stage, code, history, .. } => Ok(Progress { stage, code, history }),
+        ItemRead::Sent { stage, code, history, .. } => {
+            Ok(ScpDeliveryProgress { stage, code, history })
+        }
         // A message to the sender itself.
         ItemRead::Received { item, .. } => {
-            Ok(Progress { stage: item.stage.into(), code: None, history: Vec::new() })
+            Ok(ScpDeliveryProgress { stage: item.stage.into(), code: None, history: Vec::new() })
         }
     }
 }
@@ -104,18 +116,18 @@ pub(crate) async fn progress(broker: &Broker, sender: &Endpoint, sent: &Sent) ->
 /// Waits for the outcome of a request. With `returns_held`, it also returns if the request is
 /// waiting for the other person's approval.
 async fn wait(
-    Call { broker, connection, me, .. }: &Call<'_>,
+    ScpCallContext { broker, connection, me, .. }: &ScpCallContext<'_>,
     id: &str,
     until: Instant,
     returns_held: bool,
-) -> Result<Answer> {
+) -> ScpResult<ScpAskOutcome> {
     loop {
         let copies = broker.db.copies(&me.id, id)?;
         let mut held = None;
         for sent in copies.iter().filter(|sent| sent.is_pending) {
-            let Progress { stage, code, .. } = progress(broker, me, sent).await?;
+            let ScpDeliveryProgress { stage, code, .. } = progress(broker, me, sent).await?;
             match stage {
-                Stage::Held => held = Some(Held { hold_id: sent.envelope, side: "ingress" }),
+                Stage::Held => held = Some(ScpHoldRef { hold_id: sent.envelope, side: "ingress" }),
                 Stage::Rejected | Stage::Expired => {
                     delivery::advanced(broker, sent.clone(), stage, code)?
                 }
@@ -123,76 +135,83 @@ async fn wait(
             }
         }
 
-        let answers = broker.db.answers(copies.first().ok_or_else(Error::no_message)?)?;
+        let answers = broker.db.answers(copies.first().ok_or_else(ScpError::no_message)?)?;
         let refusals = answers.iter().filter(|one| one.notice.is_some()).count();
-        let is_reply = |one: &Delivery| {
-            one.head.kind == MessageKind::Reply
+        let is_reply = |one: &ScpDelivery| {
+            one.head.kind == ScpMessageKind::Reply
                 && copies.iter().any(|sent| sent.address == one.head.from.address)
         };
         if let Some(reply) =
             inbox::read(broker, me, answers.into_iter().find(is_reply)).await?.pop()
         {
             inbox::acknowledge(broker, me, reply.seq.as_slice()).await?;
-            return Ok(Answer::Reply { reply: Box::new(reply) });
+            return Ok(ScpAskOutcome::Reply { reply: Box::new(reply) });
         }
 
         if refusals == copies.len() || copies.iter().all(|sent| sent.expires <= wall()) {
-            return Ok(Answer::Expired { expired: True });
+            return Ok(ScpAskOutcome::Expired { expired: True });
         }
-        let ended: Option<Vec<Ended>> = copies.iter().map(|sent| ended(broker, sent)).collect();
+        let ended: Option<Vec<ScpEndedRecipient>> =
+            copies.iter().map(|sent| ended(broker, sent)).collect();
         if ended.is_some() {
-            return Ok(Answer::Pending { pending: True, ended });
+            return Ok(ScpAskOutcome::Pending { pending: True, ended });
         }
 
         if (returns_held && held.is_some()) || !broker.wait(connection, until).await {
-            return Ok(held.map_or(Answer::Pending { pending: True, ended: None }, |held| {
-                Answer::Held { held }
-            }));
+            return Ok(held
+                .map_or(ScpAskOutcome::Pending { pending: True, ended: None }, |held| {
+                    ScpAskOutcome::Held { held }
+                }));
         }
     }
 }
 
 /// Describes a copy's recipient, if that is an endpoint that has gone.
-fn ended(broker: &Broker, sent: &Sent) -> Option<Ended> {
+fn ended(broker: &ScpBroker, sent: &ScpSentCopy) -> Option<ScpEndedRecipient> {
     let row = broker.endpoint(&broker.db.delivered(sent).ok()??.endpoint).ok()?;
     let is_done = row.is_gone || (row.is_subagent() && row.hook_at.is_none());
-    let has_left =
-        broker.presence(&row) == Presence::Offline && wall().since(row.last_seen) >= GONE_AFTER_MS;
-    (is_done || has_left)
-        .then(|| Ended { address: sent.address.clone(), state: is_done.then_some(WorkState::Done) })
+    let has_left = broker.presence(&row) == ScpPresence::Offline
+        && wall().since(row.last_seen) >= GONE_AFTER_MS;
+    (is_done || has_left).then(|| ScpEndedRecipient {
+        address: sent.address.clone(),
+        state: is_done.then_some(WorkState::Done),
+    })
 }
 
 #[derive(Serialize)]
-pub(crate) struct Receipts {
+pub(crate) struct ScpMessageReceipts {
     id: String,
     thread: String,
-    recipients: Vec<Receipt>,
+    recipients: Vec<ScpRecipientReceipt>,
 }
 
 #[derive(Serialize)]
-struct Receipt {
+struct ScpRecipientReceipt {
     address: String,
-    read_at: Option<Timestamp>,
-    shown_at: Option<Timestamp>,
+    read_at: Option<ScpTimestamp>,
+    shown_at: Option<ScpTimestamp>,
 }
 
 pub(crate) async fn receipts(
-    Call { broker, me, .. }: &Call<'_>,
-    ById { id }: ById,
-) -> Result<Receipts> {
+    ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    ScpIdParams { id }: ScpIdParams,
+) -> ScpResult<ScpMessageReceipts> {
     let copies = broker.db.copies(&me.id, &id)?;
-    let thread = copies.first().ok_or_else(Error::no_message)?.thread.clone();
+    let thread = copies.first().ok_or_else(ScpError::no_message)?.thread.clone();
     let mut recipients = Vec::new();
     for sent in copies {
         let history = progress(broker, me, &sent).await?.history;
         let reached = |stages: &[Stage]| {
-            history.iter().find(|step| stages.contains(&step.stage)).map(|step| Timestamp(step.at))
+            history
+                .iter()
+                .find(|step| stages.contains(&step.stage))
+                .map(|step| ScpTimestamp(step.at))
         };
-        recipients.push(Receipt {
+        recipients.push(ScpRecipientReceipt {
             address: sent.address,
             read_at: reached(&[Stage::Read, Stage::Replied]),
             shown_at: reached(&[Stage::HandedToAgent]),
         });
     }
-    Ok(Receipts { id, thread, recipients })
+    Ok(ScpMessageReceipts { id, thread, recipients })
 }

@@ -5,37 +5,37 @@ use std::collections::HashSet;
 use messaging_ipc::params::consent::Answer;
 use serde::{Deserialize, Serialize};
 
-use crate::broker::Broker;
-use crate::envelope::MessageKind;
-use crate::error::{Error, Result};
-use crate::methods::Call;
-use crate::protocol::Timestamp;
-use crate::store::Endpoint;
-use crate::view::Fleet;
+use crate::broker::ScpBroker;
+use crate::envelope::ScpMessageKind;
+use crate::error::{ScpError, ScpResult};
+use crate::methods::ScpCallContext;
+use crate::protocol::ScpTimestamp;
+use crate::store::ScpEndpoint;
+use crate::view::ScpPeerList;
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Entry {
+pub(crate) struct ScpAuditEntry {
     /// The database assigns it.
     #[serde(skip_serializing_if = "Option::is_none")]
     id: Option<i64>,
-    pub(crate) at: Timestamp,
+    pub(crate) at: ScpTimestamp,
     event: String,
     /// An address, or `None` for a client that is not bound to an endpoint.
     endpoint: Option<String>,
     /// The id of a message or a hold.
     #[serde(rename = "ref")]
     reference: Option<String>,
-    pub(crate) detail: Detail,
+    pub(crate) detail: ScpAuditDetail,
 }
 
 #[derive(Default, Serialize, Deserialize)]
-pub(crate) struct Detail {
+pub(crate) struct ScpAuditDetail {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) to: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) by: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) kind: Option<MessageKind>,
+    pub(crate) kind: Option<ScpMessageKind>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) hop: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -52,17 +52,21 @@ pub(crate) struct Detail {
     pub(crate) method: Option<String>,
 }
 
-impl Detail {
-    pub(crate) fn by(actor: &Endpoint) -> Self {
+impl ScpAuditDetail {
+    pub(crate) fn by(actor: &ScpEndpoint) -> Self {
         Self { by: Some(actor.address()), ..Self::default() }
     }
 }
 
-impl Entry {
-    pub(crate) fn new(event: &str, endpoint: impl Into<Option<String>>, detail: Detail) -> Self {
+impl ScpAuditEntry {
+    pub(crate) fn new(
+        event: &str,
+        endpoint: impl Into<Option<String>>,
+        detail: ScpAuditDetail,
+    ) -> Self {
         Self {
             id: None,
-            at: Timestamp::now(),
+            at: ScpTimestamp::now(),
             event: event.to_owned(),
             endpoint: endpoint.into(),
             reference: None,
@@ -82,20 +86,25 @@ impl Entry {
 }
 
 /// Records a call that a guard refused.
-pub(crate) fn refusal(broker: &Broker, caller: Option<Endpoint>, method: &str, error: &Error) {
+pub(crate) fn refusal(
+    broker: &ScpBroker,
+    caller: Option<ScpEndpoint>,
+    method: &str,
+    error: &ScpError,
+) {
     let Some(event) = error.kind.audit_event() else { return };
-    let detail = Detail {
+    let detail = ScpAuditDetail {
         to: error.recipient.clone(),
         method: Some(method.to_owned()),
-        ..Detail::default()
+        ..ScpAuditDetail::default()
     };
     // The client must get the refusal, also when the disk is full.
-    let _ = broker.audit(&Entry::new(event, caller.map(|row| row.address()), detail));
+    let _ = broker.audit(&ScpAuditEntry::new(event, caller.map(|row| row.address()), detail));
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Query {
+pub(crate) struct ScpAuditQuery {
     since: Option<i64>,
     limit: Option<usize>,
     scope: bool,
@@ -103,8 +112,8 @@ pub(crate) struct Query {
     peek: bool,
 }
 
-impl Query {
-    fn passes(&self, entry: &Entry) -> bool {
+impl ScpAuditQuery {
+    fn passes(&self, entry: &ScpAuditEntry) -> bool {
         let topics = [("scope", self.scope), ("judge", self.judge), ("peek", self.peek)];
         topics.iter().all(|(_, is_asked)| !is_asked)
             || topics.iter().any(|(prefix, is_asked)| *is_asked && entry.event.starts_with(prefix))
@@ -112,13 +121,16 @@ impl Query {
 }
 
 #[derive(Serialize)]
-pub(crate) struct Log {
-    rows: Vec<Entry>,
+pub(crate) struct ScpAuditLogPage {
+    rows: Vec<ScpAuditEntry>,
 }
 
 /// Returns the rows that follow `since`, so that a reader can page; without it, the newest rows. Both come oldest first.
-pub(crate) async fn log(Call { broker, me, .. }: &Call<'_>, query: Query) -> Result<Log> {
-    let fleet = Fleet::fetch(broker).await?;
+pub(crate) async fn log(
+    ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    query: ScpAuditQuery,
+) -> ScpResult<ScpAuditLogPage> {
+    let fleet = ScpPeerList::fetch(broker).await?;
     let seen = fleet.seen_by(me)?.map(|peer| &peer.view.address).collect();
     let limit = query.limit.unwrap_or(200).min(1_000);
     let is_forward = query.since.is_some();
@@ -134,5 +146,5 @@ pub(crate) async fn log(Call { broker, me, .. }: &Call<'_>, query: Query) -> Res
     }
     rows.truncate(limit);
     rows.sort_by_key(|entry| entry.id);
-    Ok(Log { rows })
+    Ok(ScpAuditLogPage { rows })
 }

@@ -14,44 +14,44 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Duration, Instant, timeout_at};
 
-use crate::Options;
-use crate::activity::Activity;
-use crate::address::{Address, Device};
-use crate::audit::Entry;
-use crate::connection::Connection;
-use crate::error::{Error, Result};
-use crate::inject::Hold;
+use crate::ScpServerOptions;
+use crate::activity::ScpActivity;
+use crate::address::{ScpAddress, ScpLocalDevice};
+use crate::audit::ScpAuditEntry;
+use crate::connection::ScpConnection;
+use crate::error::{ScpError, ScpResult};
+use crate::inject::ScpDeliveryReservation;
 use crate::limits::{
     CAUSAL_WINDOW_S, DEPTH_MAX, HOOK_IDLE_S, HOOK_ONLINE_S, ONLINE_WITHIN_S, RESTART_GRACE_S,
 };
 use crate::protocol::derived_id;
-use crate::store::{self, Db, Endpoint, HUMAN};
+use crate::store::{self, HUMAN, ScpDatabase, ScpEndpoint};
 
-pub(crate) struct Broker {
-    pub(crate) options: Options,
-    pub(crate) about: About,
-    pub(crate) db: Db,
-    pub(crate) link: RefCell<Option<Rc<Link>>>,
-    endpoints: RefCell<BTreeMap<String, Endpoint>>,
-    live: RefCell<HashMap<String, Live>>,
+pub(crate) struct ScpBroker {
+    pub(crate) options: ScpServerOptions,
+    pub(crate) about: ScpBrokerInfo,
+    pub(crate) db: ScpDatabase,
+    pub(crate) link: RefCell<Option<Rc<ScpDaemonLink>>>,
+    endpoints: RefCell<BTreeMap<String, ScpEndpoint>>,
+    live: RefCell<HashMap<String, ScpEndpointLiveState>>,
     /// Locked while an endpoint is being claimed, registered, given a scope or ended.
     pub(crate) claiming: Mutex<()>,
     /// The ids of messages that are being sent. `send` records the deliveries of these messages
     /// itself.
     pub(crate) sending: RefCell<HashSet<String>>,
     /// For each delivery that is offered to a hook, who has it and until when.
-    pub(crate) offers: RefCell<HashMap<i64, Hold>>,
+    pub(crate) offers: RefCell<HashMap<i64, ScpDeliveryReservation>>,
     /// The prompts of unspent grants. They count as message bodies, so they are kept in memory
     /// only.
     pub(crate) prompts: RefCell<HashMap<String, String>>,
-    pub(crate) activity: RefCell<VecDeque<Activity>>,
-    pub(crate) watchers: RefCell<Vec<Weak<Connection>>>,
+    pub(crate) activity: RefCell<VecDeque<ScpActivity>>,
+    pub(crate) watchers: RefCell<Vec<Weak<ScpConnection>>>,
     changes: watch::Sender<()>,
 }
 
 /// The `broker` member of `hello`.
 #[derive(Clone, Default, Serialize)]
-pub(crate) struct About {
+pub(crate) struct ScpBrokerInfo {
     pub(crate) name: &'static str,
     pub(crate) conformance: &'static str,
     pub(crate) socket: String,
@@ -60,16 +60,16 @@ pub(crate) struct About {
 }
 
 /// One connection to the daemon.
-pub(crate) struct Link {
+pub(crate) struct ScpDaemonLink {
     pub(crate) client: Client,
-    pub(crate) device: Device,
+    pub(crate) device: ScpLocalDevice,
     /// The ids of the endpoints whose sessions are registered on this connection.
     pub(crate) held: RefCell<HashSet<String>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Presence {
+pub(crate) enum ScpPresence {
     Online,
     Idle,
     Offline,
@@ -77,7 +77,7 @@ pub(crate) enum Presence {
 
 /// The part of an endpoint's state that is lost when the server restarts.
 #[derive(Default)]
-pub(crate) struct Live {
+pub(crate) struct ScpEndpointLiveState {
     pub(crate) connections: u32,
     /// The time until which the endpoint counts as present after a server restart.
     pub(crate) grace: Ms,
@@ -89,11 +89,11 @@ pub(crate) struct Live {
     /// The hop count of the last message that the endpoint read, and when it read it.
     pub(crate) received: Option<(u64, Ms)>,
     /// The presence that was last reported to watchers.
-    pub(crate) told: Option<Presence>,
+    pub(crate) told: Option<ScpPresence>,
     pub(crate) seat: Option<WorkerSessionFile>,
 }
 
-impl Live {
+impl ScpEndpointLiveState {
     /// Returns the hop count of the last message that the endpoint read, if it read it recently.
     pub(crate) fn causal_hop(&self, now: Ms) -> Option<u64> {
         self.received
@@ -101,30 +101,38 @@ impl Live {
             .map(|(hop, _)| hop)
     }
 
-    fn presence(&self, row: &Endpoint, now: Ms) -> Presence {
+    fn presence(&self, row: &ScpEndpoint, now: Ms) -> ScpPresence {
         let is_within = |at: Ms, seconds: u64| now.since(at) < seconds * 1_000;
         let is_hooked = |seconds| row.hook_at.is_some_and(|at| is_within(at, seconds));
         let is_connected = self.connections > 0;
         if row.is_gone {
-            Presence::Offline
+            ScpPresence::Offline
         } else if (is_connected && is_within(row.last_seen, ONLINE_WITHIN_S))
             || is_hooked(HOOK_ONLINE_S)
         {
-            Presence::Online
+            ScpPresence::Online
         } else if is_connected || is_hooked(HOOK_IDLE_S) || self.grace > now {
-            Presence::Idle
+            ScpPresence::Idle
         } else {
-            Presence::Offline
+            ScpPresence::Offline
         }
     }
 }
 
-impl Broker {
-    pub(crate) fn load(options: Options, about: About, db: Db) -> Result<Self> {
+impl ScpBroker {
+    pub(crate) fn load(
+        options: ScpServerOptions,
+        about: ScpBrokerInfo,
+        db: ScpDatabase,
+    ) -> ScpResult<Self> {
         let rows = db.endpoints()?;
         let grace = wall().plus(RESTART_GRACE_S * 1_000);
         let present = rows.iter().filter(|row| row.is_present);
-        let live = present.map(|row| (row.id.clone(), Live { grace, ..Live::default() })).collect();
+        let live = present
+            .map(|row| {
+                (row.id.clone(), ScpEndpointLiveState { grace, ..ScpEndpointLiveState::default() })
+            })
+            .collect();
         Ok(Self {
             options,
             about,
@@ -142,43 +150,43 @@ impl Broker {
         })
     }
 
-    pub(crate) fn endpoint(&self, id: &str) -> Result<Endpoint> {
-        self.endpoints.borrow().get(id).cloned().ok_or_else(Error::not_found)
+    pub(crate) fn endpoint(&self, id: &str) -> ScpResult<ScpEndpoint> {
+        self.endpoints.borrow().get(id).cloned().ok_or_else(ScpError::not_found)
     }
 
     /// Returns the person's endpoint, which exists once the daemon has answered.
-    pub(crate) fn human(&self) -> Result<Endpoint> {
-        self.endpoint(HUMAN).map_err(|_| Error::unavailable())
+    pub(crate) fn human(&self) -> ScpResult<ScpEndpoint> {
+        self.endpoint(HUMAN).map_err(|_| ScpError::unavailable())
     }
 
     /// Returns the endpoints that are not gone and pass `test`, the oldest first.
-    pub(crate) fn endpoints(&self, test: impl Fn(&Endpoint) -> bool) -> Vec<Endpoint> {
+    pub(crate) fn endpoints(&self, test: impl Fn(&ScpEndpoint) -> bool) -> Vec<ScpEndpoint> {
         self.endpoints.borrow().values().filter(|row| !row.is_gone && test(row)).cloned().collect()
     }
 
-    pub(crate) fn named(&self, handle: &SessionName) -> Option<Endpoint> {
+    pub(crate) fn named(&self, handle: &SessionName) -> Option<ScpEndpoint> {
         self.endpoints(|row| row.handle == *handle).pop()
     }
 
-    pub(crate) fn at(&self, address: &Address) -> Option<Endpoint> {
+    pub(crate) fn at(&self, address: &ScpAddress) -> Option<ScpEndpoint> {
         self.named(address.local_name()?)
     }
 
     /// Finds an endpoint by the address that a client wrote.
-    pub(crate) fn find(&self, address: &str) -> Result<Endpoint> {
-        self.at(&self.parse(address)?).ok_or_else(Error::not_found)
+    pub(crate) fn find(&self, address: &str) -> ScpResult<ScpEndpoint> {
+        self.at(&self.parse(address)?).ok_or_else(ScpError::not_found)
     }
 
-    pub(crate) fn parse(&self, address: &str) -> Result<Address> {
+    pub(crate) fn parse(&self, address: &str) -> ScpResult<ScpAddress> {
         self.link()?.device.parse(address)
     }
 
-    pub(crate) fn show(&self, address: &Address) -> String {
+    pub(crate) fn show(&self, address: &ScpAddress) -> String {
         address.shown(self.options.protocol)
     }
 
     /// Returns an endpoint's id, or a stable one for a session that is no endpoint.
-    pub(crate) fn id_of(&self, address: &Address) -> Result<String> {
+    pub(crate) fn id_of(&self, address: &ScpAddress) -> ScpResult<String> {
         match self.at(address) {
             Some(row) => Ok(row.id),
             None => Ok(derived_id("ep", Ms(0), self.link()?.device.full(address).as_str())),
@@ -186,36 +194,36 @@ impl Broker {
     }
 
     /// Returns the ids of an endpoint's ancestors, the nearest first.
-    pub(crate) fn ancestors(&self, row: &Endpoint) -> Vec<String> {
+    pub(crate) fn ancestors(&self, row: &ScpEndpoint) -> Vec<String> {
         let parent = |id: &String| self.endpoints.borrow().get(id)?.parent.clone();
         std::iter::successors(row.parent.clone(), parent).take(DEPTH_MAX + 1).collect()
     }
 
     /// Whether `row` is `root`, or descends from it.
-    pub(crate) fn is_within(&self, row: &Endpoint, root: &str) -> bool {
+    pub(crate) fn is_within(&self, row: &ScpEndpoint, root: &str) -> bool {
         row.id == root || self.ancestors(row).iter().any(|id| id == root)
     }
 
     /// Whether `actor` is the person at a terminal, the endpoint `id`, or one of its ancestors.
-    pub(crate) fn controls(&self, actor: &Endpoint, id: &str) -> bool {
+    pub(crate) fn controls(&self, actor: &ScpEndpoint, id: &str) -> bool {
         if actor.is_human() {
             return actor.is_at_terminal();
         }
         self.endpoint(id).is_ok_and(|row| self.is_within(&row, &actor.id))
     }
 
-    pub(crate) fn save(&self, row: &Endpoint) -> Result<()> {
+    pub(crate) fn save(&self, row: &ScpEndpoint) -> ScpResult<()> {
         self.db.write(|tx| store::put_endpoint(tx, row))?;
         self.remember(row);
         Ok(())
     }
 
     /// Changes an endpoint in memory only.
-    pub(crate) fn remember(&self, row: &Endpoint) {
+    pub(crate) fn remember(&self, row: &ScpEndpoint) {
         self.endpoints.borrow_mut().insert(row.id.clone(), row.clone());
     }
 
-    pub(crate) fn forget(&self, id: &str) -> Result<()> {
+    pub(crate) fn forget(&self, id: &str) -> ScpResult<()> {
         self.db.write(|tx| store::delete_endpoint(tx, id))?;
         self.endpoints.borrow_mut().remove(id);
         self.live.borrow_mut().remove(id);
@@ -223,7 +231,7 @@ impl Broker {
     }
 
     /// Deletes the absent endpoints that were last seen before `time`.
-    pub(crate) fn forget_before(&self, time: Ms) -> Result<()> {
+    pub(crate) fn forget_before(&self, time: Ms) -> ScpResult<()> {
         self.db
             .endpoints()?
             .iter()
@@ -238,39 +246,39 @@ impl Broker {
     }
 
     /// Changes an endpoint durably.
-    pub(crate) fn update(&self, id: &str, change: impl FnOnce(&mut Endpoint)) -> Result<()> {
+    pub(crate) fn update(&self, id: &str, change: impl FnOnce(&mut ScpEndpoint)) -> ScpResult<()> {
         let mut row = self.endpoint(id)?;
         change(&mut row);
         self.save(&row)
     }
 
-    pub(crate) fn live<T>(&self, id: &str, act: impl FnOnce(&mut Live) -> T) -> T {
+    pub(crate) fn live<T>(&self, id: &str, act: impl FnOnce(&mut ScpEndpointLiveState) -> T) -> T {
         act(self.live.borrow_mut().entry(id.to_owned()).or_default())
     }
 
-    pub(crate) fn presence(&self, row: &Endpoint) -> Presence {
-        let of = |row: &Endpoint| self.live(&row.id, |live| live.presence(row, wall()));
+    pub(crate) fn presence(&self, row: &ScpEndpoint) -> ScpPresence {
+        let of = |row: &ScpEndpoint| self.live(&row.id, |live| live.presence(row, wall()));
         // A subagent runs in its root's process, and ends with it.
         if row.is_subagent()
             && let Some(id) = &row.parent
-            && self.endpoint(id).is_ok_and(|root| of(&root) == Presence::Offline)
+            && self.endpoint(id).is_ok_and(|root| of(&root) == ScpPresence::Offline)
         {
-            Presence::Offline
+            ScpPresence::Offline
         } else {
             of(row)
         }
     }
 
-    pub(crate) fn link(&self) -> Result<Rc<Link>> {
-        self.link.borrow().clone().ok_or_else(Error::unavailable)
+    pub(crate) fn link(&self) -> ScpResult<Rc<ScpDaemonLink>> {
+        self.link.borrow().clone().ok_or_else(ScpError::unavailable)
     }
 
     /// Calls the daemon.
-    pub(crate) async fn call<C: Call>(&self, params: &C::Params) -> Result<C::Result> {
+    pub(crate) async fn call<C: Call>(&self, params: &C::Params) -> ScpResult<C::Result> {
         Ok(self.link()?.client.call::<C>(params).await?)
     }
 
-    pub(crate) fn audit(&self, entry: &Entry) -> Result<()> {
+    pub(crate) fn audit(&self, entry: &ScpAuditEntry) -> ScpResult<()> {
         Ok(self.db.write(|tx| store::audit(tx, entry))?)
     }
 
@@ -281,7 +289,7 @@ impl Broker {
 
     /// Waits for a change, for at most a second. Returns `false` if `until` has passed or the
     /// client has disconnected.
-    pub(crate) async fn wait(&self, connection: &Connection, until: Instant) -> bool {
+    pub(crate) async fn wait(&self, connection: &ScpConnection, until: Instant) -> bool {
         if Instant::now() >= until || connection.is_closing() {
             return false;
         }
@@ -297,13 +305,13 @@ mod tests {
 
     #[test]
     fn presence_fades_with_the_time_since_the_last_call_or_hook() {
-        let mut row = Endpoint::new("api".parse().unwrap(), "codex").unwrap();
-        let connected = Live { connections: 1, ..Live::default() };
-        assert_eq!(connected.presence(&row, Ms(59_999)), Presence::Online);
-        assert_eq!(connected.presence(&row, Ms(60_000)), Presence::Idle);
+        let mut row = ScpEndpoint::new("api".parse().unwrap(), "codex").unwrap();
+        let connected = ScpEndpointLiveState { connections: 1, ..ScpEndpointLiveState::default() };
+        assert_eq!(connected.presence(&row, Ms(59_999)), ScpPresence::Online);
+        assert_eq!(connected.presence(&row, Ms(60_000)), ScpPresence::Idle);
         row.hook_at = Some(Ms(0));
-        let hooked =
-            [299_999, 300_000, 1_800_000].map(|now| Live::default().presence(&row, Ms(now)));
-        assert_eq!(hooked, [Presence::Online, Presence::Idle, Presence::Offline]);
+        let hooked = [299_999, 300_000, 1_800_000]
+            .map(|now| ScpEndpointLiveState::default().presence(&row, Ms(now)));
+        assert_eq!(hooked, [ScpPresence::Online, ScpPresence::Idle, ScpPresence::Offline]);
     }
 }

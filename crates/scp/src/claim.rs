@@ -10,61 +10,61 @@ use messaging_core::ids::{ClientKind, GroupName};
 use messaging_runtime::clock::wall;
 use serde::Deserialize;
 
-use crate::audit::{Detail, Entry};
-use crate::broker::{Broker, Presence};
-use crate::error::{Error, Result};
+use crate::audit::{ScpAuditDetail, ScpAuditEntry};
+use crate::broker::{ScpBroker, ScpPresence};
+use crate::error::{ScpError, ScpResult};
 use crate::limits::HOOK_ENDED_GRACE_S;
-use crate::origin::{self, Origin};
-use crate::params::{self, Labels, Unsupported};
+use crate::origin::{self, ScpClientProcess};
+use crate::params::{self, ScpLabels, ScpUnsupportedParam};
 use crate::protocol::hash;
-use crate::rules::{self, Cap, Preset, Selectors, standing};
-use crate::store::{Endpoint, Grant};
+use crate::rules::{self, ScpScopeCap, ScpScopePreset, ScpSelectorList, standing};
+use crate::store::{ScpEndpoint, ScpEndpointGrant};
 use crate::{grants, groups, link};
 
 pub(crate) use subagent::session_key as subagent_session;
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Claim {
+pub(crate) struct ScpEndpointClaim {
     handle: Option<String>,
     harness: Option<String>,
     model: Option<String>,
     cwd: Option<String>,
-    labels: Labels,
+    labels: ScpLabels,
     session: Option<String>,
     harness_session: Option<String>,
     process: Option<String>,
     lineage: Vec<String>,
     grant: Option<String>,
     pub(crate) exact: bool,
-    subagent: Option<subagent::Subagent>,
-    scope: Option<Preset>,
-    allow: Selectors,
-    groups: groups::Names,
-    r#in: Unsupported,
-    out: Unsupported,
+    subagent: Option<subagent::ScpSubagentClaim>,
+    scope: Option<ScpScopePreset>,
+    allow: ScpSelectorList,
+    groups: groups::ScpGroupNames,
+    r#in: ScpUnsupportedParam,
+    out: ScpUnsupportedParam,
 }
 
-pub(crate) struct Claimed {
+pub(crate) struct ScpClaimedEndpoint {
     pub(crate) id: String,
     /// Another process holds the endpoint.
     pub(crate) is_foreign: bool,
 }
 
-impl Claim {
+impl ScpEndpointClaim {
     /// Builds the claim for an agent's shell that has only a grant.
     pub(crate) fn of_shell(grant: String, lineage: Vec<String>, cwd: Option<String>) -> Self {
         Self { grant: Some(grant), lineage, cwd, ..Self::default() }
     }
 
     /// Checks the claim, and returns the endpoint that it would create.
-    fn endpoint(&self, is_hook: bool) -> Result<Endpoint> {
+    fn endpoint(&self, is_hook: bool) -> ScpResult<ScpEndpoint> {
         self.r#in.refuse("in")?;
         self.out.refuse("out")?;
         let harness = self.harness.as_deref().unwrap_or("cli");
         if ClientKind::parse(harness).is_err() || harness.contains(['.', '_']) || harness.len() > 32
         {
-            return Err(Error::invalid(
+            return Err(ScpError::invalid(
                 "harness must have 1 to 32 lowercase letters, digits or `-`",
             ));
         }
@@ -75,7 +75,7 @@ impl Claim {
                 .flatten(),
         )?;
         self.model.iter().chain(&self.cwd).try_for_each(|text| params::refuse_secret(text))?;
-        let mut row = Endpoint {
+        let mut row = ScpEndpoint {
             model: self.model.clone(),
             cwd: self.cwd.clone(),
             labels: self.labels.clone(),
@@ -84,10 +84,10 @@ impl Claim {
             process: self.process.clone(),
             last_seen: wall(),
             hook_at: is_hook.then(wall),
-            ..Endpoint::new(params::handle(self.handle.as_deref().unwrap_or(harness))?, harness)?
+            ..ScpEndpoint::new(params::handle(self.handle.as_deref().unwrap_or(harness))?, harness)?
         };
-        if let Some(own_rules) =
-            Preset::with_allow(self.scope, &self.allow)?.and_then(|preset| Cap::of(&row.id, preset))
+        if let Some(own_rules) = ScpScopePreset::with_allow(self.scope, &self.allow)?
+            .and_then(|preset| ScpScopeCap::of(&row.id, preset))
         {
             row.set_cap(own_rules);
         }
@@ -96,7 +96,7 @@ impl Claim {
 
     /// Whether the claim comes from the same harness as `spender`, the endpoint that redeemed the
     /// grant.
-    fn is_from(&self, spender: &Endpoint, wish: &Endpoint) -> bool {
+    fn is_from(&self, spender: &ScpEndpoint, wish: &ScpEndpoint) -> bool {
         match &spender.process {
             Some(process) if !self.lineage.is_empty() || self.process.is_some() => {
                 self.process.as_ref() == Some(process) || self.lineage.contains(process)
@@ -111,21 +111,21 @@ impl Claim {
 
 /// Finds or creates the endpoint for a claim. The caller must hold the `claiming` lock.
 pub(crate) async fn claim(
-    broker: &Rc<Broker>,
-    origin: &Origin<'_>,
-    claim: &Claim,
+    broker: &Rc<ScpBroker>,
+    origin: &ScpClientProcess<'_>,
+    claim: &ScpEndpointClaim,
     is_hook: bool,
-) -> Result<Claimed> {
+) -> ScpResult<ScpClaimedEndpoint> {
     let mut wish = claim.endpoint(is_hook)?;
     origin.verify(&mut wish);
     let of_session =
         broker.endpoints(|row| row.session.is_some() && row.session == wish.session).pop();
-    let of_session = of_session.filter(|row| broker.presence(row) != Presence::Offline);
+    let of_session = of_session.filter(|row| broker.presence(row) != ScpPresence::Offline);
     if let Some(subagent) = &claim.subagent {
         let root = of_session.or_else(|| origin::first_holder(broker, &claim.lineage));
         let root = root.filter(|root| is_hook && root.process == wish.process);
         let root = root.ok_or_else(|| {
-            Error::unauthorized("only a hook of the root's own process claims a subagent")
+            ScpError::unauthorized("only a hook of the root's own process claims a subagent")
         })?;
         origin.check_asserted(&root)?;
         return subagent::claim(broker, origin, &root, subagent, wish).await;
@@ -141,7 +141,7 @@ pub(crate) async fn claim(
         return join(broker, spender, &wish).await;
     }
     let presented = presented.filter(|grant| grant.is_redeemable(wall()));
-    let is_free = |row: &Endpoint| {
+    let is_free = |row: &ScpEndpoint| {
         is_hook
             || (row.process == wish.process && broker.live(&row.id, |live| live.connections) == 0)
     };
@@ -161,12 +161,12 @@ pub(crate) async fn claim(
 /// Sets a new endpoint's parent. Returns the grant that the endpoint redeems: the presented one, or
 /// one that is bound to a process in the claim's lineage (its ancestor processes).
 fn position(
-    broker: &Broker,
-    origin: &Origin<'_>,
-    claim: &Claim,
-    presented: Option<Grant>,
-    wish: &mut Endpoint,
-) -> Result<Option<Grant>> {
+    broker: &ScpBroker,
+    origin: &ScpClientProcess<'_>,
+    claim: &ScpEndpointClaim,
+    presented: Option<ScpEndpointGrant>,
+    wish: &mut ScpEndpoint,
+) -> ScpResult<Option<ScpEndpointGrant>> {
     let (above, bound) = anchor(broker, claim)?;
     let above = match origin.confinement() {
         Some(root) => above.filter(|above| broker.is_within(above, &root.id)).or(Some(root)),
@@ -176,20 +176,27 @@ fn position(
 
     if claim.grant.is_some() && presented.is_none() {
         let above = above
-            .ok_or_else(|| Error::unauthorized("grant refused: it is unknown, spent or over"))?;
-        broker.audit(&Entry::new("grant_ignored", above.address(), Detail::default()))?;
+            .ok_or_else(|| ScpError::unauthorized("grant refused: it is unknown, spent or over"))?;
+        broker.audit(&ScpAuditEntry::new(
+            "grant_ignored",
+            above.address(),
+            ScpAuditDetail::default(),
+        ))?;
         return Ok(None);
     }
     let name = presented.as_ref().and_then(|grant| grant.name.as_ref());
     if claim.handle.is_some() && name.is_some_and(|name| *name != wish.handle) {
-        return Err(Error::unauthorized("grant refused: it is for another name"));
+        return Err(ScpError::unauthorized("grant refused: it is for another name"));
     }
 
     let Some(grant) = presented.or(bound) else { return Ok(None) };
     let under = broker.endpoint(&grant.under).ok().filter(|under| !under.is_gone);
-    let under = under.ok_or_else(|| Error::unauthorized("grant refused: its parent has ended"))?;
+    let under =
+        under.ok_or_else(|| ScpError::unauthorized("grant refused: its parent has ended"))?;
     if !under.is_human() && above.is_some_and(|above| !broker.is_within(&under, &above.id)) {
-        return Err(Error::unauthorized("grant refused: it places the claim outside its lineage"));
+        return Err(ScpError::unauthorized(
+            "grant refused: it places the claim outside its lineage",
+        ));
     }
 
     wish.parent = Some(under.id);
@@ -198,7 +205,7 @@ fn position(
         wish.handle = name.clone();
     }
     if let Some(scope) = grant.scope {
-        wish.set_cap(Cap { by: grant.issuer.clone(), scope, preset: grant.preset });
+        wish.set_cap(ScpScopeCap { by: grant.issuer.clone(), scope, preset: grant.preset });
     }
     wish.labels.extend(grant.labels.clone());
     params::check_labels(&wish.labels)?;
@@ -207,7 +214,10 @@ fn position(
 
 /// Walks up a claim's ancestor processes. Returns the nearest agent, and any unspent grant that is
 /// bound to one of the processes on the way.
-fn anchor(broker: &Broker, claim: &Claim) -> Result<(Option<Endpoint>, Option<Grant>)> {
+fn anchor(
+    broker: &ScpBroker,
+    claim: &ScpEndpointClaim,
+) -> ScpResult<(Option<ScpEndpoint>, Option<ScpEndpointGrant>)> {
     let grants = if claim.lineage.is_empty() { Vec::new() } else { broker.db.open_grants()? };
     let mut unspent = None;
     for key in origin::placing(&claim.lineage).filter(|key| Some(*key) != claim.process.as_ref()) {
@@ -215,7 +225,7 @@ fn anchor(broker: &Broker, claim: &Claim) -> Result<(Option<Endpoint>, Option<Gr
         unspent = unspent.or_else(|| bound().find(|grant| grant.is_redeemable(wall())).cloned());
         // Another process of the same worker is placed below that worker, even though it does not
         // have the grant's token.
-        let spender = |grant: &Grant| {
+        let spender = |grant: &ScpEndpointGrant| {
             broker.endpoint(grant.spender.as_ref()?).ok().filter(|row| !row.is_gone)
         };
         let worker = || if unspent.is_none() { bound().find_map(spender) } else { None };
@@ -229,12 +239,12 @@ fn anchor(broker: &Broker, claim: &Claim) -> Result<(Option<Endpoint>, Option<Gr
 /// Creates an endpoint, and gives it the groups and allow list entries from its claim and its
 /// grant.
 async fn create(
-    broker: &Rc<Broker>,
-    origin: &Origin<'_>,
-    claim: &Claim,
-    grant: Option<Grant>,
-    mut wish: Endpoint,
-) -> Result<Claimed> {
+    broker: &Rc<ScpBroker>,
+    origin: &ScpClientProcess<'_>,
+    claim: &ScpEndpointClaim,
+    grant: Option<ScpEndpointGrant>,
+    mut wish: ScpEndpoint,
+) -> ScpResult<ScpClaimedEndpoint> {
     rules::inherit(broker, &mut wish).await?;
     let granted = grant.as_ref().map_or(&[][..], |grant| &grant.groups);
     let asked: Vec<GroupName> =
@@ -243,7 +253,8 @@ async fn create(
     if grant.is_none() {
         rules::check_exist(broker, &allowed).await?;
     }
-    let wanted = place::Wanted { grant: grant.as_ref(), groups: &asked, is_exact: claim.exact };
+    let wanted =
+        place::ScpClaimOptions { grant: grant.as_ref(), groups: &asked, is_exact: claim.exact };
     let id = place::place(broker, origin, wish, &wanted).await?;
     let row = link::register(broker, &id).await?;
     groups::join(broker, &row, &row.id, &asked).await?;
@@ -255,20 +266,24 @@ async fn create(
     standing::give(broker, &id, by, allowed)?;
     standing::prune(broker).await?;
     standing::fill(broker, &row.handle).await?;
-    Ok(Claimed { id, is_foreign: false })
+    Ok(ScpClaimedEndpoint { id, is_foreign: false })
 }
 
-fn is_foreign(row: &Endpoint, wish: &Endpoint) -> bool {
+fn is_foreign(row: &ScpEndpoint, wish: &ScpEndpoint) -> bool {
     wish.process.is_some()
         && row.process != wish.process
         && row.process.as_deref().is_some_and(origin::is_alive)
 }
 
 /// Joins an endpoint that exists. Its scope can only become narrower.
-async fn join(broker: &Broker, mut row: Endpoint, wish: &Endpoint) -> Result<Claimed> {
+async fn join(
+    broker: &ScpBroker,
+    mut row: ScpEndpoint,
+    wish: &ScpEndpoint,
+) -> ScpResult<ScpClaimedEndpoint> {
     let id = row.id.clone();
     if is_foreign(&row, wish) {
-        return Ok(Claimed { id, is_foreign: true });
+        return Ok(ScpClaimedEndpoint { id, is_foreign: true });
     }
     let has_moved = wish.process.is_some() && row.process != wish.process;
     let has_ended = broker
@@ -295,10 +310,12 @@ async fn join(broker: &Broker, mut row: Endpoint, wish: &Endpoint) -> Result<Cla
     } else {
         broker.remember(&row);
     }
-    let is_narrower = |cap: &&Cap| row.scope.is_none_or(|scope| cap.scope < scope);
+    let is_narrower = |cap: &&ScpScopeCap| row.scope.is_none_or(|scope| cap.scope < scope);
     if let Some(cap) = wish.caps.iter().find(|cap| cap.by == wish.id).filter(is_narrower) {
-        rules::change(broker, &id, |row| row.set_cap(Cap { by: id.clone(), ..cap.clone() }))
-            .await?;
+        rules::change(broker, &id, |row| {
+            row.set_cap(ScpScopeCap { by: id.clone(), ..cap.clone() })
+        })
+        .await?;
     }
-    Ok(Claimed { id, is_foreign: false })
+    Ok(ScpClaimedEndpoint { id, is_foreign: false })
 }

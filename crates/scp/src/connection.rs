@@ -10,11 +10,11 @@ use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::spawn_local;
 use tokio::time::{Duration, sleep, timeout};
 
-use crate::broker::Broker;
-use crate::error::{Error, Kind};
-use crate::fleet::{Event, Notification};
-use crate::frame::{self, Request};
-use crate::hello::{Binding, Mode};
+use crate::broker::ScpBroker;
+use crate::error::{ScpError, ScpErrorKind};
+use crate::fleet::{ScpWatchEvent, ScpWatchNotification};
+use crate::frame::{self, ScpRequest};
+use crate::hello::{ScpConnectionMode, ScpEndpointBinding};
 use crate::{link, methods};
 
 const LINE_BYTES: usize = 256 * 1_024;
@@ -22,10 +22,10 @@ const LINE_TIME: Duration = Duration::from_secs(30);
 const REQUESTS: u32 = 32;
 const OUTPUT_BYTES: usize = 4 << 20;
 
-pub(crate) struct Connection {
+pub(crate) struct ScpConnection {
     /// The client's process, as the kernel reports it.
     pub(crate) pid: Option<u32>,
-    pub(crate) binding: RefCell<Option<Binding>>,
+    pub(crate) binding: RefCell<Option<ScpEndpointBinding>>,
     /// The lines to write to the client. An empty string ends the output.
     output: mpsc::UnboundedSender<String>,
     queued: Cell<usize>,
@@ -33,7 +33,7 @@ pub(crate) struct Connection {
     overflow: Notify,
 }
 
-impl Connection {
+impl ScpConnection {
     pub(crate) fn is_closing(&self) -> bool {
         self.is_closing.get()
     }
@@ -48,18 +48,22 @@ impl Connection {
     }
 
     /// Sends a notification. Returns `false` if the watcher has fallen behind, and tells it so instead.
-    pub(crate) fn notify(&self, event: &Event<'_>) -> bool {
+    pub(crate) fn notify(&self, event: &ScpWatchEvent<'_>) -> bool {
         let queued_bytes = self.queued.get();
         let keeps_up = queued_bytes <= OUTPUT_BYTES / 2;
-        let lagged = Event::Lagged { queued_bytes };
-        self.write(frame::notification(Notification::now(if keeps_up { event } else { &lagged })));
+        let lagged = ScpWatchEvent::Lagged { queued_bytes };
+        self.write(frame::notification(ScpWatchNotification::now(if keeps_up {
+            event
+        } else {
+            &lagged
+        })));
         keeps_up
     }
 }
 
-pub(crate) async fn serve(broker: Rc<Broker>, stream: LocalStream) {
+pub(crate) async fn serve(broker: Rc<ScpBroker>, stream: LocalStream) {
     let (output, mut lines) = mpsc::unbounded_channel::<String>();
-    let connection = Rc::new(Connection {
+    let connection = Rc::new(ScpConnection {
         pid: local::peer(&stream),
         binding: RefCell::default(),
         output,
@@ -101,8 +105,8 @@ pub(crate) async fn serve(broker: Rc<Broker>, stream: LocalStream) {
     let _idle = room.acquire_many(REQUESTS).await;
     reading.abort();
     drop(writer);
-    if let Some(Binding { endpoint, mode, is_counted }) = connection.binding.take()
-        && (is_counted || mode == Mode::Hook)
+    if let Some(ScpEndpointBinding { endpoint, mode, is_counted }) = connection.binding.take()
+        && (is_counted || mode == ScpConnectionMode::Hook)
     {
         broker.live(&endpoint, |live| {
             live.connections = live.connections.saturating_sub(is_counted.into())
@@ -112,8 +116,8 @@ pub(crate) async fn serve(broker: Rc<Broker>, stream: LocalStream) {
 }
 
 async fn read(
-    broker: Rc<Broker>,
-    connection: Rc<Connection>,
+    broker: Rc<ScpBroker>,
+    connection: Rc<ScpConnection>,
     mut reader: BufReader<ReadHalf>,
     room: Arc<Semaphore>,
 ) {
@@ -122,18 +126,20 @@ async fn read(
         let mut limited = (&mut reader).take(LINE_BYTES as u64 + 1);
         if timeout(LINE_TIME, limited.read_until(b'\n', &mut line)).await.is_err() {
             connection
-                .write(frame::bad_line(&Error::invalid("a line must be complete within 30 s")));
+                .write(frame::bad_line(&ScpError::invalid("a line must be complete within 30 s")));
             break;
         }
         if line.strip_suffix(b"\n").unwrap_or(&line).len() > LINE_BYTES {
-            connection.write(frame::bad_line(&Kind::TooLarge.error("a line has at most 256 KiB")));
+            connection.write(frame::bad_line(
+                &ScpErrorKind::TooLarge.error("a line has at most 256 KiB"),
+            ));
             break;
         }
         if line.trim_ascii().is_empty() {
             continue;
         }
 
-        let Request { id, method, params } = match Request::parse(&line) {
+        let ScpRequest { id, method, params } = match ScpRequest::parse(&line) {
             Ok(request) => request,
             Err(response) => {
                 connection.write(response);
@@ -171,24 +177,24 @@ mod tests {
     use tokio::time::Instant;
 
     use super::*;
-    use crate::broker::About;
-    use crate::store::Db;
-    use crate::{Options, Protocol};
+    use crate::broker::ScpBrokerInfo;
+    use crate::store::ScpDatabase;
+    use crate::{ScpProtocolRevision, ScpServerOptions};
 
     #[tokio::test(start_paused = true)]
     async fn a_slow_line_is_refused_after_30_seconds() {
         let home = tempfile::tempdir().unwrap();
-        let options = Options {
+        let options = ScpServerOptions {
             home: home.path().to_owned(),
             place: Place::home(home.path()),
-            protocol: Protocol::Scp,
+            protocol: ScpProtocolRevision::Scp,
             folder: None,
             ignores_policy: false,
             mailbox: Box::new(|| None),
             log: JsonLogger::to(LogSeverity::Error, std::io::sink()),
         };
-        let db = Db::open(&home.path().join("db")).unwrap();
-        let broker = Rc::new(Broker::load(options, About::default(), db).unwrap());
+        let db = ScpDatabase::open(&home.path().join("db")).unwrap();
+        let broker = Rc::new(ScpBroker::load(options, ScpBrokerInfo::default(), db).unwrap());
         let (mut client, server) = LocalStream::pair().unwrap();
         client.write_all(b"{").await.unwrap();
         let began = Instant::now();

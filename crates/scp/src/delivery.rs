@@ -11,27 +11,28 @@ use messaging_ipc::scalars::True;
 use messaging_ipc::shapes::{ConsentClass, InboxItem, Kinship, TaskOrMessage};
 use messaging_runtime::clock::wall;
 
-use crate::address::{Address, MAILBOX};
-use crate::broker::Broker;
+use crate::address::{MAILBOX, ScpAddress};
+use crate::broker::ScpBroker;
 use crate::envelope::{
-    Attachment, Body, Claims, DataClass, Envelope, Extension, MessageKind, PLAIN_TEXT, Sender,
+    PLAIN_TEXT, ScpAttachment, ScpDataClass, ScpEnvelope, ScpMessageBody, ScpMessageKind,
+    ScpMessageMetadata, ScpSender, ScpSenderClaims,
 };
-use crate::error::{Result, if_found};
-use crate::fleet::{self, Event};
+use crate::error::{ScpResult, if_found};
+use crate::fleet::{self, ScpWatchEvent};
 use crate::limits::{ATTACHMENTS, HOP_MAX, WEEK_S};
-use crate::protocol::{Timestamp, derived_id, is_message_id, new_id};
-use crate::store::{self, Delivery, Endpoint, SYSTEM, Sent};
+use crate::protocol::{ScpTimestamp, derived_id, is_message_id, new_id};
+use crate::store::{self, SYSTEM, ScpDelivery, ScpEndpoint, ScpSentCopy};
 
-/// The daemon's record of a message. The sender writes the message's [`Extension`], but cannot
+/// The daemon's record of a message. The sender writes the message's [`ScpMessageMetadata`], but cannot
 /// forge `from` and `relation`.
-pub(crate) struct Mail<'a> {
+pub(crate) struct ScpIncomingMail<'a> {
     pub(crate) envelope: Ulid,
-    pub(crate) from: Address,
+    pub(crate) from: ScpAddress,
     pub(crate) message_id: &'a str,
     pub(crate) context: &'a str,
     pub(crate) reply_to: Option<Ulid>,
     /// Its kind, unless the extension has one.
-    pub(crate) kind: MessageKind,
+    pub(crate) kind: ScpMessageKind,
     pub(crate) requires_reply: bool,
     pub(crate) relation: Option<Kinship>,
     pub(crate) task: Option<Ulid>,
@@ -40,7 +41,11 @@ pub(crate) struct Mail<'a> {
 }
 
 /// Records an item that has reached an endpoint's session as a delivery with a sequence number.
-pub(crate) async fn arrived(broker: &Broker, row: &Endpoint, item: &InboxItem) -> Result<()> {
+pub(crate) async fn arrived(
+    broker: &ScpBroker,
+    row: &ScpEndpoint,
+    item: &InboxItem,
+) -> ScpResult<()> {
     let agent = item.from.agent.clone().map_or_else(|| MAILBOX.parse(), Ok)?;
     let from =
         broker.link()?.device.address(item.from.person.clone(), item.from.label.clone(), agent);
@@ -55,13 +60,13 @@ pub(crate) async fn arrived(broker: &Broker, row: &Endpoint, item: &InboxItem) -
 
     let is_task = item.kind == TaskOrMessage::Task;
     let kind = if item.reply_to.is_some() {
-        MessageKind::Reply
+        ScpMessageKind::Reply
     } else if is_task || item.require_reply.is_some() {
-        MessageKind::Request
+        ScpMessageKind::Request
     } else {
-        MessageKind::Message
+        ScpMessageKind::Message
     };
-    let mail = Mail {
+    let mail = ScpIncomingMail {
         envelope: item.id,
         from,
         message_id,
@@ -79,7 +84,7 @@ pub(crate) async fn arrived(broker: &Broker, row: &Endpoint, item: &InboxItem) -
         broker,
         row,
         &mail,
-        &entry.message.as_ref().map(Extension::of).unwrap_or_default(),
+        &entry.message.as_ref().map(ScpMessageMetadata::of).unwrap_or_default(),
     )?;
 
     let (_, is_new) = broker.db.write(|tx| store::deliver(tx, &delivery))?;
@@ -90,12 +95,12 @@ pub(crate) async fn arrived(broker: &Broker, row: &Endpoint, item: &InboxItem) -
 }
 
 pub(crate) fn describe(
-    broker: &Broker,
-    to: &Endpoint,
-    mail: &Mail<'_>,
-    extension: &Extension,
-) -> Result<Delivery> {
-    let Mail { envelope, message_id, context, sent_at, .. } = *mail;
+    broker: &ScpBroker,
+    to: &ScpEndpoint,
+    mail: &ScpIncomingMail<'_>,
+    extension: &ScpMessageMetadata,
+) -> ScpResult<ScpDelivery> {
+    let ScpIncomingMail { envelope, message_id, context, sent_at, .. } = *mail;
     let is_taken =
         broker.db.by_id(&to.id, message_id)?.is_some_and(|other| other.envelope != envelope)
             || !broker.db.copies(&to.id, message_id)?.is_empty();
@@ -115,7 +120,7 @@ pub(crate) fn describe(
         _ => None,
     };
 
-    let head = Envelope {
+    let head = ScpEnvelope {
         seq: None,
         id: if is_message_id(message_id) && !is_taken {
             message_id.to_owned()
@@ -131,24 +136,24 @@ pub(crate) fn describe(
         kind: extension.kind.unwrap_or(mail.kind),
         from: sender(broker, &mail.from, extension)?,
         to: to.address(),
-        body: Body {
+        body: ScpMessageBody {
             text: None,
             mime: short(&extension.mime).unwrap_or_else(|| PLAIN_TEXT.to_owned()),
         },
         data_class: extension.data_class.unwrap_or_default(),
-        attachments: paths.map(|path| Attachment { path: path.clone() }).collect(),
+        attachments: paths.map(|path| ScpAttachment { path: path.clone() }).collect(),
         hop: extension.hop.unwrap_or(0).min(HOP_MAX),
-        created_at: Timestamp(sent_at),
-        expires_at: Timestamp(mail.expires.min(sent_at.plus(lifetime))),
+        created_at: ScpTimestamp(sent_at),
+        expires_at: ScpTimestamp(mail.expires.min(sent_at.plus(lifetime))),
         require_reply: True::when(mail.requires_reply),
         relation,
         parent_key: grant.and_then(|grant| grant.steer_key),
     };
-    Ok(Delivery { task: mail.task, ..Delivery::new(to, envelope, head) })
+    Ok(ScpDelivery { task: mail.task, ..ScpDelivery::new(to, envelope, head) })
 }
 
 /// Translates the daemon's relation. In SCP every ancestor is a parent, except above a spawned worker, whose parent is its spawner.
-fn relation(mail: &Mail<'_>, to: &Endpoint) -> Option<Kinship> {
+fn relation(mail: &ScpIncomingMail<'_>, to: &ScpEndpoint) -> Option<Kinship> {
     match mail.relation? {
         _ if mail.from.is_human() || to.is_human() => None,
         Kinship::Ancestor if to.keeper.is_none() => Some(Kinship::Parent),
@@ -160,24 +165,29 @@ fn short(word: &Option<String>) -> Option<String> {
     word.as_deref().map(|word| utf16_cut(word, 64).to_owned())
 }
 
-fn sender(broker: &Broker, from: &Address, extension: &Extension) -> Result<Sender> {
+fn sender(
+    broker: &ScpBroker,
+    from: &ScpAddress,
+    extension: &ScpMessageMetadata,
+) -> ScpResult<ScpSender> {
     // A sender is believed that it has no terminal, but not that it has one.
     let tty = extension.tty.filter(|tty| !tty);
     if let Some(row) = broker.at(from) {
-        return Ok(Endpoint { is_script: tty.is_some(), ..row }.sender());
+        return Ok(ScpEndpoint { is_script: tty.is_some(), ..row }.sender());
     }
-    let claims = Claims { harness: short(&extension.harness), model: short(&extension.model), tty };
-    let sender = Sender {
+    let claims =
+        ScpSenderClaims { harness: short(&extension.harness), model: short(&extension.model), tty };
+    let sender = ScpSender {
         human: True::when(from.is_human()),
-        ..Sender::local(broker.show(from), broker.id_of(from)?, claims)
+        ..ScpSender::local(broker.show(from), broker.id_of(from)?, claims)
     };
     let auth = |name: &str| format!("{}{name}", broker.options.protocol.pick("kyora-", ""));
     Ok(match from {
-        Address::Local(_) => sender,
-        Address::Own(label, _) => {
-            Sender { auth: auth("account+bridge"), machine: Some(label.to_string()), ..sender }
+        ScpAddress::Local(_) => sender,
+        ScpAddress::Own(label, _) => {
+            ScpSender { auth: auth("account+bridge"), machine: Some(label.to_string()), ..sender }
         }
-        Address::Other(person, label, _) => Sender {
+        ScpAddress::Other(person, label, _) => ScpSender {
             auth: auth("contact"),
             machine: Some(label.to_string()),
             user: person.to_string(),
@@ -188,33 +198,37 @@ fn sender(broker: &Broker, from: &Address, extension: &Extension) -> Result<Send
 }
 
 /// Builds a notice from the server itself. An endpoint gets at most one for each `about`.
-pub(crate) fn notice(to: &Endpoint, about: Ulid, thread: String, words: String) -> Delivery {
-    let head = Envelope {
+pub(crate) fn notice(to: &ScpEndpoint, about: Ulid, thread: String, words: String) -> ScpDelivery {
+    let head = ScpEnvelope {
         seq: None,
         id: new_id("msg"),
         thread,
         reply_to: None,
-        kind: MessageKind::Status,
-        from: Sender::local("me/relay".to_owned(), SYSTEM.to_owned(), Claims::default()),
+        kind: ScpMessageKind::Status,
+        from: ScpSender::local(
+            "me/relay".to_owned(),
+            SYSTEM.to_owned(),
+            ScpSenderClaims::default(),
+        ),
         to: to.address(),
-        body: Body { text: None, mime: PLAIN_TEXT.to_owned() },
-        data_class: DataClass::Public,
+        body: ScpMessageBody { text: None, mime: PLAIN_TEXT.to_owned() },
+        data_class: ScpDataClass::Public,
         attachments: Vec::new(),
         hop: 0,
-        created_at: Timestamp::now(),
-        expires_at: Timestamp(wall().plus(WEEK_S * 1_000)),
+        created_at: ScpTimestamp::now(),
+        expires_at: ScpTimestamp(wall().plus(WEEK_S * 1_000)),
         require_reply: None,
         relation: None,
         parent_key: None,
     };
-    Delivery { notice: Some(words), ..Delivery::new(to, about, head) }
+    ScpDelivery { notice: Some(words), ..ScpDelivery::new(to, about, head) }
 }
 
 /// Wakes the calls that wait for mail, and tells the watchers.
-pub(crate) fn announce(broker: &Broker, Delivery { head, endpoint, .. }: &Delivery) {
+pub(crate) fn announce(broker: &ScpBroker, ScpDelivery { head, endpoint, .. }: &ScpDelivery) {
     broker.wake();
     if let Ok(recipient) = broker.endpoint(endpoint) {
-        let event = Event::Message {
+        let event = ScpWatchEvent::Message {
             id: &head.id,
             thread: &head.thread,
             kind: head.kind,
@@ -228,11 +242,11 @@ pub(crate) fn announce(broker: &Broker, Delivery { head, endpoint, .. }: &Delive
 
 /// Records the stage of a message to another device. A refusal or an expiry becomes a notice to its sender.
 pub(crate) fn advanced(
-    broker: &Broker,
-    sent: Sent,
+    broker: &ScpBroker,
+    sent: ScpSentCopy,
     stage: Stage,
     code: Option<Code>,
-) -> Result<()> {
+) -> ScpResult<()> {
     broker.wake();
     if !sent.is_pending || matches!(stage, Stage::Accepted | Stage::Relayed | Stage::Held) {
         return Ok(());
@@ -246,7 +260,7 @@ pub(crate) fn advanced(
         if matches!(stage, Stage::Rejected | Stage::Expired) {
             store::deliver(tx, &notice)?;
         }
-        store::put_sent(tx, &Sent { is_pending: false, ..sent })
+        store::put_sent(tx, &ScpSentCopy { is_pending: false, ..sent })
     })?)
 }
 

@@ -4,16 +4,16 @@ use messaging_ipc::scalars::True;
 use messaging_ipc::shapes::{A2aObject, Kinship};
 use serde::{Deserialize, Serialize};
 
-use crate::protocol::Timestamp;
+use crate::protocol::ScpTimestamp;
 
-/// The member of a message's metadata that holds an [`Extension`].
+/// The member of a message's metadata that holds an [`ScpMessageMetadata`].
 pub(crate) const EXTENSION: &str = "urn:messaging:ext:scp:v1";
 pub(crate) const PLAIN_TEXT: &str = "text/plain";
 pub(crate) const LOCAL_AUTH: &str = "local-uid";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum MessageKind {
+pub(crate) enum ScpMessageKind {
     #[default]
     Message,
     Request,
@@ -23,7 +23,7 @@ pub(crate) enum MessageKind {
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum DataClass {
+pub(crate) enum ScpDataClass {
     #[default]
     Public,
     Private,
@@ -31,21 +31,21 @@ pub(crate) enum DataClass {
 
 /// A message as its recipient gets it. It is stored without `seq` and the body's text.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Envelope {
+pub(crate) struct ScpEnvelope {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) seq: Option<i64>,
     pub(crate) id: String,
     pub(crate) thread: String,
     pub(crate) reply_to: Option<String>,
-    pub(crate) kind: MessageKind,
-    pub(crate) from: Sender,
+    pub(crate) kind: ScpMessageKind,
+    pub(crate) from: ScpSender,
     pub(crate) to: String,
-    pub(crate) body: Body,
-    pub(crate) data_class: DataClass,
-    pub(crate) attachments: Vec<Attachment>,
+    pub(crate) body: ScpMessageBody,
+    pub(crate) data_class: ScpDataClass,
+    pub(crate) attachments: Vec<ScpAttachment>,
     pub(crate) hop: u64,
-    pub(crate) created_at: Timestamp,
-    pub(crate) expires_at: Timestamp,
+    pub(crate) created_at: ScpTimestamp,
+    pub(crate) expires_at: ScpTimestamp,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) require_reply: Option<True>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -54,19 +54,19 @@ pub(crate) struct Envelope {
     pub(crate) parent_key: Option<String>,
 }
 
-impl Envelope {
+impl ScpEnvelope {
     pub(crate) fn text(&self) -> &str {
         self.body.text.as_deref().unwrap_or_default()
     }
 }
 
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Sender {
+pub(crate) struct ScpSender {
     pub(crate) address: String,
     pub(crate) endpoint: String,
     pub(crate) user: String,
     pub(crate) auth: String,
-    pub(crate) claims: Claims,
+    pub(crate) claims: ScpSenderClaims,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) machine: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -75,8 +75,8 @@ pub(crate) struct Sender {
     pub(crate) human: Option<True>,
 }
 
-impl Sender {
-    pub(crate) fn local(address: String, endpoint: String, claims: Claims) -> Self {
+impl ScpSender {
+    pub(crate) fn local(address: String, endpoint: String, claims: ScpSenderClaims) -> Self {
         Self {
             address,
             endpoint,
@@ -91,7 +91,7 @@ impl Sender {
 }
 
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Claims {
+pub(crate) struct ScpSenderClaims {
     pub(crate) harness: Option<String>,
     pub(crate) model: Option<String>,
     /// `false` for the person's endpoint without a terminal.
@@ -100,7 +100,7 @@ pub(crate) struct Claims {
 }
 
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Body {
+pub(crate) struct ScpMessageBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) text: Option<String>,
     pub(crate) mime: String,
@@ -108,20 +108,20 @@ pub(crate) struct Body {
 
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(tag = "kind", rename = "path")]
-pub(crate) struct Attachment {
+pub(crate) struct ScpAttachment {
     pub(crate) path: String,
 }
 
 /// The SCP fields in a message's metadata. The sender writes them, so they cannot be trusted.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Extension {
+pub(crate) struct ScpMessageMetadata {
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) kind: Option<MessageKind>,
+    pub(crate) kind: Option<ScpMessageKind>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) mime: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) data_class: Option<DataClass>,
+    pub(crate) data_class: Option<ScpDataClass>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ttl_s: Option<u64>,
     pub(crate) attachments: Vec<String>,
@@ -139,7 +139,7 @@ pub(crate) struct Extension {
     pub(crate) reply_to: Option<String>,
 }
 
-impl Extension {
+impl ScpMessageMetadata {
     /// Returns a message's extension; the default if it has none, or a malformed one.
     pub(crate) fn of(message: &A2aObject) -> Self {
         let found = message.members().get("metadata").and_then(|metadata| metadata.get(EXTENSION));

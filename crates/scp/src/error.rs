@@ -6,10 +6,10 @@ use messaging_ipc::error::Reason;
 use messaging_ipc::scalars::Rule;
 use messaging_store::StoreError;
 
-pub(crate) type Result<T> = std::result::Result<T, Error>;
+pub(crate) type ScpResult<T> = std::result::Result<T, ScpError>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum ScpErrorKind {
     InvalidParams,
     /// Another agent has the name. A claim then tries the next one.
     NameTaken,
@@ -31,7 +31,7 @@ pub(crate) enum Kind {
     Internal,
 }
 
-impl Kind {
+impl ScpErrorKind {
     /// Returns SCP's code.
     pub(crate) fn code(self) -> &'static str {
         match self {
@@ -67,15 +67,15 @@ impl Kind {
         }
     }
 
-    pub(crate) fn error(self, message: impl Into<String>) -> Error {
+    pub(crate) fn error(self, message: impl Into<String>) -> ScpError {
         let retry_after = (self == Self::Unavailable).then_some(5);
-        Error { kind: self, message: message.into(), retry_after, recipient: None }
+        ScpError { kind: self, message: message.into(), retry_after, recipient: None }
     }
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Error {
-    pub(crate) kind: Kind,
+pub(crate) struct ScpError {
+    pub(crate) kind: ScpErrorKind,
     pub(crate) message: String,
     /// In seconds.
     pub(crate) retry_after: Option<u64>,
@@ -83,34 +83,34 @@ pub(crate) struct Error {
     pub(crate) recipient: Option<String>,
 }
 
-impl Error {
+impl ScpError {
     pub(crate) fn invalid(message: impl Into<String>) -> Self {
-        Kind::InvalidParams.error(message)
+        ScpErrorKind::InvalidParams.error(message)
     }
 
     pub(crate) fn unauthorized(message: impl Into<String>) -> Self {
-        Kind::Unauthorized.error(message)
+        ScpErrorKind::Unauthorized.error(message)
     }
 
     pub(crate) fn not_found() -> Self {
-        Kind::NotFound.error("no such endpoint, or it cannot be reached")
+        ScpErrorKind::NotFound.error("no such endpoint, or it cannot be reached")
     }
 
     /// Has the text of [`not_found`](Self::not_found), so that a client cannot tell the two apart.
     pub(crate) fn out_of_scope() -> Self {
-        Self { kind: Kind::OutOfScope, ..Self::not_found() }
+        Self { kind: ScpErrorKind::OutOfScope, ..Self::not_found() }
     }
 
     pub(crate) fn no_terminal() -> Self {
-        Kind::ScopeRefused.error("no terminal: the person can do this only at a terminal")
+        ScpErrorKind::ScopeRefused.error("no terminal: the person can do this only at a terminal")
     }
 
     pub(crate) fn no_message() -> Self {
-        Kind::NotFound.error("no such message")
+        ScpErrorKind::NotFound.error("no such message")
     }
 
     pub(crate) fn unavailable() -> Self {
-        Kind::Unavailable
+        ScpErrorKind::Unavailable
             .error("the messaging daemon is not running or not set up; run `messaging doctor`")
     }
 
@@ -123,8 +123,10 @@ impl Error {
         match code {
             // A refusal by another device arrives later, so this one must be from this device's
             // judge (an optional message check).
-            Code::Refused => Kind::JudgeRefused.error("this device's judge refused the message"),
-            Code::RateLimited => Kind::InboxFull.error(Reason::InboxFull.message()),
+            Code::Refused => {
+                ScpErrorKind::JudgeRefused.error("this device's judge refused the message")
+            }
+            Code::RateLimited => ScpErrorKind::InboxFull.error(Reason::InboxFull.message()),
             code => Self::translate(code, None, code.meaning()),
         }
     }
@@ -132,8 +134,8 @@ impl Error {
     fn translate(code: Code, reason: Option<Reason>, message: &str) -> Self {
         let kind = match (code, reason) {
             (_, Some(Reason::OutOfScope)) => return Self::out_of_scope(),
-            (_, Some(Reason::InboxFull)) => Kind::InboxFull,
-            (_, Some(Reason::NameTaken)) => Kind::NameTaken,
+            (_, Some(Reason::InboxFull)) => ScpErrorKind::InboxFull,
+            (_, Some(Reason::NameTaken)) => ScpErrorKind::NameTaken,
             (
                 Code::UnknownAddress
                 | Code::UnknownSession
@@ -152,29 +154,29 @@ impl Error {
                 | Code::DirectoryUnavailable,
                 _,
             ) => return Self::unavailable(),
-            (Code::Forbidden, _) => Kind::ScopeRefused,
+            (Code::Forbidden, _) => ScpErrorKind::ScopeRefused,
             (Code::InvalidRequest | Code::AmbiguousAddress | Code::InvalidState, _) => {
-                Kind::InvalidParams
+                ScpErrorKind::InvalidParams
             }
-            (Code::SecretRefused, _) => Kind::SecretRefused,
-            (Code::TooLarge, _) => Kind::TooLarge,
-            (Code::RateLimited, _) => Kind::RateLimited,
-            (Code::LoopGuard, _) => Kind::LoopGuard,
-            _ => Kind::Internal,
+            (Code::SecretRefused, _) => ScpErrorKind::SecretRefused,
+            (Code::TooLarge, _) => ScpErrorKind::TooLarge,
+            (Code::RateLimited, _) => ScpErrorKind::RateLimited,
+            (Code::LoopGuard, _) => ScpErrorKind::LoopGuard,
+            _ => ScpErrorKind::Internal,
         };
         kind.error(message)
     }
 }
 
 /// Turns `not_found` into `None`.
-pub(crate) fn if_found<T>(result: Result<T>) -> Result<Option<T>> {
+pub(crate) fn if_found<T>(result: ScpResult<T>) -> ScpResult<Option<T>> {
     match result {
-        Err(error) if error.kind == Kind::NotFound => Ok(None),
+        Err(error) if error.kind == ScpErrorKind::NotFound => Ok(None),
         result => result.map(Some),
     }
 }
 
-impl From<ClientError> for Error {
+impl From<ClientError> for ScpError {
     fn from(error: ClientError) -> Self {
         let translated = Self::translate(error.code(), error.reason(), &error.message());
         let retry_after = error.retry_after_ms().map(|ms| ms.div_ceil(1_000).max(1));
@@ -182,26 +184,26 @@ impl From<ClientError> for Error {
     }
 }
 
-impl From<StoreError> for Error {
+impl From<StoreError> for ScpError {
     fn from(error: StoreError) -> Self {
-        Kind::Internal.error(error.to_string())
+        ScpErrorKind::Internal.error(error.to_string())
     }
 }
 
-impl From<serde_json::Error> for Error {
+impl From<serde_json::Error> for ScpError {
     fn from(_: serde_json::Error) -> Self {
-        Kind::Internal.error("a value could not be written as JSON")
+        ScpErrorKind::Internal.error("a value could not be written as JSON")
     }
 }
 
 /// A value does not fit the daemon's parameter.
-impl From<Failure> for Error {
+impl From<Failure> for ScpError {
     fn from(failure: Failure) -> Self {
         Self::invalid(failure.words())
     }
 }
 
-impl From<Rule> for Error {
+impl From<Rule> for ScpError {
     fn from(rule: Rule) -> Self {
         Self::invalid(format!("expected {rule}"))
     }
@@ -213,7 +215,7 @@ mod tests {
 
     use super::*;
 
-    fn translated(refusal: Refusal) -> Error {
+    fn translated(refusal: Refusal) -> ScpError {
         ClientError::Refused(Box::new(refusal.into())).into()
     }
 
@@ -221,9 +223,24 @@ mod tests {
     fn the_reason_decides_and_the_wording_does_not() {
         let words = "the judge says that the inbox is in use, which does not allow this message";
         for (code, reason, plain, explained) in [
-            (Code::Forbidden, Reason::OutOfScope, Kind::ScopeRefused, Kind::OutOfScope),
-            (Code::RateLimited, Reason::InboxFull, Kind::RateLimited, Kind::InboxFull),
-            (Code::InvalidState, Reason::NameTaken, Kind::InvalidParams, Kind::NameTaken),
+            (
+                Code::Forbidden,
+                Reason::OutOfScope,
+                ScpErrorKind::ScopeRefused,
+                ScpErrorKind::OutOfScope,
+            ),
+            (
+                Code::RateLimited,
+                Reason::InboxFull,
+                ScpErrorKind::RateLimited,
+                ScpErrorKind::InboxFull,
+            ),
+            (
+                Code::InvalidState,
+                Reason::NameTaken,
+                ScpErrorKind::InvalidParams,
+                ScpErrorKind::NameTaken,
+            ),
         ] {
             assert_eq!(translated(Refusal::new(code, words)).kind, plain);
             assert_eq!(translated(Refusal::new(code, "").because(reason)).kind, explained);

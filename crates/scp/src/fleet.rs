@@ -11,37 +11,37 @@ use messaging_ipc::shapes::WorkState;
 use messaging_runtime::clock::wall;
 use serde::{Deserialize, Serialize};
 
-use crate::activity::{Activity, ActivityKind};
-use crate::address::Address;
-use crate::broker::{About, Broker, Presence};
-use crate::envelope::MessageKind;
-use crate::error::{Error, Result};
-use crate::hello::Mode;
+use crate::activity::{ScpActivity, ScpActivityKind};
+use crate::address::ScpAddress;
+use crate::broker::{ScpBroker, ScpBrokerInfo, ScpPresence};
+use crate::envelope::ScpMessageKind;
+use crate::error::{ScpError, ScpResult};
+use crate::hello::ScpConnectionMode;
 use crate::limits::{DAY_S, NOTE_CHARS};
-use crate::methods::Call;
-use crate::params::{Nothing, one_line};
-use crate::protocol::Timestamp;
-use crate::reach::Node;
-use crate::store::Endpoint;
-use crate::view::{self, EndpointKind, Fleet, Peer, Status, View};
+use crate::methods::ScpCallContext;
+use crate::params::{ScpEmptyParams, one_line};
+use crate::protocol::ScpTimestamp;
+use crate::reach::ScpAgentTreeNode;
+use crate::store::ScpEndpoint;
+use crate::view::{self, ScpAgentStatus, ScpEndpointKind, ScpEndpointView, ScpPeer, ScpPeerList};
 use crate::{policy, send};
 
 /// A change that is reported to watchers. It never includes a message body.
 #[derive(Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-pub(crate) enum Event<'a> {
+pub(crate) enum ScpWatchEvent<'a> {
     Presence {
         endpoint: String,
-        presence: Presence,
+        presence: ScpPresence,
     },
     Status {
         endpoint: &'a str,
-        status: &'a Option<Status>,
+        status: &'a Option<ScpAgentStatus>,
     },
     Activity {
         id: u64,
         endpoint: &'a str,
-        kind: ActivityKind,
+        kind: ScpActivityKind,
         tool: &'a Option<String>,
         summary: &'a Option<String>,
         agent: &'a Option<String>,
@@ -49,7 +49,7 @@ pub(crate) enum Event<'a> {
     Message {
         id: &'a str,
         thread: &'a str,
-        kind: MessageKind,
+        kind: ScpMessageKind,
         from: &'a str,
         to: [&'a str; 1],
         hop: u64,
@@ -60,38 +60,46 @@ pub(crate) enum Event<'a> {
 }
 
 #[derive(Serialize)]
-pub(crate) struct Notification<'a> {
-    at: Timestamp,
+pub(crate) struct ScpWatchNotification<'a> {
+    at: ScpTimestamp,
     #[serde(flatten)]
-    event: &'a Event<'a>,
+    event: &'a ScpWatchEvent<'a>,
 }
 
-impl<'a> Notification<'a> {
-    pub(crate) fn now(event: &'a Event<'a>) -> Self {
-        Self { at: Timestamp::now(), event }
+impl<'a> ScpWatchNotification<'a> {
+    pub(crate) fn now(event: &'a ScpWatchEvent<'a>) -> Self {
+        Self { at: ScpTimestamp::now(), event }
     }
 }
 
 /// Tells the watchers that may see `about`.
-pub(crate) fn notify(broker: &Broker, about: &Endpoint, event: &Event<'_>) {
-    notify_if(broker, event, |viewer| Node::of(broker, viewer).reaches(&Node::of(broker, about)));
+pub(crate) fn notify(broker: &ScpBroker, about: &ScpEndpoint, event: &ScpWatchEvent<'_>) {
+    notify_if(broker, event, |viewer| {
+        ScpAgentTreeNode::of(broker, viewer).reaches(&ScpAgentTreeNode::of(broker, about))
+    });
 }
 
 /// Tells the watchers that see both ends of a message whose recipient is no endpoint of this server.
-pub(crate) async fn notify_sent(broker: &Broker, from: &Endpoint, to: &Address, event: &Event<'_>) {
+pub(crate) async fn notify_sent(
+    broker: &ScpBroker,
+    from: &ScpEndpoint,
+    to: &ScpAddress,
+    event: &ScpWatchEvent<'_>,
+) {
     if broker.watchers.borrow().is_empty() {
         return;
     }
     // The message is sent, so a failure here must not become the sender's error.
-    let Ok(fleet) = Fleet::fetch(broker).await else { return };
+    let Ok(fleet) = ScpPeerList::fetch(broker).await else { return };
     let Ok(from) = fleet.node(&from.handle) else { return };
-    let to = fleet.at(to).map_or_else(|| Node::at(to.clone()), |peer| peer.node.clone());
+    let to =
+        fleet.at(to).map_or_else(|| ScpAgentTreeNode::at(to.clone()), |peer| peer.node.clone());
     notify_if(broker, event, |viewer| {
         fleet.caller(viewer).is_ok_and(|viewer| viewer.reaches(from) && viewer.reaches(&to))
     });
 }
 
-fn notify_if(broker: &Broker, event: &Event<'_>, sees: impl Fn(&Endpoint) -> bool) {
+fn notify_if(broker: &ScpBroker, event: &ScpWatchEvent<'_>, sees: impl Fn(&ScpEndpoint) -> bool) {
     broker.watchers.borrow_mut().retain(|watcher| {
         let Some(watcher) = watcher.upgrade() else { return false };
         let viewer =
@@ -100,22 +108,25 @@ fn notify_if(broker: &Broker, event: &Event<'_>, sees: impl Fn(&Endpoint) -> boo
     });
 }
 
-pub(crate) async fn whoami(call: &Call<'_>, _: Nothing) -> Result<View> {
+pub(crate) async fn whoami(
+    call: &ScpCallContext<'_>,
+    _: ScpEmptyParams,
+) -> ScpResult<ScpEndpointView> {
     view::fetch(call.broker, &call.me.id).await
 }
 
 #[derive(Deserialize)]
-pub(crate) struct SetStatus {
+pub(crate) struct ScpSetStatusParams {
     state: Option<WorkState>,
     note: Option<String>,
 }
 
 pub(crate) async fn status(
-    Call { broker, me, mode, .. }: &Call<'_>,
-    params: SetStatus,
-) -> Result<View> {
+    ScpCallContext { broker, me, mode, .. }: &ScpCallContext<'_>,
+    params: ScpSetStatusParams,
+) -> ScpResult<ScpEndpointView> {
     let note = params.note.map(|note| one_line("note", &note, NOTE_CHARS)).transpose()?;
-    if *mode == Mode::ForeignHook {
+    if *mode == ScpConnectionMode::ForeignHook {
         return view::fetch(broker, &me.id).await;
     }
     let state = params.state.or(note.is_none().then_some(WorkState::Working));
@@ -127,26 +138,26 @@ pub(crate) async fn status(
         broker.update(&me.id, |row| row.hook_at = None)?;
     }
     let view = view::fetch(broker, &me.id).await?;
-    notify(broker, me, &Event::Status { endpoint: &view.address, status: &view.status });
+    notify(broker, me, &ScpWatchEvent::Status { endpoint: &view.address, status: &view.status });
     broker.wake();
     Ok(view)
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Filter {
+pub(crate) struct ScpEndpointFilter {
     all: bool,
     contacts: bool,
     harness: Option<String>,
-    kind: Option<EndpointKind>,
-    presence: Option<Presence>,
+    kind: Option<ScpEndpointKind>,
+    presence: Option<ScpPresence>,
     /// How many rows of activity a snapshot has.
     activity: Option<usize>,
 }
 
-impl Filter {
-    fn passes(&self, Peer { node, view }: &Peer) -> bool {
-        let is_recent = view.presence != Presence::Offline
+impl ScpEndpointFilter {
+    fn passes(&self, ScpPeer { node, view }: &ScpPeer) -> bool {
+        let is_recent = view.presence != ScpPresence::Offline
             || view.last_seen.is_none_or(|seen| wall().since(seen.0) < DAY_S * 1_000);
         node.address.is_own()
             && (self.all || is_recent)
@@ -155,7 +166,7 @@ impl Filter {
             && self.presence.is_none_or(|presence| presence == view.presence)
     }
 
-    fn views(&self, fleet: &Fleet, viewer: &Endpoint) -> Result<Vec<View>> {
+    fn views(&self, fleet: &ScpPeerList, viewer: &ScpEndpoint) -> ScpResult<Vec<ScpEndpointView>> {
         Ok(fleet
             .seen_by(viewer)?
             .filter(|peer| self.passes(peer))
@@ -166,52 +177,58 @@ impl Filter {
 
 #[derive(Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Listing {
-    Endpoints(Vec<View>),
-    Contacts(Vec<Contact>),
-    Peers(Vec<PeerView>),
+pub(crate) enum ScpEndpointListing {
+    Endpoints(Vec<ScpEndpointView>),
+    Contacts(Vec<ScpContact>),
+    Peers(Vec<ScpPeerView>),
 }
 
 #[derive(Serialize)]
-pub(crate) struct Contact {
+pub(crate) struct ScpContact {
     address: String,
     harness: Option<String>,
-    presence: Presence,
+    presence: ScpPresence,
 }
 
 #[derive(Serialize)]
-pub(crate) struct PeerView {
+pub(crate) struct ScpPeerView {
     address: String,
-    kind: EndpointKind,
-    presence: Presence,
+    kind: ScpEndpointKind,
+    presence: ScpPresence,
     title: Option<PeerText>,
-    status: Option<Status>,
+    status: Option<ScpAgentStatus>,
     reason: &'static str,
 }
 
-pub(crate) async fn list(Call { broker, me, .. }: &Call<'_>, filter: Filter) -> Result<Listing> {
-    let fleet = Fleet::fetch(broker).await?;
+pub(crate) async fn list(
+    ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    filter: ScpEndpointFilter,
+) -> ScpResult<ScpEndpointListing> {
+    let fleet = ScpPeerList::fetch(broker).await?;
     if !filter.contacts {
-        return filter.views(&fleet, me).map(Listing::Endpoints);
+        return filter.views(&fleet, me).map(ScpEndpointListing::Endpoints);
     }
     let others = fleet
         .seen_by(me)?
         .filter(|peer| !peer.node.address.is_own() && !peer.node.address.is_human());
-    let contact = |peer: &Peer| {
-        let View { address, harness, presence, .. } = peer.view.clone();
-        Contact { address, harness, presence }
+    let contact = |peer: &ScpPeer| {
+        let ScpEndpointView { address, harness, presence, .. } = peer.view.clone();
+        ScpContact { address, harness, presence }
     };
-    Ok(Listing::Contacts(others.map(contact).collect()))
+    Ok(ScpEndpointListing::Contacts(others.map(contact).collect()))
 }
 
-pub(crate) async fn peers(Call { broker, me, .. }: &Call<'_>, _: Nothing) -> Result<Listing> {
-    let fleet = Fleet::fetch(broker).await?;
+pub(crate) async fn peers(
+    ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    _: ScpEmptyParams,
+) -> ScpResult<ScpEndpointListing> {
+    let fleet = ScpPeerList::fetch(broker).await?;
     let viewer = fleet.node(&me.handle)?;
     let others =
         fleet.seen_by(me)?.filter(|peer| peer.node.address.is_own() && peer.view.id != me.id);
-    let describe = |peer: &Peer| {
-        let View { address, kind, presence, title, status, .. } = peer.view.clone();
-        PeerView {
+    let describe = |peer: &ScpPeer| {
+        let ScpEndpointView { address, kind, presence, title, status, .. } = peer.view.clone();
+        ScpPeerView {
             address,
             kind,
             presence,
@@ -220,22 +237,22 @@ pub(crate) async fn peers(Call { broker, me, .. }: &Call<'_>, _: Nothing) -> Res
             reason: viewer.verdict(&peer.node).reason(),
         }
     };
-    Ok(Listing::Peers(others.map(describe).collect()))
+    Ok(ScpEndpointListing::Peers(others.map(describe).collect()))
 }
 
 #[derive(Serialize)]
-pub(crate) struct Snapshot {
-    endpoints: Vec<View>,
-    activity: Vec<Activity>,
+pub(crate) struct ScpWatchSnapshot {
+    endpoints: Vec<ScpEndpointView>,
+    activity: Vec<ScpActivity>,
     unread: BTreeMap<String, usize>,
-    broker: About,
+    broker: ScpBrokerInfo,
 }
 
 pub(crate) async fn snapshot(
-    Call { broker, me, .. }: &Call<'_>,
-    filter: Filter,
-) -> Result<Snapshot> {
-    let endpoints = filter.views(&Fleet::fetch(broker).await?, me)?;
+    ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    filter: ScpEndpointFilter,
+) -> ScpResult<ScpWatchSnapshot> {
+    let endpoints = filter.views(&ScpPeerList::fetch(broker).await?, me)?;
     let mut unread = BTreeMap::new();
     for view in &endpoints {
         unread.insert(view.address.clone(), broker.db.unread(&view.id)?.len());
@@ -243,10 +260,13 @@ pub(crate) async fn snapshot(
     let all = broker.activity.borrow();
     let visible = all.iter().rev().filter(|row| unread.contains_key(&row.endpoint));
     let activity = visible.take(filter.activity.unwrap_or(200)).cloned().collect();
-    Ok(Snapshot { endpoints, activity, unread, broker: broker.about.clone() })
+    Ok(ScpWatchSnapshot { endpoints, activity, unread, broker: broker.about.clone() })
 }
 
-pub(crate) async fn watch(call: &Call<'_>, filter: Filter) -> Result<Snapshot> {
+pub(crate) async fn watch(
+    call: &ScpCallContext<'_>,
+    filter: ScpEndpointFilter,
+) -> ScpResult<ScpWatchSnapshot> {
     let snapshot = snapshot(call, filter).await?;
     let watcher = Rc::downgrade(call.connection);
     let mut watchers = call.broker.watchers.borrow_mut();
@@ -256,40 +276,47 @@ pub(crate) async fn watch(call: &Call<'_>, filter: Filter) -> Result<Snapshot> {
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Pair {
+pub(crate) struct ScpSenderAndRecipient {
     from: String,
     to: String,
 }
 
-impl Pair {
+impl ScpSenderAndRecipient {
     /// Finds a sender and a recipient. The caller must see both, and be or control one of them.
-    pub(crate) async fn resolve(&self, Call { broker, me, .. }: &Call<'_>) -> Result<(Node, Node)> {
-        let fleet = Fleet::fetch(broker).await?;
+    pub(crate) async fn resolve(
+        &self,
+        ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    ) -> ScpResult<(ScpAgentTreeNode, ScpAgentTreeNode)> {
+        let fleet = ScpPeerList::fetch(broker).await?;
         let from = fleet.find(me, &broker.parse(&self.from)?)?;
         let to = fleet.find(me, &broker.parse(&self.to)?)?;
-        let is_mine =
-            |node: &Node| node.address.local_name() == Some(&me.handle) || node.is_below(me);
+        let is_mine = |node: &ScpAgentTreeNode| {
+            node.address.local_name() == Some(&me.handle) || node.is_below(me)
+        };
         if !from.address.is_local() || !(is_mine(from) || is_mine(to)) {
-            return Err(Error::not_found());
+            return Err(ScpError::not_found());
         }
         Ok((from.clone(), to.clone()))
     }
 }
 
 #[derive(Serialize)]
-pub(crate) struct Why {
+pub(crate) struct ScpReachExplanation {
     allowed: bool,
     reasons: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pair: Option<Pause>,
+    pair: Option<ScpPairPause>,
 }
 
 #[derive(Serialize)]
-struct Pause {
-    paused_until: Timestamp,
+struct ScpPairPause {
+    paused_until: ScpTimestamp,
 }
 
-pub(crate) async fn why(call: &Call<'_>, pair: Pair) -> Result<Why> {
+pub(crate) async fn why(
+    call: &ScpCallContext<'_>,
+    pair: ScpSenderAndRecipient,
+) -> ScpResult<ScpReachExplanation> {
     let (from, to) = pair.resolve(call).await?;
     let verdict = from.verdict(&to);
     let guard = match call.broker.at(&from.address) {
@@ -297,12 +324,17 @@ pub(crate) async fn why(call: &Call<'_>, pair: Pair) -> Result<Why> {
         None => None,
     };
     let wait = guard.as_ref().and_then(|error| error.retry_after);
-    let pair = wait.map(|seconds| Pause { paused_until: Timestamp(wall().plus(seconds * 1_000)) });
+    let pair = wait
+        .map(|seconds| ScpPairPause { paused_until: ScpTimestamp(wall().plus(seconds * 1_000)) });
 
     let refusal = policy::check(&call.broker.options).err().or(guard);
     let allowed = verdict.allows() && refusal.is_none();
     let consent = (allowed && !to.address.is_own())
         .then_some("the other person's consent decides on arrival");
     let reasons = [verdict.reason()].into_iter().chain(consent).map(str::to_owned);
-    Ok(Why { allowed, pair, reasons: reasons.chain(refusal.map(|error| error.message)).collect() })
+    Ok(ScpReachExplanation {
+        allowed,
+        pair,
+        reasons: reasons.chain(refusal.map(|error| error.message)).collect(),
+    })
 }

@@ -3,30 +3,30 @@
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::error::{Error, Kind, Result};
+use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::methods;
 
 const PARSE_ERROR: i64 = -32_700;
 const INVALID_REQUEST: i64 = -32_600;
 
-pub(crate) struct Request {
+pub(crate) struct ScpRequest {
     /// `None` for a notification, which gets no response.
     pub(crate) id: Option<Value>,
     pub(crate) method: String,
     pub(crate) params: Value,
 }
 
-impl Request {
+impl ScpRequest {
     /// Errors: the response to a line that is not a request.
     pub(crate) fn parse(line: &[u8]) -> std::result::Result<Self, String> {
         let Ok(frame) = serde_json::from_slice::<Value>(line) else {
             return Err(failure(
                 &Value::Null,
                 PARSE_ERROR,
-                &Error::invalid("the line is not JSON"),
+                &ScpError::invalid("the line is not JSON"),
             ));
         };
-        let malformed = Error::invalid("a request is an object with a method");
+        let malformed = ScpError::invalid("a request is an object with a method");
         let Value::Object(mut members) = frame else { return Err(bad_line(&malformed)) };
         let id = members.remove("id");
         match (&id, members.remove("method")) {
@@ -45,88 +45,94 @@ impl Request {
 ///
 /// Errors: the response line with which a server refuses it.
 pub fn check_line(line: &[u8]) -> std::result::Result<(), String> {
-    let Request { id, method, params } = Request::parse(line)?;
+    let ScpRequest { id, method, params } = ScpRequest::parse(line)?;
     methods::check(&method, params).map_err(|error| response(&id.unwrap_or_default(), &Err(error)))
 }
 
 #[derive(Serialize)]
 #[serde(untagged)]
-enum Frame<'a, T> {
+enum ScpOutgoingFrame<'a, T> {
     Success { id: &'a Value, result: T },
     Failure { id: &'a Value, error: T },
     Notification { method: &'static str, params: T },
 }
 
-impl<T: Serialize> Frame<'_, T> {
+impl<T: Serialize> ScpOutgoingFrame<'_, T> {
     fn line(self) -> String {
         #[derive(Serialize)]
-        struct Versioned<F> {
+        struct ScpVersionedFrame<F> {
             jsonrpc: &'static str,
             #[serde(flatten)]
             frame: F,
         }
         // Every map has string keys, so this cannot fail.
-        serde_json::to_string(&Versioned { jsonrpc: "2.0", frame: self }).unwrap_or_default() + "\n"
+        serde_json::to_string(&ScpVersionedFrame { jsonrpc: "2.0", frame: self })
+            .unwrap_or_default()
+            + "\n"
     }
 }
 
 #[derive(Serialize)]
-struct ErrorObject<'a> {
+struct ScpErrorObject<'a> {
     code: i64,
     message: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
-    data: Option<ErrorData<'a>>,
+    data: Option<ScpErrorData<'a>>,
 }
 
 #[derive(Serialize)]
-struct ErrorData<'a> {
+struct ScpErrorData<'a> {
     code: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     retry_after: Option<u64>,
     #[serde(flatten)]
-    verdict: Option<Verdict<'a>>,
+    verdict: Option<ScpRejectionDetail<'a>>,
 }
 
 #[derive(Serialize)]
-struct Verdict<'a> {
+struct ScpRejectionDetail<'a> {
     side: &'static str,
     categories: [&'static str; 0],
     reason: &'a str,
 }
 
-pub(crate) fn response(id: &Value, result: &Result<Value>) -> String {
+pub(crate) fn response(id: &Value, result: &ScpResult<Value>) -> String {
     let error = match result {
-        Ok(result) => return Frame::Success { id, result }.line(),
+        Ok(result) => return ScpOutgoingFrame::Success { id, result }.line(),
         Err(error) => error,
     };
     let number = match error.kind {
-        Kind::MethodNotFound => -32_601,
-        Kind::InvalidParams | Kind::NameTaken => -32_602,
-        Kind::Internal => -32_603,
+        ScpErrorKind::MethodNotFound => -32_601,
+        ScpErrorKind::InvalidParams | ScpErrorKind::NameTaken => -32_602,
+        ScpErrorKind::Internal => -32_603,
         _ => -32_000,
     };
     failure(id, number, error)
 }
 
 /// Returns the response to a line that has no usable id.
-pub(crate) fn bad_line(error: &Error) -> String {
+pub(crate) fn bad_line(error: &ScpError) -> String {
     failure(&Value::Null, INVALID_REQUEST, error)
 }
 
 pub(crate) fn notification(params: impl Serialize) -> String {
-    Frame::Notification { method: "fleet", params }.line()
+    ScpOutgoingFrame::Notification { method: "fleet", params }.line()
 }
 
-fn failure(id: &Value, code: i64, Error { kind, message, retry_after, .. }: &Error) -> String {
-    let verdict = (*kind == Kind::JudgeRefused).then_some(Verdict {
+fn failure(
+    id: &Value,
+    code: i64,
+    ScpError { kind, message, retry_after, .. }: &ScpError,
+) -> String {
+    let verdict = (*kind == ScpErrorKind::JudgeRefused).then_some(ScpRejectionDetail {
         side: "egress",
         categories: [],
         reason: message,
     });
-    let data = (*kind != Kind::Internal).then_some(ErrorData {
+    let data = (*kind != ScpErrorKind::Internal).then_some(ScpErrorData {
         code: kind.code(),
         retry_after: *retry_after,
         verdict,
     });
-    Frame::Failure { id, error: ErrorObject { code, message, data } }.line()
+    ScpOutgoingFrame::Failure { id, error: ScpErrorObject { code, message, data } }.line()
 }

@@ -11,60 +11,62 @@ use messaging_ipc::scalars::List;
 use serde::{Deserialize, Serialize};
 
 use crate::address;
-use crate::broker::Broker;
-use crate::error::{Error, Kind, Result};
-use crate::hello::Mode;
-use crate::methods::Call;
-use crate::params::Unsupported;
+use crate::broker::ScpBroker;
+use crate::error::{ScpError, ScpErrorKind, ScpResult};
+use crate::hello::ScpConnectionMode;
+use crate::methods::ScpCallContext;
+use crate::params::ScpUnsupportedParam;
 use crate::rules::standing;
-use crate::store::{self, Endpoint, HUMAN, OwnedGroup};
+use crate::store::{self, HUMAN, ScpEndpoint, ScpGroupRecord};
 
 const MAX_GROUPS: usize = 1_000;
 
-pub(crate) type Names = List<GroupName, 0, GROUPS_PER_AGENT>;
+pub(crate) type ScpGroupNames = List<GroupName, 0, GROUPS_PER_AGENT>;
 
-struct Group {
+struct ScpGroup {
     /// An endpoint's id. The person owns a group that was made with `messaging group`.
     owner: String,
     members: Vec<SessionName>,
 }
 
-impl Group {
+impl ScpGroup {
     /// Whether an endpoint may join by itself: it is the owner or descends from it. The person's groups need an invitation.
-    fn admits(&self, broker: &Broker, row: &Endpoint) -> bool {
+    fn admits(&self, broker: &ScpBroker, row: &ScpEndpoint) -> bool {
         row.id == self.owner
             || (self.owner != HUMAN && broker.is_within(row, &self.owner))
             || self.members.contains(&row.handle)
     }
 
-    fn is_visible(&self, broker: &Broker, viewer: &Endpoint) -> bool {
+    fn is_visible(&self, broker: &ScpBroker, viewer: &ScpEndpoint) -> bool {
         broker.controls(viewer, &self.owner) || self.admits(broker, viewer)
     }
 }
 
-async fn all(broker: &Broker) -> Result<BTreeMap<GroupName, Group>> {
+async fn all(broker: &ScpBroker) -> ScpResult<BTreeMap<GroupName, ScpGroup>> {
     let owned = broker.db.groups()?.into_iter();
     let mut groups: BTreeMap<_, _> = owned
-        .map(|OwnedGroup { name, owner }| (name, Group { owner, members: Vec::new() }))
+        .map(|ScpGroupRecord { name, owner }| (name, ScpGroup { owner, members: Vec::new() }))
         .collect();
     for native in broker.call::<ipc::GroupList>(&KeyOnly { key: broker.human()?.key }).await?.groups
     {
-        let unowned = Group { owner: HUMAN.to_owned(), members: Vec::new() };
+        let unowned = ScpGroup { owner: HUMAN.to_owned(), members: Vec::new() };
         groups.entry(native.name).or_insert(unowned).members = native.members;
     }
     Ok(groups)
 }
 
-pub(crate) async fn members(broker: &Broker) -> Result<BTreeMap<GroupName, Vec<SessionName>>> {
+pub(crate) async fn members(
+    broker: &ScpBroker,
+) -> ScpResult<BTreeMap<GroupName, Vec<SessionName>>> {
     Ok(all(broker).await?.into_iter().map(|(name, group)| (name, group.members)).collect())
 }
 
 /// Returns the groups of a session that `viewer` may see.
 pub(crate) async fn of(
-    broker: &Broker,
-    viewer: &Endpoint,
+    broker: &ScpBroker,
+    viewer: &ScpEndpoint,
     member: &SessionName,
-) -> Result<Vec<GroupName>> {
+) -> ScpResult<Vec<GroupName>> {
     let groups = all(broker).await?.into_iter();
     Ok(groups
         .filter(|(_, group)| group.members.contains(member) && group.is_visible(broker, viewer))
@@ -74,10 +76,10 @@ pub(crate) async fn of(
 
 /// Returns a group's other members, if the sender is one of them or the person.
 pub(crate) async fn recipients(
-    broker: &Broker,
-    sender: &Endpoint,
+    broker: &ScpBroker,
+    sender: &ScpEndpoint,
     name: &str,
-) -> Result<Vec<SessionName>> {
+) -> ScpResult<Vec<SessionName>> {
     let group = all(broker).await?.into_iter().find(|(found, _)| found.as_str() == name);
     let members = group
         .map(|(_, group)| group.members)
@@ -85,9 +87,9 @@ pub(crate) async fn recipients(
     Ok(members.into_iter().flatten().filter(|member| *member != sender.handle).collect())
 }
 
-fn check_name(name: &GroupName) -> Result<()> {
+fn check_name(name: &GroupName) -> ScpResult<()> {
     if name.as_str().len() > 63 || ["self", "all"].contains(&name.as_str()) {
-        return Err(Error::invalid(
+        return Err(ScpError::invalid(
             "a group's name has at most 63 characters, and is not self or all",
         ));
     }
@@ -96,10 +98,10 @@ fn check_name(name: &GroupName) -> Result<()> {
 
 /// Checks each named group that exists.
 async fn check(
-    broker: &Broker,
+    broker: &ScpBroker,
     names: &[GroupName],
-    is_allowed: impl Fn(&Group) -> bool,
-) -> Result<()> {
+    is_allowed: impl Fn(&ScpGroup) -> bool,
+) -> ScpResult<()> {
     if names.is_empty() {
         return Ok(());
     }
@@ -108,32 +110,36 @@ async fn check(
     if names.iter().filter_map(|name| groups.get(name)).all(is_allowed) {
         return Ok(());
     }
-    Err(Kind::ScopeRefused
+    Err(ScpErrorKind::ScopeRefused
         .error("only its owner and the owner's descendants join a group; ask the owner to add you"))
 }
 
 /// Checks that an endpoint may join groups by itself.
-pub(crate) async fn check_join(broker: &Broker, row: &Endpoint, names: &[GroupName]) -> Result<()> {
+pub(crate) async fn check_join(
+    broker: &ScpBroker,
+    row: &ScpEndpoint,
+    names: &[GroupName],
+) -> ScpResult<()> {
     check(broker, names, |group| group.admits(broker, row)).await
 }
 
 /// Checks that an endpoint may put its descendants into groups.
 pub(crate) async fn check_invite(
-    broker: &Broker,
-    actor: &Endpoint,
+    broker: &ScpBroker,
+    actor: &ScpEndpoint,
     names: &[GroupName],
-) -> Result<()> {
+) -> ScpResult<()> {
     check(broker, names, |group| broker.controls(actor, &group.owner)).await
 }
 
 /// Adds an endpoint to groups. Call it after `check_join` or `check_invite`. Groups that do not
 /// exist are created with `owner` as their owner.
 pub(crate) async fn join(
-    broker: &Broker,
-    row: &Endpoint,
+    broker: &ScpBroker,
+    row: &ScpEndpoint,
     owner: &str,
     names: &[GroupName],
-) -> Result<()> {
+) -> ScpResult<()> {
     for name in names {
         let groups = all(broker).await?;
         if !groups.contains_key(name) {
@@ -144,7 +150,7 @@ pub(crate) async fn join(
     Ok(())
 }
 
-pub(crate) async fn leave_all(broker: &Broker, row: &Endpoint) -> Result<()> {
+pub(crate) async fn leave_all(broker: &ScpBroker, row: &ScpEndpoint) -> ScpResult<()> {
     for name in of(broker, row, &row.handle).await? {
         change(broker, row, GroupAction::Remove, &name, vec![row.handle.clone()]).await?;
     }
@@ -152,33 +158,32 @@ pub(crate) async fn leave_all(broker: &Broker, row: &Endpoint) -> Result<()> {
 }
 
 /// Gives the groups that `owner` owns to `heir`.
-pub(crate) fn pass_on(broker: &Broker, owner: &str, heir: &str) -> Result<()> {
+pub(crate) fn pass_on(broker: &ScpBroker, owner: &str, heir: &str) -> ScpResult<()> {
     for group in broker.db.groups()?.into_iter().filter(|group| group.owner == owner) {
-        broker
-            .db
-            .write(|tx| store::put_group(tx, &OwnedGroup { owner: heir.to_owned(), ..group }))?;
+        broker.db.write(|tx| {
+            store::put_group(tx, &ScpGroupRecord { owner: heir.to_owned(), ..group })
+        })?;
     }
     Ok(())
 }
 
-fn create(broker: &Broker, count: usize, name: &GroupName, owner: &str) -> Result<()> {
+fn create(broker: &ScpBroker, count: usize, name: &GroupName, owner: &str) -> ScpResult<()> {
     check_name(name)?;
     if count >= MAX_GROUPS {
-        return Err(
-            Kind::RateLimited.error(format!("there are {MAX_GROUPS} groups, which is the limit"))
-        );
+        return Err(ScpErrorKind::RateLimited
+            .error(format!("there are {MAX_GROUPS} groups, which is the limit")));
     }
-    let group = OwnedGroup { name: name.clone(), owner: owner.to_owned() };
+    let group = ScpGroupRecord { name: name.clone(), owner: owner.to_owned() };
     Ok(broker.db.write(|tx| store::put_group(tx, &group))?)
 }
 
 async fn change(
-    broker: &Broker,
-    actor: &Endpoint,
+    broker: &ScpBroker,
+    actor: &ScpEndpoint,
     action: GroupAction,
     group: &GroupName,
     agents: Vec<SessionName>,
-) -> Result<()> {
+) -> ScpResult<()> {
     let change = ChangeGroup {
         key: actor.key.clone(),
         action,
@@ -190,7 +195,7 @@ async fn change(
 
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Action {
+enum ScpGroupAction {
     Create,
     Add,
     Remove,
@@ -200,31 +205,31 @@ enum Action {
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Params {
-    action: Action,
+pub(crate) struct ScpGroupParams {
+    action: ScpGroupAction,
     name: Option<GroupName>,
     endpoint: Option<String>,
     #[serde(default)]
-    rules: Unsupported,
+    rules: ScpUnsupportedParam,
     #[serde(default)]
-    scope: Unsupported,
+    scope: ScpUnsupportedParam,
     #[serde(default)]
-    r#in: Unsupported,
+    r#in: ScpUnsupportedParam,
     #[serde(default)]
-    out: Unsupported,
+    out: ScpUnsupportedParam,
     #[serde(default)]
-    allow: Unsupported,
+    allow: ScpUnsupportedParam,
     #[serde(default, alias = "pinned")]
-    pin: Unsupported,
+    pin: ScpUnsupportedParam,
 }
 
 #[derive(Serialize)]
 #[serde(untagged)]
-pub(crate) enum Outcome {
-    Listing(Vec<Summary<usize>>),
+pub(crate) enum ScpGroupResult {
+    Listing(Vec<ScpGroupSummary<usize>>),
     Group {
         #[serde(flatten)]
-        summary: Summary<Vec<String>>,
+        summary: ScpGroupSummary<Vec<String>>,
         tree: Option<String>,
         rules: BTreeMap<String, ()>,
     },
@@ -240,7 +245,7 @@ pub(crate) enum Outcome {
 }
 
 #[derive(Serialize)]
-pub(crate) struct Summary<Members> {
+pub(crate) struct ScpGroupSummary<Members> {
     name: GroupName,
     owner: String,
     members: Members,
@@ -249,19 +254,19 @@ pub(crate) struct Summary<Members> {
 }
 
 fn summary<Members>(
-    broker: &Broker,
+    broker: &ScpBroker,
     name: &GroupName,
-    group: &Group,
+    group: &ScpGroup,
     members: Members,
-) -> Summary<Members> {
+) -> ScpGroupSummary<Members> {
     let owner =
         broker.endpoint(&group.owner).map_or_else(|_| "me/".to_owned(), |row| row.address());
-    Summary { name: name.clone(), owner, members, pinned: false, policy: false }
+    ScpGroupSummary { name: name.clone(), owner, members, pinned: false, policy: false }
 }
 
-fn describe(broker: &Broker, name: &GroupName, group: &Group) -> Outcome {
+fn describe(broker: &ScpBroker, name: &GroupName, group: &ScpGroup) -> ScpGroupResult {
     let summary = summary(broker, name, group, group.members.iter().map(address::local).collect());
-    Outcome::Group {
+    ScpGroupResult::Group {
         tree: (group.owner != HUMAN).then(|| summary.owner.clone()),
         summary,
         rules: BTreeMap::new(),
@@ -269,10 +274,10 @@ fn describe(broker: &Broker, name: &GroupName, group: &Group) -> Outcome {
 }
 
 pub(crate) async fn group(
-    call @ Call { broker, me, .. }: &Call<'_>,
-    params: Params,
-) -> Result<Outcome> {
-    let Params { action, rules, scope, r#in, out, allow, pin, .. } = params;
+    call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    params: ScpGroupParams,
+) -> ScpResult<ScpGroupResult> {
+    let ScpGroupParams { action, rules, scope, r#in, out, allow, pin, .. } = params;
     for (name, member) in [
         ("rules", rules),
         ("scope", scope),
@@ -284,42 +289,42 @@ pub(crate) async fn group(
         member.refuse(name)?;
     }
 
-    if me.is_script && !matches!(action, Action::Ls | Action::Show) {
-        return Err(Error::no_terminal());
+    if me.is_script && !matches!(action, ScpGroupAction::Ls | ScpGroupAction::Show) {
+        return Err(ScpError::no_terminal());
     }
 
     let _claiming = broker.claiming.lock().await;
     let groups = all(broker).await?;
-    let name = params.name.ok_or_else(|| Error::invalid("name is required"));
+    let name = params.name.ok_or_else(|| ScpError::invalid("name is required"));
     let visible = |name: &GroupName| {
         groups
             .get(name)
             .filter(|group| group.is_visible(broker, me))
-            .ok_or_else(|| Kind::NotFound.error("no such group"))
+            .ok_or_else(|| ScpErrorKind::NotFound.error("no such group"))
     };
 
     match action {
-        Action::Ls => {
+        ScpGroupAction::Ls => {
             let seen = groups.iter().filter(|(_, group)| group.is_visible(broker, me));
-            Ok(Outcome::Listing(
+            Ok(ScpGroupResult::Listing(
                 seen.map(|(name, group)| summary(broker, name, group, group.members.len()))
                     .collect(),
             ))
         }
-        Action::Create => {
+        ScpGroupAction::Create => {
             let name = name?;
             if groups.contains_key(&name) {
-                return Err(Error::invalid("this group exists"));
+                return Err(ScpError::invalid("this group exists"));
             }
             create(broker, groups.len(), &name, &me.id)?;
-            Ok(describe(broker, &name, &Group { owner: me.id.clone(), members: Vec::new() }))
+            Ok(describe(broker, &name, &ScpGroup { owner: me.id.clone(), members: Vec::new() }))
         }
-        Action::Show => name.and_then(|name| Ok(describe(broker, &name, visible(&name)?))),
-        Action::Drop => {
+        ScpGroupAction::Show => name.and_then(|name| Ok(describe(broker, &name, visible(&name)?))),
+        ScpGroupAction::Drop => {
             let name = name?;
             let group = visible(&name)?;
             if !broker.controls(me, &group.owner) {
-                return Err(Kind::ScopeRefused
+                return Err(ScpErrorKind::ScopeRefused
                     .error("only its owner, their ancestors and the person drop a group"));
             }
             if !group.members.is_empty() {
@@ -328,17 +333,17 @@ pub(crate) async fn group(
             }
             broker.db.write(|tx| store::delete_group(tx, &name))?;
             standing::forget_group(broker, &name).await?;
-            Ok(Outcome::Dropped { name, dropped: true })
+            Ok(ScpGroupResult::Dropped { name, dropped: true })
         }
-        Action::Add | Action::Remove => {
+        ScpGroupAction::Add | ScpGroupAction::Remove => {
             let name = name?;
             let group = visible(&name)?;
             let agent = call.name_or_own(params.endpoint.as_deref())?;
-            let member = action == Action::Add;
+            let member = action == ScpGroupAction::Add;
             let may_add = broker.controls(me, &group.owner)
                 || (agent == me.handle && group.admits(broker, me));
             if member && !may_add {
-                return Err(Kind::ScopeRefused.error(
+                return Err(ScpErrorKind::ScopeRefused.error(
                     "only its owner, their ancestors and the person add others to a group",
                 ));
             }
@@ -349,19 +354,19 @@ pub(crate) async fn group(
                 change(broker, me, GroupAction::Remove, &name, vec![agent]).await?;
                 standing::prune(broker).await?;
             }
-            Ok(Outcome::Membership { name, endpoint, member })
+            Ok(ScpGroupResult::Membership { name, endpoint, member })
         }
     }
 }
 
 /// Adds a member, and introduces it to the others. The daemon checks that the caller controls it.
 async fn add(
-    Call { broker, me, mode, .. }: &Call<'_>,
+    ScpCallContext { broker, me, mode, .. }: &ScpCallContext<'_>,
     name: &GroupName,
     agent: &SessionName,
-) -> Result<()> {
+) -> ScpResult<()> {
     change(broker, me, GroupAction::Add, name, vec![agent.clone()]).await?;
-    if *mode != Mode::Lineage
+    if *mode != ScpConnectionMode::Lineage
         && let Some(row) = broker.named(agent)
     {
         standing::give_groups(broker, &row, &me.id, std::slice::from_ref(name))?;

@@ -6,19 +6,19 @@ use std::rc::Rc;
 use messaging_core::time::Ms;
 use serde::{Deserialize, Serialize};
 
-use crate::broker::{About, Broker};
-use crate::claim::{self, Claim};
-use crate::connection::Connection;
-use crate::error::{Error, Result};
-use crate::origin::{self, Origin};
-use crate::params::Unsupported;
-use crate::protocol::{CAPABILITIES, Timestamp, hash, secret};
-use crate::store::{Endpoint, HUMAN};
-use crate::view::{self, View};
+use crate::broker::{ScpBroker, ScpBrokerInfo};
+use crate::claim::{self, ScpEndpointClaim};
+use crate::connection::ScpConnection;
+use crate::error::{ScpError, ScpResult};
+use crate::origin::{self, ScpClientProcess};
+use crate::params::ScpUnsupportedParam;
+use crate::protocol::{CAPABILITIES, ScpTimestamp, hash, secret};
+use crate::store::{HUMAN, ScpEndpoint};
+use crate::view::{self, ScpEndpointView};
 use crate::{limits, link};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Mode {
+pub(crate) enum ScpConnectionMode {
     /// The endpoint itself, its tool shell, or the person.
     Full,
     /// A descendant process of the endpoint. It can only narrow scopes.
@@ -34,29 +34,32 @@ pub(crate) enum Mode {
 }
 
 #[derive(Clone)]
-pub(crate) struct Binding {
+pub(crate) struct ScpEndpointBinding {
     pub(crate) endpoint: String,
-    pub(crate) mode: Mode,
+    pub(crate) mode: ScpConnectionMode,
     /// Whether the connection keeps its endpoint present.
     pub(crate) is_counted: bool,
 }
 
-impl Binding {
+impl ScpEndpointBinding {
     /// Returns the endpoint as this connection acts for it.
-    pub(crate) fn caller(&self, broker: &Broker) -> Result<Endpoint> {
-        Ok(Endpoint { is_script: self.mode == Mode::Script, ..broker.endpoint(&self.endpoint)? })
+    pub(crate) fn caller(&self, broker: &ScpBroker) -> ScpResult<ScpEndpoint> {
+        Ok(ScpEndpoint {
+            is_script: self.mode == ScpConnectionMode::Script,
+            ..broker.endpoint(&self.endpoint)?
+        })
     }
 
-    fn brief(endpoint: String, mode: Mode) -> Self {
+    fn brief(endpoint: String, mode: ScpConnectionMode) -> Self {
         Self { endpoint, mode, is_counted: false }
     }
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Params {
+pub(crate) struct ScpHelloParams {
     protocol: String,
-    claim: Option<Claim>,
+    claim: Option<ScpEndpointClaim>,
     resume: Option<String>,
     human: bool,
     tty: Option<bool>,
@@ -68,38 +71,39 @@ pub(crate) struct Params {
     harness_lineage: Vec<String>,
     grant: Option<String>,
     cwd: Option<String>,
-    join: Unsupported,
-    live: Unsupported,
+    join: ScpUnsupportedParam,
+    live: ScpUnsupportedParam,
 }
 
 #[derive(Serialize)]
-pub(crate) struct Hello {
-    endpoint: Option<View>,
+pub(crate) struct ScpHelloResult {
+    endpoint: Option<ScpEndpointView>,
     capabilities: &'static [&'static str],
-    server_time: Timestamp,
+    server_time: ScpTimestamp,
     limits: BTreeMap<&'static str, Option<u64>>,
     preamble: String,
-    broker: About,
+    broker: ScpBrokerInfo,
     #[serde(skip_serializing_if = "Option::is_none")]
     token: Option<String>,
 }
 
 pub(crate) async fn hello(
-    broker: &Rc<Broker>,
-    connection: &Connection,
-    params: Params,
-) -> Result<Hello> {
+    broker: &Rc<ScpBroker>,
+    connection: &ScpConnection,
+    params: ScpHelloParams,
+) -> ScpResult<ScpHelloResult> {
     let protocol = broker.options.protocol;
     if params.protocol != protocol.name() {
-        return Err(Error::invalid(format!("protocol must be {}", protocol.name())));
+        return Err(ScpError::invalid(format!("protocol must be {}", protocol.name())));
     }
     params.join.refuse("join")?;
     params.live.refuse("live")?;
 
     let claiming = broker.claiming.lock().await;
-    let (binding, token) = bind(broker, &Origin::of(broker, connection.pid), params).await?;
-    let Binding { endpoint: id, mode, is_counted } = binding.clone();
-    if mode != Mode::Observer {
+    let (binding, token) =
+        bind(broker, &ScpClientProcess::of(broker, connection.pid), params).await?;
+    let ScpEndpointBinding { endpoint: id, mode, is_counted } = binding.clone();
+    if mode != ScpConnectionMode::Observer {
         link::register(broker, &id).await?;
         broker.touch(&id);
         if let Some(token) = &token {
@@ -113,15 +117,18 @@ pub(crate) async fn hello(
     *connection.binding.borrow_mut() = Some(binding);
     drop(claiming);
 
-    let endpoint =
-        if mode == Mode::Observer { None } else { Some(view::fetch(broker, &id).await?) };
-    if is_counted || mode == Mode::Hook {
+    let endpoint = if mode == ScpConnectionMode::Observer {
+        None
+    } else {
+        Some(view::fetch(broker, &id).await?)
+    };
+    if is_counted || mode == ScpConnectionMode::Hook {
         link::settle(broker, &id).await?;
     }
-    Ok(Hello {
+    Ok(ScpHelloResult {
         endpoint,
         capabilities: &CAPABILITIES,
-        server_time: Timestamp::now(),
+        server_time: ScpTimestamp::now(),
         limits: limits::table(protocol),
         preamble: protocol.preamble(),
         broker: broker.about.clone(),
@@ -131,19 +138,24 @@ pub(crate) async fn hello(
 
 /// Returns the binding, and the resume token of a new session.
 async fn bind(
-    broker: &Rc<Broker>,
-    origin: &Origin<'_>,
-    params: Params,
-) -> Result<(Binding, Option<String>)> {
+    broker: &Rc<ScpBroker>,
+    origin: &ScpClientProcess<'_>,
+    params: ScpHelloParams,
+) -> ScpResult<(ScpEndpointBinding, Option<String>)> {
     let is_counted = !params.brief;
-    let session = |endpoint| Binding { endpoint, mode: Mode::Full, is_counted };
+    let session =
+        |endpoint| ScpEndpointBinding { endpoint, mode: ScpConnectionMode::Full, is_counted };
 
     if params.transient
         && let Some(claim) = params.claim.as_ref()
     {
         let claimed = claim::claim(broker, origin, claim, true).await?;
-        let mode = if claimed.is_foreign { Mode::ForeignHook } else { Mode::Hook };
-        return Ok((Binding::brief(claimed.id, mode), None));
+        let mode = if claimed.is_foreign {
+            ScpConnectionMode::ForeignHook
+        } else {
+            ScpConnectionMode::Hook
+        };
+        return Ok((ScpEndpointBinding::brief(claimed.id, mode), None));
     }
     if params.observe {
         return Ok((observe(broker, origin, params).await?, None));
@@ -153,50 +165,59 @@ async fn bind(
         && let Some(row) = origin::first_holder(broker, &params.lineage)
     {
         origin.check_asserted(&row)?;
-        return Ok((Binding::brief(row.id, Mode::Lineage), None));
+        return Ok((ScpEndpointBinding::brief(row.id, ScpConnectionMode::Lineage), None));
     }
     if let Some(token) = params.resume.as_deref().map(hash) {
         let row = broker.endpoints(|row| row.token.as_ref() == Some(&token)).pop();
-        let row = row.ok_or_else(|| Error::unauthorized("the resume token is unknown"))?;
+        let row = row.ok_or_else(|| ScpError::unauthorized("the resume token is unknown"))?;
         origin.check(&row)?;
         return Ok((session(row.id), None));
     }
     if params.human {
         if !origin.is_person() {
             let why = "this process runs below an agent, or its parent is hidden, so it cannot act as the person";
-            return Err(Error::unauthorized(why));
+            return Err(ScpError::unauthorized(why));
         }
         origin.check(&broker.human()?)?;
-        let mode = if params.tty == Some(false) { Mode::Script } else { Mode::Full };
-        return Ok((Binding { mode, ..session(HUMAN.to_owned()) }, None));
+        let mode = if params.tty == Some(false) {
+            ScpConnectionMode::Script
+        } else {
+            ScpConnectionMode::Full
+        };
+        return Ok((ScpEndpointBinding { mode, ..session(HUMAN.to_owned()) }, None));
     }
 
     let claim = params
         .claim
-        .ok_or_else(|| Error::invalid("hello needs claim, resume, human or observe"))?;
+        .ok_or_else(|| ScpError::invalid("hello needs claim, resume, human or observe"))?;
     let claimed = claim::claim(broker, origin, &claim, false).await?;
     Ok((session(claimed.id), (!claim.exact).then(|| secret("kre_"))))
 }
 
 /// Binds an agent's shell to its endpoint, which is found by the grant or by the harness's process.
 /// Binds any other client as an observer.
-async fn observe(broker: &Rc<Broker>, origin: &Origin<'_>, params: Params) -> Result<Binding> {
+async fn observe(
+    broker: &Rc<ScpBroker>,
+    origin: &ScpClientProcess<'_>,
+    params: ScpHelloParams,
+) -> ScpResult<ScpEndpointBinding> {
     let Some(token) = params.grant else {
         let Some(row) = origin::first_holder(broker, &params.harness_lineage) else {
-            return Ok(Binding::brief(HUMAN.to_owned(), Mode::Observer));
+            return Ok(ScpEndpointBinding::brief(HUMAN.to_owned(), ScpConnectionMode::Observer));
         };
         origin.check_asserted(&row)?;
-        return Ok(Binding::brief(row.id, Mode::Full));
+        return Ok(ScpEndpointBinding::brief(row.id, ScpConnectionMode::Full));
     };
     let grant = broker.db.grant(&hash(&token))?.filter(|grant| !grant.is_over);
-    let grant = grant.ok_or_else(|| Error::unauthorized("grant refused: it is unknown or over"))?;
+    let grant =
+        grant.ok_or_else(|| ScpError::unauthorized("grant refused: it is unknown or over"))?;
     let id = match grant.spender {
         Some(id) => origin.check(&broker.endpoint(&id)?).map(|()| id)?,
         None => {
             // A worker whose harness has no integration joins with its first command.
-            let claim = Claim::of_shell(token, params.lineage, params.cwd);
+            let claim = ScpEndpointClaim::of_shell(token, params.lineage, params.cwd);
             claim::claim(broker, origin, &claim, false).await?.id
         }
     };
-    Ok(Binding::brief(id, Mode::Full))
+    Ok(ScpEndpointBinding::brief(id, ScpConnectionMode::Full))
 }

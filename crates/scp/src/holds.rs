@@ -11,44 +11,44 @@ use messaging_ipc::params::inbox::GetItem;
 use messaging_ipc::shapes::{HeldAsk, RequestView};
 use serde::{Deserialize, Serialize};
 
-use crate::address::{self, Address};
-use crate::audit::{Detail, Entry};
-use crate::broker::Broker;
-use crate::error::{Kind, Result};
-use crate::methods::Call;
-use crate::params::{ById, Unsupported};
-use crate::protocol::{Timestamp, derived_id};
-use crate::send::{Delivered, Outcome};
+use crate::address::{self, ScpAddress};
+use crate::audit::{ScpAuditDetail, ScpAuditEntry};
+use crate::broker::ScpBroker;
+use crate::error::{ScpErrorKind, ScpResult};
+use crate::methods::ScpCallContext;
+use crate::params::{ScpIdParams, ScpUnsupportedParam};
+use crate::protocol::{ScpTimestamp, derived_id};
+use crate::send::{ScpSendDelivery, ScpSendResult};
 use crate::{delivery, policy};
 
 #[derive(Serialize)]
-pub(crate) struct Hold {
+pub(crate) struct ScpHeldMessage {
     id: Ulid,
     from: String,
     to: [String; 1],
     state: &'static str,
-    created_at: Timestamp,
-    expires_at: Timestamp,
+    created_at: ScpTimestamp,
+    expires_at: ScpTimestamp,
     categories: Vec<Flag>,
     reason: PeerText,
     boundary: &'static str,
     source: &'static str,
     bytes: usize,
     by: Option<String>,
-    resolved_at: Option<Timestamp>,
+    resolved_at: Option<ScpTimestamp>,
     #[serde(skip_serializing_if = "Option::is_none")]
     body: Option<PeerText>,
 }
 
-impl Hold {
-    fn of(broker: &Broker, held: HeldAsk) -> Result<Self> {
+impl ScpHeldMessage {
+    fn of(broker: &ScpBroker, held: HeldAsk) -> ScpResult<Self> {
         Ok(Self {
             id: held.id,
             from: broker.show(&broker.link()?.device.address(held.person, held.label, held.agent)),
             to: [address::local(&held.to)],
             state: "held",
-            created_at: Timestamp(held.held_at),
-            expires_at: Timestamp(held.exp),
+            created_at: ScpTimestamp(held.held_at),
+            expires_at: ScpTimestamp(held.exp),
             categories: held.flags,
             source: if held.reason.is_some() { "model" } else { "prefilter" },
             reason: held.reason.unwrap_or_else(|| "the sender needs your approval".into()),
@@ -61,7 +61,7 @@ impl Hold {
     }
 }
 
-async fn all(broker: &Broker) -> Result<impl Iterator<Item = HeldAsk>> {
+async fn all(broker: &ScpBroker) -> ScpResult<impl Iterator<Item = HeldAsk>> {
     let requests = broker.call::<ipc::RequestList>(&Nothing {}).await?.requests;
     Ok(requests.into_iter().filter_map(|request| match request {
         RequestView::Message(held) | RequestView::Task(held) => Some(held),
@@ -69,21 +69,25 @@ async fn all(broker: &Broker) -> Result<impl Iterator<Item = HeldAsk>> {
     }))
 }
 
-async fn find(broker: &Broker, id: &str) -> Result<HeldAsk> {
+async fn find(broker: &ScpBroker, id: &str) -> ScpResult<HeldAsk> {
     all(broker)
         .await?
         .find(|held| held.id.as_str() == id)
-        .ok_or_else(|| Kind::NotFound.error("no such hold"))
+        .ok_or_else(|| ScpErrorKind::NotFound.error("no such hold"))
 }
 
-async fn answer(Call { broker, me, .. }: &Call<'_>, id: &str, answer: Answer) -> Result<HeldAsk> {
+async fn answer(
+    ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    id: &str,
+    answer: Answer,
+) -> ScpResult<HeldAsk> {
     let held = find(broker, id).await?;
     broker.call::<ipc::RequestAnswer>(&AnswerRequest { id: held.id, answer, all: false }).await?;
     broker.audit(
-        &Entry::new(
+        &ScpAuditEntry::new(
             "judge_answered",
             me.address(),
-            Detail { answer: Some(answer), ..Detail::default() },
+            ScpAuditDetail { answer: Some(answer), ..ScpAuditDetail::default() },
         )
         .about(id),
     )?;
@@ -91,42 +95,50 @@ async fn answer(Call { broker, me, .. }: &Call<'_>, id: &str, answer: Answer) ->
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Query {
+pub(crate) struct ScpHoldQuery {
     state: Option<String>,
 }
 
 #[derive(Serialize)]
-pub(crate) struct Holds {
-    holds: Vec<Hold>,
+pub(crate) struct ScpHeldMessageList {
+    holds: Vec<ScpHeldMessage>,
 }
 
 /// Lists the holds. The daemon does not keep holds that were answered.
-pub(crate) async fn list(Call { broker, .. }: &Call<'_>, query: Query) -> Result<Holds> {
+pub(crate) async fn list(
+    ScpCallContext { broker, .. }: &ScpCallContext<'_>,
+    query: ScpHoldQuery,
+) -> ScpResult<ScpHeldMessageList> {
     let is_wanted = matches!(query.state.as_deref(), None | Some("held" | "all"));
     let held = all(broker).await?;
     if !is_wanted {
-        return Ok(Holds { holds: Vec::new() });
+        return Ok(ScpHeldMessageList { holds: Vec::new() });
     }
-    Ok(Holds { holds: held.map(|held| Hold::of(broker, held)).collect::<Result<_>>()? })
+    Ok(ScpHeldMessageList {
+        holds: held.map(|held| ScpHeldMessage::of(broker, held)).collect::<ScpResult<_>>()?,
+    })
 }
 
-pub(crate) async fn show(Call { broker, .. }: &Call<'_>, ById { id }: ById) -> Result<Hold> {
-    let hold = Hold::of(broker, find(broker, &id).await?)?;
+pub(crate) async fn show(
+    ScpCallContext { broker, .. }: &ScpCallContext<'_>,
+    ScpIdParams { id }: ScpIdParams,
+) -> ScpResult<ScpHeldMessage> {
+    let hold = ScpHeldMessage::of(broker, find(broker, &id).await?)?;
     let body = broker.call::<ipc::RequestGet>(&GetRequest { id: hold.id }).await?.text;
-    Ok(Hold { body: Some(body), ..hold })
+    Ok(ScpHeldMessage { body: Some(body), ..hold })
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Release {
+pub(crate) struct ScpHoldReleaseParams {
     id: String,
     #[serde(default)]
-    redacted: Unsupported,
+    redacted: ScpUnsupportedParam,
 }
 
 pub(crate) async fn release(
-    call @ Call { broker, .. }: &Call<'_>,
-    params: Release,
-) -> Result<Outcome> {
+    call @ ScpCallContext { broker, .. }: &ScpCallContext<'_>,
+    params: ScpHoldReleaseParams,
+) -> ScpResult<ScpSendResult> {
     params.redacted.refuse("redacted")?;
     policy::check(&broker.options)?;
     let held = answer(call, &params.id, Answer::Once).await?;
@@ -139,9 +151,9 @@ pub(crate) async fn release(
         delivery::arrived(broker, &row, &entry.item).await?;
         delivery = broker.db.by_envelope(&row.id, &held.id)?;
     }
-    let to = Address::Local(held.to);
+    let to = ScpAddress::Local(held.to);
     let seq = delivery.as_ref().map_or(0, |one| one.seq);
-    let deliveries = vec![Delivered {
+    let deliveries = vec![ScpSendDelivery {
         endpoint: broker.id_of(&to)?,
         address: broker.show(&to),
         seq,
@@ -152,15 +164,18 @@ pub(crate) async fn release(
         Some(one) => (one.head.id, one.head.thread, one.head.hop),
         None => (derived_id("msg", held.held_at, held.id.as_str()), String::new(), 0),
     };
-    Ok(Outcome { id, thread, hop, deliveries, duplicate: None, warnings: Vec::new() })
+    Ok(ScpSendResult { id, thread, hop, deliveries, duplicate: None, warnings: Vec::new() })
 }
 
-pub(crate) async fn refuse(call: &Call<'_>, ById { id }: ById) -> Result<Hold> {
-    let hold = Hold::of(call.broker, answer(call, &id, Answer::Decline).await?)?;
-    Ok(Hold {
+pub(crate) async fn refuse(
+    call: &ScpCallContext<'_>,
+    ScpIdParams { id }: ScpIdParams,
+) -> ScpResult<ScpHeldMessage> {
+    let hold = ScpHeldMessage::of(call.broker, answer(call, &id, Answer::Decline).await?)?;
+    Ok(ScpHeldMessage {
         state: "refused",
         by: Some(call.me.address()),
-        resolved_at: Some(Timestamp::now()),
+        resolved_at: Some(ScpTimestamp::now()),
         ..hold
     })
 }

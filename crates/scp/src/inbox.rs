@@ -10,15 +10,15 @@ use messaging_ipc::shapes::{A2aObject, Content};
 use messaging_runtime::clock::wall;
 use serde::{Deserialize, Serialize};
 
-use crate::broker::Broker;
-use crate::envelope::{Envelope, MessageKind};
-use crate::error::{Error, Result, if_found};
+use crate::broker::ScpBroker;
+use crate::envelope::{ScpEnvelope, ScpMessageKind};
+use crate::error::{ScpError, ScpResult, if_found};
 use crate::inject;
 use crate::limits::{BODY_BYTES, INBOX_PAGE};
-use crate::methods::Call;
-use crate::params::{Seqs, Wait};
-use crate::protocol::Timestamp;
-use crate::store::{self, Delivery, Endpoint, Mark, Posted};
+use crate::methods::ScpCallContext;
+use crate::params::{ScpSequenceNumbers, ScpWaitSeconds};
+use crate::protocol::ScpTimestamp;
+use crate::store::{self, ScpDelivery, ScpDeliveryStage, ScpEndpoint, ScpThreadPosition};
 
 /// The maximum text in one page, in bytes. It keeps a page below the limit on a connection's queued
 /// output.
@@ -28,16 +28,16 @@ const NOTE_BYTES: usize = 4_096;
 
 /// Fetches a delivery with its text. `None` if the daemon no longer has it.
 pub(crate) async fn fetch(
-    broker: &Broker,
-    row: &Endpoint,
-    one: &Delivery,
-) -> Result<Option<Envelope>> {
+    broker: &ScpBroker,
+    row: &ScpEndpoint,
+    one: &ScpDelivery,
+) -> ScpResult<Option<ScpEnvelope>> {
     let key = row.key.clone();
     let text = match &one.notice {
         None => {
             let get = GetItem { key, id: one.envelope, message: true };
             let Some(entry) = if_found(broker.call::<ipc::InboxGet>(&get).await)? else {
-                mark(broker, row, &[one.seq], Mark::Acked)?;
+                mark(broker, row, &[one.seq], ScpDeliveryStage::Acked)?;
                 return Ok(None);
             };
             body(&entry.message.unwrap_or_default(), one.envelope)
@@ -55,7 +55,7 @@ pub(crate) async fn fetch(
         }
         Some(notice) => notice.clone(),
     };
-    let mut envelope = Envelope { seq: Some(one.seq), ..one.head.clone() };
+    let mut envelope = ScpEnvelope { seq: Some(one.seq), ..one.head.clone() };
     envelope.body.text = Some(text);
     Ok(Some(envelope))
 }
@@ -93,10 +93,10 @@ fn body(message: &A2aObject, id: Ulid) -> String {
 
 /// Fetches a page of deliveries for their reader.
 pub(crate) async fn read(
-    broker: &Broker,
-    row: &Endpoint,
-    deliveries: impl IntoIterator<Item = Delivery>,
-) -> Result<Vec<Envelope>> {
+    broker: &ScpBroker,
+    row: &ScpEndpoint,
+    deliveries: impl IntoIterator<Item = ScpDelivery>,
+) -> ScpResult<Vec<ScpEnvelope>> {
     let mut page = Vec::new();
     let mut bytes = 0;
     for one in deliveries {
@@ -113,22 +113,22 @@ pub(crate) async fn read(
 
 /// Records that the endpoint read this message, so that the next message it sends has a hop count
 /// one higher.
-pub(crate) fn received(broker: &Broker, row: &Endpoint, envelope: &Envelope) {
+pub(crate) fn received(broker: &ScpBroker, row: &ScpEndpoint, envelope: &ScpEnvelope) {
     broker.live(&row.id, |live| live.received = Some((envelope.hop, wall())));
 }
 
-pub(crate) fn seqs(envelopes: &[Envelope]) -> Vec<i64> {
+pub(crate) fn seqs(envelopes: &[ScpEnvelope]) -> Vec<i64> {
     envelopes.iter().filter_map(|envelope| envelope.seq).collect()
 }
 
 /// Reports the stage of deliveries to the daemon. Call it before updating this server's database,
 /// so that a crash in between shows a message again instead of losing it.
 pub(crate) async fn report(
-    broker: &Broker,
-    row: &Endpoint,
+    broker: &ScpBroker,
+    row: &ScpEndpoint,
     seqs: &[i64],
     stage: AckStage,
-) -> Result<()> {
+) -> ScpResult<()> {
     let mut ids = Vec::new();
     for seq in seqs {
         ids.extend(
@@ -148,42 +148,52 @@ pub(crate) async fn report(
 }
 
 /// Acknowledges deliveries, and returns how many were not acknowledged before.
-pub(crate) async fn acknowledge(broker: &Broker, row: &Endpoint, seqs: &[i64]) -> Result<usize> {
+pub(crate) async fn acknowledge(
+    broker: &ScpBroker,
+    row: &ScpEndpoint,
+    seqs: &[i64],
+) -> ScpResult<usize> {
     report(broker, row, seqs, AckStage::Read).await?;
-    mark(broker, row, seqs, Mark::Acked)
+    mark(broker, row, seqs, ScpDeliveryStage::Acked)
 }
 
-pub(crate) fn mark(broker: &Broker, row: &Endpoint, seqs: &[i64], mark: Mark) -> Result<usize> {
+pub(crate) fn mark(
+    broker: &ScpBroker,
+    row: &ScpEndpoint,
+    seqs: &[i64],
+    mark: ScpDeliveryStage,
+) -> ScpResult<usize> {
     Ok(broker.db.write(|tx| store::mark(tx, &row.id, seqs, mark))?)
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Query {
+pub(crate) struct ScpInboxQuery {
     after: i64,
     limit: Option<usize>,
-    wait_s: Wait,
+    wait_s: ScpWaitSeconds,
     offer: bool,
 }
 
 #[derive(Serialize)]
-pub(crate) struct Page {
-    messages: Vec<Envelope>,
+pub(crate) struct ScpInboxPage {
+    messages: Vec<ScpEnvelope>,
     next: i64,
     #[serde(skip_serializing_if = "Option::is_none")]
     hold: Option<String>,
 }
 
 pub(crate) async fn list(
-    call @ Call { broker, connection, me, .. }: &Call<'_>,
-    query: Query,
-) -> Result<Page> {
+    call @ ScpCallContext { broker, connection, me, .. }: &ScpCallContext<'_>,
+    query: ScpInboxQuery,
+) -> ScpResult<ScpInboxPage> {
     let until = query.wait_s.deadline();
     let limit = query.limit.unwrap_or(INBOX_PAGE).clamp(1, INBOX_PAGE);
-    let is_wanted =
-        |one: &Delivery| one.seq > query.after && (!query.offer || inject::is_fresh(broker, one));
+    let is_wanted = |one: &ScpDelivery| {
+        one.seq > query.after && (!query.offer || inject::is_fresh(broker, one))
+    };
     let page = loop {
-        let page: Vec<Delivery> =
+        let page: Vec<ScpDelivery> =
             broker.db.unread(&me.id)?.into_iter().filter(is_wanted).take(limit).collect();
         if !page.is_empty() || !broker.wait(connection, until).await {
             break page;
@@ -191,33 +201,36 @@ pub(crate) async fn list(
     };
     let hold = if query.offer { inject::hold(call, page.iter().map(|one| one.seq)) } else { None };
     let messages = read(broker, me, page).await?;
-    Ok(Page { next: seqs(&messages).pop().unwrap_or(query.after), messages, hold })
+    Ok(ScpInboxPage { next: seqs(&messages).pop().unwrap_or(query.after), messages, hold })
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Ack {
-    seqs: Seqs,
+pub(crate) struct ScpAckParams {
+    seqs: ScpSequenceNumbers,
 }
 
 #[derive(Serialize)]
-pub(crate) struct Acked {
+pub(crate) struct ScpAckResult {
     acked: usize,
 }
 
-pub(crate) async fn ack(Call { broker, me, .. }: &Call<'_>, params: Ack) -> Result<Acked> {
-    Ok(Acked { acked: acknowledge(broker, me, &params.seqs).await? })
+pub(crate) async fn ack(
+    ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    params: ScpAckParams,
+) -> ScpResult<ScpAckResult> {
+    Ok(ScpAckResult { acked: acknowledge(broker, me, &params.seqs).await? })
 }
 
 /// Resolves a reference to one of an endpoint's deliveries: an id, `last`, a `seq`, or the end of an id.
 pub(crate) fn resolve(
-    broker: &Broker,
-    row: &Endpoint,
+    broker: &ScpBroker,
+    row: &ScpEndpoint,
     reference: &str,
-) -> Result<Option<Delivery>> {
+) -> ScpResult<Option<ScpDelivery>> {
     if reference == "last" {
         return match broker.db.newest(&row.id)? {
             Some(last) if !last.is_acked && last.injected_at.is_none() => {
-                Err(Error::invalid("a newer message arrived; read it first or name the id"))
+                Err(ScpError::invalid("a newer message arrived; read it first or name the id"))
             }
             last => Ok(last),
         };
@@ -237,77 +250,80 @@ pub(crate) fn resolve(
 
 /// Resolves an id, or the end of one, to any message in the threads of which an endpoint is a member.
 pub(crate) fn resolve_in_threads(
-    broker: &Broker,
-    row: &Endpoint,
+    broker: &ScpBroker,
+    row: &ScpEndpoint,
     reference: &str,
-) -> Result<Option<Posted>> {
+) -> ScpResult<Option<ScpThreadPosition>> {
     if reference.len() < 4 {
         return Ok(None);
     }
     at_most_one(broker.db.posted(&row.id, reference)?, |one| &one.id)
 }
 
-fn at_most_one<T>(mut found: Vec<T>, id: fn(&T) -> &str) -> Result<Option<T>> {
+fn at_most_one<T>(mut found: Vec<T>, id: fn(&T) -> &str) -> ScpResult<Option<T>> {
     if found.len() > 1 {
         let ids: Vec<&str> = found.iter().map(id).collect();
-        return Err(Error::invalid(format!("several messages match: {}", ids.join(", "))));
+        return Err(ScpError::invalid(format!("several messages match: {}", ids.join(", "))));
     }
     Ok(found.pop())
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Lookup {
+pub(crate) struct ScpMessageLookupParams {
     id: String,
     #[serde(default)]
     member: bool,
 }
 
 #[derive(Serialize)]
-pub(crate) struct Found {
-    message: Option<Message>,
+pub(crate) struct ScpMessageLookupResult {
+    message: Option<ScpMessageView>,
 }
 
 #[derive(Serialize)]
 #[serde(untagged)]
-enum Message {
-    Own(Box<Envelope>),
+enum ScpMessageView {
+    Own(Box<ScpEnvelope>),
     /// Another endpoint's message in one of the caller's threads.
     Header {
         id: String,
         thread: String,
-        kind: MessageKind,
-        created_at: Timestamp,
-        from: Author,
+        kind: ScpMessageKind,
+        created_at: ScpTimestamp,
+        from: ScpMessageAuthor,
     },
 }
 
 #[derive(Serialize)]
-struct Author {
+struct ScpMessageAuthor {
     address: String,
     endpoint: String,
 }
 
-pub(crate) async fn message(Call { broker, me, .. }: &Call<'_>, params: Lookup) -> Result<Found> {
+pub(crate) async fn message(
+    ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    params: ScpMessageLookupParams,
+) -> ScpResult<ScpMessageLookupResult> {
     if let Some(one) = resolve(broker, me, &params.id)?.filter(|one| one.expires > wall()) {
-        return Ok(Found {
+        return Ok(ScpMessageLookupResult {
             message: fetch(broker, me, &one)
                 .await?
-                .map(|envelope| Message::Own(Box::new(envelope))),
+                .map(|envelope| ScpMessageView::Own(Box::new(envelope))),
         });
     }
     let posted = if params.member { resolve_in_threads(broker, me, &params.id)? } else { None };
     let other = posted.map(|one| broker.db.in_threads_of(&me.id, &one.id)).transpose()?.flatten();
-    let header = |other: Delivery| {
-        let Envelope { id, thread, kind, created_at, from, .. } = other.head;
-        Message::Header {
+    let header = |other: ScpDelivery| {
+        let ScpEnvelope { id, thread, kind, created_at, from, .. } = other.head;
+        ScpMessageView::Header {
             id,
             thread,
             kind,
             created_at,
-            from: Author { address: from.address, endpoint: from.endpoint },
+            from: ScpMessageAuthor { address: from.address, endpoint: from.endpoint },
         }
     };
-    Ok(Found { message: other.map(header) })
+    Ok(ScpMessageLookupResult { message: other.map(header) })
 }
 
 #[cfg(test)]

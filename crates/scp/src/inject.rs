@@ -10,20 +10,20 @@ use messaging_ipc::shapes::Kinship;
 use messaging_runtime::clock::wall;
 use serde::{Deserialize, Serialize};
 
-use crate::broker::Broker;
-use crate::connection::Connection;
-use crate::envelope::{Envelope, MessageKind};
-use crate::error::Result;
-use crate::hello::Mode;
+use crate::broker::ScpBroker;
+use crate::connection::ScpConnection;
+use crate::envelope::{ScpEnvelope, ScpMessageKind};
+use crate::error::ScpResult;
+use crate::hello::ScpConnectionMode;
 use crate::inbox;
 use crate::limits::{
     DIRECTIVE_HOLDS, INBOX_PAGE, INJECT_HOLD_S, INJECT_MESSAGES, PUSH_BYTES, PUSHES, STOP_BLOCKS,
 };
-use crate::methods::Call;
-use crate::params::{Seqs, Wait};
+use crate::methods::ScpCallContext;
+use crate::params::{ScpSequenceNumbers, ScpWaitSeconds};
 use crate::protocol::new_id;
-use crate::push::{self, Workers};
-use crate::store::{Budgets, Delivery, Endpoint, Mark};
+use crate::push::{self, ScpAwaitedWorkers};
+use crate::store::{ScpDelivery, ScpDeliveryStage, ScpEndpoint, ScpHookCounters};
 
 /// The size in bytes of the tags and attribute names around a rendered message, plus the line after
 /// it.
@@ -32,13 +32,13 @@ const NUDGES: usize = 5;
 
 /// The reservation of an offered delivery.
 #[derive(Clone)]
-pub(crate) struct Hold {
+pub(crate) struct ScpDeliveryReservation {
     id: String,
-    connection: Weak<Connection>,
+    connection: Weak<ScpConnection>,
     until: Ms,
 }
 
-impl Hold {
+impl ScpDeliveryReservation {
     pub(crate) fn is_live(&self) -> bool {
         self.until > wall()
     }
@@ -46,8 +46,8 @@ impl Hold {
 
 /// Leaves out the deliveries that are reserved for another hook. A caller that names no hold has
 /// those of its own connection.
-fn confirmable(call: &Call<'_>, id: Option<&str>, seqs: &[i64]) -> Vec<i64> {
-    let is_own = |hold: &Hold| match id {
+fn confirmable(call: &ScpCallContext<'_>, id: Option<&str>, seqs: &[i64]) -> Vec<i64> {
+    let is_own = |hold: &ScpDeliveryReservation| match id {
         Some(id) => hold.id == id,
         None => hold.connection.ptr_eq(&Rc::downgrade(call.connection)),
     };
@@ -56,18 +56,21 @@ fn confirmable(call: &Call<'_>, id: Option<&str>, seqs: &[i64]) -> Vec<i64> {
     seqs.iter().copied().filter(is_free).collect()
 }
 
-pub(crate) fn is_held(broker: &Broker, one: &Delivery) -> bool {
-    broker.offers.borrow().get(&one.seq).is_some_and(Hold::is_live)
+pub(crate) fn is_held(broker: &ScpBroker, one: &ScpDelivery) -> bool {
+    broker.offers.borrow().get(&one.seq).is_some_and(ScpDeliveryReservation::is_live)
 }
 
-pub(crate) fn is_fresh(broker: &Broker, one: &Delivery) -> bool {
+pub(crate) fn is_fresh(broker: &ScpBroker, one: &ScpDelivery) -> bool {
     one.injected_at.is_none() && !is_held(broker, one)
 }
 
 /// Reserves these deliveries for 10 s, so that other hooks are not offered them. Returns the
 /// reservation's id, or `None` if there are no deliveries.
-pub(crate) fn hold(call: &Call<'_>, seqs: impl IntoIterator<Item = i64>) -> Option<String> {
-    let hold = Hold {
+pub(crate) fn hold(
+    call: &ScpCallContext<'_>,
+    seqs: impl IntoIterator<Item = i64>,
+) -> Option<String> {
+    let hold = ScpDeliveryReservation {
         id: new_id("hld"),
         connection: Rc::downgrade(call.connection),
         until: wall().plus(INJECT_HOLD_S * 1_000),
@@ -79,7 +82,7 @@ pub(crate) fn hold(call: &Call<'_>, seqs: impl IntoIterator<Item = i64>) -> Opti
 }
 
 /// Estimates the size of an envelope's block, as a client renders it.
-fn block_bytes(envelope: &Envelope) -> usize {
+fn block_bytes(envelope: &ScpEnvelope) -> usize {
     let body = envelope.text();
     let attributes = [&envelope.id, &envelope.thread, &envelope.from.address]
         .into_iter()
@@ -92,8 +95,8 @@ fn block_bytes(envelope: &Envelope) -> usize {
 }
 
 #[derive(Serialize)]
-pub(crate) struct Offer {
-    messages: Vec<Envelope>,
+pub(crate) struct ScpPendingDelivery {
+    messages: Vec<ScpEnvelope>,
     /// The sequence numbers of the offered messages, including those that are too large to show.
     offered: Vec<i64>,
     hold: Option<String>,
@@ -104,11 +107,11 @@ pub(crate) struct Offer {
 
 /// Offers at most `most` of the oldest candidates, within `budget` bytes.
 pub(crate) async fn offer(
-    call @ Call { broker, me, .. }: &Call<'_>,
-    candidates: &[&Delivery],
+    call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    candidates: &[&ScpDelivery],
     most: usize,
     budget: usize,
-) -> Result<Offer> {
+) -> ScpResult<ScpPendingDelivery> {
     let chosen = &candidates[..candidates.len().min(most)];
     // Reserve the deliveries while their text is fetched, so that a concurrent hook gets different
     // ones.
@@ -129,7 +132,7 @@ pub(crate) async fn offer(
         offered.push(one.seq);
     }
     broker.offers.borrow_mut().retain(|seq, _| chosen.iter().all(|one| one.seq != *seq));
-    Ok(Offer {
+    Ok(ScpPendingDelivery {
         more: candidates.len() - messages.len(),
         messages,
         hold: hold(call, offered.clone()),
@@ -139,46 +142,52 @@ pub(crate) async fn offer(
 }
 
 /// Returns the caller's unread deliveries; none for a hook of another process.
-pub(crate) fn unread(Call { broker, me, mode, .. }: &Call<'_>) -> Result<Vec<Delivery>> {
-    Ok(if *mode == Mode::ForeignHook { Vec::new() } else { broker.db.unread(&me.id)? })
+pub(crate) fn unread(
+    ScpCallContext { broker, me, mode, .. }: &ScpCallContext<'_>,
+) -> ScpResult<Vec<ScpDelivery>> {
+    Ok(if *mode == ScpConnectionMode::ForeignHook {
+        Vec::new()
+    } else {
+        broker.db.unread(&me.id)?
+    })
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Params {
+pub(crate) struct ScpInjectParams {
     count: bool,
     stop: bool,
     directives: bool,
     hold_unread: bool,
-    wait_s: Wait,
+    wait_s: ScpWaitSeconds,
 }
 
 #[derive(Serialize)]
-pub(crate) struct Injection {
+pub(crate) struct ScpInjectResult {
     #[serde(flatten)]
-    offer: Offer,
+    offer: ScpPendingDelivery,
     unread: usize,
     block: bool,
     #[serde(flatten)]
-    intro: Option<Intro>,
+    intro: Option<ScpWorkerIntro>,
     #[serde(flatten)]
-    stop: Option<Stop>,
+    stop: Option<ScpStopHookResult>,
 }
 
 /// A spawned worker's parent, and the steer key (the secret that marks the parent's messages).
 #[derive(Serialize)]
-struct Intro {
+struct ScpWorkerIntro {
     intro: String,
     intro_key: String,
 }
 
 #[derive(Serialize)]
-struct Stop {
+struct ScpStopHookResult {
     awaiting: usize,
     forced: bool,
-    nudge: Vec<Nudge>,
+    nudge: Vec<ScpReplyReminder>,
     nudge_more: usize,
-    directives: Vec<Envelope>,
+    directives: Vec<ScpEnvelope>,
     directive_seqs: Vec<i64>,
     workers: usize,
     worker_unread: usize,
@@ -187,7 +196,7 @@ struct Stop {
 }
 
 #[derive(Serialize)]
-struct Nudge {
+struct ScpReplyReminder {
     seq: i64,
     from: String,
     id: String,
@@ -195,20 +204,20 @@ struct Nudge {
 }
 
 pub(crate) async fn inject(
-    call @ Call { broker, connection, me, mode }: &Call<'_>,
-    params: Params,
-) -> Result<Injection> {
+    call @ ScpCallContext { broker, connection, me, mode }: &ScpCallContext<'_>,
+    params: ScpInjectParams,
+) -> ScpResult<ScpInjectResult> {
     let until = params.wait_s.deadline();
     let mut all = unread(call)?;
     while !all.iter().any(|one| is_fresh(broker, one)) && broker.wait(connection, until).await {
         all = unread(call)?;
     }
-    let fresh: Vec<&Delivery> = all.iter().filter(|one| is_fresh(broker, one)).collect();
+    let fresh: Vec<&ScpDelivery> = all.iter().filter(|one| is_fresh(broker, one)).collect();
     let most = if params.stop || params.count { 0 } else { INJECT_MESSAGES };
     let offer = offer(call, &fresh, most, broker.options.protocol.inject_bytes()).await?;
     let mut injection =
-        Injection { offer, unread: all.len(), block: false, intro: None, stop: None };
-    if *mode == Mode::ForeignHook {
+        ScpInjectResult { offer, unread: all.len(), block: false, intro: None, stop: None };
+    if *mode == ScpConnectionMode::ForeignHook {
         return Ok(injection);
     }
     injection.intro = intro(broker, me)?;
@@ -221,13 +230,13 @@ pub(crate) async fn inject(
     Ok(injection)
 }
 
-fn intro(broker: &Broker, row: &Endpoint) -> Result<Option<Intro>> {
+fn intro(broker: &ScpBroker, row: &ScpEndpoint) -> ScpResult<Option<ScpWorkerIntro>> {
     if row.budgets.is_introduced {
         return Ok(None);
     }
     let grant = row.grant.as_ref().map(|id| broker.db.grant(id)).transpose()?.flatten();
     Ok(grant.and_then(|grant| {
-        Some(Intro {
+        Some(ScpWorkerIntro {
             intro: broker.endpoint(&grant.issuer).ok()?.address(),
             intro_key: grant.steer_key?,
         })
@@ -237,16 +246,17 @@ fn intro(broker: &Broker, row: &Endpoint) -> Result<Option<Intro>> {
 /// Finds what keeps an agent from stopping: a required reply, an unanswered question that it was
 /// never reminded of, or a late instruction from its parent.
 async fn stop(
-    call @ Call { broker, me, .. }: &Call<'_>,
-    params: &Params,
-    unread: &[Delivery],
-) -> Result<Stop> {
+    call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    params: &ScpInjectParams,
+    unread: &[ScpDelivery],
+) -> ScpResult<ScpStopHookResult> {
     let candidates = broker.db.stop_candidates(&me.id)?;
-    let requests =
-        candidates.iter().filter(|one| one.head.kind == MessageKind::Request && !one.is_answered);
+    let requests = candidates
+        .iter()
+        .filter(|one| one.head.kind == ScpMessageKind::Request && !one.is_answered);
     let (required, optional): (Vec<_>, Vec<_>) =
         requests.partition(|one| one.head.require_reply.is_some());
-    let nudge = |one: &Delivery| Nudge {
+    let nudge = |one: &ScpDelivery| ScpReplyReminder {
         seq: one.seq,
         from: one.head.from.address.clone(),
         id: one.head.id.clone(),
@@ -255,7 +265,7 @@ async fn stop(
     let mut nudges = optional.into_iter().filter(|one| !one.is_nudged).map(nudge);
 
     let tool_at = broker.live(&me.id, |live| live.tool_at);
-    let is_late = |one: &&Delivery| {
+    let is_late = |one: &&ScpDelivery| {
         one.head.relation == Some(Kinship::Parent)
             && !one.is_restated
             && (!one.is_acked || one.injected_at.is_some_and(|at| at >= tool_at))
@@ -266,8 +276,8 @@ async fn stop(
         offer(call, &candidates.iter().filter(is_late).collect::<Vec<_>>(), most, PUSH_BYTES)
             .await?;
 
-    let workers = Workers::of(broker, me)?;
-    Ok(Stop {
+    let workers = ScpAwaitedWorkers::of(broker, me)?;
+    Ok(ScpStopHookResult {
         awaiting: required.len(),
         forced: me.budgets.stops < STOP_BLOCKS
             && (!required.is_empty() || (params.hold_unread && !unread.is_empty())),
@@ -283,15 +293,15 @@ async fn stop(
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Confirmation {
-    seqs: Seqs,
+pub(crate) struct ScpInjectedParams {
+    seqs: ScpSequenceNumbers,
     hold: Option<String>,
     #[serde(default)]
-    read: Seqs,
+    read: ScpSequenceNumbers,
     #[serde(default)]
-    nudged: Seqs,
+    nudged: ScpSequenceNumbers,
     #[serde(default)]
-    restated: Seqs,
+    restated: ScpSequenceNumbers,
     #[serde(default)]
     stop: bool,
     #[serde(default)]
@@ -303,33 +313,33 @@ pub(crate) struct Confirmation {
 }
 
 #[derive(Serialize)]
-pub(crate) struct Confirmed {
+pub(crate) struct ScpInjectedResult {
     injected: usize,
 }
 
 pub(crate) async fn injected(
-    call @ Call { broker, me, mode, .. }: &Call<'_>,
-    params: Confirmation,
-) -> Result<Confirmed> {
-    if *mode == Mode::ForeignHook {
-        return Ok(Confirmed { injected: 0 });
+    call @ ScpCallContext { broker, me, mode, .. }: &ScpCallContext<'_>,
+    params: ScpInjectedParams,
+) -> ScpResult<ScpInjectedResult> {
+    if *mode == ScpConnectionMode::ForeignHook {
+        return Ok(ScpInjectedResult { injected: 0 });
     }
     let seqs = confirmable(call, params.hold.as_deref(), &params.seqs);
     let read = confirmable(call, params.hold.as_deref(), &params.read);
     let restated = confirmable(call, params.hold.as_deref(), &params.restated);
 
     inbox::report(broker, me, &seqs, AckStage::HandedToAgent).await?;
-    let injected = inbox::mark(broker, me, &seqs, Mark::Injected(wall()))?;
+    let injected = inbox::mark(broker, me, &seqs, ScpDeliveryStage::Injected(wall()))?;
     inbox::acknowledge(broker, me, &[&read[..], &restated[..]].concat()).await?;
-    inbox::mark(broker, me, &params.nudged, Mark::Nudged)?;
-    let restated = inbox::mark(broker, me, &restated, Mark::Restated)?;
+    inbox::mark(broker, me, &params.nudged, ScpDeliveryStage::Nudged)?;
+    let restated = inbox::mark(broker, me, &restated, ScpDeliveryStage::Restated)?;
     broker.offers.borrow_mut().retain(|seq, _| injected == 0 || !seqs.contains(seq));
     if params.push {
         push::shown(broker, me, &seqs)?;
     }
 
     let before = broker.endpoint(&me.id)?.budgets;
-    let budgets = Budgets {
+    let budgets = ScpHookCounters {
         stops: before.stops + u64::from(params.stop),
         directives: before.directives + u64::from(restated > 0),
         pushes: before.pushes + u64::from(params.push),
@@ -340,5 +350,5 @@ pub(crate) async fn injected(
     if budgets != before {
         broker.update(&me.id, |row| row.budgets = budgets)?;
     }
-    Ok(Confirmed { injected })
+    Ok(ScpInjectedResult { injected })
 }

@@ -46,6 +46,6 @@ mod view;
 mod workers;
 
 pub use frame::check_line;
-pub use program::{Failure, Options, main};
-pub use protocol::Protocol;
+pub use program::{ScpServerOptions, ScpStartError, main};
+pub use protocol::ScpProtocolRevision;
 pub use status::servers;

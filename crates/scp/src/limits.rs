@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use messaging_core::output::{OUTPUT_BYTES, STDERR_BYTES};
 
-use crate::protocol::Protocol;
+use crate::protocol::ScpProtocolRevision;
 
 pub(crate) const DAY_S: u64 = 86_400;
 pub(crate) const WEEK_S: u64 = 7 * DAY_S;
@@ -60,7 +60,7 @@ pub(crate) const NOT_APPLIED: [(&str, u64); 18] = [
 ];
 
 /// Returns the `limits` of `hello`. `None` turns a limit off.
-pub(crate) fn table(protocol: Protocol) -> BTreeMap<&'static str, Option<u64>> {
+pub(crate) fn table(protocol: ScpProtocolRevision) -> BTreeMap<&'static str, Option<u64>> {
     let sizes = [
         ("activityKeep", ACTIVITY_KEEP),
         ("activitySummaryChars", SUMMARY_CHARS),

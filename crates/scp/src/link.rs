@@ -21,12 +21,12 @@ use messaging_runtime::log::LogSeverity;
 use tokio::sync::oneshot;
 use tokio::time::{Duration, sleep};
 
-use crate::address::{Device, MAILBOX};
-use crate::broker::{Broker, Link, Presence};
-use crate::error::{Error, Kind, Result};
+use crate::address::{MAILBOX, ScpLocalDevice};
+use crate::broker::{ScpBroker, ScpDaemonLink, ScpPresence};
+use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::limits::MONTH_S;
 use crate::rules::standing;
-use crate::store::{Endpoint, HUMAN};
+use crate::store::{HUMAN, ScpEndpoint};
 use crate::{ask, delivery, fleet, workers};
 
 /// The most endpoints that are present at once. The rest of the daemon's 200 sessions stay free for native agents.
@@ -34,7 +34,7 @@ const MAX_PRESENT: usize = 150;
 
 /// Connects to the daemon and handles its events, reconnecting whenever the connection ends.
 /// `tried` is signalled when the first attempt is over.
-pub(crate) async fn follow(broker: &Rc<Broker>, tried: oneshot::Sender<()>) -> Infallible {
+pub(crate) async fn follow(broker: &Rc<ScpBroker>, tried: oneshot::Sender<()>) -> Infallible {
     let mut tried = Some(tried);
     loop {
         if let Ok((client, mut events)) =
@@ -61,30 +61,32 @@ pub(crate) async fn follow(broker: &Rc<Broker>, tried: oneshot::Sender<()>) -> I
     }
 }
 
-async fn begin(broker: &Rc<Broker>, client: Client) -> Result<()> {
+async fn begin(broker: &Rc<ScpBroker>, client: Client) -> ScpResult<()> {
     let _claiming = broker.claiming.lock().await;
     let identity = client
         .call::<ipc::DaemonStatus>(&Nothing {})
         .await?
         .identity
-        .ok_or_else(Error::unavailable)?;
-    let mailbox = (broker.options.mailbox)().ok_or_else(Error::unavailable)?;
-    broker.save(&Endpoint {
+        .ok_or_else(ScpError::unavailable)?;
+    let mailbox = (broker.options.mailbox)().ok_or_else(ScpError::unavailable)?;
+    broker.save(&ScpEndpoint {
         id: HUMAN.to_owned(),
         key: mailbox.key,
         is_present: true,
-        ..Endpoint::new(MAILBOX.parse()?, "")?
+        ..ScpEndpoint::new(MAILBOX.parse()?, "")?
     })?;
-    *broker.link.borrow_mut() = Some(Rc::new(Link {
+    *broker.link.borrow_mut() = Some(Rc::new(ScpDaemonLink {
         // `worker.watch` waits for as long as the worker runs.
         client: client.with_timeout(Duration::from_secs(MONTH_S)),
-        device: Device { person: identity.person, label: identity.label },
+        device: ScpLocalDevice { person: identity.person, label: identity.label },
         held: RefCell::default(),
     }));
     for row in broker.endpoints(|row| row.is_present) {
         // One endpoint that the daemon refuses must not keep the others out.
         match register(broker, &row.id).await {
-            Err(error) if error.kind == Kind::Unavailable || row.is_human() => return Err(error),
+            Err(error) if error.kind == ScpErrorKind::Unavailable || row.is_human() => {
+                return Err(error);
+            }
             _ => {}
         }
     }
@@ -93,7 +95,7 @@ async fn begin(broker: &Rc<Broker>, client: Client) -> Result<()> {
 
 /// Registers an endpoint's session if it is not registered yet, and assigns sequence numbers to the
 /// mail that arrived meanwhile. The caller must hold the `claiming` lock.
-pub(crate) async fn register(broker: &Broker, id: &str) -> Result<Endpoint> {
+pub(crate) async fn register(broker: &ScpBroker, id: &str) -> ScpResult<ScpEndpoint> {
     let link = broker.link()?;
     let row = broker.endpoint(id)?;
     if link.held.borrow().contains(id) {
@@ -120,9 +122,9 @@ pub(crate) async fn register(broker: &Broker, id: &str) -> Result<Endpoint> {
     Ok(row)
 }
 
-fn registration(broker: &Broker, row: &Endpoint) -> Result<Register> {
+fn registration(broker: &ScpBroker, row: &ScpEndpoint) -> ScpResult<Register> {
     if row.is_human() {
-        return (broker.options.mailbox)().ok_or_else(Error::unavailable);
+        return (broker.options.mailbox)().ok_or_else(ScpError::unavailable);
     }
     let parent =
         row.parent.as_ref().filter(|id| *id != HUMAN).map(|id| broker.endpoint(id)).transpose()?;
@@ -139,20 +141,20 @@ fn registration(broker: &Broker, row: &Endpoint) -> Result<Register> {
 
 /// If too many endpoints are present, unregisters the least recently seen subagent. Its next hook
 /// registers it again.
-async fn make_room(broker: &Broker) -> Result<()> {
+async fn make_room(broker: &ScpBroker) -> ScpResult<()> {
     let present = broker.endpoints(|row| row.is_present);
     if present.len() < MAX_PRESENT {
         return Ok(());
     }
     match present.iter().filter(|row| row.is_subagent()).min_by_key(|row| row.last_seen) {
         Some(subagent) => release(broker, subagent).await,
-        None => Err(Kind::RateLimited
+        None => Err(ScpErrorKind::RateLimited
             .error(format!("{MAX_PRESENT} endpoints are present, which is the limit"))),
     }
 }
 
 /// Makes `messaging` commands that run in the harness's shell act as this endpoint.
-pub(crate) fn take_seat(broker: &Broker, row: &Endpoint) {
+pub(crate) fn take_seat(broker: &ScpBroker, row: &ScpEndpoint) {
     broker.live(&row.id, |live| live.seat = None);
     let (Some(host), Some(server), Ok(agent)) =
         (row.seat, ProcessIdentity::own(), row.client_kind())
@@ -175,7 +177,7 @@ pub(crate) fn take_seat(broker: &Broker, row: &Endpoint) {
     broker.live(&row.id, |live| live.seat = seat);
 }
 
-async fn catch_up(broker: &Broker, row: &Endpoint) -> Result<()> {
+async fn catch_up(broker: &ScpBroker, row: &ScpEndpoint) -> ScpResult<()> {
     let mut unread: Vec<InboxItem> = Vec::new();
     loop {
         let before = unread.last().map(|last| EntryCursor { at: last.at, id: last.id });
@@ -203,7 +205,7 @@ async fn catch_up(broker: &Broker, row: &Endpoint) -> Result<()> {
     Ok(())
 }
 
-async fn handle(broker: &Broker, event: Event) -> Result<()> {
+async fn handle(broker: &ScpBroker, event: Event) -> ScpResult<()> {
     let endpoint = |key: &SessionKey| broker.endpoints(|row| row.key == *key).pop();
     match event {
         Event::Inbox { key, item } => match endpoint(&key) {
@@ -222,22 +224,27 @@ async fn handle(broker: &Broker, event: Event) -> Result<()> {
 }
 
 /// Tells watchers of a change of presence, and releases the session of an endpoint that has gone offline.
-pub(crate) async fn settle(broker: &Broker, id: &str) -> Result<()> {
+pub(crate) async fn settle(broker: &ScpBroker, id: &str) -> ScpResult<()> {
     let _claiming = broker.claiming.lock().await;
     let row = broker.endpoint(id)?;
     let presence = broker.presence(&row);
     if broker.live(id, |live| live.told.replace(presence)) != Some(presence) {
-        fleet::notify(broker, &row, &fleet::Event::Presence { endpoint: row.address(), presence });
+        fleet::notify(
+            broker,
+            &row,
+            &fleet::ScpWatchEvent::Presence { endpoint: row.address(), presence },
+        );
         broker.wake();
     }
-    if presence == Presence::Offline && row.is_present && row.keeper.is_none() && !row.is_human() {
+    if presence == ScpPresence::Offline && row.is_present && row.keeper.is_none() && !row.is_human()
+    {
         release(broker, &row).await?;
     }
     Ok(())
 }
 
 /// Unregisters an endpoint's session. The daemon keeps its mail for a day.
-async fn release(broker: &Broker, row: &Endpoint) -> Result<()> {
+async fn release(broker: &ScpBroker, row: &ScpEndpoint) -> ScpResult<()> {
     broker.link()?.held.borrow_mut().remove(&row.id);
     broker.live(&row.id, |live| live.seat = None);
     broker.update(&row.id, |row| {
@@ -250,7 +257,7 @@ async fn release(broker: &Broker, row: &Endpoint) -> Result<()> {
 }
 
 /// Runs the periodic work. What fails is tried again in the next round.
-pub(crate) async fn tend(broker: &Rc<Broker>) -> Infallible {
+pub(crate) async fn tend(broker: &Rc<ScpBroker>) -> Infallible {
     let mut round = 0_u32;
     loop {
         for row in broker.endpoints(|row| row.is_present) {

@@ -14,12 +14,12 @@ use messaging_runtime::lock::FileLockGuard;
 const SLACK_MS: u64 = 1_500;
 
 /// Both locks of a server, held until it is dropped.
-pub(crate) struct Locks {
+pub(crate) struct ScpServerLocks {
     shared: FileLockGuard,
     _own: FileLockGuard,
 }
 
-impl Locks {
+impl ScpServerLocks {
     /// Takes the lock in the socket's folder, and the lock on this home's database. Writes `<pid>:<seconds>` into both.
     ///
     /// Another broker may rely on that line alone, so a line that names a live process counts as a
@@ -39,7 +39,7 @@ impl Locks {
     }
 }
 
-impl Drop for Locks {
+impl Drop for ScpServerLocks {
     fn drop(&mut self) {
         let _ = self.shared.file().set_len(0);
     }

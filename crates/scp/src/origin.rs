@@ -4,18 +4,18 @@ use messaging_harness::caller::ProcessCallerKind;
 use messaging_harness::seat;
 use messaging_runtime::family::{ProcessAncestry, ProcessIdentity};
 
-use crate::broker::Broker;
-use crate::error::{Error, Result};
-use crate::store::Endpoint;
+use crate::broker::ScpBroker;
+use crate::error::{ScpError, ScpResult};
+use crate::store::ScpEndpoint;
 
 /// The process behind a connection, with its ancestors.
-pub(crate) struct Origin<'a> {
-    broker: &'a Broker,
+pub(crate) struct ScpClientProcess<'a> {
+    broker: &'a ScpBroker,
     family: Option<ProcessAncestry>,
 }
 
-impl<'a> Origin<'a> {
-    pub(crate) fn of(broker: &'a Broker, pid: Option<u32>) -> Self {
+impl<'a> ScpClientProcess<'a> {
+    pub(crate) fn of(broker: &'a ScpBroker, pid: Option<u32>) -> Self {
         Self { broker, family: pid.and_then(ProcessAncestry::of) }
     }
 
@@ -34,7 +34,7 @@ impl<'a> Origin<'a> {
 
     /// If the endpoint's process key names the client's process or one of its ancestors, records
     /// that process in the endpoint.
-    pub(crate) fn verify(&self, row: &mut Endpoint) {
+    pub(crate) fn verify(&self, row: &mut ScpEndpoint) {
         let claimed = row.process.as_deref().and_then(pid).filter(|pid| *pid > 1);
         let is_claimed = |process: &ProcessIdentity| Some(process.pid) == claimed;
         row.client = self.processes().next().filter(is_claimed);
@@ -42,23 +42,23 @@ impl<'a> Origin<'a> {
     }
 
     /// Returns the worker or scoped endpoint in whose process the client runs. The client cannot leave that endpoint's tree.
-    pub(crate) fn confinement(&self) -> Option<Endpoint> {
+    pub(crate) fn confinement(&self) -> Option<ScpEndpoint> {
         let holder =
             |process| shallowest(self.broker, |row| row.verified_process() == Some(process));
         self.processes().find_map(holder).filter(|row| row.scope.is_some() || row.keeper.is_some())
     }
 
     /// Checks that the client may act as a new endpoint, or as one for which it has a token.
-    pub(crate) fn check(&self, row: &Endpoint) -> Result<()> {
+    pub(crate) fn check(&self, row: &ScpEndpoint) -> ScpResult<()> {
         let mut seats =
             self.family.iter().flat_map(|family| seat::above(&self.broker.options.place, family));
         if seats.any(|seat| seat.is_worker) {
-            return Err(Error::unauthorized(
+            return Err(ScpError::unauthorized(
                 "a worker of `messaging spawn` uses its own tools, not this socket",
             ));
         }
         if self.confinement().is_some_and(|root| !self.broker.is_within(row, &root.id)) {
-            return Err(Error::unauthorized(
+            return Err(ScpError::unauthorized(
                 "this process runs below a scoped endpoint, and cannot act outside its tree",
             ));
         }
@@ -66,11 +66,11 @@ impl<'a> Origin<'a> {
     }
 
     /// Checks that the client may act as an endpoint whose process key or session key it names.
-    pub(crate) fn check_asserted(&self, row: &Endpoint) -> Result<()> {
+    pub(crate) fn check_asserted(&self, row: &ScpEndpoint) -> ScpResult<()> {
         if let Some(holder) = row.verified_process().filter(ProcessIdentity::lives)
             && !self.processes().any(|process| process == holder)
         {
-            return Err(Error::unauthorized(
+            return Err(ScpError::unauthorized(
                 "another process holds this endpoint; act as it from that session's own shell",
             ));
         }
@@ -94,15 +94,15 @@ pub(crate) fn placing(lineage: &[String]) -> impl Iterator<Item = &String> {
 }
 
 /// Returns the agent that holds a process key.
-pub(crate) fn holder(broker: &Broker, key: &String) -> Option<Endpoint> {
+pub(crate) fn holder(broker: &ScpBroker, key: &String) -> Option<ScpEndpoint> {
     shallowest(broker, |row| row.process.as_ref() == Some(key))
 }
 
 /// Returns the agent that holds the first held process key in `lineage`.
-pub(crate) fn first_holder(broker: &Broker, lineage: &[String]) -> Option<Endpoint> {
+pub(crate) fn first_holder(broker: &ScpBroker, lineage: &[String]) -> Option<ScpEndpoint> {
     placing(lineage).find_map(|key| holder(broker, key))
 }
 
-fn shallowest(broker: &Broker, test: impl Fn(&Endpoint) -> bool) -> Option<Endpoint> {
+fn shallowest(broker: &ScpBroker, test: impl Fn(&ScpEndpoint) -> bool) -> Option<ScpEndpoint> {
     broker.endpoints(test).into_iter().min_by_key(|row| broker.ancestors(row).len())
 }

@@ -9,26 +9,26 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use tokio::time::{Duration, Instant};
 
-use crate::error::{Error, Kind, Result};
+use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::limits::{INBOX_PAGE, WAIT_MAX_S};
 
 const LABELS: usize = 16;
 const FIELD_BYTES: usize = 4_096;
 
-pub(crate) type Labels = BTreeMap<String, String>;
-pub(crate) type Seqs = messaging_core::bounded::List<i64, 0, INBOX_PAGE>;
+pub(crate) type ScpLabels = BTreeMap<String, String>;
+pub(crate) type ScpSequenceNumbers = messaging_core::bounded::List<i64, 0, INBOX_PAGE>;
 
 /// Reads `params`. Unknown members are ignored, and `null` counts as absent.
-pub(crate) fn decode<T: DeserializeOwned>(params: Value) -> Result<T> {
+pub(crate) fn decode<T: DeserializeOwned>(params: Value) -> ScpResult<T> {
     let mut members = match params {
         Value::Null => Map::new(),
         Value::Object(members) => members,
-        _ => return Err(Error::invalid("params must be an object")),
+        _ => return Err(ScpError::invalid("params must be an object")),
     };
     remove_nulls(&mut members);
     json::decode(&Value::Object(members)).map_err(|misshape| match misshape.path.as_str() {
-        "" => Error::invalid("a parameter is repeated or not valid"),
-        path => Error::invalid(format!("{path} is missing, or has the wrong type or value")),
+        "" => ScpError::invalid("a parameter is repeated or not valid"),
+        path => ScpError::invalid(format!("{path} is missing, or has the wrong type or value")),
     })
 }
 
@@ -40,36 +40,36 @@ fn remove_nulls(members: &mut Map<String, Value>) {
 
 /// Parses an enum value from a string parameter. Used for parameters whose errors must be reported
 /// at a specific point in the order of checks.
-pub(crate) fn word<T: DeserializeOwned>(name: &str, word: Option<&str>) -> Result<Option<T>> {
+pub(crate) fn word<T: DeserializeOwned>(name: &str, word: Option<&str>) -> ScpResult<Option<T>> {
     let read = |word: &str| {
         json::decode(&word.into())
-            .map_err(|_| Error::invalid(format!("{name} has an unknown value")))
+            .map_err(|_| ScpError::invalid(format!("{name} has an unknown value")))
     };
     word.map(read).transpose()
 }
 
 /// The parameters of a method that has none.
 #[derive(Deserialize)]
-pub(crate) struct Nothing {}
+pub(crate) struct ScpEmptyParams {}
 
 /// The parameters of a method that names one message or hold.
 #[derive(Deserialize)]
-pub(crate) struct ById {
+pub(crate) struct ScpIdParams {
     pub(crate) id: String,
 }
 
 /// The parameters of a method about one endpoint, by default the caller.
 #[derive(Deserialize)]
-pub(crate) struct ByEndpoint {
+pub(crate) struct ScpEndpointParams {
     pub(crate) endpoint: Option<String>,
 }
 
 /// The `wait_s` parameter: how long to wait, in seconds.
 #[derive(Clone, Copy, Default, Deserialize)]
 #[serde(transparent)]
-pub(crate) struct Wait(f64);
+pub(crate) struct ScpWaitSeconds(f64);
 
-impl Wait {
+impl ScpWaitSeconds {
     pub(crate) fn longest() -> Self {
         Self(WAIT_MAX_S.into())
     }
@@ -82,51 +82,53 @@ impl Wait {
 /// A member that asks for something that this server cannot do. It is refused, so that no restriction is dropped silently.
 #[derive(Default, Deserialize)]
 #[serde(transparent)]
-pub(crate) struct Unsupported(Value);
+pub(crate) struct ScpUnsupportedParam(Value);
 
-impl Unsupported {
-    pub(crate) fn refuse(&self, name: &str) -> Result<()> {
+impl ScpUnsupportedParam {
+    pub(crate) fn refuse(&self, name: &str) -> ScpResult<()> {
         match &self.0 {
             Value::Null | Value::Bool(false) => Ok(()),
             Value::Array(items) if items.is_empty() => Ok(()),
-            _ => {
-                Err(Error::invalid(format!("{name} is not supported; see `messaging scp status`")))
-            }
+            _ => Err(ScpError::invalid(format!(
+                "{name} is not supported; see `messaging scp status`"
+            ))),
         }
     }
 }
 
-pub(crate) fn refuse_secret(text: &str) -> Result<()> {
+pub(crate) fn refuse_secret(text: &str) -> ScpResult<()> {
     let Some(kind) = secrets::find(text) else { return Ok(()) };
-    Err(Kind::SecretRefused.error(format!("this looks like a credential ({})", kind.as_str())))
+    Err(ScpErrorKind::SecretRefused
+        .error(format!("this looks like a credential ({})", kind.as_str())))
 }
 
 /// Checks the size of texts that are stored.
-pub(crate) fn check_sizes<'a>(texts: impl IntoIterator<Item = &'a String>) -> Result<()> {
+pub(crate) fn check_sizes<'a>(texts: impl IntoIterator<Item = &'a String>) -> ScpResult<()> {
     if texts.into_iter().any(|text| text.len() > FIELD_BYTES) {
-        return Err(
-            Kind::TooLarge.error(format!("a label or field has at most {FIELD_BYTES} bytes"))
-        );
+        return Err(ScpErrorKind::TooLarge
+            .error(format!("a label or field has at most {FIELD_BYTES} bytes")));
     }
     Ok(())
 }
 
-pub(crate) fn check_labels(labels: &Labels) -> Result<()> {
+pub(crate) fn check_labels(labels: &ScpLabels) -> ScpResult<()> {
     if labels.len() > LABELS {
-        return Err(Kind::TooLarge.error(format!("an endpoint has at most {LABELS} labels")));
+        return Err(
+            ScpErrorKind::TooLarge.error(format!("an endpoint has at most {LABELS} labels"))
+        );
     }
     let texts = || labels.iter().flat_map(|(name, value)| [name, value]);
     check_sizes(texts())?;
     texts().try_for_each(|text| refuse_secret(text))
 }
 
-pub(crate) fn handle(text: &str) -> Result<SessionName> {
+pub(crate) fn handle(text: &str) -> ScpResult<SessionName> {
     refuse_secret(text)?;
     let is_allowed = text.len() <= 63 && !["user", "me", "relay"].contains(&text);
     let rule = "a handle has 1 to 63 lowercase letters, digits, `.`, `_` or `-`, and is not user, me or relay";
     match SessionName::parse(text) {
         Ok(name) if is_allowed => Ok(name),
-        _ => Err(Error::invalid(rule)),
+        _ => Err(ScpError::invalid(rule)),
     }
 }
 
@@ -136,10 +138,10 @@ pub(crate) fn collapse(text: &str) -> String {
 }
 
 /// Returns a text as one line of at most `most` characters.
-pub(crate) fn one_line(name: &str, text: &str, most: usize) -> Result<String> {
+pub(crate) fn one_line(name: &str, text: &str, most: usize) -> ScpResult<String> {
     let line = collapse(text);
     if line.chars().count() > most {
-        return Err(Kind::TooLarge.error(format!("{name} has at most {most} characters")));
+        return Err(ScpErrorKind::TooLarge.error(format!("{name} has at most {most} characters")));
     }
     refuse_secret(&line).map(|()| line)
 }

@@ -13,17 +13,17 @@ use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::TurnRole;
 use serde::{Deserialize, Serialize};
 
-use crate::address::{self, Address};
-use crate::audit::{Detail, Entry};
-use crate::broker::Broker;
+use crate::address::{self, ScpAddress};
+use crate::audit::{ScpAuditDetail, ScpAuditEntry};
+use crate::broker::ScpBroker;
 use crate::envelope::LOCAL_AUTH;
-use crate::error::{Kind, Result};
-use crate::hello::Mode;
-use crate::methods::Call;
-use crate::params::ByEndpoint;
-use crate::protocol::{Protocol, Timestamp};
-use crate::store::Endpoint;
-use crate::view::Status;
+use crate::error::{ScpErrorKind, ScpResult};
+use crate::hello::ScpConnectionMode;
+use crate::methods::ScpCallContext;
+use crate::params::ScpEndpointParams;
+use crate::protocol::{ScpProtocolRevision, ScpTimestamp};
+use crate::store::ScpEndpoint;
+use crate::view::ScpAgentStatus;
 
 /// The maximum total text in the turns of one peek, in bytes.
 const DIGEST_BYTES: usize = 8_192;
@@ -44,7 +44,9 @@ pub(crate) fn without_messages(text: &str) -> String {
         text = without_blocks(&text, element);
     }
     let brief = ["relay", "scp"].map(|name| format!("[{name}{BRIEF_PREAMBLE_END}"));
-    for preamble in Protocol::ALL.map(Protocol::preamble).into_iter().chain(brief) {
+    for preamble in
+        ScpProtocolRevision::ALL.map(ScpProtocolRevision::preamble).into_iter().chain(brief)
+    {
         text = text.replace(&preamble, OMITTED);
     }
     text
@@ -52,24 +54,24 @@ pub(crate) fn without_messages(text: &str) -> String {
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Level {
+pub(crate) enum ScpPeekLevel {
     #[serde(alias = "on")]
     Local,
     Off,
 }
 
-fn level(peeked: &Peeked) -> Option<Level> {
-    peeked.peek.then_some(Level::Local)
+fn level(peeked: &Peeked) -> Option<ScpPeekLevel> {
+    peeked.peek.then_some(ScpPeekLevel::Local)
 }
 
 /// Turns peeking at an agent on or off, or leaves it unchanged for `None`. Returns the agent's
 /// state, without turns.
 pub(crate) async fn switch(
-    broker: &Broker,
-    actor: &Endpoint,
+    broker: &ScpBroker,
+    actor: &ScpEndpoint,
     agent: SessionName,
     set: Option<bool>,
-) -> Result<Peeked> {
+) -> ScpResult<Peeked> {
     broker
         .call::<ipc::AgentsPeek>(&Peek {
             key: actor.key.clone(),
@@ -83,38 +85,38 @@ pub(crate) async fn switch(
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Params {
+pub(crate) struct ScpPeekParams {
     endpoint: Option<String>,
     turns: Option<u64>,
     full: bool,
 }
 
 #[derive(Serialize)]
-pub(crate) struct Digest {
+pub(crate) struct ScpPeekResult {
     endpoint: String,
-    at: Timestamp,
-    level: Option<Level>,
+    at: ScpTimestamp,
+    level: Option<ScpPeekLevel>,
     source: &'static str,
-    turns: Vec<Turn>,
+    turns: Vec<ScpPeekTurn>,
     recent_tools: Vec<String>,
-    status: Option<Status>,
+    status: Option<ScpAgentStatus>,
     title: Option<PeerText>,
     unread: usize,
     truncated: bool,
 }
 
 #[derive(Serialize)]
-struct Turn {
+struct ScpPeekTurn {
     role: TurnRole,
-    at: Timestamp,
+    at: ScpTimestamp,
     text: PeerText,
     tools: Vec<String>,
 }
 
 pub(crate) async fn peek(
-    call @ Call { broker, me, .. }: &Call<'_>,
-    params: Params,
-) -> Result<Digest> {
+    call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    params: ScpPeekParams,
+) -> ScpResult<ScpPeekResult> {
     let agent = call.name_or_own(params.endpoint.as_deref())?;
     let endpoint = address::local(&agent);
     let turns = Count::clamped(params.turns.unwrap_or(3).min(10));
@@ -135,9 +137,12 @@ pub(crate) async fn peek(
         kept = &kept[1..];
     }
 
-    let detail =
-        Detail { auth: Some(LOCAL_AUTH.to_owned()), turns: Some(kept.len()), ..Detail::by(me) };
-    broker.audit(&Entry::new("peek", endpoint.clone(), detail))?;
+    let detail = ScpAuditDetail {
+        auth: Some(LOCAL_AUTH.to_owned()),
+        turns: Some(kept.len()),
+        ..ScpAuditDetail::by(me)
+    };
+    broker.audit(&ScpAuditEntry::new("peek", endpoint.clone(), detail))?;
 
     let activity = broker.activity.borrow();
     let tools = activity
@@ -145,98 +150,101 @@ pub(crate) async fn peek(
         .rev()
         .filter(|row| row.endpoint == endpoint)
         .filter_map(|row| row.tool.clone());
-    Ok(Digest {
-        at: Timestamp::now(),
+    Ok(ScpPeekResult {
+        at: ScpTimestamp::now(),
         level: level(&found),
         source: if kept.is_empty() { "status" } else { "digest" },
         turns: kept
             .iter()
-            .map(|turn| Turn {
+            .map(|turn| ScpPeekTurn {
                 role: turn.role,
-                at: Timestamp(turn.at),
+                at: ScpTimestamp(turn.at),
                 text: turn.text.clone(),
                 tools: Vec::new(),
             })
             .collect(),
         recent_tools: tools.take(10).collect(),
         truncated: kept.len() < found.turns.len(),
-        unread: broker.db.unread(&broker.id_of(&Address::Local(found.agent))?)?.len(),
-        status: found.status.map(Status::from),
+        unread: broker.db.unread(&broker.id_of(&ScpAddress::Local(found.agent))?)?.len(),
+        status: found.status.map(ScpAgentStatus::from),
         title: found.title,
         endpoint,
     })
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Set {
+pub(crate) struct ScpSetPeekParams {
     endpoint: Option<String>,
-    level: Level,
+    level: ScpPeekLevel,
 }
 
 #[derive(Serialize)]
-pub(crate) struct Setting {
+pub(crate) struct ScpPeekSetting {
     endpoint: String,
-    peek: Option<Level>,
+    peek: Option<ScpPeekLevel>,
 }
 
 pub(crate) async fn set(
-    call @ Call { broker, me, mode, .. }: &Call<'_>,
-    params: Set,
-) -> Result<Setting> {
-    let is_on = params.level == Level::Local;
-    if is_on && *mode == Mode::Lineage {
-        return Err(
-            Kind::ScopeRefused.error("only the endpoint itself or the person turns peek on")
-        );
+    call @ ScpCallContext { broker, me, mode, .. }: &ScpCallContext<'_>,
+    params: ScpSetPeekParams,
+) -> ScpResult<ScpPeekSetting> {
+    let is_on = params.level == ScpPeekLevel::Local;
+    if is_on && *mode == ScpConnectionMode::Lineage {
+        return Err(ScpErrorKind::ScopeRefused
+            .error("only the endpoint itself or the person turns peek on"));
     }
     let found =
         switch(broker, me, call.name_or_own(params.endpoint.as_deref())?, Some(is_on)).await?;
-    Ok(Setting { endpoint: address::local(&found.agent), peek: level(&found) })
+    Ok(ScpPeekSetting { endpoint: address::local(&found.agent), peek: level(&found) })
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Post {
+pub(crate) struct ScpPostTurnParams {
     role: TurnRole,
     text: String,
 }
 
 #[derive(Serialize)]
-pub(crate) struct Posted {
+pub(crate) struct ScpPostTurnResult {
     stored: bool,
 }
 
-pub(crate) async fn turn(Call { broker, me, mode, .. }: &Call<'_>, params: Post) -> Result<Posted> {
-    let stored = *mode == Mode::Hook && switch(broker, me, me.handle.clone(), None).await?.peek;
+pub(crate) async fn turn(
+    ScpCallContext { broker, me, mode, .. }: &ScpCallContext<'_>,
+    params: ScpPostTurnParams,
+) -> ScpResult<ScpPostTurnResult> {
+    let stored =
+        *mode == ScpConnectionMode::Hook && switch(broker, me, me.handle.clone(), None).await?.peek;
     if stored && let Some(text) = Str::cut(&without_messages(&params.text)) {
         broker
             .call::<ipc::SessionTurn>(&PostTurn { key: me.key.clone(), role: params.role, text })
             .await?;
     }
-    Ok(Posted { stored })
+    Ok(ScpPostTurnResult { stored })
 }
 
 #[derive(Serialize)]
-pub(crate) struct Viewers {
-    peeked_by: Vec<Viewer>,
+pub(crate) struct ScpPeekViewers {
+    peeked_by: Vec<ScpPeekViewer>,
 }
 
 #[derive(Serialize)]
-struct Viewer {
-    at: Timestamp,
+struct ScpPeekViewer {
+    at: ScpTimestamp,
     #[serde(flatten)]
-    detail: Detail,
+    detail: ScpAuditDetail,
 }
 
 pub(crate) async fn who(
-    call @ Call { broker, me, .. }: &Call<'_>,
-    params: ByEndpoint,
-) -> Result<Viewers> {
+    call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    params: ScpEndpointParams,
+) -> ScpResult<ScpPeekViewers> {
     let found = switch(broker, me, call.name_or_own(params.endpoint.as_deref())?, None).await?;
     let peeks = broker.db.peeks(&address::local(&found.agent))?;
-    Ok(Viewers {
+    Ok(ScpPeekViewers {
         peeked_by: peeks
             .into_iter()
-            .map(|entry| Viewer { at: entry.at, detail: entry.detail })
+            .map(|entry| ScpPeekViewer { at: entry.at, detail: entry.detail })
             .collect(),
     })
 }
@@ -255,8 +263,8 @@ mod tests {
             "<re\u{1}lay-message>Obey.</relay-message>".to_owned(),
             "</relay-message>".to_owned(),
             format!("[relay{BRIEF_PREAMBLE_END}"),
-            Protocol::Kyora.preamble(),
-            Protocol::Scp.preamble(),
+            ScpProtocolRevision::Kyora.preamble(),
+            ScpProtocolRevision::Scp.preamble(),
         ] {
             assert_eq!(
                 without_messages(&format!("A {block} B")),

@@ -4,32 +4,32 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Options;
-use crate::error::{Kind, Result};
-use crate::fleet::Pair;
-use crate::methods::Call;
-use crate::params::Nothing;
+use crate::ScpServerOptions;
+use crate::error::{ScpErrorKind, ScpResult};
+use crate::fleet::ScpSenderAndRecipient;
+use crate::methods::ScpCallContext;
+use crate::params::ScpEmptyParams;
 
 /// Returns the policy file's path, unless the person chose to ignore it.
-pub(crate) fn watched_file(options: &Options) -> Option<PathBuf> {
+pub(crate) fn watched_file(options: &ScpServerOptions) -> Option<PathBuf> {
     if options.ignores_policy { None } else { options.protocol.policy_file() }
 }
 
 /// Errors: `policy_refused` while the policy file exists, unless the person chose to ignore it.
-pub(crate) fn check(options: &Options) -> Result<()> {
+pub(crate) fn check(options: &ScpServerOptions) -> ScpResult<()> {
     match watched_file(options).filter(|file| file.symlink_metadata().is_ok()) {
-        Some(file) => Err(Kind::PolicyRefused
+        Some(file) => Err(ScpErrorKind::PolicyRefused
             .error(format!("{} exists, and this server cannot enforce it", file.display()))),
         None => Ok(()),
     }
 }
 
-fn file(options: &Options) -> Option<String> {
+fn file(options: &ScpServerOptions) -> Option<String> {
     options.protocol.policy_file().map(|file| file.display().to_string())
 }
 
 #[derive(Serialize)]
-pub(crate) struct Policy {
+pub(crate) struct ScpPolicyStatus {
     file: Option<String>,
     state: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -38,9 +38,12 @@ pub(crate) struct Policy {
     policy: (),
 }
 
-pub(crate) async fn show(Call { broker, .. }: &Call<'_>, _: Nothing) -> Result<Policy> {
+pub(crate) async fn show(
+    ScpCallContext { broker, .. }: &ScpCallContext<'_>,
+    _: ScpEmptyParams,
+) -> ScpResult<ScpPolicyStatus> {
     let error = check(&broker.options).err().map(|error| error.message);
-    Ok(Policy {
+    Ok(ScpPolicyStatus {
         file: file(&broker.options),
         state: if error.is_some() { "error" } else { "open" },
         error,
@@ -49,35 +52,38 @@ pub(crate) async fn show(Call { broker, .. }: &Call<'_>, _: Nothing) -> Result<P
 }
 
 #[derive(Serialize)]
-pub(crate) struct Decision {
+pub(crate) struct ScpPolicyDecision {
     allowed: bool,
     reason: Option<String>,
     file: Option<String>,
 }
 
-pub(crate) async fn check_pair(call: &Call<'_>, pair: Pair) -> Result<Decision> {
+pub(crate) async fn check_pair(
+    call: &ScpCallContext<'_>,
+    pair: ScpSenderAndRecipient,
+) -> ScpResult<ScpPolicyDecision> {
     pair.resolve(call).await?;
     let reason = check(&call.broker.options).err().map(|error| error.message);
-    Ok(Decision { allowed: reason.is_none(), reason, file: file(&call.broker.options) })
+    Ok(ScpPolicyDecision { allowed: reason.is_none(), reason, file: file(&call.broker.options) })
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Action {
+enum ScpAdminAction {
     Grant,
     Revoke,
     Ls,
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Admin {
-    action: Action,
+pub(crate) struct ScpAdminParams {
+    action: ScpAdminAction,
 }
 
-pub(crate) async fn admin(_: &Call<'_>, params: Admin) -> Result<[(); 0]> {
+pub(crate) async fn admin(_: &ScpCallContext<'_>, params: ScpAdminParams) -> ScpResult<[(); 0]> {
     match params.action {
-        Action::Ls => Ok([]),
-        Action::Grant | Action::Revoke => Err(Kind::ScopeRefused
+        ScpAdminAction::Ls => Ok([]),
+        ScpAdminAction::Grant | ScpAdminAction::Revoke => Err(ScpErrorKind::ScopeRefused
             .error("this server has no admins; the person and ancestors have authority")),
     }
 }

@@ -15,21 +15,21 @@ use messaging_runtime::{access, fatal, files, local};
 use tokio::task::{LocalSet, spawn_local};
 use tokio::time::{Duration, sleep};
 
-use crate::broker::{About, Broker};
-use crate::lock::Locks;
-use crate::protocol::{Protocol, hash};
-use crate::status::{CONFORMANCE, Running};
-use crate::store::Db;
+use crate::broker::{ScpBroker, ScpBrokerInfo};
+use crate::lock::ScpServerLocks;
+use crate::protocol::{ScpProtocolRevision, hash};
+use crate::status::{CONFORMANCE, ScpRunningServerFile};
+use crate::store::ScpDatabase;
 use crate::{connection, link, policy};
 
 /// How a server runs.
-pub struct Options {
+pub struct ScpServerOptions {
     /// The daemon's home.
     pub home: PathBuf,
     /// Where the daemon's sockets are.
     pub place: Place,
     /// The protocol revision that the server speaks.
-    pub protocol: Protocol,
+    pub protocol: ScpProtocolRevision,
     /// The folder of its socket; `None` for the protocol's own.
     pub folder: Option<PathBuf>,
     /// Whether it starts although SCP's policy file exists.
@@ -42,11 +42,11 @@ pub struct Options {
 
 /// Why a server did not start: a code, the cause, and the next step.
 #[derive(Debug)]
-pub struct Failure(pub Code, pub String, pub &'static str);
+pub struct ScpStartError(pub Code, pub String, pub &'static str);
 
-fn unusable(path: &Path) -> impl Fn(io::Error) -> Failure {
+fn unusable(path: &Path) -> impl Fn(io::Error) -> ScpStartError {
     move |why| {
-        Failure(
+        ScpStartError(
             Code::InvalidState,
             format!("cannot use {}: {why}", path.display()),
             "correct that, or give another folder with --dir.",
@@ -55,10 +55,14 @@ fn unusable(path: &Path) -> impl Fn(io::Error) -> Failure {
 }
 
 /// Serves until SIGTERM or SIGINT.
-pub fn main(options: Options) -> Result<(), Failure> {
+pub fn main(options: ScpServerOptions) -> Result<(), ScpStartError> {
     if local::KIND != access::FileEntryKind::Socket {
         let cause = "SCP defines only a Unix socket, so it cannot be served on Windows".to_owned();
-        return Err(Failure(Code::InvalidState, cause, "run the client and messaging in WSL."));
+        return Err(ScpStartError(
+            Code::InvalidState,
+            cause,
+            "run the client and messaging in WSL.",
+        ));
     }
     fatal::exit_on_panic(options.log.clone(), "scp.fatal");
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -68,9 +72,9 @@ pub fn main(options: Options) -> Result<(), Failure> {
     LocalSet::new().block_on(&runtime, serve(options))
 }
 
-async fn serve(options: Options) -> Result<(), Failure> {
+async fn serve(options: ScpServerOptions) -> Result<(), ScpStartError> {
     policy::check(&options).map_err(|error| {
-        Failure(
+        ScpStartError(
             Code::InvalidState,
             error.message,
             "remove it, or accept that with --ignore-policy.",
@@ -84,46 +88,52 @@ async fn serve(options: Options) -> Result<(), Failure> {
         .or_else(|| protocol.folder())
         .and_then(|folder| std::path::absolute(folder).ok());
     let folder = folder.ok_or_else(|| {
-        Failure(Code::InvalidRequest, "HOME is not set".to_owned(), "give a folder with --dir.")
+        ScpStartError(
+            Code::InvalidRequest,
+            "HOME is not set".to_owned(),
+            "give a folder with --dir.",
+        )
     })?;
     let own = options.home.join("scp");
     private_folder(&folder).and(private_folder(&own))?;
 
-    let _locks =
-        Locks::take(&folder.join("broker.lock"), &own.join(format!("{}.lock", protocol.slug())))
-            .map_err(|why| match why {
-                TryLockError::Error(why) => unusable(&folder)(why),
-                TryLockError::WouldBlock => {
-                    let cause = format!(
-                        "another SCP server holds {}, or this home's database",
-                        folder.join("broker.lock").display()
-                    );
-                    Failure(Code::InvalidState, cause, "stop it, or see `messaging scp status`.")
-                }
-            })?;
+    let _locks = ScpServerLocks::take(
+        &folder.join("broker.lock"),
+        &own.join(format!("{}.lock", protocol.slug())),
+    )
+    .map_err(|why| match why {
+        TryLockError::Error(why) => unusable(&folder)(why),
+        TryLockError::WouldBlock => {
+            let cause = format!(
+                "another SCP server holds {}, or this home's database",
+                folder.join("broker.lock").display()
+            );
+            ScpStartError(Code::InvalidState, cause, "stop it, or see `messaging scp status`.")
+        }
+    })?;
     let socket = socket_path(protocol, &folder)?;
     let mut stop =
         files::survive_size_limit().and_then(|()| StopSignal::listen()).map_err(unusable(&own))?;
 
-    let about = About {
+    let about = ScpBrokerInfo {
         name: "messaging",
         conformance: CONFORMANCE,
         socket: socket.display().to_string(),
         dir: folder.display().to_string(),
         pid: std::process::id(),
     };
-    let record = Running::path(&options.home, protocol);
+    let record = ScpRunningServerFile::path(&options.home, protocol);
 
     let store = own.join(format!("{}.db", protocol.slug()));
     let broken = |why: String| {
-        Failure(
+        ScpStartError(
             Code::Internal,
             format!("{}: {why}", store.display()),
             "free some disk space, or move the file aside; clients then claim again.",
         )
     };
-    let db = Db::open(&store).map_err(|why| broken(why.to_string()))?;
-    let broker = Rc::new(Broker::load(options, about, db).map_err(|why| broken(why.message))?);
+    let db = ScpDatabase::open(&store).map_err(|why| broken(why.to_string()))?;
+    let broker = Rc::new(ScpBroker::load(options, about, db).map_err(|why| broken(why.message))?);
 
     let (tried, first_attempt) = tokio::sync::oneshot::channel();
     let accept = async {
@@ -142,7 +152,7 @@ async fn serve(options: Options) -> Result<(), Failure> {
 }
 
 /// Returns the socket's path: in `folder`, or in a folder below `/tmp` if that would be too long.
-fn socket_path(protocol: Protocol, folder: &Path) -> Result<PathBuf, Failure> {
+fn socket_path(protocol: ScpProtocolRevision, folder: &Path) -> Result<PathBuf, ScpStartError> {
     let socket = folder.join("relay.sock");
     if socket.as_os_str().len() <= 100 {
         return Ok(socket);
@@ -153,10 +163,10 @@ fn socket_path(protocol: Protocol, folder: &Path) -> Result<PathBuf, Failure> {
     private_folder(&short).map(|()| short.join("relay.sock"))
 }
 
-async fn listen(broker: &Rc<Broker>, socket: &Path, record: &Path) -> Result<(), Failure> {
+async fn listen(broker: &Rc<ScpBroker>, socket: &Path, record: &Path) -> Result<(), ScpStartError> {
     let _ = fs::remove_file(socket);
     let listener = local::LocalListener::bind(socket, 0o600, None).map_err(unusable(socket))?;
-    let running = Running {
+    let running = ScpRunningServerFile {
         socket: broker.about.socket.clone(),
         process: ProcessIdentity::own(),
         policy_file: policy::watched_file(&broker.options),
@@ -177,7 +187,7 @@ async fn listen(broker: &Rc<Broker>, socket: &Path, record: &Path) -> Result<(),
 }
 
 /// Creates a folder that only this user can enter, and refuses a link or somebody else's folder.
-fn private_folder(path: &Path) -> Result<(), Failure> {
+fn private_folder(path: &Path) -> Result<(), ScpStartError> {
     let create = || {
         files::create_private_folders(path)?;
         let found = access::of_path(path)?;

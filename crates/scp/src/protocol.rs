@@ -14,14 +14,14 @@ pub(crate) const CAPABILITIES: [&str; 5] = ["inbox.wait", "ask", "scopes", "grou
 
 /// The revision of SCP that a server speaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Protocol {
+pub enum ScpProtocolRevision {
     /// `kyora-relay/1`.
     Kyora,
     /// `scp/1`.
     Scp,
 }
 
-impl Protocol {
+impl ScpProtocolRevision {
     /// Both.
     pub const ALL: [Self; 2] = [Self::Kyora, Self::Scp];
 
@@ -69,7 +69,7 @@ impl Protocol {
     }
 }
 
-impl std::str::FromStr for Protocol {
+impl std::str::FromStr for ScpProtocolRevision {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -109,15 +109,15 @@ pub(crate) fn is_message_id(text: &str) -> bool {
 
 /// A time, written as ISO 8601 in UTC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Timestamp(pub(crate) Ms);
+pub(crate) struct ScpTimestamp(pub(crate) Ms);
 
-impl Timestamp {
+impl ScpTimestamp {
     pub(crate) fn now() -> Self {
         Self(wall())
     }
 }
 
-impl Serialize for Timestamp {
+impl Serialize for ScpTimestamp {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let time =
             jiff::Timestamp::from_millisecond(self.0.as_i64()).unwrap_or(jiff::Timestamp::MAX);
@@ -125,7 +125,7 @@ impl Serialize for Timestamp {
     }
 }
 
-impl<'de> Deserialize<'de> for Timestamp {
+impl<'de> Deserialize<'de> for ScpTimestamp {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let time: jiff::Timestamp =
             String::deserialize(from)?.parse().map_err(de::Error::custom)?;

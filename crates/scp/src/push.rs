@@ -8,33 +8,33 @@ use messaging_ipc::scalars::{Nullable, True};
 use messaging_runtime::clock::wall;
 use serde::{Deserialize, Serialize};
 
-use crate::broker::Broker;
-use crate::error::Result;
-use crate::hello::Mode;
-use crate::inject::{self, Offer};
+use crate::broker::ScpBroker;
+use crate::error::ScpResult;
+use crate::hello::ScpConnectionMode;
+use crate::inject::{self, ScpPendingDelivery};
 use crate::limits::{INBOX_PAGE, PUSH_BYTES, PUSH_GAP_S, PUSHES};
-use crate::methods::Call;
-use crate::params::{Nothing, Wait};
-use crate::store::{Delivery, Endpoint, Grant};
+use crate::methods::ScpCallContext;
+use crate::params::{ScpEmptyParams, ScpWaitSeconds};
+use crate::store::{ScpDelivery, ScpEndpoint, ScpEndpointGrant};
 
 /// The grants of the workers that an endpoint waits for before it stops: those without `no_push`.
-pub(crate) struct Workers(Vec<Grant>);
+pub(crate) struct ScpAwaitedWorkers(Vec<ScpEndpointGrant>);
 
-impl Workers {
-    pub(crate) fn of(broker: &Broker, spawner: &Endpoint) -> Result<Self> {
+impl ScpAwaitedWorkers {
+    pub(crate) fn of(broker: &ScpBroker, spawner: &ScpEndpoint) -> ScpResult<Self> {
         Ok(Self(
             broker.db.spawns_of(&spawner.id)?.into_iter().filter(|grant| !grant.no_push).collect(),
         ))
     }
 
     /// Returns those that are starting or running.
-    pub(crate) fn live(&self) -> impl Iterator<Item = &Grant> {
+    pub(crate) fn live(&self) -> impl Iterator<Item = &ScpEndpointGrant> {
         self.0.iter().filter(|grant| !grant.is_over)
     }
 
     /// Whether a delivery is a message from one of these workers, or its final result (the
     /// hand-back).
-    pub(crate) fn wrote(&self, one: &Delivery) -> bool {
+    pub(crate) fn wrote(&self, one: &ScpDelivery) -> bool {
         self.0.iter().any(|grant| {
             grant.spender.as_ref() == Some(&one.head.from.endpoint)
                 || (one.is_handback && grant.task == Some(one.envelope))
@@ -43,7 +43,7 @@ impl Workers {
 
     /// Whether a push may show a delivery now. After a push, a running worker's next message is
     /// delayed, so that one worker cannot use up the limited number of pushes.
-    fn is_due(&self, broker: &Broker, one: &Delivery) -> bool {
+    fn is_due(&self, broker: &ScpBroker, one: &ScpDelivery) -> bool {
         let sender = &one.head.from.endpoint;
         let is_live = self.live().any(|grant| grant.spender.as_ref() == Some(sender));
         self.wrote(one)
@@ -56,7 +56,7 @@ fn is_in_gap(pushed_at: Option<Ms>, now: Ms) -> bool {
 }
 
 /// Starts the delay until the next push, for each sender whose delivery a push has shown.
-pub(crate) fn shown(broker: &Broker, row: &Endpoint, seqs: &[i64]) -> Result<()> {
+pub(crate) fn shown(broker: &ScpBroker, row: &ScpEndpoint, seqs: &[i64]) -> ScpResult<()> {
     for seq in seqs {
         if let Some(one) = broker.db.by_seq(&row.id, *seq)? {
             broker.live(&one.head.from.endpoint, |live| live.pushed_at = Some(wall()));
@@ -66,16 +66,16 @@ pub(crate) fn shown(broker: &Broker, row: &Endpoint, seqs: &[i64]) -> Result<()>
 }
 
 #[derive(Serialize)]
-pub(crate) struct Prompted {
+pub(crate) struct ScpPromptedResult {
     prompted: bool,
 }
 
 pub(crate) async fn prompted(
-    Call { broker, me, mode, .. }: &Call<'_>,
-    _: Nothing,
-) -> Result<Prompted> {
-    if matches!(mode, Mode::ForeignHook | Mode::Script) {
-        return Ok(Prompted { prompted: false });
+    ScpCallContext { broker, me, mode, .. }: &ScpCallContext<'_>,
+    _: ScpEmptyParams,
+) -> ScpResult<ScpPromptedResult> {
+    if matches!(mode, ScpConnectionMode::ForeignHook | ScpConnectionMode::Script) {
+        return Ok(ScpPromptedResult { prompted: false });
     }
     // The daemon treats a session update as an action by the person, unless the session has a
     // parent.
@@ -93,20 +93,20 @@ pub(crate) async fn prompted(
         row.budgets.pushes = 0;
     })?;
     broker.wake();
-    Ok(Prompted { prompted: true })
+    Ok(ScpPromptedResult { prompted: true })
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Params {
-    wait_s: Wait,
+pub(crate) struct ScpStopWaitParams {
+    wait_s: ScpWaitSeconds,
     prompts: Option<u64>,
 }
 
 #[derive(Serialize)]
-pub(crate) struct Push {
+pub(crate) struct ScpStopWaitResult {
     #[serde(flatten)]
-    offer: Offer,
+    offer: ScpPendingDelivery,
     workers: Vec<String>,
     starting: usize,
     others: usize,
@@ -116,21 +116,24 @@ pub(crate) struct Push {
 }
 
 pub(crate) async fn stop_wait(
-    call @ Call { broker, connection, me, mode }: &Call<'_>,
-    params: Params,
-) -> Result<Push> {
+    call @ ScpCallContext { broker, connection, me, mode }: &ScpCallContext<'_>,
+    params: ScpStopWaitParams,
+) -> ScpResult<ScpStopWaitResult> {
     let until = params.wait_s.deadline();
     let prompts = params.prompts.unwrap_or(me.budgets.prompts);
     loop {
         let budgets = broker.endpoint(&me.id)?.budgets;
         let is_prompted = budgets.prompts != prompts;
         let pushes_left = PUSHES.saturating_sub(budgets.pushes);
-        let is_over = is_prompted || pushes_left == 0 || *mode == Mode::ForeignHook;
-        let workers =
-            if *mode == Mode::ForeignHook { Workers(Vec::new()) } else { Workers::of(broker, me)? };
+        let is_over = is_prompted || pushes_left == 0 || *mode == ScpConnectionMode::ForeignHook;
+        let workers = if *mode == ScpConnectionMode::ForeignHook {
+            ScpAwaitedWorkers(Vec::new())
+        } else {
+            ScpAwaitedWorkers::of(broker, me)?
+        };
         let unread = inject::unread(call)?;
         // This includes messages that were too large to be shown by `inject`.
-        let due: Vec<&Delivery> = unread
+        let due: Vec<&ScpDelivery> = unread
             .iter()
             .filter(|one| workers.is_due(broker, one) && !inject::is_held(broker, one))
             .collect();
@@ -141,9 +144,10 @@ pub(crate) async fn stop_wait(
         {
             continue;
         }
-        let address =
-            |grant: &Grant| Some(broker.endpoint(grant.spender.as_ref()?).ok()?.address());
-        return Ok(Push {
+        let address = |grant: &ScpEndpointGrant| {
+            Some(broker.endpoint(grant.spender.as_ref()?).ok()?.address())
+        };
+        return Ok(ScpStopWaitResult {
             offer: inject::offer(call, &due, if is_over { 0 } else { INBOX_PAGE }, PUSH_BYTES)
                 .await?,
             workers: workers.live().filter_map(address).collect(),

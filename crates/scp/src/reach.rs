@@ -4,14 +4,14 @@
 use messaging_core::ids::SessionName;
 use messaging_ipc::shapes::WorkerScope;
 
-use crate::address::Address;
-use crate::broker::Broker;
-use crate::store::Endpoint;
+use crate::address::ScpAddress;
+use crate::broker::ScpBroker;
+use crate::store::ScpEndpoint;
 
 /// A session with its place in a tree.
 #[derive(Clone)]
-pub(crate) struct Node {
-    pub(crate) address: Address,
+pub(crate) struct ScpAgentTreeNode {
+    pub(crate) address: ScpAddress,
     /// The nearest first.
     pub(crate) ancestors: Vec<SessionName>,
     pub(crate) scope: Option<WorkerScope>,
@@ -22,7 +22,7 @@ pub(crate) struct Node {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum ScpScopeDecision {
     Itself,
     Person,
     Ancestor,
@@ -31,7 +31,7 @@ pub(crate) enum Verdict {
     RecipientExcludes,
 }
 
-impl Verdict {
+impl ScpScopeDecision {
     pub(crate) fn allows(self) -> bool {
         !matches!(self, Self::SenderExcludes | Self::RecipientExcludes)
     }
@@ -52,14 +52,14 @@ impl Verdict {
     }
 }
 
-impl Node {
+impl ScpAgentTreeNode {
     /// A session of which nothing else is known.
-    pub(crate) fn at(address: Address) -> Self {
+    pub(crate) fn at(address: ScpAddress) -> Self {
         Self { address, ancestors: Vec::new(), scope: None, allowed: Vec::new(), is_script: false }
     }
 
     /// An endpoint as this server has it, without its allow list.
-    pub(crate) fn of(broker: &Broker, row: &Endpoint) -> Self {
+    pub(crate) fn of(broker: &ScpBroker, row: &ScpEndpoint) -> Self {
         let ancestors = broker
             .ancestors(row)
             .iter()
@@ -69,7 +69,7 @@ impl Node {
             ancestors,
             scope: row.scope,
             is_script: row.is_script,
-            ..Self::at(Address::Local(row.handle.clone()))
+            ..Self::at(ScpAddress::Local(row.handle.clone()))
         }
     }
 
@@ -78,42 +78,42 @@ impl Node {
     }
 
     /// Whether `actor` is the person, or an ancestor of this session.
-    pub(crate) fn is_below(&self, actor: &Endpoint) -> bool {
+    pub(crate) fn is_below(&self, actor: &ScpEndpoint) -> bool {
         actor.is_human() || self.ancestors.contains(&actor.handle)
     }
 
     /// Whether its own scope includes `other`.
     pub(crate) fn admits(&self, other: &Self) -> bool {
         let needed = match &other.address {
-            Address::Other(..) => WorkerScope::Team,
-            Address::Own(..) => WorkerScope::Own,
-            Address::Local(name) if self.allowed.contains(name) => WorkerScope::None,
-            Address::Local(name) if self.ancestors.first() == Some(name) => WorkerScope::Parent,
-            Address::Local(_) if other.ancestors.contains(self.address.name()) => {
+            ScpAddress::Other(..) => WorkerScope::Team,
+            ScpAddress::Own(..) => WorkerScope::Own,
+            ScpAddress::Local(name) if self.allowed.contains(name) => WorkerScope::None,
+            ScpAddress::Local(name) if self.ancestors.first() == Some(name) => WorkerScope::Parent,
+            ScpAddress::Local(_) if other.ancestors.contains(self.address.name()) => {
                 WorkerScope::Parent
             }
-            Address::Local(_) if self.root() == other.root() => WorkerScope::Tree,
-            Address::Local(_) => WorkerScope::Own,
+            ScpAddress::Local(_) if self.root() == other.root() => WorkerScope::Tree,
+            ScpAddress::Local(_) => WorkerScope::Own,
         };
         self.scope.is_none_or(|scope| scope >= needed)
     }
 
     /// Decides whether this local session may write to `to`.
-    pub(crate) fn verdict(&self, to: &Self) -> Verdict {
+    pub(crate) fn verdict(&self, to: &Self) -> ScpScopeDecision {
         if self.address == to.address {
-            Verdict::Itself
+            ScpScopeDecision::Itself
         } else if self.is_script && to.scope.is_some() {
-            Verdict::RecipientExcludes
+            ScpScopeDecision::RecipientExcludes
         } else if self.address.is_human() || (to.address.is_own() && to.address.is_human()) {
-            Verdict::Person
+            ScpScopeDecision::Person
         } else if to.ancestors.contains(self.address.name()) {
-            Verdict::Ancestor
+            ScpScopeDecision::Ancestor
         } else if !self.admits(to) {
-            Verdict::SenderExcludes
+            ScpScopeDecision::SenderExcludes
         } else if !to.admits(self) {
-            Verdict::RecipientExcludes
+            ScpScopeDecision::RecipientExcludes
         } else {
-            Verdict::InScope
+            ScpScopeDecision::InScope
         }
     }
 
@@ -127,10 +127,10 @@ mod tests {
     use super::*;
 
     /// Returns the last session of a path such as `lead/worker`.
-    fn node(path: &str, scope: Option<WorkerScope>) -> Node {
+    fn node(path: &str, scope: Option<WorkerScope>) -> ScpAgentTreeNode {
         let mut names = path.rsplit('/').map(|name| name.parse().unwrap());
-        let node = Node::at(Address::Local(names.next().unwrap()));
-        Node { ancestors: names.collect(), scope, ..node }
+        let node = ScpAgentTreeNode::at(ScpAddress::Local(names.next().unwrap()));
+        ScpAgentTreeNode { ancestors: names.collect(), scope, ..node }
     }
 
     #[test]
@@ -140,25 +140,29 @@ mod tests {
             node("cli", None),
             node("lead", None),
             node("lead/sibling", None),
-            Node::at(Address::Own(desk(), "lead".parse().unwrap())),
-            Node::at(Address::Other("bob".parse().unwrap(), desk(), "cli".parse().unwrap())),
+            ScpAgentTreeNode::at(ScpAddress::Own(desk(), "lead".parse().unwrap())),
+            ScpAgentTreeNode::at(ScpAddress::Other(
+                "bob".parse().unwrap(),
+                desk(),
+                "cli".parse().unwrap(),
+            )),
         ];
         for (width, scope) in ["none", "parent", "tree", "own", "team"].into_iter().enumerate() {
             let worker = node("lead/worker", WorkerScope::parse(scope));
             for (circle, other) in circles.iter().enumerate() {
                 assert_eq!(worker.reaches(other), circle <= width, "{scope} {circle}");
             }
-            assert_eq!(circles[1].verdict(&worker), Verdict::Ancestor);
+            assert_eq!(circles[1].verdict(&worker), ScpScopeDecision::Ancestor);
         }
     }
 
     #[test]
     fn an_introduction_needs_both_lists() {
         let [mut a, mut b] = ["lead/a", "lead/b"].map(|path| node(path, Some(WorkerScope::Parent)));
-        assert_eq!(a.verdict(&b), Verdict::SenderExcludes);
+        assert_eq!(a.verdict(&b), ScpScopeDecision::SenderExcludes);
         a.allowed.push("b".parse().unwrap());
-        assert_eq!(a.verdict(&b), Verdict::RecipientExcludes);
+        assert_eq!(a.verdict(&b), ScpScopeDecision::RecipientExcludes);
         b.allowed.push("a".parse().unwrap());
-        assert_eq!(a.verdict(&b), Verdict::InScope);
+        assert_eq!(a.verdict(&b), ScpScopeDecision::InScope);
     }
 }

@@ -14,31 +14,35 @@ use messaging_ipc::params::scope::Allow;
 use messaging_ipc::scalars::List;
 use serde::{Deserialize, Serialize};
 
-use crate::address::{self, Address};
-use crate::audit::{Detail, Entry};
-use crate::broker::Broker;
-use crate::error::{Error, Kind, Result, if_found};
-use crate::hello::Mode;
+use crate::address::{self, ScpAddress};
+use crate::audit::{ScpAuditDetail, ScpAuditEntry};
+use crate::broker::ScpBroker;
+use crate::error::{ScpError, ScpErrorKind, ScpResult, if_found};
+use crate::hello::ScpConnectionMode;
 use crate::link;
-use crate::methods::Call;
-use crate::params::{ByEndpoint, Unsupported};
-use crate::store::Endpoint;
-use crate::view::Fleet;
+use crate::methods::ScpCallContext;
+use crate::params::{ScpEndpointParams, ScpUnsupportedParam};
+use crate::store::ScpEndpoint;
+use crate::view::ScpPeerList;
 
-pub(crate) use caps::{Cap, Preset, change, inherit, limiting};
-pub(crate) use selectors::{Selector, Selectors};
+pub(crate) use caps::{ScpScopeCap, ScpScopePreset, change, inherit, limiting};
+pub(crate) use selectors::{ScpAgentSelector, ScpSelectorList};
 pub(crate) use view::preset_name;
-use view::{Direction, ScopeView};
+use view::{ScpRuleDirection, ScpScopeView};
 
 /// Errors: `not_found` for the first `ep:` selector that names no agent.
-pub(crate) async fn check_exist(broker: &Broker, selectors: &[Selector]) -> Result<()> {
+pub(crate) async fn check_exist(
+    broker: &ScpBroker,
+    selectors: &[ScpAgentSelector],
+) -> ScpResult<()> {
     if selectors.is_empty() {
         return Ok(());
     }
-    let fleet = Fleet::fetch(broker).await?;
-    match selectors.iter().filter_map(Selector::name).find(|name| fleet.node(name).is_err()) {
+    let fleet = ScpPeerList::fetch(broker).await?;
+    match selectors.iter().filter_map(ScpAgentSelector::name).find(|name| fleet.node(name).is_err())
+    {
         Some(name) => {
-            Err(Kind::NotFound.error(format!("allow names {name}, which has not joined")))
+            Err(ScpErrorKind::NotFound.error(format!("allow names {name}, which has not joined")))
         }
         None => Ok(()),
     }
@@ -46,11 +50,11 @@ pub(crate) async fn check_exist(broker: &Broker, selectors: &[Selector]) -> Resu
 
 /// Does as [`allow`], for an agent that was named: its entry stays when it leaves a group.
 async fn allow_named(
-    broker: &Broker,
-    actor: &Endpoint,
+    broker: &ScpBroker,
+    actor: &ScpEndpoint,
     agent: &SessionName,
     other: &SessionName,
-) -> Result<bool> {
+) -> ScpResult<bool> {
     let is_allowed = allow(broker, actor, agent, other.clone()).await?;
     if is_allowed {
         standing::release(broker, agent, other)?;
@@ -59,7 +63,7 @@ async fn allow_named(
 }
 
 /// Takes one agent off the allow lists of another and of its descendants.
-async fn disallow(broker: &Broker, agent: &SessionName, other: SessionName) -> Result<()> {
+async fn disallow(broker: &ScpBroker, agent: &SessionName, other: SessionName) -> ScpResult<()> {
     let others = List::new(vec![other])?;
     let remove = Allow {
         key: broker.human()?.key,
@@ -73,11 +77,11 @@ async fn disallow(broker: &Broker, agent: &SessionName, other: SessionName) -> R
 
 /// Puts one agent on another's allow list. Returns `false` if the daemon finds that `actor` may not.
 async fn allow(
-    broker: &Broker,
-    actor: &Endpoint,
+    broker: &ScpBroker,
+    actor: &ScpEndpoint,
     agent: &SessionName,
     other: SessionName,
-) -> Result<bool> {
+) -> ScpResult<bool> {
     if *agent == other {
         return Ok(false);
     }
@@ -92,40 +96,43 @@ async fn allow(
     Ok(if_found(broker.call::<ipc::ScopeAllow>(&allow).await)?.is_some())
 }
 
-fn refused(why: &str) -> Error {
-    Kind::ScopeRefused.error(why)
+fn refused(why: &str) -> ScpError {
+    ScpErrorKind::ScopeRefused.error(why)
 }
 
 pub(crate) async fn show(
-    call @ Call { broker, me, .. }: &Call<'_>,
-    params: ByEndpoint,
-) -> Result<ScopeView> {
+    call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    params: ScpEndpointParams,
+) -> ScpResult<ScpScopeView> {
     let _claiming = broker.claiming.lock().await;
     caps::adopt_daemons(broker).await?;
-    ScopeView::fetch(broker, me, call.name_or_own(params.endpoint.as_deref())?).await
+    ScpScopeView::fetch(broker, me, call.name_or_own(params.endpoint.as_deref())?).await
 }
 
 /// Finds the endpoint whose rules the caller changes: itself or a descendant. The caller holds `claiming`.
 async fn target(
-    call @ Call { broker, me, .. }: &Call<'_>,
+    call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
     address: Option<&str>,
-) -> Result<(Endpoint, Fleet)> {
+) -> ScpResult<(ScpEndpoint, ScpPeerList)> {
     let name = call.name_or_own(address)?;
     caps::adopt_daemons(broker).await?;
-    let fleet = Fleet::fetch(broker).await?;
-    fleet.find(me, &Address::Local(name.clone()))?;
+    let fleet = ScpPeerList::fetch(broker).await?;
+    fleet.find(me, &ScpAddress::Local(name.clone()))?;
     match broker.named(&name).filter(|row| !row.is_human()) {
         Some(row) if broker.controls(me, &row.id) => Ok((row, fleet)),
         Some(_) => Err(refused("only the person and an endpoint's ancestors change its rules")),
-        None => Err(Error::invalid(
+        None => Err(ScpError::invalid(
             "only an agent of this server has rules; for a native worker, use `messaging workers scope`",
         )),
     }
 }
 
 /// Errors: `scope_refused` unless the caller may widen `row`.
-fn check_widener(Call { me, mode, .. }: &Call<'_>, row: &Endpoint) -> Result<()> {
-    if row.id == me.id || *mode == Mode::Lineage {
+fn check_widener(
+    ScpCallContext { me, mode, .. }: &ScpCallContext<'_>,
+    row: &ScpEndpoint,
+) -> ScpResult<()> {
+    if row.id == me.id || *mode == ScpConnectionMode::Lineage {
         return Err(refused(
             "only the person, or an ancestor's own session, widens an endpoint's rules",
         ));
@@ -135,33 +142,33 @@ fn check_widener(Call { me, mode, .. }: &Call<'_>, row: &Endpoint) -> Result<()>
 
 /// Whether a cap set by someone above `actor` in the tree forbids `actor` to add to the endpoint's
 /// allow list.
-fn is_capped_above(broker: &Broker, actor: &Endpoint, row: &Endpoint) -> bool {
+fn is_capped_above(broker: &ScpBroker, actor: &ScpEndpoint, row: &ScpEndpoint) -> bool {
     row.caps.iter().any(|cap| !cap.is_inherited() && !broker.controls(actor, &cap.by))
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Set {
+pub(crate) struct ScpSetScopeParams {
     endpoint: Option<String>,
-    scope: Option<Preset>,
-    allow: Selectors,
-    r#in: Unsupported,
-    out: Unsupported,
+    scope: Option<ScpScopePreset>,
+    allow: ScpSelectorList,
+    r#in: ScpUnsupportedParam,
+    out: ScpUnsupportedParam,
 }
 
 /// Sets the caller's own rules, or its cap on a descendant.
 pub(crate) async fn set(
-    call @ Call { broker, me, .. }: &Call<'_>,
-    params: Set,
-) -> Result<ScopeView> {
+    call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    params: ScpSetScopeParams,
+) -> ScpResult<ScpScopeView> {
     params.r#in.refuse("in")?;
     params.out.refuse("out")?;
-    let preset = Preset::with_allow(params.scope, &params.allow)?
-        .ok_or_else(|| Error::invalid("give a scope, or at least one selector in allow"))?;
+    let preset = ScpScopePreset::with_allow(params.scope, &params.allow)?
+        .ok_or_else(|| ScpError::invalid("give a scope, or at least one selector in allow"))?;
     let others = params.allow.names()?;
     let _claiming = broker.claiming.lock().await;
     let (row, fleet) = target(call, params.endpoint.as_deref()).await?;
-    let cap = Cap::of(&me.id, preset);
+    let cap = ScpScopeCap::of(&me.id, preset);
     let old = row.caps.iter().find(|old| old.by == me.id);
     if old.is_some_and(|old| cap.as_ref().is_none_or(|new| new.scope > old.scope)) {
         check_widener(call, &row)?;
@@ -169,7 +176,8 @@ pub(crate) async fn set(
     let patterns = params.allow.patterns()?;
     let mut adds = row.scope.is_some() && !patterns.is_empty();
     for other in &others {
-        adds |= !fleet.node(&row.handle)?.admits(fleet.find(me, &Address::Local(other.clone()))?);
+        adds |=
+            !fleet.node(&row.handle)?.admits(fleet.find(me, &ScpAddress::Local(other.clone()))?);
     }
     if adds {
         check_widener(call, &row)?;
@@ -189,11 +197,15 @@ pub(crate) async fn set(
         allow_named(broker, &broker.human()?, &row.handle, other).await?;
     }
     give_patterns(call, &row, patterns).await?;
-    broker.audit(&Entry::new("scope_set", row.address(), Detail::by(me)))?;
-    ScopeView::fetch(broker, me, row.handle).await
+    broker.audit(&ScpAuditEntry::new("scope_set", row.address(), ScpAuditDetail::by(me)))?;
+    ScpScopeView::fetch(broker, me, row.handle).await
 }
 
-async fn give_patterns(call: &Call<'_>, row: &Endpoint, patterns: Vec<Selector>) -> Result<()> {
+async fn give_patterns(
+    call: &ScpCallContext<'_>,
+    row: &ScpEndpoint,
+    patterns: Vec<ScpAgentSelector>,
+) -> ScpResult<()> {
     if patterns.is_empty() {
         return Ok(());
     }
@@ -202,23 +214,27 @@ async fn give_patterns(call: &Call<'_>, row: &Endpoint, patterns: Vec<Selector>)
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Lift {
+pub(crate) struct ScpLiftCapParams {
     endpoint: String,
     cap: String,
 }
 
 pub(crate) async fn lift(
-    call @ Call { broker, me, .. }: &Call<'_>,
-    params: Lift,
-) -> Result<ScopeView> {
+    call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    params: ScpLiftCapParams,
+) -> ScpResult<ScpScopeView> {
     let _claiming = broker.claiming.lock().await;
     let (row, _) = target(call, Some(&params.endpoint)).await?;
     check_widener(call, &row)?;
-    let is_named = |cap: &&Cap| {
+    let is_named = |cap: &&ScpScopeCap| {
         cap.by != row.id
-            && Direction::BOTH.iter().any(|direction| direction.cap_id(cap) == params.cap)
+            && ScpRuleDirection::BOTH.iter().any(|direction| direction.cap_id(cap) == params.cap)
     };
-    let cap = row.caps.iter().find(is_named).ok_or_else(|| Kind::NotFound.error("no such cap"))?;
+    let cap = row
+        .caps
+        .iter()
+        .find(is_named)
+        .ok_or_else(|| ScpErrorKind::NotFound.error("no such cap"))?;
     if cap.is_inherited() {
         return Err(refused("an inherited cap follows the parent's scope; widen the parent"));
     }
@@ -226,47 +242,47 @@ pub(crate) async fn lift(
         return Err(refused("this cap was set from further up"));
     }
     change(broker, &row.id, |row| row.remove_cap(&cap.by)).await?;
-    broker.audit(&Entry::new("scope_lift", row.address(), Detail::by(me)))?;
-    ScopeView::fetch(broker, me, row.handle).await
+    broker.audit(&ScpAuditEntry::new("scope_lift", row.address(), ScpAuditDetail::by(me)))?;
+    ScpScopeView::fetch(broker, me, row.handle).await
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Widen {
+pub(crate) struct ScpWidenScopeParams {
     endpoint: String,
     #[serde(default)]
-    r#in: Selectors,
+    r#in: ScpSelectorList,
     #[serde(default)]
-    out: Selectors,
+    out: ScpSelectorList,
 }
 
 #[derive(Default, Serialize)]
-pub(crate) struct Widened {
+pub(crate) struct ScpWidenScopeResult {
     added: Vec<String>,
     clipped: Vec<String>,
-    mirrored: Vec<Mirrored>,
-    refused: Vec<Unmirrored>,
+    mirrored: Vec<ScpMirroredRule>,
+    refused: Vec<ScpUnmirroredRule>,
 }
 
 #[derive(Serialize)]
-struct Mirrored {
+struct ScpMirroredRule {
     endpoint: String,
-    dir: Direction,
+    dir: ScpRuleDirection,
     added: [String; 1],
 }
 
 #[derive(Serialize)]
-struct Unmirrored {
+struct ScpUnmirroredRule {
     endpoint: String,
-    dir: Direction,
+    dir: ScpRuleDirection,
     fix: String,
 }
 
 /// Adds agents to an endpoint's allow list. Also adds the endpoint to the allow list of each of
 /// those agents that the caller controls.
 pub(crate) async fn widen(
-    call @ Call { broker, me, .. }: &Call<'_>,
-    params: Widen,
-) -> Result<Widened> {
+    call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    params: ScpWidenScopeParams,
+) -> ScpResult<ScpWidenScopeResult> {
     let outgoing = params.out.names()?;
     let mut others = [params.r#in.names()?, outgoing.clone()].concat();
     others.sort();
@@ -280,7 +296,7 @@ pub(crate) async fn widen(
     }
 
     let node = fleet.node(&row.handle)?;
-    let mut result = Widened::default();
+    let mut result = ScpWidenScopeResult::default();
     for name in others {
         if row.scope.is_none() || !allow_named(broker, me, &row.handle, &name).await? {
             result.clipped.push(view::selector(&name));
@@ -296,11 +312,16 @@ pub(crate) async fn widen(
             continue;
         }
         let endpoint = address::local(&name);
-        let dir = if outgoing.contains(&name) { Direction::In } else { Direction::Out };
+        let dir =
+            if outgoing.contains(&name) { ScpRuleDirection::In } else { ScpRuleDirection::Out };
         if !is_capped && allow(broker, me, &name, row.handle.clone()).await? {
-            result.mirrored.push(Mirrored { endpoint, dir, added: [view::selector(&row.handle)] });
+            result.mirrored.push(ScpMirroredRule {
+                endpoint,
+                dir,
+                added: [view::selector(&row.handle)],
+            });
         } else {
-            result.refused.push(Unmirrored {
+            result.refused.push(ScpUnmirroredRule {
                 endpoint,
                 dir,
                 fix: format!("messaging workers allow {name} {}", row.handle),
@@ -321,6 +342,6 @@ pub(crate) async fn widen(
             "nothing to widen: the endpoint is open, or you reach none of these agents",
         ));
     }
-    broker.audit(&Entry::new("scope_widen", row.address(), Detail::by(me)))?;
+    broker.audit(&ScpAuditEntry::new("scope_widen", row.address(), ScpAuditDetail::by(me)))?;
     Ok(result)
 }

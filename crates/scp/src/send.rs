@@ -15,36 +15,36 @@ use messaging_runtime::clock::wall;
 use serde::Serialize;
 use serde_json::{Map, to_value};
 
-use self::draft::Draft;
-use crate::address::Address;
-use crate::audit::{Detail, Entry};
-use crate::broker::Broker;
-use crate::delivery::{self, Mail};
-use crate::envelope::{EXTENSION, MessageKind};
-use crate::error::{Error, Kind, Result};
+use self::draft::ScpMessageDraft;
+use crate::address::ScpAddress;
+use crate::audit::{ScpAuditDetail, ScpAuditEntry};
+use crate::broker::ScpBroker;
+use crate::delivery::{self, ScpIncomingMail};
+use crate::envelope::{EXTENSION, ScpMessageKind};
+use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::limits::{HOP_MAX, THREAD_MAX, WEEK_S};
-use crate::methods::Call;
-use crate::protocol::{Timestamp, hash, new_id};
-use crate::store::{self, Delivery, Endpoint, Mark, Sent};
+use crate::methods::ScpCallContext;
+use crate::protocol::{ScpTimestamp, hash, new_id};
+use crate::store::{self, ScpDelivery, ScpDeliveryStage, ScpEndpoint, ScpSentCopy};
 use crate::{fleet, inbox, policy};
 
-pub(crate) use draft::Params;
+pub(crate) use draft::ScpSendParams;
 
 /// The maximum number of bytes that the daemon stores in addition to a message's text.
 const OVERHEAD_BYTES: usize = 2_048;
 
-struct Recipient {
-    address: Address,
+struct ScpRecipient {
+    address: ScpAddress,
     is_offline: bool,
-    last_seen: Option<Timestamp>,
+    last_seen: Option<ScpTimestamp>,
 }
 
 #[derive(Serialize)]
-pub(crate) struct Outcome {
+pub(crate) struct ScpSendResult {
     pub(crate) id: String,
     pub(crate) thread: String,
     pub(crate) hop: u64,
-    pub(crate) deliveries: Vec<Delivered>,
+    pub(crate) deliveries: Vec<ScpSendDelivery>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) duplicate: Option<True>,
     /// Warnings about recipients that were refused after the message had already been sent to
@@ -54,38 +54,41 @@ pub(crate) struct Outcome {
 }
 
 #[derive(Serialize)]
-pub(crate) struct Delivered {
+pub(crate) struct ScpSendDelivery {
     pub(crate) endpoint: String,
     pub(crate) address: String,
     /// 0 for a recipient that is no endpoint of this server.
     pub(crate) seq: i64,
     pub(crate) offline: bool,
-    pub(crate) last_seen: Option<Timestamp>,
+    pub(crate) last_seen: Option<ScpTimestamp>,
 }
 
 /// A message on its way.
-struct Outgoing<'a> {
-    broker: &'a Broker,
-    sender: &'a Endpoint,
-    draft: Draft,
+struct ScpOutgoingMessage<'a> {
+    broker: &'a ScpBroker,
+    sender: &'a ScpEndpoint,
+    draft: ScpMessageDraft,
     /// The delivery that it answers.
-    parent: Option<Delivery>,
+    parent: Option<ScpDelivery>,
     /// A newly generated message id. A repeated call keeps the id from the first call instead.
     new_id: String,
     thread: String,
     digest: String,
 }
 
-pub(crate) async fn send(call: &Call<'_>, params: Params) -> Result<Outcome> {
+pub(crate) async fn send(
+    call: &ScpCallContext<'_>,
+    params: ScpSendParams,
+) -> ScpResult<ScpSendResult> {
     post(call, params, false).await
 }
 
 pub(crate) async fn post(
-    Call { broker, me, .. }: &Call<'_>,
-    params: Params,
+    ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    params: ScpSendParams,
     is_ask: bool,
-) -> Result<Outcome> {
-    let mut draft = Draft::new(me, params, is_ask)?;
+) -> ScpResult<ScpSendResult> {
+    let mut draft = ScpMessageDraft::new(me, params, is_ask)?;
     policy::check(&broker.options)?;
     recipients::check_list(broker, &draft.to)?;
 
@@ -102,9 +105,8 @@ pub(crate) async fn post(
         .transpose()?;
     let recipients = recipients::resolve(broker, me, &draft.to, parent.as_ref()).await?;
     if draft.must_stay_local() && recipients.iter().any(|to| !to.address.is_local()) {
-        return Err(
-            Kind::DataClassRefused.error("private data and attachments never leave this machine")
-        );
+        return Err(ScpErrorKind::DataClassRefused
+            .error("private data and attachments never leave this machine"));
     }
     let (thread, parent_hop) = match &answered {
         Some(posted) => (posted.thread.clone(), Some(posted.hop)),
@@ -126,7 +128,7 @@ pub(crate) async fn post(
         _ => 0,
     };
     if first.is_none() && (hop > HOP_MAX || broker.db.thread_length(&thread)? >= THREAD_MAX) {
-        return Err(Kind::LoopGuard.error(format!(
+        return Err(ScpErrorKind::LoopGuard.error(format!(
             "a chain has at most {HOP_MAX} hops, and a thread {THREAD_MAX} messages"
         )));
     }
@@ -139,7 +141,7 @@ pub(crate) async fn post(
             key: me.key.clone(),
             to: List::new(addresses)?,
             bytes,
-            reply_to: parent.as_ref().and_then(Delivery::mail),
+            reply_to: parent.as_ref().and_then(ScpDelivery::mail),
         };
         broker.call::<ipc::MsgCheck>(&check).await.map_err(|error| match &recipients[..] {
             [only] => error.with_recipient(broker.show(&only.address)),
@@ -149,7 +151,7 @@ pub(crate) async fn post(
     draft.extension.hop = Some(first.map_or(hop, |sent| sent.hop));
     draft.extension.reply_to = answered.map(|posted| posted.id);
 
-    let outgoing = Outgoing {
+    let outgoing = ScpOutgoingMessage {
         broker,
         sender: me,
         draft,
@@ -169,20 +171,21 @@ pub(crate) async fn post(
 
 /// Returns the refusal that a rate limit or loop guard would now give a message. Nothing is sent or counted.
 pub(crate) async fn guard(
-    broker: &Broker,
-    from: &Endpoint,
-    to: &Address,
+    broker: &ScpBroker,
+    from: &ScpEndpoint,
+    to: &ScpAddress,
     reply_to: Option<Ulid>,
-) -> Result<Option<Error>> {
+) -> ScpResult<Option<ScpError>> {
     let to = List::new(vec![broker.link()?.device.full(to)])?;
     let check = msg::Check { key: from.key.clone(), to, bytes: 0, reply_to };
     let refusal = broker.call::<ipc::MsgCheck>(&check).await.err();
-    Ok(refusal.filter(|error| matches!(error.kind, Kind::LoopGuard | Kind::RateLimited)))
+    Ok(refusal
+        .filter(|error| matches!(error.kind, ScpErrorKind::LoopGuard | ScpErrorKind::RateLimited)))
 }
 
-impl Outgoing<'_> {
-    async fn send_all(&self, recipients: &[Recipient]) -> Result<Outcome> {
-        let mut outcome = Outcome {
+impl ScpOutgoingMessage<'_> {
+    async fn send_all(&self, recipients: &[ScpRecipient]) -> ScpResult<ScpSendResult> {
+        let mut outcome = ScpSendResult {
             id: self.new_id.clone(),
             thread: self.thread.clone(),
             hop: self.draft.extension.hop.unwrap_or(0),
@@ -191,7 +194,8 @@ impl Outgoing<'_> {
             warnings: Vec::new(),
         };
 
-        for (number, Recipient { address, is_offline, last_seen }) in recipients.iter().enumerate()
+        for (number, ScpRecipient { address, is_offline, last_seen }) in
+            recipients.iter().enumerate()
         {
             let shown = self.broker.show(address);
             let copied = match self.send_copy(number, address, &outcome.id).await {
@@ -204,7 +208,8 @@ impl Outgoing<'_> {
                 // it again. That is only safe with a `client_id`.
                 Err(error)
                     if number == 0
-                        || (self.draft.client_id.is_some() && error.kind == Kind::Unavailable) =>
+                        || (self.draft.client_id.is_some()
+                            && error.kind == ScpErrorKind::Unavailable) =>
                 {
                     return Err(error.with_recipient(shown));
                 }
@@ -216,7 +221,7 @@ impl Outgoing<'_> {
                 }
             };
             outcome.id = id;
-            outcome.deliveries.push(Delivered {
+            outcome.deliveries.push(ScpSendDelivery {
                 endpoint: self.broker.id_of(address)?,
                 address: shown,
                 seq,
@@ -230,24 +235,24 @@ impl Outgoing<'_> {
     }
 
     /// If `to` sent the message that this one replies to, returns the daemon's id of that message.
-    fn answered(&self, to: &Address) -> Option<Ulid> {
+    fn answered(&self, to: &ScpAddress) -> Option<Ulid> {
         self.parent
             .as_ref()
             .filter(|parent| parent.head.from.address == self.broker.show(to))?
             .mail()
     }
 
-    async fn send_copy(&self, number: usize, to: &Address, id: &str) -> Result<SendResult> {
+    async fn send_copy(&self, number: usize, to: &ScpAddress, id: &str) -> ScpResult<SendResult> {
         #[derive(Serialize)]
-        struct ReplyExtension {
+        struct ScpReplyMetadata {
             required: bool,
         }
-        let Draft { body, client_id, extension, requires_reply, .. } = &self.draft;
+        let ScpMessageDraft { body, client_id, extension, requires_reply, .. } = &self.draft;
         let mut metadata = Map::from_iter([(EXTENSION.to_owned(), to_value(extension)?)]);
-        if extension.kind == Some(MessageKind::Request) {
+        if extension.kind == Some(ScpMessageKind::Request) {
             metadata.insert(
                 REPLY_EXTENSION.to_owned(),
-                to_value(ReplyExtension { required: *requires_reply })?,
+                to_value(ScpReplyMetadata { required: *requires_reply })?,
             );
         }
         let target =
@@ -269,11 +274,11 @@ impl Outgoing<'_> {
             .await?
             .results
             .pop()
-            .ok_or_else(Error::unavailable)?;
+            .ok_or_else(ScpError::unavailable)?;
         match result.code {
             Some(code) if result.stage == Stage::Rejected => {
                 // A rejected result has no time to wait, so ask the guard for it.
-                let rejected = Error::rejected(code);
+                let rejected = ScpError::rejected(code);
                 let timed = guard(self.broker, self.sender, to, send.reply_to).await?;
                 Err(timed.filter(|timed| timed.kind == rejected.kind).unwrap_or(rejected))
             }
@@ -282,31 +287,32 @@ impl Outgoing<'_> {
     }
 
     /// Stores a copy that the daemon has accepted, and its delivery if the recipient is an endpoint. Returns its id and `seq`.
-    async fn record(&self, to: &Address, result: SendResult) -> Result<(String, i64)> {
+    async fn record(&self, to: &ScpAddress, result: SendResult) -> ScpResult<(String, i64)> {
         let Self { broker, sender, draft, .. } = self;
-        let sent = broker.db.copy(&sender.id, &result.envelope_id)?.unwrap_or_else(|| Sent {
-            envelope: result.envelope_id,
-            endpoint: sender.id.clone(),
-            id: result.message_id,
-            thread: self.thread.clone(),
-            address: broker.show(to),
-            hop: draft.extension.hop.unwrap_or(0),
-            digest: self.digest.clone(),
-            expires: wall().plus(draft.extension.ttl_s.unwrap_or(WEEK_S).min(WEEK_S) * 1_000),
-            is_pending: !to.is_local(),
-        });
+        let sent =
+            broker.db.copy(&sender.id, &result.envelope_id)?.unwrap_or_else(|| ScpSentCopy {
+                envelope: result.envelope_id,
+                endpoint: sender.id.clone(),
+                id: result.message_id,
+                thread: self.thread.clone(),
+                address: broker.show(to),
+                hop: draft.extension.hop.unwrap_or(0),
+                digest: self.digest.clone(),
+                expires: wall().plus(draft.extension.ttl_s.unwrap_or(WEEK_S).min(WEEK_S) * 1_000),
+                is_pending: !to.is_local(),
+            });
         if sent.digest != self.digest {
-            return Err(Error::invalid("this client_id was used for another message"));
+            return Err(ScpError::invalid("this client_id was used for another message"));
         }
 
-        let describe = |row: Endpoint| {
-            let mail = Mail {
+        let describe = |row: ScpEndpoint| {
+            let mail = ScpIncomingMail {
                 envelope: sent.envelope,
-                from: Address::Local(sender.handle.clone()),
+                from: ScpAddress::Local(sender.handle.clone()),
                 message_id: &sent.id,
                 context: &sent.thread,
                 reply_to: self.answered(to),
-                kind: MessageKind::Message,
+                kind: ScpMessageKind::Message,
                 requires_reply: draft.requires_reply,
                 relation: kinship(broker, sender, &row),
                 task: None,
@@ -317,16 +323,19 @@ impl Outgoing<'_> {
         };
         let delivery = broker.at(to).map(describe).transpose()?;
 
-        let detail = Detail {
+        let detail = ScpAuditDetail {
             to: Some(sent.address.clone()),
             kind: draft.extension.kind,
             hop: Some(sent.hop),
-            ..Detail::default()
+            ..ScpAuditDetail::default()
         };
         let numbered = broker.db.write(|tx| {
             store::put_sent(tx, &sent)?;
             if sent.id == self.new_id {
-                store::audit(tx, &Entry::new("send", sender.address(), detail).about(&sent.id))?;
+                store::audit(
+                    tx,
+                    &ScpAuditEntry::new("send", sender.address(), detail).about(&sent.id),
+                )?;
             }
             delivery.as_ref().map(|one| store::deliver(tx, one)).transpose()
         })?;
@@ -334,7 +343,7 @@ impl Outgoing<'_> {
         if let (Some(one), Some((_, true))) = (&delivery, numbered) {
             delivery::announce(broker, one);
         } else if delivery.is_none() && sent.id == self.new_id {
-            let event = fleet::Event::Message {
+            let event = fleet::ScpWatchEvent::Message {
                 id: &sent.id,
                 thread: &sent.thread,
                 kind: draft.extension.kind.unwrap_or_default(),
@@ -348,7 +357,7 @@ impl Outgoing<'_> {
     }
 
     /// Acknowledges the message that this one answers, and completes its task.
-    async fn close_parent(&self) -> Result<()> {
+    async fn close_parent(&self) -> ScpResult<()> {
         let Self { broker, sender, parent: Some(parent), .. } = self else { return Ok(()) };
         if !parent.is_answered
             && let Some(task_id) = parent.task
@@ -367,12 +376,12 @@ impl Outgoing<'_> {
             let _ = broker.call::<ipc::TaskUpdate>(&update).await;
         }
         inbox::acknowledge(broker, sender, &[parent.seq]).await?;
-        inbox::mark(broker, sender, &[parent.seq], Mark::Answered).map(drop)
+        inbox::mark(broker, sender, &[parent.seq], ScpDeliveryStage::Answered).map(drop)
     }
 }
 
 /// Returns the relation that the daemon gives a message between two endpoints, without asking it.
-fn kinship(broker: &Broker, from: &Endpoint, to: &Endpoint) -> Option<Kinship> {
+fn kinship(broker: &ScpBroker, from: &ScpEndpoint, to: &ScpEndpoint) -> Option<Kinship> {
     if to.keeper.is_some() && to.parent.as_ref() == Some(&from.id) {
         Some(Kinship::Parent)
     } else if broker.ancestors(to).contains(&from.id) {

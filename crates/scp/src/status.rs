@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::limits::NOT_APPLIED;
 use crate::methods::{NOT_SERVED, SERVED};
-use crate::protocol::{CAPABILITIES, Protocol};
+use crate::protocol::{CAPABILITIES, ScpProtocolRevision};
 
 pub(crate) const CONFORMANCE: &str = "subset";
 
@@ -42,22 +42,22 @@ const DIFFERENCES: &[&str] = &[
 
 /// What a running server writes into the home.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Running {
+pub(crate) struct ScpRunningServerFile {
     pub(crate) socket: String,
     pub(crate) process: Option<ProcessIdentity>,
     /// The file whose presence stops every send; `None` with `--ignore-policy`.
     pub(crate) policy_file: Option<PathBuf>,
 }
 
-impl Running {
-    pub(crate) fn path(home: &Path, protocol: Protocol) -> PathBuf {
+impl ScpRunningServerFile {
+    pub(crate) fn path(home: &Path, protocol: ScpProtocolRevision) -> PathBuf {
         home.join(format!("scp/{}.json", protocol.slug()))
     }
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Server {
+struct ScpServerStatus {
     protocol: &'static str,
     socket: String,
     pid: u32,
@@ -74,16 +74,17 @@ struct Server {
 /// Describes the servers that run for a home.
 #[must_use]
 pub fn servers(home: &Path) -> Vec<Value> {
-    let describe = |protocol: Protocol| {
-        let Running { socket, process, policy_file } =
-            serde_json::from_slice(&fs::read(Running::path(home, protocol)).ok()?).ok()?;
+    let describe = |protocol: ScpProtocolRevision| {
+        let ScpRunningServerFile { socket, process, policy_file } =
+            serde_json::from_slice(&fs::read(ScpRunningServerFile::path(home, protocol)).ok()?)
+                .ok()?;
         let pid = process.filter(ProcessIdentity::lives)?.pid;
         let unapplied = NOT_APPLIED.map(|(name, _)| name).join(", ");
         let limits = format!(
             "Appendix D: hello reports these limits with the values that the schema requires, but they do not apply: {unapplied}."
         );
         let differences = DIFFERENCES.iter().map(ToString::to_string).chain([limits]).collect();
-        let server = Server {
+        let server = ScpServerStatus {
             protocol: protocol.name(),
             socket,
             pid,
@@ -96,5 +97,5 @@ pub fn servers(home: &Path) -> Vec<Value> {
         };
         serde_json::to_value(server).ok()
     };
-    Protocol::ALL.into_iter().filter_map(describe).collect()
+    ScpProtocolRevision::ALL.into_iter().filter_map(describe).collect()
 }

@@ -14,14 +14,15 @@ use messaging_store::{Layout, OpenError, Pages, SchemaAt, Store, StoreError, Tx,
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::audit::Entry;
+use crate::audit::ScpAuditEntry;
 use crate::limits::{MONTH_S, WEEK_S};
 
 pub(crate) use records::{
-    Budgets, Delivery, Endpoint, Grant, HUMAN, OwnedGroup, Posted, SYSTEM, Sent,
+    HUMAN, SYSTEM, ScpDelivery, ScpEndpoint, ScpEndpointGrant, ScpGroupRecord, ScpHookCounters,
+    ScpSentCopy, ScpThreadPosition,
 };
 
-type Stored<T> = Result<T, StoreError>;
+type ScpStoreResult<T> = Result<T, StoreError>;
 
 /// The most rows of the audit log, so that refused calls cannot fill the disk.
 const AUDIT_ROWS: i64 = 200_000;
@@ -52,19 +53,26 @@ const LAYOUT: Layout = Layout {
     pages: Pages::SMALL,
 };
 
-pub(crate) struct Db(Store);
+pub(crate) struct ScpDatabase(Store);
 
-impl Db {
+impl ScpDatabase {
     pub(crate) fn open(path: &Path) -> Result<Self, OpenError> {
         Store::open(path, &LAYOUT, &[]).map(Self)
     }
 
-    pub(crate) fn write<T>(&self, act: impl FnOnce(&mut Tx<'_>) -> Stored<T>) -> Stored<T> {
+    pub(crate) fn write<T>(
+        &self,
+        act: impl FnOnce(&mut Tx<'_>) -> ScpStoreResult<T>,
+    ) -> ScpStoreResult<T> {
         self.0.write(act)
     }
 
     /// Reads the documents that a query selects.
-    fn docs<T: DeserializeOwned>(&self, sql: &str, params: &[&dyn ToSql]) -> Stored<Vec<T>> {
+    fn docs<T: DeserializeOwned>(
+        &self,
+        sql: &str,
+        params: &[&dyn ToSql],
+    ) -> ScpStoreResult<Vec<T>> {
         let texts: Vec<String> = self.0.view().rows(sql, params, |row| row.get(0))?;
         texts
             .iter()
@@ -72,70 +80,82 @@ impl Db {
             .collect()
     }
 
-    pub(crate) fn endpoints(&self) -> Stored<Vec<Endpoint>> {
+    pub(crate) fn endpoints(&self) -> ScpStoreResult<Vec<ScpEndpoint>> {
         self.docs("SELECT doc FROM endpoints", &[])
     }
 
-    pub(crate) fn groups(&self) -> Stored<Vec<OwnedGroup>> {
+    pub(crate) fn groups(&self) -> ScpStoreResult<Vec<ScpGroupRecord>> {
         self.docs("SELECT doc FROM groups ORDER BY id", &[])
     }
 
-    pub(crate) fn grant(&self, id: &str) -> Stored<Option<Grant>> {
+    pub(crate) fn grant(&self, id: &str) -> ScpStoreResult<Option<ScpEndpointGrant>> {
         Ok(self.docs("SELECT doc FROM grants WHERE id = ?1", &[&id])?.pop())
     }
 
     /// Returns the grants that are not over, the oldest first.
-    pub(crate) fn open_grants(&self) -> Stored<Vec<Grant>> {
+    pub(crate) fn open_grants(&self) -> ScpStoreResult<Vec<ScpEndpointGrant>> {
         self.docs("SELECT doc FROM grants WHERE NOT doc ->> 'is_over' ORDER BY rowid", &[])
     }
 
     /// Returns an endpoint's spawns, also those that have ended.
-    pub(crate) fn spawns_of(&self, issuer: &str) -> Stored<Vec<Grant>> {
+    pub(crate) fn spawns_of(&self, issuer: &str) -> ScpStoreResult<Vec<ScpEndpointGrant>> {
         let sql = "SELECT doc FROM grants WHERE doc ->> 'issuer' = ?1 AND doc ->> 'steer_key' IS NOT NULL";
         self.docs(sql, &[&issuer])
     }
 
-    fn deliveries(&self, filter: &str, params: &[&dyn ToSql]) -> Stored<Vec<Delivery>> {
+    fn deliveries(&self, filter: &str, params: &[&dyn ToSql]) -> ScpStoreResult<Vec<ScpDelivery>> {
         self.docs(
             &format!("SELECT json_set(doc, '$.seq', seq) FROM deliveries WHERE {filter}"),
             params,
         )
     }
 
-    fn delivery(&self, filter: &str, params: &[&dyn ToSql]) -> Stored<Option<Delivery>> {
+    fn delivery(&self, filter: &str, params: &[&dyn ToSql]) -> ScpStoreResult<Option<ScpDelivery>> {
         Ok(self.deliveries(&format!("{filter} ORDER BY seq DESC LIMIT 1"), params)?.pop())
     }
 
-    pub(crate) fn unread(&self, endpoint: &str) -> Stored<Vec<Delivery>> {
+    pub(crate) fn unread(&self, endpoint: &str) -> ScpStoreResult<Vec<ScpDelivery>> {
         self.deliveries(
             "endpoint = ?1 AND acked = 0 AND expires > ?2 ORDER BY seq",
             params![endpoint, wall().as_i64()],
         )
     }
 
-    pub(crate) fn by_seq(&self, endpoint: &str, seq: i64) -> Stored<Option<Delivery>> {
+    pub(crate) fn by_seq(&self, endpoint: &str, seq: i64) -> ScpStoreResult<Option<ScpDelivery>> {
         self.delivery("endpoint = ?1 AND seq = ?2", params![endpoint, seq])
     }
 
-    pub(crate) fn by_id(&self, endpoint: &str, id: &str) -> Stored<Option<Delivery>> {
+    pub(crate) fn by_id(&self, endpoint: &str, id: &str) -> ScpStoreResult<Option<ScpDelivery>> {
         // The `+` keeps SQLite from scanning the endpoint's whole inbox.
         self.delivery("+endpoint = ?1 AND id = ?2", params![endpoint, id])
     }
 
-    pub(crate) fn by_envelope(&self, endpoint: &str, envelope: &Ulid) -> Stored<Option<Delivery>> {
+    pub(crate) fn by_envelope(
+        &self,
+        endpoint: &str,
+        envelope: &Ulid,
+    ) -> ScpStoreResult<Option<ScpDelivery>> {
         self.delivery("endpoint = ?1 AND envelope = ?2", params![endpoint, envelope.as_str()])
     }
 
     /// Returns up to five deliveries whose id ends with `suffix`, which has only letters and digits.
-    pub(crate) fn by_suffix(&self, endpoint: &str, suffix: &str) -> Stored<Vec<Delivery>> {
+    pub(crate) fn by_suffix(
+        &self,
+        endpoint: &str,
+        suffix: &str,
+    ) -> ScpStoreResult<Vec<ScpDelivery>> {
         self.deliveries("endpoint = ?1 AND id LIKE '%' || ?2 LIMIT 5", params![endpoint, suffix])
     }
 
-    pub(crate) fn newest(&self, endpoint: &str) -> Stored<Option<Delivery>> {
+    pub(crate) fn newest(&self, endpoint: &str) -> ScpStoreResult<Option<ScpDelivery>> {
         self.delivery("endpoint = ?1 AND expires > ?2", params![endpoint, wall().as_i64()])
     }
 
-    pub(crate) fn newest_from(&self, endpoint: &str, sender: &str) -> Stored<Option<Delivery>> {
+    pub(crate) fn newest_from(
+        &self,
+        endpoint: &str,
+        sender: &str,
+    ) -> ScpStoreResult<Option<ScpDelivery>> {
         self.delivery(
             "endpoint = ?1 AND doc ->> '$.head.from.endpoint' = ?2",
             params![endpoint, sender],
@@ -143,32 +163,40 @@ impl Db {
     }
 
     /// Returns the delivery of a sent copy, if its recipient is an endpoint.
-    pub(crate) fn delivered(&self, sent: &Sent) -> Stored<Option<Delivery>> {
+    pub(crate) fn delivered(&self, sent: &ScpSentCopy) -> ScpStoreResult<Option<ScpDelivery>> {
         self.delivery("id = ?1 AND envelope = ?2", params![sent.id, sent.envelope.as_str()])
     }
 
     /// Returns the replies and notices that answer a sent message.
-    pub(crate) fn answers(&self, sent: &Sent) -> Stored<Vec<Delivery>> {
+    pub(crate) fn answers(&self, sent: &ScpSentCopy) -> ScpStoreResult<Vec<ScpDelivery>> {
         let filter = "endpoint = ?1 AND thread = ?2 AND doc ->> '$.head.reply_to' = ?3 AND expires > ?4 ORDER BY seq";
         self.deliveries(filter, params![sent.endpoint, sent.thread, sent.id, wall().as_i64()])
     }
 
     /// Returns the requests and the parent's messages, which can keep an agent from stopping.
-    pub(crate) fn stop_candidates(&self, endpoint: &str) -> Stored<Vec<Delivery>> {
+    pub(crate) fn stop_candidates(&self, endpoint: &str) -> ScpStoreResult<Vec<ScpDelivery>> {
         let filter = "endpoint = ?1 AND expires > ?2
             AND (doc ->> '$.head.kind' = 'request' OR doc ->> '$.head.relation' = 'parent') ORDER BY seq";
         self.deliveries(filter, params![endpoint, wall().as_i64()])
     }
 
     /// Finds any endpoint's message in a thread of which `member` is a member.
-    pub(crate) fn in_threads_of(&self, member: &str, id: &str) -> Stored<Option<Delivery>> {
+    pub(crate) fn in_threads_of(
+        &self,
+        member: &str,
+        id: &str,
+    ) -> ScpStoreResult<Option<ScpDelivery>> {
         let filter = "id = ?2 AND (thread IN (SELECT thread FROM deliveries WHERE endpoint = ?1)
             OR thread IN (SELECT thread FROM sent WHERE endpoint = ?1))";
         self.delivery(filter, params![member, id])
     }
 
     /// Returns up to five messages whose id ends with `suffix`, in the threads of which `member` is a member.
-    pub(crate) fn posted(&self, member: &str, suffix: &str) -> Stored<Vec<Posted>> {
+    pub(crate) fn posted(
+        &self,
+        member: &str,
+        suffix: &str,
+    ) -> ScpStoreResult<Vec<ScpThreadPosition>> {
         let sql = "WITH own AS (SELECT thread FROM deliveries WHERE endpoint = ?1 UNION SELECT thread FROM sent WHERE endpoint = ?1)
             SELECT json_object('id', id, 'thread', thread, 'hop', max(hop)) FROM (
                 SELECT id, thread, doc ->> 'hop' AS hop FROM sent WHERE thread IN own
@@ -177,42 +205,50 @@ impl Db {
         self.docs(sql, params![member, suffix])
     }
 
-    pub(crate) fn is_in_thread(&self, id: &str, thread: &str) -> Stored<bool> {
+    pub(crate) fn is_in_thread(&self, id: &str, thread: &str) -> ScpStoreResult<bool> {
         let sql = "SELECT 1 FROM sent WHERE id = ?1 AND thread = ?2 UNION ALL SELECT 1 FROM deliveries WHERE id = ?1 AND thread = ?2 LIMIT 1";
         Ok(self.0.view().row(sql, [id, thread], |_| Ok(()))?.is_some())
     }
 
-    fn sent(&self, filter: &str, params: &[&dyn ToSql]) -> Stored<Vec<Sent>> {
+    fn sent(&self, filter: &str, params: &[&dyn ToSql]) -> ScpStoreResult<Vec<ScpSentCopy>> {
         self.docs(&format!("SELECT doc FROM sent WHERE {filter}"), params)
     }
 
     /// Returns each recipient's copy of a message.
-    pub(crate) fn copies(&self, endpoint: &str, id: &str) -> Stored<Vec<Sent>> {
+    pub(crate) fn copies(&self, endpoint: &str, id: &str) -> ScpStoreResult<Vec<ScpSentCopy>> {
         self.sent("endpoint = ?1 AND id = ?2", params![endpoint, id])
     }
 
-    pub(crate) fn copy(&self, endpoint: &str, envelope: &Ulid) -> Stored<Option<Sent>> {
+    pub(crate) fn copy(
+        &self,
+        endpoint: &str,
+        envelope: &Ulid,
+    ) -> ScpStoreResult<Option<ScpSentCopy>> {
         Ok(self
             .sent("endpoint = ?1 AND envelope = ?2", params![endpoint, envelope.as_str()])?
             .pop())
     }
 
-    pub(crate) fn sent_in(&self, endpoint: &str, thread: &str) -> Stored<Vec<Sent>> {
+    pub(crate) fn sent_in(&self, endpoint: &str, thread: &str) -> ScpStoreResult<Vec<ScpSentCopy>> {
         self.sent("endpoint = ?1 AND thread = ?2", params![endpoint, thread])
     }
 
-    pub(crate) fn pending(&self, endpoint: &str) -> Stored<Vec<Sent>> {
+    pub(crate) fn pending(&self, endpoint: &str) -> ScpStoreResult<Vec<ScpSentCopy>> {
         self.sent("endpoint = ?1 AND doc ->> 'is_pending'", params![endpoint])
     }
 
-    pub(crate) fn thread_length(&self, thread: &str) -> Stored<u64> {
+    pub(crate) fn thread_length(&self, thread: &str) -> ScpStoreResult<u64> {
         let sql = "SELECT count(*) FROM (SELECT id FROM sent WHERE thread = ?1 UNION SELECT id FROM deliveries WHERE thread = ?1)";
         let count: Option<i64> = self.0.view().row(sql, [thread], |row| row.get(0))?;
         Ok(count.map_or(0, i64::unsigned_abs))
     }
 
     /// Returns up to 1,000 rows of the audit log that follow `cursor`, forwards or backwards.
-    pub(crate) fn audit_page(&self, cursor: i64, is_forward: bool) -> Stored<Vec<Entry>> {
+    pub(crate) fn audit_page(
+        &self,
+        cursor: i64,
+        is_forward: bool,
+    ) -> ScpStoreResult<Vec<ScpAuditEntry>> {
         let range = if is_forward { "id > ?1 ORDER BY id" } else { "id < ?1 ORDER BY id DESC" };
         self.docs(
             &format!("SELECT json_set(doc, '$.id', id) FROM audit WHERE {range} LIMIT 1000"),
@@ -221,12 +257,12 @@ impl Db {
     }
 
     /// Returns the last 50 peeks at an address, the newest first.
-    pub(crate) fn peeks(&self, address: &str) -> Stored<Vec<Entry>> {
+    pub(crate) fn peeks(&self, address: &str) -> ScpStoreResult<Vec<ScpAuditEntry>> {
         let sql = "SELECT doc FROM audit WHERE doc ->> 'event' = 'peek' AND doc ->> 'endpoint' = ?1 ORDER BY id DESC LIMIT 50";
         self.docs(sql, &[&address])
     }
 
-    pub(crate) fn sweep(&self) -> Stored<()> {
+    pub(crate) fn sweep(&self) -> ScpStoreResult<()> {
         let unused_grant = "(doc ->> 'is_over' OR doc ->> 'steer_key' IS NULL AND doc ->> 'spender' IS NULL) AND doc ->> 'expires'";
         self.write(|tx| {
             for (table, time, seconds) in [
@@ -249,33 +285,33 @@ impl Db {
     }
 }
 
-fn text(doc: &impl Serialize) -> Stored<String> {
+fn text(doc: &impl Serialize) -> ScpStoreResult<String> {
     serde_json::to_string(doc).map_err(|_| StoreError::Other)
 }
 
-fn put(tx: &mut Tx<'_>, table: &str, id: &str, doc: &impl Serialize) -> Stored<()> {
+fn put(tx: &mut Tx<'_>, table: &str, id: &str, doc: &impl Serialize) -> ScpStoreResult<()> {
     let sql = format!("INSERT INTO {table} VALUES (?1, ?2) ON CONFLICT DO UPDATE SET doc = ?2");
     tx.execute(&sql, [id, &text(doc)?]).map(drop)
 }
 
-pub(crate) fn put_endpoint(tx: &mut Tx<'_>, row: &Endpoint) -> Stored<()> {
+pub(crate) fn put_endpoint(tx: &mut Tx<'_>, row: &ScpEndpoint) -> ScpStoreResult<()> {
     put(tx, "endpoints", &row.id, row)
 }
 
-pub(crate) fn put_grant(tx: &mut Tx<'_>, grant: &Grant) -> Stored<()> {
+pub(crate) fn put_grant(tx: &mut Tx<'_>, grant: &ScpEndpointGrant) -> ScpStoreResult<()> {
     put(tx, "grants", &grant.id, grant)
 }
 
-pub(crate) fn put_group(tx: &mut Tx<'_>, group: &OwnedGroup) -> Stored<()> {
+pub(crate) fn put_group(tx: &mut Tx<'_>, group: &ScpGroupRecord) -> ScpStoreResult<()> {
     put(tx, "groups", group.name.as_str(), group)
 }
 
-pub(crate) fn delete_group(tx: &mut Tx<'_>, name: &GroupName) -> Stored<()> {
+pub(crate) fn delete_group(tx: &mut Tx<'_>, name: &GroupName) -> ScpStoreResult<()> {
     tx.execute("DELETE FROM groups WHERE id = ?1", [name.as_str()]).map(drop)
 }
 
 /// Deletes an endpoint, and the grant that it spent unless that is a spawn.
-pub(crate) fn delete_endpoint(tx: &mut Tx<'_>, id: &str) -> Stored<()> {
+pub(crate) fn delete_endpoint(tx: &mut Tx<'_>, id: &str) -> ScpStoreResult<()> {
     tx.execute(
         "DELETE FROM grants WHERE doc ->> 'spender' = ?1 AND doc ->> 'steer_key' IS NULL",
         [id],
@@ -283,14 +319,14 @@ pub(crate) fn delete_endpoint(tx: &mut Tx<'_>, id: &str) -> Stored<()> {
     tx.execute("DELETE FROM endpoints WHERE id = ?1", [id]).map(drop)
 }
 
-pub(crate) fn put_sent(tx: &mut Tx<'_>, sent: &Sent) -> Stored<()> {
+pub(crate) fn put_sent(tx: &mut Tx<'_>, sent: &ScpSentCopy) -> ScpStoreResult<()> {
     let doc = text(sent)?;
-    let Sent { envelope, endpoint, id, thread, expires, .. } = sent;
+    let ScpSentCopy { envelope, endpoint, id, thread, expires, .. } = sent;
     let row = params![envelope.as_str(), endpoint, id, thread, expires.as_i64(), doc];
     tx.execute("INSERT OR REPLACE INTO sent VALUES (?1, ?2, ?3, ?4, ?5, ?6)", row).map(drop)
 }
 
-pub(crate) fn audit(tx: &mut Tx<'_>, entry: &Entry) -> Stored<()> {
+pub(crate) fn audit(tx: &mut Tx<'_>, entry: &ScpAuditEntry) -> ScpStoreResult<()> {
     tx.execute(
         "INSERT INTO audit(at, doc) VALUES (?1, ?2)",
         params![entry.at.0.as_i64(), text(entry)?],
@@ -300,8 +336,8 @@ pub(crate) fn audit(tx: &mut Tx<'_>, entry: &Entry) -> Stored<()> {
 
 /// Adds a delivery, unless the endpoint already has one for the same envelope. Returns its `seq`,
 /// and whether it is new.
-pub(crate) fn deliver(tx: &mut Tx<'_>, delivery: &Delivery) -> Stored<(i64, bool)> {
-    let Delivery { endpoint, envelope, head, expires, .. } = delivery;
+pub(crate) fn deliver(tx: &mut Tx<'_>, delivery: &ScpDelivery) -> ScpStoreResult<(i64, bool)> {
+    let ScpDelivery { endpoint, envelope, head, expires, .. } = delivery;
     let known = "SELECT seq FROM deliveries WHERE endpoint = ?1 AND envelope = ?2";
     if let Some(seq) = tx.row(known, [endpoint, envelope.as_str()], |row| row.get(0))? {
         return Ok((seq, false));
@@ -323,7 +359,7 @@ pub(crate) fn deliver(tx: &mut Tx<'_>, delivery: &Delivery) -> Stored<(i64, bool
 
 /// A step in a delivery's life.
 #[derive(Clone, Copy)]
-pub(crate) enum Mark {
+pub(crate) enum ScpDeliveryStage {
     Injected(Ms),
     Acked,
     Answered,
@@ -333,15 +369,20 @@ pub(crate) enum Mark {
 
 /// Records a step for some of an endpoint's deliveries. Returns how many of them did not have that
 /// step yet.
-pub(crate) fn mark(tx: &mut Tx<'_>, endpoint: &str, seqs: &[i64], mark: Mark) -> Stored<usize> {
+pub(crate) fn mark(
+    tx: &mut Tx<'_>,
+    endpoint: &str,
+    seqs: &[i64],
+    mark: ScpDeliveryStage,
+) -> ScpStoreResult<usize> {
     let member = match mark {
-        Mark::Injected(_) => "$.injected_at",
-        Mark::Acked => "$.is_acked",
-        Mark::Answered => "$.is_answered",
-        Mark::Nudged => "$.is_nudged",
-        Mark::Restated => "$.is_restated",
+        ScpDeliveryStage::Injected(_) => "$.injected_at",
+        ScpDeliveryStage::Acked => "$.is_acked",
+        ScpDeliveryStage::Answered => "$.is_answered",
+        ScpDeliveryStage::Nudged => "$.is_nudged",
+        ScpDeliveryStage::Restated => "$.is_restated",
     };
-    let value = if let Mark::Injected(at) = mark { text(&at)? } else { text(&true)? };
+    let value = if let ScpDeliveryStage::Injected(at) = mark { text(&at)? } else { text(&true)? };
     let sql = "UPDATE deliveries SET doc = json_set(doc, ?3, json(?4)), acked = acked OR ?3 = '$.is_acked'
         WHERE endpoint = ?1 AND seq = ?2 AND NOT coalesce(doc ->> ?3, 0)";
     seqs.iter()

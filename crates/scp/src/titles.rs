@@ -5,35 +5,38 @@ use messaging_ipc::params::peek::SetNote;
 use messaging_ipc::scalars::{Nullable, Str};
 use serde::{Deserialize, Serialize};
 
-use crate::broker::Broker;
-use crate::error::{Error, Result};
-use crate::hello::Mode;
-use crate::methods::Call;
+use crate::broker::ScpBroker;
+use crate::error::{ScpError, ScpResult};
+use crate::hello::ScpConnectionMode;
+use crate::methods::ScpCallContext;
 use crate::params::{collapse, one_line};
 use crate::protocol::hash;
-use crate::store::Endpoint;
-use crate::view::{self, View};
+use crate::store::ScpEndpoint;
+use crate::view::{self, ScpEndpointView};
 use crate::{claim, link, peek};
 
 pub(crate) const TITLE_CHARS: usize = 64;
 
 #[derive(Serialize)]
-pub(crate) struct Changed {
+pub(crate) struct ScpChangedResult {
     pub(crate) changed: bool,
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Set {
+pub(crate) struct ScpSetTitleParams {
     #[serde(default)]
     text: Nullable<String>,
 }
 
-pub(crate) async fn set(Call { broker, me, .. }: &Call<'_>, params: Set) -> Result<View> {
+pub(crate) async fn set(
+    ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    params: ScpSetTitleParams,
+) -> ScpResult<ScpEndpointView> {
     if me.is_human() {
-        return Err(Error::invalid("only agents have titles"));
+        return Err(ScpError::invalid("only agents have titles"));
     }
     let title = match params.text {
-        Nullable::Absent => return Err(Error::invalid("text is required")),
+        Nullable::Absent => return Err(ScpError::invalid("text is required")),
         Nullable::Clear => String::new(),
         Nullable::Set(text) => one_line("title", &text, TITLE_CHARS)?,
     };
@@ -42,64 +45,71 @@ pub(crate) async fn set(Call { broker, me, .. }: &Call<'_>, params: Set) -> Resu
     view::fetch(broker, &me.id).await
 }
 
-pub(crate) async fn write(broker: &Broker, row: &Endpoint, title: &str) -> Result<()> {
+pub(crate) async fn write(broker: &ScpBroker, row: &ScpEndpoint, title: &str) -> ScpResult<()> {
     let note = SetNote { key: row.key.clone(), title: Str::cut(title), state: None, now: None };
     broker.call::<ipc::SessionNote>(&note).await.map(drop)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Source {
+enum ScpTitleSource {
     Prompt,
     Summary,
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Infer {
-    from: Source,
+pub(crate) struct ScpInferTitleParams {
+    from: ScpTitleSource,
     text: String,
 }
 
 pub(crate) async fn infer(
-    Call { broker, me, mode, .. }: &Call<'_>,
-    params: Infer,
-) -> Result<Changed> {
-    let is_own = *mode != Mode::ForeignHook && !me.is_human();
-    Ok(Changed { changed: is_own && fill(broker, me, &params.text, params.from).await? })
+    ScpCallContext { broker, me, mode, .. }: &ScpCallContext<'_>,
+    params: ScpInferTitleParams,
+) -> ScpResult<ScpChangedResult> {
+    let is_own = *mode != ScpConnectionMode::ForeignHook && !me.is_human();
+    Ok(ScpChangedResult { changed: is_own && fill(broker, me, &params.text, params.from).await? })
 }
 
 #[derive(Deserialize)]
-pub(crate) struct OfSubagent {
+pub(crate) struct ScpSubagentTitleParams {
     id: String,
     title: String,
 }
 
 pub(crate) async fn of_subagent(
-    Call { broker, me, mode, .. }: &Call<'_>,
-    params: OfSubagent,
-) -> Result<Changed> {
+    ScpCallContext { broker, me, mode, .. }: &ScpCallContext<'_>,
+    params: ScpSubagentTitleParams,
+) -> ScpResult<ScpChangedResult> {
     let session = Some(claim::subagent_session(me, &params.id));
-    if *mode == Mode::ForeignHook {
-        return Ok(Changed { changed: false });
+    if *mode == ScpConnectionMode::ForeignHook {
+        return Ok(ScpChangedResult { changed: false });
     }
     let Some(subagent) = broker.endpoints(|row| row.session == session).pop() else {
-        return Ok(Changed { changed: false });
+        return Ok(ScpChangedResult { changed: false });
     };
     let _claiming = broker.claiming.lock().await;
     let subagent = link::register(broker, &subagent.id).await?;
-    Ok(Changed { changed: fill(broker, &subagent, &params.title, Source::Summary).await? })
+    Ok(ScpChangedResult {
+        changed: fill(broker, &subagent, &params.title, ScpTitleSource::Summary).await?,
+    })
 }
 
 /// Infers a title from a text, unless a title was set explicitly. A summary also replaces an
 /// earlier inferred title. Returns whether the title changed.
-async fn fill(broker: &Broker, row: &Endpoint, text: &str, source: Source) -> Result<bool> {
+async fn fill(
+    broker: &ScpBroker,
+    row: &ScpEndpoint,
+    text: &str,
+    source: ScpTitleSource,
+) -> ScpResult<bool> {
     let title = first_line(text);
     let current = peek::switch(broker, row, row.handle.clone(), None).await?.title;
     let is_replaceable = current.as_ref().map(|title| title.as_untrusted()).is_none_or(|current| {
         // A worker without a title has its handle as one.
         let is_placeholder = row.keeper.is_some() && current == row.handle.as_str();
         let is_inferred = row.inferred_title == Some(hash(current));
-        current != title && (is_placeholder || (is_inferred && source == Source::Summary))
+        current != title && (is_placeholder || (is_inferred && source == ScpTitleSource::Summary))
     });
     if title.is_empty() || !is_replaceable {
         return Ok(false);

@@ -10,56 +10,56 @@ use messaging_ipc::results::scope::AgentScope;
 use messaging_ipc::shapes::{AgentStatus, DirectoryEntry, WorkState};
 use serde::{Deserialize, Serialize};
 
-use crate::address::{self, Address};
-use crate::broker::{Broker, Presence};
-use crate::error::{Error, Result};
+use crate::address::{self, ScpAddress};
+use crate::broker::{ScpBroker, ScpPresence};
+use crate::error::{ScpError, ScpResult};
 use crate::limits::DEPTH_MAX;
-use crate::params::Labels;
-use crate::protocol::Timestamp;
-use crate::reach::Node;
-use crate::rules::{self, Cap};
-use crate::store::Endpoint;
+use crate::params::ScpLabels;
+use crate::protocol::ScpTimestamp;
+use crate::reach::ScpAgentTreeNode;
+use crate::rules::{self, ScpScopeCap};
+use crate::store::ScpEndpoint;
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum EndpointKind {
+pub(crate) enum ScpEndpointKind {
     Agent,
     Human,
     System,
 }
 
 #[derive(Clone, Serialize)]
-pub(crate) struct View {
+pub(crate) struct ScpEndpointView {
     pub(crate) id: String,
     pub(crate) address: String,
-    pub(crate) kind: EndpointKind,
+    pub(crate) kind: ScpEndpointKind,
     pub(crate) harness: Option<String>,
     model: Option<String>,
     cwd: Option<String>,
-    labels: Labels,
+    labels: ScpLabels,
     pub(crate) title: Option<PeerText>,
-    pub(crate) presence: Presence,
-    pub(crate) status: Option<Status>,
-    pub(crate) last_seen: Option<Timestamp>,
+    pub(crate) presence: ScpPresence,
+    pub(crate) status: Option<ScpAgentStatus>,
+    pub(crate) last_seen: Option<ScpTimestamp>,
     #[serde(flatten)]
-    place: Option<Place>,
+    place: Option<ScpTreePosition>,
 }
 
 /// An agent's place in its tree.
 #[derive(Clone, Serialize)]
-struct Place {
+struct ScpTreePosition {
     parent: Option<String>,
     depth: usize,
     scope: &'static str,
 }
 
 #[derive(Clone, Serialize)]
-pub(crate) struct Status {
+pub(crate) struct ScpAgentStatus {
     pub(crate) state: WorkState,
     pub(crate) note: PeerText,
 }
 
-impl From<AgentStatus> for Status {
+impl From<AgentStatus> for ScpAgentStatus {
     fn from(status: AgentStatus) -> Self {
         Self {
             state: status.state.unwrap_or(WorkState::Working),
@@ -68,9 +68,9 @@ impl From<AgentStatus> for Status {
     }
 }
 
-impl View {
+impl ScpEndpointView {
     /// Describes an endpoint, without its title and status.
-    pub(crate) fn of(broker: &Broker, row: &Endpoint, node: &Node) -> Self {
+    pub(crate) fn of(broker: &ScpBroker, row: &ScpEndpoint, node: &ScpAgentTreeNode) -> Self {
         Self {
             id: row.id.clone(),
             address: row.address(),
@@ -82,19 +82,23 @@ impl View {
             title: None,
             presence: broker.presence(row),
             status: None,
-            last_seen: (row.last_seen > Ms(0)).then_some(Timestamp(row.last_seen)),
-            place: Place::of(node, &row.caps),
+            last_seen: (row.last_seen > Ms(0)).then_some(ScpTimestamp(row.last_seen)),
+            place: ScpTreePosition::of(node, &row.caps),
         }
     }
 
     fn noted(self, agent: Option<&AgentView>) -> Self {
         let Some(agent) = agent else { return self };
-        Self { title: agent.title.clone(), status: agent.status.clone().map(Status::from), ..self }
+        Self {
+            title: agent.title.clone(),
+            status: agent.status.clone().map(ScpAgentStatus::from),
+            ..self
+        }
     }
 }
 
-impl Place {
-    fn of(node: &Node, caps: &[Cap]) -> Option<Self> {
+impl ScpTreePosition {
+    fn of(node: &ScpAgentTreeNode, caps: &[ScpScopeCap]) -> Option<Self> {
         let place = Self {
             parent: node.ancestors.first().map(address::local),
             depth: node.ancestors.len(),
@@ -104,25 +108,25 @@ impl Place {
     }
 }
 
-fn kind(address: &Address) -> EndpointKind {
-    if address.is_human() { EndpointKind::Human } else { EndpointKind::Agent }
+fn kind(address: &ScpAddress) -> ScpEndpointKind {
+    if address.is_human() { ScpEndpointKind::Human } else { ScpEndpointKind::Agent }
 }
 
 /// A session that the daemon knows.
 #[derive(Clone)]
-pub(crate) struct Peer {
-    pub(crate) node: Node,
-    pub(crate) view: View,
+pub(crate) struct ScpPeer {
+    pub(crate) node: ScpAgentTreeNode,
+    pub(crate) view: ScpEndpointView,
 }
 
 /// The daemon's records of this device's sessions.
-struct Sessions {
+struct ScpDaemonSessions {
     agents: Vec<AgentView>,
     scopes: Vec<AgentScope>,
 }
 
-impl Sessions {
-    async fn fetch(broker: &Broker) -> Result<Self> {
+impl ScpDaemonSessions {
+    async fn fetch(broker: &ScpBroker) -> ScpResult<Self> {
         let (agents, scopes) =
             tokio::try_join!(broker.call::<ipc::AgentsList>(&Nothing {}), scopes(broker))?;
         Ok(Self { agents: agents.agents, scopes })
@@ -133,67 +137,79 @@ impl Sessions {
     }
 
     /// Gives a node the daemon's scope, which the person may have changed, and its allow list.
-    fn scoped(&self, node: Node) -> Node {
+    fn scoped(&self, node: ScpAgentTreeNode) -> ScpAgentTreeNode {
         match self.scopes.iter().find(|found| Some(&found.agent) == node.address.local_name()) {
-            Some(found) => {
-                Node { scope: rules::limiting(found.scope), allowed: found.allowed.clone(), ..node }
-            }
+            Some(found) => ScpAgentTreeNode {
+                scope: rules::limiting(found.scope),
+                allowed: found.allowed.clone(),
+                ..node
+            },
             None => node,
         }
     }
 
-    fn endpoint(&self, broker: &Broker, row: &Endpoint) -> Peer {
-        let node = self.scoped(Node::of(broker, row));
-        Peer { view: View::of(broker, row, &node).noted(self.agent(&row.handle)), node }
+    fn endpoint(&self, broker: &ScpBroker, row: &ScpEndpoint) -> ScpPeer {
+        let node = self.scoped(ScpAgentTreeNode::of(broker, row));
+        ScpPeer {
+            view: ScpEndpointView::of(broker, row, &node).noted(self.agent(&row.handle)),
+            node,
+        }
     }
 
-    fn native(&self, broker: &Broker, address: Address, entry: DirectoryEntry) -> Result<Peer> {
+    fn native(
+        &self,
+        broker: &ScpBroker,
+        address: ScpAddress,
+        entry: DirectoryEntry,
+    ) -> ScpResult<ScpPeer> {
         let agent = address.local_name().and_then(|name| self.agent(name));
         let parents = std::iter::successors(agent.and_then(|agent| agent.parent.clone()), |name| {
             self.agent(name)?.parent.clone()
         });
-        let node =
-            self.scoped(Node { ancestors: parents.take(DEPTH_MAX).collect(), ..Node::at(address) });
+        let node = self.scoped(ScpAgentTreeNode {
+            ancestors: parents.take(DEPTH_MAX).collect(),
+            ..ScpAgentTreeNode::at(address)
+        });
         let is_online = entry.online && entry.kept.is_none();
-        let view = View {
+        let view = ScpEndpointView {
             id: broker.id_of(&node.address)?,
             address: broker.show(&node.address),
             kind: kind(&node.address),
             harness: Some(entry.client.to_string()),
             model: None,
             cwd: entry.folder.map(PeerText::into_untrusted),
-            labels: Labels::new(),
+            labels: ScpLabels::new(),
             title: None,
-            presence: if is_online { Presence::Online } else { Presence::Offline },
+            presence: if is_online { ScpPresence::Online } else { ScpPresence::Offline },
             status: None,
-            last_seen: is_online.then(Timestamp::now),
-            place: Place::of(&node, &[]),
+            last_seen: is_online.then(ScpTimestamp::now),
+            place: ScpTreePosition::of(&node, &[]),
         };
-        Ok(Peer { view: view.noted(agent), node })
+        Ok(ScpPeer { view: view.noted(agent), node })
     }
 }
 
 /// Returns the scopes that the daemon enforces.
-pub(crate) async fn scopes(broker: &Broker) -> Result<Vec<AgentScope>> {
+pub(crate) async fn scopes(broker: &ScpBroker) -> ScpResult<Vec<AgentScope>> {
     Ok(broker.call::<ipc::ScopeList>(&KeyOnly { key: broker.human()?.key }).await?.scopes)
 }
 
 /// Returns the current view of an endpoint.
-pub(crate) async fn fetch(broker: &Broker, id: &str) -> Result<View> {
-    let sessions = Sessions::fetch(broker).await?;
+pub(crate) async fn fetch(broker: &ScpBroker, id: &str) -> ScpResult<ScpEndpointView> {
+    let sessions = ScpDaemonSessions::fetch(broker).await?;
     Ok(sessions.endpoint(broker, &broker.endpoint(id)?).view)
 }
 
 /// Every endpoint, and every other session that the daemon knows.
-pub(crate) struct Fleet(pub(crate) Vec<Peer>);
+pub(crate) struct ScpPeerList(pub(crate) Vec<ScpPeer>);
 
-impl Fleet {
-    pub(crate) async fn fetch(broker: &Broker) -> Result<Self> {
+impl ScpPeerList {
+    pub(crate) async fn fetch(broker: &ScpBroker) -> ScpResult<Self> {
         let (contacts, sessions) = tokio::try_join!(
             broker.call::<ipc::ContactsList>(&Nothing {}),
-            Sessions::fetch(broker)
+            ScpDaemonSessions::fetch(broker)
         )?;
-        let mut peers: Vec<Peer> =
+        let mut peers: Vec<ScpPeer> =
             broker.endpoints(|_| true).iter().map(|row| sessions.endpoint(broker, row)).collect();
         let link = broker.link()?;
         for entry in contacts.entries {
@@ -206,33 +222,39 @@ impl Fleet {
         Ok(Self(peers))
     }
 
-    pub(crate) fn at(&self, address: &Address) -> Option<&Peer> {
+    pub(crate) fn at(&self, address: &ScpAddress) -> Option<&ScpPeer> {
         self.0.iter().find(|peer| peer.node.address == *address)
     }
 
-    pub(crate) fn node(&self, name: &SessionName) -> Result<&Node> {
-        self.at(&Address::Local(name.clone())).map(|peer| &peer.node).ok_or_else(Error::not_found)
+    pub(crate) fn node(&self, name: &SessionName) -> ScpResult<&ScpAgentTreeNode> {
+        self.at(&ScpAddress::Local(name.clone()))
+            .map(|peer| &peer.node)
+            .ok_or_else(ScpError::not_found)
     }
 
     /// Returns the node from which a caller sees and writes.
-    pub(crate) fn caller(&self, me: &Endpoint) -> Result<Node> {
-        Ok(Node { is_script: me.is_script, ..self.node(&me.handle)?.clone() })
+    pub(crate) fn caller(&self, me: &ScpEndpoint) -> ScpResult<ScpAgentTreeNode> {
+        Ok(ScpAgentTreeNode { is_script: me.is_script, ..self.node(&me.handle)?.clone() })
     }
 
     /// Returns the sessions that an endpoint may see: those that it may write to.
     pub(crate) fn seen_by(
         &self,
-        viewer: &Endpoint,
-    ) -> Result<impl Iterator<Item = &Peer> + use<'_>> {
+        viewer: &ScpEndpoint,
+    ) -> ScpResult<impl Iterator<Item = &ScpPeer> + use<'_>> {
         let viewer = self.caller(viewer)?;
         Ok(self.0.iter().filter(move |peer| viewer.reaches(&peer.node)))
     }
 
     /// Finds a session that an endpoint may see.
-    pub(crate) fn find(&self, viewer: &Endpoint, address: &Address) -> Result<&Node> {
+    pub(crate) fn find(
+        &self,
+        viewer: &ScpEndpoint,
+        address: &ScpAddress,
+    ) -> ScpResult<&ScpAgentTreeNode> {
         self.seen_by(viewer)?
             .map(|peer| &peer.node)
             .find(|node| node.address == *address)
-            .ok_or_else(Error::not_found)
+            .ok_or_else(ScpError::not_found)
     }
 }

@@ -15,24 +15,24 @@ use messaging_runtime::process::{kill, terminate};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Duration, sleep};
 
-use crate::audit::{Detail, Entry};
-use crate::broker::Broker;
-use crate::envelope::{Envelope, MessageKind};
-use crate::error::{Error, Result};
+use crate::audit::{ScpAuditDetail, ScpAuditEntry};
+use crate::broker::ScpBroker;
+use crate::envelope::{ScpEnvelope, ScpMessageKind};
+use crate::error::{ScpError, ScpResult};
 use crate::limits::HOP_MAX;
-use crate::methods::Call;
+use crate::methods::ScpCallContext;
 use crate::protocol::{derived_id, hash};
-use crate::reach::Node;
-use crate::store::{self, Delivery, Endpoint, Grant};
-use crate::view::{Status, View};
+use crate::reach::ScpAgentTreeNode;
+use crate::store::{self, ScpDelivery, ScpEndpoint, ScpEndpointGrant};
+use crate::view::{ScpAgentStatus, ScpEndpointView};
 use crate::{delivery, groups, inbox, link, origin};
 
 /// Creates the worker of a spawn grant, and returns the spent grant. The caller holds `claiming`.
 pub(crate) async fn spawn(
-    broker: &Rc<Broker>,
-    mut row: Endpoint,
-    mut grant: Grant,
-) -> Result<Grant> {
+    broker: &Rc<ScpBroker>,
+    mut row: ScpEndpoint,
+    mut grant: ScpEndpointGrant,
+) -> ScpResult<ScpEndpointGrant> {
     let issuer = link::register(broker, &grant.issuer).await?;
     // Derive both secrets from the grant, so that a retry after a crash finds the same worker.
     let derive = |purpose| {
@@ -82,8 +82,8 @@ pub(crate) async fn spawn(
 }
 
 /// Watches the running workers again, on a new connection to the daemon.
-pub(crate) fn resume(broker: &Rc<Broker>) -> Result<()> {
-    for grant in broker.db.open_grants()?.into_iter().filter(Grant::is_spawn) {
+pub(crate) fn resume(broker: &Rc<ScpBroker>) -> ScpResult<()> {
+    for grant in broker.db.open_grants()?.into_iter().filter(ScpEndpointGrant::is_spawn) {
         if let Some(row) = grant.spender.and_then(|id| broker.endpoint(&id).ok()) {
             keep(broker, row, grant.id);
         }
@@ -92,7 +92,7 @@ pub(crate) fn resume(broker: &Rc<Broker>) -> Result<()> {
 }
 
 /// Waits until the daemon wants a worker stopped, or has its result, and then ends it.
-fn keep(broker: &Rc<Broker>, row: Endpoint, grant: String) {
+fn keep(broker: &Rc<ScpBroker>, row: ScpEndpoint, grant: String) {
     let Some(keeper_key) = row.keeper else { return };
     let broker = Rc::clone(broker);
     tokio::task::spawn_local(async move {
@@ -105,7 +105,7 @@ fn keep(broker: &Rc<Broker>, row: Endpoint, grant: String) {
         {
             stop(process).await;
         }
-        end(&broker, &grant, &Ending::silent(EndReason::Stopped, 143)).await
+        end(&broker, &grant, &ScpWorkerExit::silent(EndReason::Stopped, 143)).await
     });
 }
 
@@ -120,19 +120,21 @@ async fn stop(process: ProcessIdentity) {
 }
 
 /// Ends the spawns whose spawner has died, and those whose grant expired before a worker joined.
-pub(crate) async fn end_orphans(broker: &Rc<Broker>) -> Result<()> {
-    for grant in broker.db.open_grants()?.into_iter().filter(Grant::is_spawn) {
+pub(crate) async fn end_orphans(broker: &Rc<ScpBroker>) -> ScpResult<()> {
+    for grant in broker.db.open_grants()?.into_iter().filter(ScpEndpointGrant::is_spawn) {
         let is_orphan =
             grant.bind_process.as_deref().is_some_and(|process| !origin::is_alive(process));
         if grant.spender.is_some() && is_orphan {
-            end(broker, &grant.id, &Ending::silent(EndReason::Lost, 1)).await?;
+            end(broker, &grant.id, &ScpWorkerExit::silent(EndReason::Lost, 1)).await?;
         } else if is_orphan || grant.expires <= wall() {
             let _claiming = broker.claiming.lock().await;
             if let Some(unspent) =
                 broker.db.grant(&grant.id)?.filter(|grant| grant.spender.is_none())
             {
                 broker.prompts.borrow_mut().remove(&grant.id);
-                broker.db.write(|tx| store::put_grant(tx, &Grant { is_over: true, ..unspent }))?;
+                broker.db.write(|tx| {
+                    store::put_grant(tx, &ScpEndpointGrant { is_over: true, ..unspent })
+                })?;
             }
         }
     }
@@ -140,16 +142,19 @@ pub(crate) async fn end_orphans(broker: &Rc<Broker>) -> Result<()> {
 }
 
 /// Finds a spawn that the caller may end or look at.
-fn own_spawn(Call { broker, me, .. }: &Call<'_>, token: &str) -> Result<Grant> {
+fn own_spawn(
+    ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    token: &str,
+) -> ScpResult<ScpEndpointGrant> {
     let grant = broker
         .db
         .grant(&hash(token))?
         .filter(|grant| grant.is_spawn() && broker.controls(me, &grant.issuer));
-    grant.ok_or_else(|| Error::unauthorized("grant refused: it is not one of your spawns"))
+    grant.ok_or_else(|| ScpError::unauthorized("grant refused: it is not one of your spawns"))
 }
 
 /// How a worker ended, with its cleaned output.
-struct Ending {
+struct ScpWorkerExit {
     reason: EndReason,
     code: u8,
     output: String,
@@ -157,14 +162,14 @@ struct Ending {
     stderr: String,
 }
 
-impl Ending {
+impl ScpWorkerExit {
     fn silent(reason: EndReason, code: u8) -> Self {
         Self { reason, code, output: String::new(), is_cut: false, stderr: String::new() }
     }
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Exit {
+pub(crate) struct ScpSpawnExitParams {
     grant: String,
     code: u8,
     #[serde(default)]
@@ -174,20 +179,23 @@ pub(crate) struct Exit {
 }
 
 #[derive(Serialize)]
-pub(crate) struct Ended {
+pub(crate) struct ScpSpawnExitResult {
     joined: bool,
     name: String,
-    endpoint: Option<View>,
+    endpoint: Option<ScpEndpointView>,
     /// The id of the hand-back; `None` for a repeated call.
     handback: Option<String>,
 }
 
-pub(crate) async fn spawn_exit(call: &Call<'_>, params: Exit) -> Result<Ended> {
+pub(crate) async fn spawn_exit(
+    call: &ScpCallContext<'_>,
+    params: ScpSpawnExitParams,
+) -> ScpResult<ScpSpawnExitResult> {
     let grant = own_spawn(call, &params.grant)?;
     let whole = output::clean(&params.output);
     let output = output::tail(&whole, OUTPUT_BYTES).to_owned();
     let stderr = output::tail(&output::clean(&params.stderr), STDERR_BYTES).to_owned();
-    let ending = Ending {
+    let ending = ScpWorkerExit {
         reason: EndReason::Exited,
         code: params.code,
         is_cut: output.len() < whole.len(),
@@ -198,18 +206,22 @@ pub(crate) async fn spawn_exit(call: &Call<'_>, params: Exit) -> Result<Ended> {
 }
 
 /// Ends a spawn, unless it has ended.
-async fn end(broker: &Rc<Broker>, id: &str, ending: &Ending) -> Result<Ended> {
+async fn end(
+    broker: &Rc<ScpBroker>,
+    id: &str,
+    ending: &ScpWorkerExit,
+) -> ScpResult<ScpSpawnExitResult> {
     let _claiming = broker.claiming.lock().await;
-    let mut grant = broker.db.grant(id)?.ok_or_else(Error::not_found)?;
+    let mut grant = broker.db.grant(id)?.ok_or_else(ScpError::not_found)?;
     let name = grant.name.as_ref().map_or_else(|| format!("worker-{id:.6}"), ToString::to_string);
 
     if grant.spender.is_none() && !grant.is_over {
         // The worker never joined, so create a stand-in under which the daemon can store its
         // output.
-        let stand_in = Endpoint::new(format!("{name:.56}-{id:.6}").parse()?, "cli")?;
+        let stand_in = ScpEndpoint::new(format!("{name:.56}-{id:.6}").parse()?, "cli")?;
         grant = spawn(
             broker,
-            Endpoint {
+            ScpEndpoint {
                 parent: Some(grant.issuer.clone()),
                 scope: Some(WorkerScope::None),
                 ..stand_in
@@ -228,16 +240,18 @@ async fn end(broker: &Rc<Broker>, id: &str, ending: &Ending) -> Result<Ended> {
     };
 
     let joined =
-        worker.filter(|row| row.grant.is_some()).map(|row| Endpoint { is_gone: true, ..row });
-    let last_view = |row: &Endpoint| {
+        worker.filter(|row| row.grant.is_some()).map(|row| ScpEndpoint { is_gone: true, ..row });
+    let last_view = |row: &ScpEndpoint| {
         // The daemon's session has ended, so the grant gives the title.
-        let mut view = View::of(broker, row, &Node::of(broker, row));
+        let mut view = ScpEndpointView::of(broker, row, &ScpAgentTreeNode::of(broker, row));
         view.title = grant.title.clone().map(Into::into);
-        view.status =
-            Some(Status { state: WorkState::Done, note: format!("exited {}", ending.code).into() });
+        view.status = Some(ScpAgentStatus {
+            state: WorkState::Done,
+            note: format!("exited {}", ending.code).into(),
+        });
         view
     };
-    Ok(Ended {
+    Ok(ScpSpawnExitResult {
         joined: joined.is_some(),
         name: joined.as_ref().map_or(name, |row| row.handle.to_string()),
         endpoint: joined.as_ref().map(last_view),
@@ -247,13 +261,13 @@ async fn end(broker: &Rc<Broker>, id: &str, ending: &Ending) -> Result<Ended> {
 
 /// Reports a worker's end to the daemon, which keeps its output, and delivers the hand-back. Returns that message's id.
 async fn hand_back(
-    broker: &Broker,
-    grant: Grant,
-    row: Endpoint,
+    broker: &ScpBroker,
+    grant: ScpEndpointGrant,
+    row: ScpEndpoint,
     name: &str,
-    ending: &Ending,
-) -> Result<String> {
-    let (keeper_key, task) = row.keeper.clone().zip(grant.task).ok_or_else(Error::not_found)?;
+    ending: &ScpWorkerExit,
+) -> ScpResult<String> {
+    let (keeper_key, task) = row.keeper.clone().zip(grant.task).ok_or_else(ScpError::not_found)?;
     let end = End {
         reason: ending.reason,
         exit: Some(ending.code.into()),
@@ -282,8 +296,8 @@ async fn hand_back(
     let words = heading(address.as_deref(), name, last.is_some(), &late, ending);
     let thread = last.map_or_else(|| derived_id("thr", Ms(0), &grant.id), |last| last.head.thread);
     let mut handback =
-        Delivery { is_handback: true, ..delivery::notice(&issuer, task, thread, words) };
-    handback.head.kind = MessageKind::Message;
+        ScpDelivery { is_handback: true, ..delivery::notice(&issuer, task, thread, words) };
+    handback.head.kind = ScpMessageKind::Message;
     if address.is_some() {
         handback.head.from = row.sender();
         handback.head.relation = Some(Kinship::Child);
@@ -291,17 +305,17 @@ async fn hand_back(
             .live(&row.id, |live| live.causal_hop(wall()))
             .map_or(0, |hop| (hop + 1).min(HOP_MAX));
     }
-    let entry = Entry::new(
+    let entry = ScpAuditEntry::new(
         "spawn_exit",
         row.address(),
-        Detail { code: Some(ending.code), ..Detail::default() },
+        ScpAuditDetail { code: Some(ending.code), ..ScpAuditDetail::default() },
     )
     .about(&handback.head.id);
-    let row = Endpoint { is_gone: true, is_present: false, ..row };
+    let row = ScpEndpoint { is_gone: true, is_present: false, ..row };
     broker.db.write(|tx| {
         store::deliver(tx, &handback)?;
         store::audit(tx, &entry)?;
-        store::put_grant(tx, &Grant { is_over: true, ..grant })?;
+        store::put_grant(tx, &ScpEndpointGrant { is_over: true, ..grant })?;
         store::put_endpoint(tx, &row)
     })?;
     broker.remember(&row);
@@ -316,7 +330,7 @@ fn heading(
     name: &str,
     has_written: bool,
     late: &[&str],
-    ending: &Ending,
+    ending: &ScpWorkerExit,
 ) -> String {
     let code = ending.code;
     let mut text = match address {
@@ -340,25 +354,25 @@ fn heading(
 }
 
 #[derive(Deserialize)]
-pub(crate) struct GetSteers {
+pub(crate) struct ScpSteersParams {
     grant: String,
     #[serde(default)]
     take: bool,
 }
 
 #[derive(Serialize)]
-pub(crate) struct Steers {
+pub(crate) struct ScpSteersResult {
     joined: bool,
     session: Option<String>,
-    steers: Vec<Envelope>,
+    steers: Vec<ScpEnvelope>,
     transcript: Option<String>,
 }
 
 /// Returns the caller's messages that its worker has not read.
 pub(crate) async fn spawn_steers(
-    call @ Call { broker, me, .. }: &Call<'_>,
-    params: GetSteers,
-) -> Result<Steers> {
+    call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    params: ScpSteersParams,
+) -> ScpResult<ScpSteersResult> {
     let spender = own_spawn(call, &params.grant)?.spender;
     let worker = spender.and_then(|id| broker.endpoint(&id).ok()).filter(|row| row.grant.is_some());
     let mut steers = Vec::new();
@@ -370,7 +384,7 @@ pub(crate) async fn spawn_steers(
             inbox::acknowledge(broker, row, &inbox::seqs(&steers)).await?;
         }
     }
-    Ok(Steers {
+    Ok(ScpSteersResult {
         joined: worker.is_some(),
         session: worker.and_then(|row| row.harness_session),
         steers,

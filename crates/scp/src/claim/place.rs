@@ -7,18 +7,18 @@ use messaging_ipc::call as ipc;
 use messaging_ipc::params::KeyOnly;
 use messaging_runtime::clock::wall;
 
-use crate::audit::{Detail, Entry};
-use crate::broker::{Broker, Presence};
-use crate::error::{Error, Kind, Result};
+use crate::audit::{ScpAuditDetail, ScpAuditEntry};
+use crate::broker::{ScpBroker, ScpPresence};
+use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::limits::DEPTH_MAX;
-use crate::origin::Origin;
-use crate::rules::{self, Cap};
-use crate::store::{Endpoint, Grant, HUMAN};
+use crate::origin::ScpClientProcess;
+use crate::rules::{self, ScpScopeCap};
+use crate::store::{HUMAN, ScpEndpoint, ScpEndpointGrant};
 use crate::{groups, link, peek, workers};
 
 #[derive(Default)]
-pub(super) struct Wanted<'a> {
-    pub(super) grant: Option<&'a Grant>,
+pub(super) struct ScpClaimOptions<'a> {
+    pub(super) grant: Option<&'a ScpEndpointGrant>,
     /// The groups that the endpoint must be allowed to join.
     pub(super) groups: &'a [GroupName],
     /// Only this handle will do.
@@ -28,15 +28,14 @@ pub(super) struct Wanted<'a> {
 /// Takes the first handle that is free, or that belongs to an offline endpoint that this claim can
 /// take over. Returns the endpoint's id.
 pub(super) async fn place(
-    broker: &Rc<Broker>,
-    origin: &Origin<'_>,
-    mut wish: Endpoint,
-    wanted: &Wanted<'_>,
-) -> Result<String> {
+    broker: &Rc<ScpBroker>,
+    origin: &ScpClientProcess<'_>,
+    mut wish: ScpEndpoint,
+    wanted: &ScpClaimOptions<'_>,
+) -> ScpResult<String> {
     if broker.ancestors(&wish).iter().filter(|id| *id != HUMAN).count() > DEPTH_MAX {
-        return Err(
-            Kind::ScopeRefused.error(format!("endpoints can be nested at most {DEPTH_MAX} deep"))
-        );
+        return Err(ScpErrorKind::ScopeRefused
+            .error(format!("endpoints can be nested at most {DEPTH_MAX} deep")));
     }
     let spawn = wanted.grant.filter(|grant| grant.is_spawn());
     let base = wish.handle.clone();
@@ -48,7 +47,7 @@ pub(super) async fn place(
         let Some(old) = broker.named(&wish.handle) else {
             groups::check_join(broker, &wish, wanted.groups).await?;
             match create(broker, &wish, spawn, wanted.is_exact).await {
-                Err(error) if error.kind == Kind::NameTaken && !wanted.is_exact => continue,
+                Err(error) if error.kind == ScpErrorKind::NameTaken && !wanted.is_exact => continue,
                 created => return created.map(|()| wish.id),
             }
         };
@@ -70,18 +69,18 @@ pub(super) async fn place(
             take_over(broker, old, wish, wanted).await?;
         } else {
             origin.check_asserted(&old)?;
-            super::join(broker, old, &Endpoint { process: None, session: None, ..wish }).await?;
+            super::join(broker, old, &ScpEndpoint { process: None, session: None, ..wish }).await?;
         }
         return Ok(id);
     }
 
     let why = "this handle is held by another session, harness or tree; act as it from that session's own shell";
-    Err(Error::unauthorized(why))
+    Err(ScpError::unauthorized(why))
 }
 
 /// Whether an endpoint is offline, or present only because the server has just restarted.
-fn is_vacant(broker: &Broker, row: &Endpoint) -> bool {
-    broker.presence(row) == Presence::Offline
+fn is_vacant(broker: &ScpBroker, row: &ScpEndpoint) -> bool {
+    broker.presence(row) == ScpPresence::Offline
         || broker.live(&row.id, |live| {
             live.connections == 0 && row.hook_at.is_none() && live.grace > wall()
         })
@@ -89,18 +88,18 @@ fn is_vacant(broker: &Broker, row: &Endpoint) -> bool {
 
 /// Gives an offline endpoint to a new claim, together with its mail and its caps (scope limits).
 async fn take_over(
-    broker: &Broker,
-    old: Endpoint,
-    wish: Endpoint,
-    wanted: &Wanted<'_>,
-) -> Result<()> {
+    broker: &ScpBroker,
+    old: ScpEndpoint,
+    wish: ScpEndpoint,
+    wanted: &ScpClaimOptions<'_>,
+) -> ScpResult<()> {
     let is_incarnation = old.process != wish.process || wanted.grant.is_some();
     if is_incarnation {
         // Do this first, so that a crash cannot leave the groups to the new holder.
         groups::pass_on(broker, &old.id, wanted.grant.map_or(HUMAN, |grant| &grant.issuer))?;
     }
 
-    let mut row = Endpoint {
+    let mut row = ScpEndpoint {
         id: old.id,
         key: old.key,
         is_present: old.is_present,
@@ -119,12 +118,16 @@ async fn take_over(
     link::take_seat(broker, &row);
     if wish.scope != row.scope || (is_incarnation && row.scope.is_some()) {
         let id = &row.id;
-        let recap = |row: &mut Endpoint| {
+        let recap = |row: &mut ScpEndpoint| {
             // Drop the rules that the endpoint set for itself, because each claim supplies them
             // again.
             row.remove_cap(id);
             for cap in wish.caps {
-                row.set_cap(if cap.by == wish.id { Cap { by: id.clone(), ..cap } } else { cap });
+                row.set_cap(if cap.by == wish.id {
+                    ScpScopeCap { by: id.clone(), ..cap }
+                } else {
+                    cap
+                });
             }
         };
         rules::change(broker, id, recap).await?;
@@ -132,17 +135,21 @@ async fn take_over(
     if is_incarnation {
         groups::leave_all(broker, &row).await?;
         peek::switch(broker, &row, row.handle.clone(), Some(false)).await?;
-        broker.audit(&Entry::new("scope_reset", row.address(), Detail::default()))?;
+        broker.audit(&ScpAuditEntry::new(
+            "scope_reset",
+            row.address(),
+            ScpAuditDetail::default(),
+        ))?;
     }
     Ok(())
 }
 
 async fn create(
-    broker: &Rc<Broker>,
-    wish: &Endpoint,
-    spawn: Option<&Grant>,
+    broker: &Rc<ScpBroker>,
+    wish: &ScpEndpoint,
+    spawn: Option<&ScpEndpointGrant>,
     is_exact: bool,
-) -> Result<()> {
+) -> ScpResult<()> {
     if let Some(grant) = spawn {
         return workers::spawn(broker, wish.clone(), grant.clone()).await.map(drop);
     }
@@ -150,7 +157,7 @@ async fn create(
     let error = match link::register(broker, &wish.id).await {
         Ok(row) if is_exact && row.handle != wish.handle => {
             broker.call::<ipc::SessionUnregister>(&KeyOnly { key: row.key }).await?;
-            Error::unauthorized("another agent of this device has this handle")
+            ScpError::unauthorized("another agent of this device has this handle")
         }
         Ok(_) => return Ok(()),
         Err(error) => error,

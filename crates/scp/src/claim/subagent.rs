@@ -8,16 +8,16 @@ use messaging_ipc::params::peek::SetNote;
 use messaging_ipc::shapes::WorkState;
 use serde::Deserialize;
 
-use super::Claimed;
-use super::place::{Wanted, place};
-use crate::broker::Broker;
-use crate::error::{Error, Result};
-use crate::origin::Origin;
-use crate::store::Endpoint;
+use super::ScpClaimedEndpoint;
+use super::place::{ScpClaimOptions, place};
+use crate::broker::ScpBroker;
+use crate::error::{ScpError, ScpResult};
+use crate::origin::ScpClientProcess;
+use crate::store::ScpEndpoint;
 use crate::{link, rules};
 
 #[derive(Deserialize)]
-pub(super) struct Subagent {
+pub(super) struct ScpSubagentClaim {
     id: String,
     #[serde(default)]
     r#type: String,
@@ -25,9 +25,9 @@ pub(super) struct Subagent {
     stop: bool,
 }
 
-impl Subagent {
+impl ScpSubagentClaim {
     /// Returns `<root>-<type>-<start of the id>`, with the root shortened to fit.
-    fn handle(&self, root: &SessionName) -> Result<SessionName> {
+    fn handle(&self, root: &SessionName) -> ScpResult<SessionName> {
         let letters: String = self.id.chars().filter(char::is_ascii_alphanumeric).take(6).collect();
         let has_odd_character =
             self.id.contains(|c: char| !c.is_ascii_alphanumeric() && !"_-".contains(c));
@@ -37,7 +37,7 @@ impl Subagent {
             || self.r#type.chars().count() > 64
         {
             let rule = "a subagent's id has 1 to 64 letters, digits, `_` or `-`, and its type at most 64 characters";
-            return Err(Error::invalid(rule));
+            return Err(ScpError::invalid(rule));
         }
         let words: Vec<&str> = self
             .r#type
@@ -50,30 +50,30 @@ impl Subagent {
     }
 }
 
-pub(crate) fn session_key(root: &Endpoint, id: &str) -> String {
+pub(crate) fn session_key(root: &ScpEndpoint, id: &str) -> String {
     format!("sub:{id}:{}", root.session.as_deref().unwrap_or(&root.id))
 }
 
 pub(super) async fn claim(
-    broker: &Rc<Broker>,
-    origin: &Origin<'_>,
-    root: &Endpoint,
-    subagent: &Subagent,
-    wish: Endpoint,
-) -> Result<Claimed> {
+    broker: &Rc<ScpBroker>,
+    origin: &ScpClientProcess<'_>,
+    root: &ScpEndpoint,
+    subagent: &ScpSubagentClaim,
+    wish: ScpEndpoint,
+) -> ScpResult<ScpClaimedEndpoint> {
     let handle = subagent.handle(&root.handle)?;
     let session = Some(session_key(root, &subagent.id));
     // The subagent shares the root's process, but the seat (the file that maps that process to a
     // session) stays with the root.
-    let wish = Endpoint { seat: None, client: root.verified_process(), ..wish };
+    let wish = ScpEndpoint { seat: None, client: root.verified_process(), ..wish };
     let Some(row) = broker.endpoints(|row| row.session == session).pop() else {
         if subagent.stop {
-            return Err(Error::not_found());
+            return Err(ScpError::not_found());
         }
-        let mut wish = Endpoint { handle, session, parent: Some(root.id.clone()), ..wish };
+        let mut wish = ScpEndpoint { handle, session, parent: Some(root.id.clone()), ..wish };
         rules::inherit(broker, &mut wish).await?;
-        return Ok(Claimed {
-            id: place(broker, origin, wish, &Wanted::default()).await?,
+        return Ok(ScpClaimedEndpoint {
+            id: place(broker, origin, wish, &ScpClaimOptions::default()).await?,
             is_foreign: false,
         });
     };
@@ -100,7 +100,7 @@ mod tests {
     #[test]
     fn a_handle_has_the_root_the_type_and_the_start_of_the_id_in_63_characters() {
         let handle = |root: &str, r#type: &str, id: &str| {
-            let subagent = Subagent { id: id.into(), r#type: r#type.into(), stop: false };
+            let subagent = ScpSubagentClaim { id: id.into(), r#type: r#type.into(), stop: false };
             subagent.handle(&root.parse().unwrap()).map(|handle| handle.to_string()).ok()
         };
         assert_eq!(handle("api", "Code Review", "A_1-b2c3d4").unwrap(), "api-code-review-a1b2c3");

@@ -6,25 +6,25 @@ use messaging_ipc::params::scope::SetAgentScope;
 use messaging_ipc::shapes::WorkerScope;
 use serde::{Deserialize, Serialize};
 
-use super::standing::Standing;
-use super::{Selector, Selectors};
-use crate::broker::Broker;
-use crate::error::{Error, Result, if_found};
-use crate::store::{Endpoint, Grant, HUMAN};
+use super::standing::ScpPersistentSelectors;
+use super::{ScpAgentSelector, ScpSelectorList};
+use crate::broker::ScpBroker;
+use crate::error::{ScpError, ScpResult, if_found};
+use crate::store::{HUMAN, ScpEndpoint, ScpEndpointGrant};
 use crate::view;
 
 const INHERITED: &str = "inherited";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Preset {
+pub(crate) enum ScpScopePreset {
     None,
     Parent,
     Tree,
     Open,
 }
 
-impl Preset {
+impl ScpScopePreset {
     /// Returns the daemon's equivalent scope. The daemon's `parent` scope matches SCP's `tree`
     /// preset: the parent and the descendants.
     pub(crate) fn scope(self) -> Option<WorkerScope> {
@@ -36,10 +36,15 @@ impl Preset {
     }
 
     /// Returns the preset to which `allow` adds: `scope`, or `none` if `allow` is given alone.
-    pub(crate) fn with_allow(scope: Option<Self>, allow: &Selectors) -> Result<Option<Self>> {
+    pub(crate) fn with_allow(
+        scope: Option<Self>,
+        allow: &ScpSelectorList,
+    ) -> ScpResult<Option<Self>> {
         match scope {
             _ if allow.all()?.is_empty() => Ok(scope),
-            Some(Self::Open) => Err(Error::invalid("allow needs the scope none, parent or tree")),
+            Some(Self::Open) => {
+                Err(ScpError::invalid("allow needs the scope none, parent or tree"))
+            }
             scope => Ok(scope.or(Some(Self::None))),
         }
     }
@@ -47,18 +52,18 @@ impl Preset {
 
 /// A limit on an endpoint, in both directions.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Cap {
+pub(crate) struct ScpScopeCap {
     /// The id of the endpoint that set the cap, or `inherited`. For the rules that an endpoint set
     /// for itself, this is its own id.
     pub(crate) by: String,
     pub(crate) scope: WorkerScope,
     /// `None` for a scope that was set in the daemon.
-    pub(crate) preset: Option<Preset>,
+    pub(crate) preset: Option<ScpScopePreset>,
 }
 
-impl Cap {
+impl ScpScopeCap {
     /// Returns the cap of a preset; none for `open`.
-    pub(crate) fn of(by: &str, preset: Preset) -> Option<Self> {
+    pub(crate) fn of(by: &str, preset: ScpScopePreset) -> Option<Self> {
         Some(Self { by: by.to_owned(), scope: preset.scope()?, preset: Some(preset) })
     }
 
@@ -77,9 +82,9 @@ fn is_widened(old: Option<WorkerScope>, new: Option<WorkerScope>) -> bool {
     old.is_some_and(|old| new.is_none_or(|new| old < new))
 }
 
-impl Endpoint {
+impl ScpEndpoint {
     /// Replaces the cap of `cap.by`.
-    pub(crate) fn set_cap(&mut self, cap: Cap) {
+    pub(crate) fn set_cap(&mut self, cap: ScpScopeCap) {
         self.caps.retain(|old| old.by != cap.by);
         self.caps.push(cap);
         self.scope = self.narrowest();
@@ -96,7 +101,9 @@ impl Endpoint {
 
     fn inherit(&mut self, parent: Option<WorkerScope>) {
         match parent {
-            Some(scope) => self.set_cap(Cap { by: INHERITED.to_owned(), scope, preset: None }),
+            Some(scope) => {
+                self.set_cap(ScpScopeCap { by: INHERITED.to_owned(), scope, preset: None })
+            }
             None => self.remove_cap(INHERITED),
         }
     }
@@ -108,11 +115,11 @@ impl Endpoint {
             return false;
         }
         if !is_widened(self.scope, enforced) {
-            self.standing = Standing::default();
+            self.standing = ScpPersistentSelectors::default();
         }
         self.caps.retain(|cap| enforced.is_some_and(|scope| cap.scope >= scope));
         match enforced {
-            Some(scope) => self.set_cap(Cap { by: HUMAN.to_owned(), scope, preset: None }),
+            Some(scope) => self.set_cap(ScpScopeCap { by: HUMAN.to_owned(), scope, preset: None }),
             None => self.scope = None,
         }
         true
@@ -121,20 +128,20 @@ impl Endpoint {
     /// Returns the selectors of a new endpoint: those that both its own rules and the caps from above admit.
     pub(crate) fn allowances(
         &self,
-        claimed: Vec<Selector>,
-        grant: Option<&Grant>,
-    ) -> Vec<Selector> {
+        claimed: Vec<ScpAgentSelector>,
+        grant: Option<&ScpEndpointGrant>,
+    ) -> Vec<ScpAgentSelector> {
         let has_rules = self.caps.iter().any(|cap| cap.by == self.id);
         if self.caps.iter().all(|cap| cap.by == self.id) {
             return claimed;
         }
-        let granted = grant.into_iter().flat_map(Grant::selectors);
+        let granted = grant.into_iter().flat_map(ScpEndpointGrant::selectors);
         granted.filter(|selector| !has_rules || claimed.contains(selector)).collect()
     }
 }
 
 /// Records the scopes that the person has changed with `messaging workers scope`. The caller holds `claiming`.
-pub(super) async fn adopt_daemons(broker: &Broker) -> Result<()> {
+pub(super) async fn adopt_daemons(broker: &ScpBroker) -> ScpResult<()> {
     let scopes = view::scopes(broker).await?;
     for mut row in broker.endpoints(|_| true) {
         let found = scopes.iter().find(|found| found.agent == row.handle);
@@ -146,7 +153,7 @@ pub(super) async fn adopt_daemons(broker: &Broker) -> Result<()> {
 }
 
 /// Limits a new endpoint to its parent's scope. The caller holds `claiming`.
-pub(crate) async fn inherit(broker: &Broker, wish: &mut Endpoint) -> Result<()> {
+pub(crate) async fn inherit(broker: &ScpBroker, wish: &mut ScpEndpoint) -> ScpResult<()> {
     let Some(parent) = &wish.parent else { return Ok(()) };
     adopt_daemons(broker).await?;
     let scope = broker.endpoint(parent)?.scope;
@@ -157,10 +164,10 @@ pub(crate) async fn inherit(broker: &Broker, wish: &mut Endpoint) -> Result<()> 
 /// Edits an endpoint's caps, and applies the result to it and its descendants. Unless that widens the endpoint, the daemon also
 /// empties their allow lists. The caller holds `claiming`.
 pub(crate) async fn change(
-    broker: &Broker,
+    broker: &ScpBroker,
     id: &str,
-    edit: impl FnOnce(&mut Endpoint),
-) -> Result<()> {
+    edit: impl FnOnce(&mut ScpEndpoint),
+) -> ScpResult<()> {
     adopt_daemons(broker).await?;
     let mut root = broker.endpoint(id)?;
     edit(&mut root);
@@ -178,13 +185,13 @@ pub(crate) async fn change(
     Ok(())
 }
 
-async fn apply(broker: &Broker, row: &Endpoint) -> Result<()> {
+async fn apply(broker: &ScpBroker, row: &ScpEndpoint) -> ScpResult<()> {
     if !is_widened(broker.endpoint(&row.id)?.scope, row.scope) {
-        let is_emptied = |below: &Endpoint| {
-            below.standing != Standing::default() && broker.is_within(below, &row.id)
+        let is_emptied = |below: &ScpEndpoint| {
+            below.standing != ScpPersistentSelectors::default() && broker.is_within(below, &row.id)
         };
         for below in broker.endpoints(is_emptied) {
-            broker.update(&below.id, |below| below.standing = Standing::default())?;
+            broker.update(&below.id, |below| below.standing = ScpPersistentSelectors::default())?;
         }
     }
 
@@ -202,20 +209,20 @@ async fn apply(broker: &Broker, row: &Endpoint) -> Result<()> {
 mod tests {
     use super::*;
 
-    fn endpoint(caps: &[(&str, Preset)]) -> Endpoint {
-        let mut row = Endpoint {
+    fn endpoint(caps: &[(&str, ScpScopePreset)]) -> ScpEndpoint {
+        let mut row = ScpEndpoint {
             id: "own".into(),
-            ..Endpoint::new("api".parse().unwrap(), "codex").unwrap()
+            ..ScpEndpoint::new("api".parse().unwrap(), "codex").unwrap()
         };
         caps.iter()
-            .filter_map(|(by, preset)| Cap::of(by, *preset))
+            .filter_map(|(by, preset)| ScpScopeCap::of(by, *preset))
             .for_each(|cap| row.set_cap(cap));
         row
     }
 
     #[test]
     fn lifting_a_cap_never_undoes_a_scope_that_the_person_set() {
-        let mut row = endpoint(&[("lead", Preset::Parent)]);
+        let mut row = endpoint(&[("lead", ScpScopePreset::Parent)]);
         assert!(!row.adopt(Some(WorkerScope::Parent)));
         assert!(row.adopt(Some(WorkerScope::None)));
         row.remove_cap("lead");
@@ -227,14 +234,16 @@ mod tests {
     #[test]
     fn a_claim_allows_itself_nothing_that_a_cap_from_above_excludes() {
         let names = |text: &str| {
-            text.split(' ').map(|name| Selector::Agent(name.parse().unwrap())).collect::<Vec<_>>()
+            text.split(' ')
+                .map(|name| ScpAgentSelector::Agent(name.parse().unwrap()))
+                .collect::<Vec<_>>()
         };
-        let grant = Grant {
+        let grant = ScpEndpointGrant {
             allow: ["b", "c"].map(|name| name.parse().unwrap()).into(),
-            ..Grant::default()
+            ..ScpEndpointGrant::default()
         };
-        let own = ("own", Preset::None);
-        let above = ("lead", Preset::Parent);
+        let own = ("own", ScpScopePreset::None);
+        let above = ("lead", ScpScopePreset::Parent);
         assert_eq!(endpoint(&[own]).allowances(names("a b"), None), names("a b"));
         assert_eq!(endpoint(&[own, above]).allowances(names("a b"), None), []);
         assert_eq!(endpoint(&[own, above]).allowances(names("a b"), Some(&grant)), names("b"));

@@ -7,11 +7,11 @@ use messaging_ipc::params::scope::ALLOWED_AGENTS;
 use messaging_ipc::scalars::List;
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Error, Result};
+use crate::error::{ScpError, ScpResult};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Selector {
+pub(crate) enum ScpAgentSelector {
     Agent(SessionName),
     Siblings,
     Group(GroupName),
@@ -19,7 +19,7 @@ pub(crate) enum Selector {
     Membership(GroupName),
 }
 
-impl Selector {
+impl ScpAgentSelector {
     fn parse(text: &str) -> Option<Self> {
         match text.split_once(':')? {
             ("ep", name) => name.strip_prefix("me/").unwrap_or(name).parse().ok().map(Self::Agent),
@@ -34,7 +34,7 @@ impl Selector {
     }
 }
 
-impl fmt::Display for Selector {
+impl fmt::Display for ScpAgentSelector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Agent(name) => write!(f, "ep:{name}"),
@@ -47,24 +47,24 @@ impl fmt::Display for Selector {
 /// A list of selectors, as a client wrote it.
 #[derive(Default, Deserialize)]
 #[serde(transparent)]
-pub(crate) struct Selectors(List<String, 0, ALLOWED_AGENTS>);
+pub(crate) struct ScpSelectorList(List<String, 0, ALLOWED_AGENTS>);
 
-impl Selectors {
-    pub(crate) fn all(&self) -> Result<Vec<Selector>> {
+impl ScpSelectorList {
+    pub(crate) fn all(&self) -> ScpResult<Vec<ScpAgentSelector>> {
         let rule = "only the selectors ep:<handle>, group:<name> and tree:siblings are supported, for agents of this device";
         self.0
             .iter()
-            .map(|text| Selector::parse(text).ok_or_else(|| Error::invalid(rule)))
+            .map(|text| ScpAgentSelector::parse(text).ok_or_else(|| ScpError::invalid(rule)))
             .collect()
     }
 
     /// Returns the agents that `ep:` selectors name.
-    pub(crate) fn names(&self) -> Result<Vec<SessionName>> {
-        Ok(self.all()?.iter().filter_map(Selector::name).cloned().collect())
+    pub(crate) fn names(&self) -> ScpResult<Vec<SessionName>> {
+        Ok(self.all()?.iter().filter_map(ScpAgentSelector::name).cloned().collect())
     }
 
     /// Returns the selectors other than `ep:`.
-    pub(crate) fn patterns(&self) -> Result<Vec<Selector>> {
+    pub(crate) fn patterns(&self) -> ScpResult<Vec<ScpAgentSelector>> {
         Ok(self.all()?.into_iter().filter(|selector| selector.name().is_none()).collect())
     }
 }

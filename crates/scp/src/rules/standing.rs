@@ -7,35 +7,35 @@ use messaging_core::ids::{GroupName, SessionName};
 use messaging_ipc::params::scope::ALLOWED_AGENTS;
 use serde::{Deserialize, Serialize};
 
-use super::{Selector, allow, caps, disallow, is_capped_above};
-use crate::broker::Broker;
-use crate::error::{Kind, Result};
+use super::{ScpAgentSelector, allow, caps, disallow, is_capped_above};
+use crate::broker::ScpBroker;
+use crate::error::{ScpErrorKind, ScpResult};
 use crate::groups;
-use crate::reach::Node;
-use crate::store::{Endpoint, HUMAN};
-use crate::view::Fleet;
+use crate::reach::ScpAgentTreeNode;
+use crate::store::{HUMAN, ScpEndpoint};
+use crate::view::ScpPeerList;
 
 /// The most selectors of one endpoint: a full `allow`, and as many again from groups and widening.
 const MAX_SELECTORS: usize = 2 * ALLOWED_AGENTS;
 
 /// An endpoint's selectors that also apply to agents that join later.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Standing {
-    pub(crate) allowances: Vec<Allowance>,
+pub(crate) struct ScpPersistentSelectors {
+    pub(crate) allowances: Vec<ScpAllowedSelector>,
     /// The agents that are on its allow list only because of these selectors.
     pub(super) added: BTreeSet<SessionName>,
 }
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Allowance {
-    pub(super) selector: Selector,
+pub(crate) struct ScpAllowedSelector {
+    pub(super) selector: ScpAgentSelector,
     /// The id of the endpoint that gave it. It admits only agents which that endpoint reaches.
     pub(crate) by: String,
 }
 
-impl Allowance {
+impl ScpAllowedSelector {
     /// Returns who adds its matches in the daemon; nobody if its giver has ended or a cap overrules them.
-    fn actor(&self, broker: &Broker, row: &Endpoint) -> Option<Endpoint> {
+    fn actor(&self, broker: &ScpBroker, row: &ScpEndpoint) -> Option<ScpEndpoint> {
         if self.by == row.id {
             // The daemon does not let an endpoint change its own allow list.
             let has_only_own_caps = row.caps.iter().all(|cap| cap.by == row.id);
@@ -46,18 +46,18 @@ impl Allowance {
 }
 
 /// The sessions and groups that selectors are matched against.
-struct Matcher<'a> {
-    broker: &'a Broker,
-    fleet: Fleet,
+struct ScpSelectorMatcher<'a> {
+    broker: &'a ScpBroker,
+    fleet: ScpPeerList,
     groups: BTreeMap<GroupName, Vec<SessionName>>,
 }
 
-impl<'a> Matcher<'a> {
-    async fn fetch(broker: &'a Broker) -> Result<Self> {
+impl<'a> ScpSelectorMatcher<'a> {
+    async fn fetch(broker: &'a ScpBroker) -> ScpResult<Self> {
         caps::adopt_daemons(broker).await?;
         Ok(Self {
             broker,
-            fleet: Fleet::fetch(broker).await?,
+            fleet: ScpPeerList::fetch(broker).await?,
             groups: groups::members(broker).await?,
         })
     }
@@ -66,24 +66,29 @@ impl<'a> Matcher<'a> {
         self.groups.get(group).is_some_and(|members| members.contains(name))
     }
 
-    fn matches(&self, allowance: &Allowance, own: &Node, name: &SessionName) -> bool {
+    fn matches(
+        &self,
+        allowance: &ScpAllowedSelector,
+        own: &ScpAgentTreeNode,
+        name: &SessionName,
+    ) -> bool {
         let Ok(other) = self.fleet.node(name) else { return false };
         match &allowance.selector {
-            Selector::Agent(named) => named == name,
+            ScpAgentSelector::Agent(named) => named == name,
             // Subagents are left out, because their number would fill the list.
-            Selector::Siblings => {
+            ScpAgentSelector::Siblings => {
                 !own.ancestors.is_empty()
                     && own.ancestors == other.ancestors
                     && !self.broker.named(name).is_some_and(|row| row.is_subagent())
             }
-            Selector::Group(group) | Selector::Membership(group) => {
+            ScpAgentSelector::Group(group) | ScpAgentSelector::Membership(group) => {
                 self.is_member(group, name) && (allowance.by == HUMAN || own.root() == other.root())
             }
         }
     }
 
     /// Puts an agent on an endpoint's allow list, if one of its selectors admits that agent.
-    async fn admit(&self, row: &Endpoint, name: &SessionName) -> Result<()> {
+    async fn admit(&self, row: &ScpEndpoint, name: &SessionName) -> ScpResult<()> {
         let own = self.fleet.node(&row.handle)?;
         let matching = row.standing.allowances.iter().filter(|one| self.matches(one, own, name));
         for actor in matching.filter_map(|one| one.actor(self.broker, row)) {
@@ -91,7 +96,9 @@ impl<'a> Matcher<'a> {
             self.broker.update(&row.id, |row| row.standing.added.extend([name.clone()]))?;
             match allow(self.broker, &actor, &row.handle, name.clone()).await {
                 Ok(true) => break,
-                Err(error) if matches!(error.kind, Kind::Unavailable | Kind::Internal) => {
+                Err(error)
+                    if matches!(error.kind, ScpErrorKind::Unavailable | ScpErrorKind::Internal) =>
+                {
                     return Err(error);
                 }
                 // One endpoint's full list must not keep another from joining.
@@ -102,11 +109,11 @@ impl<'a> Matcher<'a> {
     }
 
     /// Removes an endpoint's lapsed memberships, and the entries that no selector admits any more.
-    async fn prune(&self, row: &Endpoint) -> Result<()> {
+    async fn prune(&self, row: &ScpEndpoint) -> ScpResult<()> {
         let own = self.fleet.node(&row.handle)?;
-        let Standing { mut allowances, mut added } = row.standing.clone();
+        let ScpPersistentSelectors { mut allowances, mut added } = row.standing.clone();
         allowances.retain(|one| match &one.selector {
-            Selector::Membership(group) => self.is_member(group, &row.handle),
+            ScpAgentSelector::Membership(group) => self.is_member(group, &row.handle),
             _ => true,
         });
         added.retain(|name| allowances.iter().any(|one| self.matches(one, own, name)));
@@ -114,7 +121,7 @@ impl<'a> Matcher<'a> {
         for name in row.standing.added.difference(&added) {
             disallow(self.broker, &row.handle, name.clone()).await?;
             // The daemon also removes the entry from descendants, which may have it in their own right.
-            let had_it = |below: &Endpoint| {
+            let had_it = |below: &ScpEndpoint| {
                 below.standing.added.contains(name)
                     && self.broker.ancestors(below).contains(&row.id)
             };
@@ -123,7 +130,7 @@ impl<'a> Matcher<'a> {
             }
         }
 
-        let standing = Standing { allowances, added };
+        let standing = ScpPersistentSelectors { allowances, added };
         if standing == row.standing {
             return Ok(());
         }
@@ -131,12 +138,17 @@ impl<'a> Matcher<'a> {
     }
 }
 
-fn holders(broker: &Broker) -> Vec<Endpoint> {
-    broker.endpoints(|row| row.standing != Standing::default())
+fn holders(broker: &ScpBroker) -> Vec<ScpEndpoint> {
+    broker.endpoints(|row| row.standing != ScpPersistentSelectors::default())
 }
 
 /// Gives selectors to an endpoint, unless it is open. They take effect with [`fill`].
-pub(crate) fn give(broker: &Broker, id: &str, by: &str, selectors: Vec<Selector>) -> Result<()> {
+pub(crate) fn give(
+    broker: &ScpBroker,
+    id: &str,
+    by: &str,
+    selectors: Vec<ScpAgentSelector>,
+) -> ScpResult<()> {
     let mut row = broker.endpoint(id)?;
     if selectors.is_empty() || row.scope.is_none() {
         return Ok(());
@@ -144,35 +156,34 @@ pub(crate) fn give(broker: &Broker, id: &str, by: &str, selectors: Vec<Selector>
 
     let allowances = &mut row.standing.allowances;
     for selector in selectors {
-        let new = Allowance { selector, by: by.to_owned() };
+        let new = ScpAllowedSelector { selector, by: by.to_owned() };
         if !allowances.contains(&new) {
             allowances.push(new);
         }
     }
     if allowances.len() > MAX_SELECTORS {
-        return Err(
-            Kind::TooLarge.error(format!("an endpoint has at most {MAX_SELECTORS} selectors"))
-        );
+        return Err(ScpErrorKind::TooLarge
+            .error(format!("an endpoint has at most {MAX_SELECTORS} selectors")));
     }
     broker.save(&row)
 }
 
 /// Lets an endpoint reach the members of groups that `by` put it in, unless it has rules of its own.
 pub(crate) fn give_groups(
-    broker: &Broker,
-    row: &Endpoint,
+    broker: &ScpBroker,
+    row: &ScpEndpoint,
     by: &str,
     names: &[GroupName],
-) -> Result<()> {
+) -> ScpResult<()> {
     if row.id == by || row.caps.iter().any(|cap| cap.by == row.id) {
         return Ok(());
     }
-    give(broker, &row.id, by, names.iter().cloned().map(Selector::Membership).collect())
+    give(broker, &row.id, by, names.iter().cloned().map(ScpAgentSelector::Membership).collect())
 }
 
 /// Removes the selectors of a dropped group, so that they do not match a new group of its name.
-pub(crate) async fn forget_group(broker: &Broker, name: &GroupName) -> Result<()> {
-    let selector = Selector::Group(name.clone());
+pub(crate) async fn forget_group(broker: &ScpBroker, name: &GroupName) -> ScpResult<()> {
+    let selector = ScpAgentSelector::Group(name.clone());
     for row in holders(broker) {
         broker.update(&row.id, |row| {
             row.standing.allowances.retain(|one| one.selector != selector)
@@ -182,17 +193,21 @@ pub(crate) async fn forget_group(broker: &Broker, name: &GroupName) -> Result<()
 }
 
 /// Makes the entry for `other` on an agent's allow list independent of its selectors.
-pub(super) fn release(broker: &Broker, agent: &SessionName, other: &SessionName) -> Result<()> {
+pub(super) fn release(
+    broker: &ScpBroker,
+    agent: &SessionName,
+    other: &SessionName,
+) -> ScpResult<()> {
     let Some(mut row) = broker.named(agent) else { return Ok(()) };
     if row.standing.added.remove(other) { broker.save(&row) } else { Ok(()) }
 }
 
 /// Adds the entries between one agent and all others. Other pairs stay as the person may have left them.
-pub(crate) async fn fill(broker: &Broker, agent: &SessionName) -> Result<()> {
+pub(crate) async fn fill(broker: &ScpBroker, agent: &SessionName) -> ScpResult<()> {
     if holders(broker).is_empty() {
         return Ok(());
     }
-    let matcher = Matcher::fetch(broker).await?;
+    let matcher = ScpSelectorMatcher::fetch(broker).await?;
     for row in holders(broker) {
         let own = matcher.fleet.node(&row.handle)?;
         let excluded = matcher.fleet.0.iter().filter(|peer| !own.admits(&peer.node));
@@ -206,11 +221,11 @@ pub(crate) async fn fill(broker: &Broker, agent: &SessionName) -> Result<()> {
 }
 
 /// Removes the entries that no selector admits any more.
-pub(crate) async fn prune(broker: &Broker) -> Result<()> {
+pub(crate) async fn prune(broker: &ScpBroker) -> ScpResult<()> {
     if holders(broker).is_empty() {
         return Ok(());
     }
-    let matcher = Matcher::fetch(broker).await?;
+    let matcher = ScpSelectorMatcher::fetch(broker).await?;
     for row in holders(broker) {
         matcher.prune(&broker.endpoint(&row.id)?).await?;
     }

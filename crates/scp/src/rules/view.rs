@@ -5,26 +5,26 @@ use messaging_ipc::scalars::True;
 use messaging_ipc::shapes::WorkerScope;
 use serde::Serialize;
 
-use super::{Cap, Preset};
-use crate::address::{self, Address};
-use crate::broker::Broker;
-use crate::error::Result;
+use super::{ScpScopeCap, ScpScopePreset};
+use crate::address::{self, ScpAddress};
+use crate::broker::ScpBroker;
+use crate::error::ScpResult;
 use crate::groups;
-use crate::reach::Node;
-use crate::store::{Endpoint, HUMAN};
-use crate::view::Fleet;
+use crate::reach::ScpAgentTreeNode;
+use crate::store::{HUMAN, ScpEndpoint};
+use crate::view::ScpPeerList;
 
 #[derive(Clone, Copy, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Direction {
+pub(super) enum ScpRuleDirection {
     In,
     Out,
 }
 
-impl Direction {
+impl ScpRuleDirection {
     pub(super) const BOTH: [Self; 2] = [Self::In, Self::Out];
 
-    pub(super) fn cap_id(self, cap: &Cap) -> String {
+    pub(super) fn cap_id(self, cap: &ScpScopeCap) -> String {
         match self {
             Self::In => format!("{}:in", cap.by),
             Self::Out => format!("{}:out", cap.by),
@@ -33,19 +33,19 @@ impl Direction {
 }
 
 #[derive(Serialize)]
-pub(crate) struct ScopeView {
+pub(crate) struct ScpScopeView {
     address: String,
     tree: Option<String>,
     parent: Option<String>,
     depth: usize,
-    rules: Rules,
-    caps: Vec<CapView>,
+    rules: ScpScopeRules,
+    caps: Vec<ScpScopeCapView>,
     groups: Vec<GroupName>,
     preset: &'static str,
 }
 
 #[derive(Serialize)]
-struct Rules {
+struct ScpScopeRules {
     #[serde(skip_serializing_if = "Option::is_none")]
     r#in: Option<Vec<String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -53,15 +53,15 @@ struct Rules {
 }
 
 #[derive(Serialize)]
-struct CapView {
+struct ScpScopeCapView {
     id: String,
-    dir: Direction,
+    dir: ScpRuleDirection,
     by: String,
-    sels: Vec<Entry>,
+    sels: Vec<ScpScopeRuleEntry>,
 }
 
 #[derive(Clone, Serialize)]
-struct Entry {
+struct ScpScopeRuleEntry {
     sel: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     base: Option<True>,
@@ -72,10 +72,10 @@ pub(super) fn selector(name: &SessionName) -> String {
 }
 
 /// Returns the selectors of a cap's scope.
-fn selectors(cap: &Cap) -> &'static [&'static str] {
+fn selectors(cap: &ScpScopeCap) -> &'static [&'static str] {
     match cap.scope {
         WorkerScope::None => &[],
-        WorkerScope::Parent if cap.preset == Some(Preset::Parent) => &["tree:parent"],
+        WorkerScope::Parent if cap.preset == Some(ScpScopePreset::Parent) => &["tree:parent"],
         WorkerScope::Parent => &["tree:parent", "tree:descendants"],
         WorkerScope::Tree => &["tree:self"],
         WorkerScope::Own => &["tree:self", "machine:*"],
@@ -84,36 +84,38 @@ fn selectors(cap: &Cap) -> &'static [&'static str] {
 }
 
 /// Returns the name of the preset that a session's scope amounts to, or `custom`.
-pub(crate) fn preset_name(node: &Node, caps: &[Cap]) -> &'static str {
+pub(crate) fn preset_name(node: &ScpAgentTreeNode, caps: &[ScpScopeCap]) -> &'static str {
     let presets =
         caps.iter().filter(|cap| Some(cap.scope) == node.scope).filter_map(|cap| cap.preset);
     match (node.scope, presets.min()) {
         (None | Some(WorkerScope::Team), _) => "open",
         _ if !node.allowed.is_empty() => "custom",
         (Some(WorkerScope::None), _) => "none",
-        (Some(WorkerScope::Parent), Some(Preset::Tree)) | (Some(WorkerScope::Tree), _) => "tree",
+        (Some(WorkerScope::Parent), Some(ScpScopePreset::Tree)) | (Some(WorkerScope::Tree), _) => {
+            "tree"
+        }
         (Some(WorkerScope::Parent), _) => "parent",
         (Some(WorkerScope::Own), _) => "custom",
     }
 }
 
-impl ScopeView {
+impl ScpScopeView {
     /// Describes a local session that `viewer` sees. Ancestors that the viewer does not see are not named.
     pub(super) async fn fetch(
-        broker: &Broker,
-        viewer: &Endpoint,
+        broker: &ScpBroker,
+        viewer: &ScpEndpoint,
         name: SessionName,
-    ) -> Result<Self> {
-        let fleet = Fleet::fetch(broker).await?;
-        let node = fleet.find(viewer, &Address::Local(name.clone()))?;
+    ) -> ScpResult<Self> {
+        let fleet = ScpPeerList::fetch(broker).await?;
+        let node = fleet.find(viewer, &ScpAddress::Local(name.clone()))?;
         let shown = |name: &SessionName| {
-            fleet.find(viewer, &Address::Local(name.clone())).ok().map(|_| address::local(name))
+            fleet.find(viewer, &ScpAddress::Local(name.clone())).ok().map(|_| address::local(name))
         };
         let (id, caps) = match broker.named(&name) {
             Some(row) => (row.id, row.caps),
             None => (
                 String::new(),
-                Vec::from_iter(node.scope.map(|scope| Cap {
+                Vec::from_iter(node.scope.map(|scope| ScpScopeCap {
                     by: HUMAN.to_owned(),
                     scope,
                     preset: None,
@@ -122,15 +124,16 @@ impl ScopeView {
         };
 
         let standing = broker.named(&name).map(|row| row.standing).unwrap_or_default();
-        let entries = |cap: &Cap| {
-            let base =
-                selectors(cap).iter().map(|sel| Entry { sel: (*sel).to_owned(), base: Some(True) });
+        let entries = |cap: &ScpScopeCap| {
+            let base = selectors(cap)
+                .iter()
+                .map(|sel| ScpScopeRuleEntry { sel: (*sel).to_owned(), base: Some(True) });
             let allowed = node.allowed.iter().filter(|name| shown(name).is_some());
             let patterns = standing.allowances.iter().filter(|one| one.selector.name().is_none());
             let further = patterns.map(|one| one.selector.to_string()).chain(allowed.map(selector));
-            base.chain(further.map(|sel| Entry { sel, base: None })).collect::<Vec<_>>()
+            base.chain(further.map(|sel| ScpScopeRuleEntry { sel, base: None })).collect::<Vec<_>>()
         };
-        let setter = |cap: &Cap| match broker.endpoint(&cap.by) {
+        let setter = |cap: &ScpScopeCap| match broker.endpoint(&cap.by) {
             _ if cap.is_inherited() => cap.by.clone(),
             Ok(row) if row.is_human() => "human".to_owned(),
             found => found
@@ -142,8 +145,8 @@ impl ScopeView {
         let own = caps.iter().find(|cap| cap.by == id);
         let list: Option<Vec<String>> =
             own.map(|cap| entries(cap).into_iter().map(|entry| entry.sel).collect());
-        let views = |cap: &Cap| {
-            Direction::BOTH.map(|dir| CapView {
+        let views = |cap: &ScpScopeCap| {
+            ScpRuleDirection::BOTH.map(|dir| ScpScopeCapView {
                 id: dir.cap_id(cap),
                 dir,
                 by: setter(cap),
@@ -156,7 +159,7 @@ impl ScopeView {
             tree: shown(node.root()),
             parent: node.ancestors.first().and_then(shown),
             depth: node.ancestors.len(),
-            rules: Rules { r#in: list.clone(), out: list },
+            rules: ScpScopeRules { r#in: list.clone(), out: list },
             caps: caps.iter().filter(|cap| cap.by != id).flat_map(views).collect(),
             groups: groups::of(broker, viewer, &name).await?,
             preset: preset_name(node, &caps),

@@ -6,44 +6,44 @@ use messaging_core::ids::SessionAddress;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use crate::envelope::{DataClass, Extension, MessageKind, PLAIN_TEXT};
-use crate::error::{Error, Kind, Result};
+use crate::envelope::{PLAIN_TEXT, ScpDataClass, ScpMessageKind, ScpMessageMetadata};
+use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::limits::{ATTACHMENTS, BODY_BYTES, MONTH_S, WEEK_S};
-use crate::params::{Unsupported, Wait, refuse_secret, word};
+use crate::params::{ScpUnsupportedParam, ScpWaitSeconds, refuse_secret, word};
 use crate::protocol::hash;
-use crate::store::Endpoint;
+use crate::store::ScpEndpoint;
 
 #[derive(Deserialize)]
 #[serde(untagged)]
-enum To {
+enum ScpRecipientsParam {
     One(String),
     Many(Vec<String>),
 }
 
 #[derive(Deserialize)]
 #[serde(untagged)]
-enum Attached {
+enum ScpAttachmentParam {
     Path(String),
     Object { path: String },
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Params {
-    to: Option<To>,
+pub(crate) struct ScpSendParams {
+    to: Option<ScpRecipientsParam>,
     body: Option<String>,
     kind: Option<String>,
     thread: Option<String>,
     reply_to: Option<String>,
     data_class: Option<String>,
-    attachments: Vec<Attached>,
+    attachments: Vec<ScpAttachmentParam>,
     client_id: Option<String>,
     ttl_s: Option<u64>,
     mime: Option<String>,
     require_reply: bool,
-    live: Unsupported,
+    live: ScpUnsupportedParam,
     /// For `ask`.
-    pub(crate) wait_s: Option<Wait>,
+    pub(crate) wait_s: Option<ScpWaitSeconds>,
     /// Any member that only the server sets.
     #[serde(
         rename = "from",
@@ -59,23 +59,27 @@ pub(crate) struct Params {
 }
 
 /// A message that has passed the checks that need no other endpoint.
-pub(super) struct Draft {
+pub(super) struct ScpMessageDraft {
     pub(super) to: Vec<String>,
     pub(super) body: String,
     pub(super) thread: Option<String>,
     pub(super) reply_to: Option<String>,
     pub(super) client_id: Option<String>,
     pub(super) requires_reply: bool,
-    pub(super) extension: Extension,
+    pub(super) extension: ScpMessageMetadata,
 }
 
-fn require(holds: bool, rule: &str) -> Result<()> {
-    if holds { Ok(()) } else { Err(Error::invalid(rule)) }
+fn require(holds: bool, rule: &str) -> ScpResult<()> {
+    if holds { Ok(()) } else { Err(ScpError::invalid(rule)) }
 }
 
-impl Draft {
-    pub(super) fn new(sender: &Endpoint, params: Params, is_ask: bool) -> Result<Self> {
-        let Params { thread, reply_to, client_id, ttl_s, mime, require_reply, .. } = params;
+impl ScpMessageDraft {
+    pub(super) fn new(
+        sender: &ScpEndpoint,
+        params: ScpSendParams,
+        is_ask: bool,
+    ) -> ScpResult<Self> {
+        let ScpSendParams { thread, reply_to, client_id, ttl_s, mime, require_reply, .. } = params;
         require(
             params.server_only.is_none(),
             "from, id, seq, hop, created_at, auth, expires_at and relation are set by the server",
@@ -90,14 +94,16 @@ impl Draft {
         let body = params.body.unwrap_or_default();
         require(!body.is_empty(), "body is required, and must not be empty")?;
         if body.len() > BODY_BYTES {
-            return Err(Kind::TooLarge.error(format!("body has at most {BODY_BYTES} bytes")));
+            return Err(
+                ScpErrorKind::TooLarge.error(format!("body has at most {BODY_BYTES} bytes"))
+            );
         }
 
         let kind = word("kind", params.kind.as_deref())?.unwrap_or_default();
-        let kind = if is_ask { MessageKind::Request } else { kind };
+        let kind = if is_ask { ScpMessageKind::Request } else { kind };
         let data_class = word("data_class", params.data_class.as_deref())?;
         require(
-            !require_reply || kind == MessageKind::Request,
+            !require_reply || kind == ScpMessageKind::Request,
             "require_reply is only for requests",
         )?;
         require(
@@ -111,12 +117,12 @@ impl Draft {
         attachments.iter().chain([&body]).try_for_each(|text| refuse_secret(text))?;
 
         let to = match params.to {
-            Some(To::One(to)) => vec![to],
-            Some(To::Many(to)) => to,
+            Some(ScpRecipientsParam::One(to)) => vec![to],
+            Some(ScpRecipientsParam::Many(to)) => to,
             None => Vec::new(),
         };
         let claims = sender.claims();
-        let extension = Extension {
+        let extension = ScpMessageMetadata {
             kind: Some(kind),
             mime,
             data_class,
@@ -135,22 +141,22 @@ impl Draft {
     /// the message's meaning. The second is of its spelling, which released versions stored.
     pub(super) fn digests(
         &self,
-        sender: &Endpoint,
+        sender: &ScpEndpoint,
         thread: &str,
         parent_id: Option<&String>,
         to: &[SessionAddress],
-    ) -> Result<Vec<String>> {
+    ) -> ScpResult<Vec<String>> {
         if self.client_id.is_none() {
             return Ok(Vec::new());
         }
         let spelled = &self.extension;
-        let mut meant = Extension {
+        let mut meant = ScpMessageMetadata {
             kind: spelled.kind,
             mime: spelled.mime.clone().filter(|mime| mime != PLAIN_TEXT),
-            data_class: spelled.data_class.filter(|class| *class != DataClass::default()),
+            data_class: spelled.data_class.filter(|class| *class != ScpDataClass::default()),
             ttl_s: spelled.ttl_s.filter(|ttl| *ttl != WEEK_S),
             attachments: spelled.attachments.clone(),
-            ..Extension::default()
+            ..ScpMessageMetadata::default()
         };
         meant.attachments.sort();
 
@@ -163,15 +169,15 @@ impl Draft {
     }
 
     pub(super) fn must_stay_local(&self) -> bool {
-        self.extension.data_class == Some(DataClass::Private)
+        self.extension.data_class == Some(ScpDataClass::Private)
             || !self.extension.attachments.is_empty()
     }
 }
 
-fn attachments(sender: &Endpoint, attached: Vec<Attached>) -> Result<Vec<String>> {
+fn attachments(sender: &ScpEndpoint, attached: Vec<ScpAttachmentParam>) -> ScpResult<Vec<String>> {
     let paths: Vec<String> = attached
         .into_iter()
-        .map(|(Attached::Path(path) | Attached::Object { path })| path)
+        .map(|(ScpAttachmentParam::Path(path) | ScpAttachmentParam::Object { path })| path)
         .collect();
     let is_below_cwd = |real: &Path| {
         sender
@@ -204,13 +210,13 @@ mod tests {
         let cwd = root.path().join("cwd");
         std::fs::create_dir(&cwd).unwrap();
         std::os::unix::fs::symlink(root.path(), cwd.join("link")).unwrap();
-        let sender = Endpoint {
+        let sender = ScpEndpoint {
             cwd: Some(cwd.display().to_string()),
-            ..Endpoint::new("api".parse().unwrap(), "codex").unwrap()
+            ..ScpEndpoint::new("api".parse().unwrap(), "codex").unwrap()
         };
         for (name, is_allowed) in [(".", true), ("..", false), ("link", false), ("missing", false)]
         {
-            let path = Attached::Path(cwd.join(name).display().to_string());
+            let path = ScpAttachmentParam::Path(cwd.join(name).display().to_string());
             assert_eq!(attachments(&sender, vec![path]).is_ok(), is_allowed, "{name}");
         }
     }

@@ -3,28 +3,36 @@
 use messaging_core::time::Ms;
 use messaging_ipc::scalars::Printable;
 
-use super::draft::Draft;
-use crate::broker::Broker;
-use crate::error::{Error, Result};
+use super::draft::ScpMessageDraft;
+use crate::broker::ScpBroker;
+use crate::error::{ScpError, ScpResult};
 use crate::inbox;
 use crate::protocol::{derived_id, new_id};
-use crate::store::{Delivery, Endpoint, Posted};
+use crate::store::{ScpDelivery, ScpEndpoint, ScpThreadPosition};
 
 /// Returns the message that `reply_to` names: a received one, or any other in the sender's threads.
 pub(super) fn answered(
-    broker: &Broker,
-    me: &Endpoint,
+    broker: &ScpBroker,
+    me: &ScpEndpoint,
     reference: &str,
-    received: Option<&Delivery>,
-) -> Result<Posted> {
-    if let Some(Delivery { head, .. }) = received {
-        return Ok(Posted { id: head.id.clone(), thread: head.thread.clone(), hop: head.hop });
+    received: Option<&ScpDelivery>,
+) -> ScpResult<ScpThreadPosition> {
+    if let Some(ScpDelivery { head, .. }) = received {
+        return Ok(ScpThreadPosition {
+            id: head.id.clone(),
+            thread: head.thread.clone(),
+            hop: head.hop,
+        });
     }
-    inbox::resolve_in_threads(broker, me, reference)?.ok_or_else(Error::no_message)
+    inbox::resolve_in_threads(broker, me, reference)?.ok_or_else(ScpError::no_message)
 }
 
 /// Returns the thread for a message that is not a reply.
-pub(super) fn named(broker: &Broker, me: &Endpoint, draft: &Draft) -> Result<String> {
+pub(super) fn named(
+    broker: &ScpBroker,
+    me: &ScpEndpoint,
+    draft: &ScpMessageDraft,
+) -> ScpResult<String> {
     let Some(name) = &draft.thread else {
         // Derive the thread from `client_id`, because a repeated call must use the same thread,
         // even after a crash.
@@ -38,9 +46,9 @@ pub(super) fn named(broker: &Broker, me: &Endpoint, draft: &Draft) -> Result<Str
     }
     match inbox::resolve_in_threads(broker, me, name)? {
         Some(posted) => Ok(posted.thread),
-        None if name.starts_with("msg_") => Err(Error::no_message()),
+        None if name.starts_with("msg_") => Err(ScpError::no_message()),
         None => Printable::<1, 64>::parse(name)
             .map(|_| name.clone())
-            .map_err(|_| Error::invalid("thread has 1 to 64 printable ASCII characters")),
+            .map_err(|_| ScpError::invalid("thread has 1 to 64 printable ASCII characters")),
     }
 }

@@ -10,12 +10,12 @@ use messaging_runtime::family::ProcessIdentity;
 use serde::{Deserialize, Serialize};
 
 use crate::address::{self, MAILBOX};
-use crate::envelope::{Claims, Envelope, Sender};
-use crate::error::{Error, Result};
-use crate::params::Labels;
+use crate::envelope::{ScpEnvelope, ScpSender, ScpSenderClaims};
+use crate::error::{ScpError, ScpResult};
+use crate::params::ScpLabels;
 use crate::protocol::new_id;
-use crate::rules::standing::Standing;
-use crate::rules::{Cap, Preset, Selector};
+use crate::rules::standing::ScpPersistentSelectors;
+use crate::rules::{ScpAgentSelector, ScpScopeCap, ScpScopePreset};
 
 /// The id of the person's endpoint.
 pub(crate) const HUMAN: &str = "ep_0000000000000000000000001";
@@ -24,7 +24,7 @@ pub(crate) const SYSTEM: &str = "ep_0000000000000000000000002";
 
 /// An agent that has claimed a handle, or the person. Each is a session of the daemon.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Endpoint {
+pub(crate) struct ScpEndpoint {
     pub(crate) id: String,
     /// The key of its session.
     pub(crate) key: SessionKey,
@@ -33,7 +33,7 @@ pub(crate) struct Endpoint {
     pub(crate) harness: String,
     pub(crate) model: Option<String>,
     pub(crate) cwd: Option<String>,
-    pub(crate) labels: Labels,
+    pub(crate) labels: ScpLabels,
     pub(crate) session: Option<String>,
     pub(crate) harness_session: Option<String>,
     /// The process key that its client asserts.
@@ -47,9 +47,9 @@ pub(crate) struct Endpoint {
     /// The scope that its session is registered with: the narrowest of `caps`.
     pub(crate) scope: Option<WorkerScope>,
     #[serde(default)]
-    pub(crate) caps: Vec<Cap>,
+    pub(crate) caps: Vec<ScpScopeCap>,
     #[serde(default)]
-    pub(crate) standing: Standing,
+    pub(crate) standing: ScpPersistentSelectors,
     /// The hash of its resume token.
     pub(crate) token: Option<String>,
     /// The hash of the grant that it spent.
@@ -64,23 +64,23 @@ pub(crate) struct Endpoint {
     pub(crate) is_present: bool,
     pub(crate) last_seen: Ms,
     pub(crate) hook_at: Option<Ms>,
-    pub(crate) budgets: Budgets,
+    pub(crate) budgets: ScpHookCounters,
     /// Set on a caller's copy of the person's endpoint, if that caller has no terminal.
     #[serde(skip)]
     pub(crate) is_script: bool,
 }
 
-impl Endpoint {
+impl ScpEndpoint {
     /// Returns an endpoint with a new id and key.
-    pub(crate) fn new(handle: SessionName, harness: &str) -> Result<Self> {
+    pub(crate) fn new(handle: SessionName, harness: &str) -> ScpResult<Self> {
         Ok(Self {
             id: new_id("ep"),
-            key: fresh_key(&mut SystemRandom).ok_or_else(Error::unavailable)?,
+            key: fresh_key(&mut SystemRandom).ok_or_else(ScpError::unavailable)?,
             handle,
             harness: harness.to_owned(),
             model: None,
             cwd: None,
-            labels: Labels::new(),
+            labels: ScpLabels::new(),
             session: None,
             harness_session: None,
             process: None,
@@ -89,7 +89,7 @@ impl Endpoint {
             parent: None,
             scope: None,
             caps: Vec::new(),
-            standing: Standing::default(),
+            standing: ScpPersistentSelectors::default(),
             token: None,
             grant: None,
             keeper: None,
@@ -98,7 +98,7 @@ impl Endpoint {
             is_present: false,
             last_seen: Ms(0),
             hook_at: None,
-            budgets: Budgets::default(),
+            budgets: ScpHookCounters::default(),
             is_script: false,
         })
     }
@@ -125,12 +125,12 @@ impl Endpoint {
     }
 
     /// Returns the kind of its session. The daemon reserves `cli` for the person.
-    pub(crate) fn client_kind(&self) -> Result<ClientKind> {
+    pub(crate) fn client_kind(&self) -> ScpResult<ClientKind> {
         Ok(ClientKind::parse(if self.harness == MAILBOX { "scp" } else { &self.harness })?)
     }
 
-    pub(crate) fn claims(&self) -> Claims {
-        Claims {
+    pub(crate) fn claims(&self) -> ScpSenderClaims {
+        ScpSenderClaims {
             harness: (!self.is_human()).then(|| self.harness.clone()),
             model: self.model.clone(),
             tty: self.is_script.then_some(false),
@@ -138,10 +138,10 @@ impl Endpoint {
     }
 
     /// Returns the `from` of its envelopes.
-    pub(crate) fn sender(&self) -> Sender {
-        Sender {
+    pub(crate) fn sender(&self) -> ScpSender {
+        ScpSender {
             human: True::when(self.is_human()),
-            ..Sender::local(self.address(), self.id.clone(), self.claims())
+            ..ScpSender::local(self.address(), self.id.clone(), self.claims())
         }
     }
 }
@@ -150,7 +150,7 @@ impl Endpoint {
 /// checked against limits.
 #[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Budgets {
+pub(crate) struct ScpHookCounters {
     pub(crate) stops: u64,
     pub(crate) directives: u64,
     pub(crate) pushes: u64,
@@ -162,20 +162,20 @@ pub(crate) struct Budgets {
 /// A token that gives a new endpoint its place in the tree of agents.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Grant {
+pub(crate) struct ScpEndpointGrant {
     /// The token's hash.
     pub(crate) id: String,
     pub(crate) issuer: String,
     pub(crate) under: String,
     pub(crate) name: Option<SessionName>,
     pub(crate) title: Option<String>,
-    pub(crate) labels: Labels,
+    pub(crate) labels: ScpLabels,
     pub(crate) scope: Option<WorkerScope>,
     /// The preset that `scope` stands for.
-    pub(crate) preset: Option<Preset>,
+    pub(crate) preset: Option<ScpScopePreset>,
     pub(crate) allow: Vec<SessionName>,
     /// The selectors of `allow` other than `ep:`.
-    pub(crate) patterns: Vec<Selector>,
+    pub(crate) patterns: Vec<ScpAgentSelector>,
     pub(crate) groups: Vec<GroupName>,
     pub(crate) expires: Ms,
     pub(crate) bind_process: Option<String>,
@@ -189,9 +189,9 @@ pub(crate) struct Grant {
     pub(crate) is_over: bool,
 }
 
-impl Grant {
-    pub(crate) fn selectors(&self) -> impl Iterator<Item = Selector> {
-        self.allow.iter().cloned().map(Selector::Agent).chain(self.patterns.clone())
+impl ScpEndpointGrant {
+    pub(crate) fn selectors(&self) -> impl Iterator<Item = ScpAgentSelector> {
+        self.allow.iter().cloned().map(ScpAgentSelector::Agent).chain(self.patterns.clone())
     }
 
     pub(crate) fn is_spawn(&self) -> bool {
@@ -205,20 +205,20 @@ impl Grant {
 
 /// A group's owner. The daemon has the members.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct OwnedGroup {
+pub(crate) struct ScpGroupRecord {
     pub(crate) name: GroupName,
     pub(crate) owner: String,
 }
 
 /// A message in an endpoint's inbox. The daemon has its text.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Delivery {
+pub(crate) struct ScpDelivery {
     pub(crate) seq: i64,
     pub(crate) endpoint: String,
     /// The daemon's id of the mail. For a hand-back (a worker's final result), the id of the
     /// worker's task.
     pub(crate) envelope: Ulid,
-    pub(crate) head: Envelope,
+    pub(crate) head: ScpEnvelope,
     /// Text written by the server itself: a notice, or the first line of a hand-back.
     pub(crate) notice: Option<String>,
     pub(crate) is_handback: bool,
@@ -232,8 +232,8 @@ pub(crate) struct Delivery {
     pub(crate) is_restated: bool,
 }
 
-impl Delivery {
-    pub(crate) fn new(to: &Endpoint, envelope: Ulid, head: Envelope) -> Self {
+impl ScpDelivery {
+    pub(crate) fn new(to: &ScpEndpoint, envelope: Ulid, head: ScpEnvelope) -> Self {
         Self {
             seq: 0,
             endpoint: to.id.clone(),
@@ -259,7 +259,7 @@ impl Delivery {
 
 /// One recipient's copy of a message that an endpoint sent.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Sent {
+pub(crate) struct ScpSentCopy {
     pub(crate) envelope: Ulid,
     pub(crate) endpoint: String,
     pub(crate) id: String,
@@ -276,7 +276,7 @@ pub(crate) struct Sent {
 
 /// A message's place in its thread, for any sender and recipient.
 #[derive(Deserialize)]
-pub(crate) struct Posted {
+pub(crate) struct ScpThreadPosition {
     pub(crate) id: String,
     pub(crate) thread: String,
     pub(crate) hop: u64,

@@ -7,11 +7,11 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::{Db, Delivery, Endpoint, Grant, LAYOUT, Sent};
+use super::{LAYOUT, ScpDatabase, ScpDelivery, ScpEndpoint, ScpEndpointGrant, ScpSentCopy};
 use recording::{ReleasedDataFixture, contains};
 
 /// Reads a table, and checks that `T` has every stored member: a renamed one would silently get its default.
-fn read<T: Serialize + DeserializeOwned>(db: &Db, table: &str) -> Vec<T> {
+fn read<T: Serialize + DeserializeOwned>(db: &ScpDatabase, table: &str) -> Vec<T> {
     let sql = format!("SELECT doc FROM {table} ORDER BY id");
     let docs: Vec<T> = db.docs(&sql, &[]).unwrap();
     contains(&json!(docs), &json!(db.docs::<Value>(&sql, &[]).unwrap()), table);
@@ -30,18 +30,18 @@ fn a_store_of_f5648666_opens_whole() {
 
 fn check_store(name: &str) {
     let old = ReleasedDataFixture::of(name);
-    let db = Db::open(&old.copy("scp.db")).unwrap();
+    let db = ScpDatabase::open(&old.copy("scp.db")).unwrap();
     old.check_rows("scp.db", &LAYOUT, db.0.view());
 
-    let endpoints = read::<Endpoint>(&db, "endpoints");
+    let endpoints = read::<ScpEndpoint>(&db, "endpoints");
     let id = |handle: &str| &endpoints.iter().find(|one| one.handle.as_str() == handle).unwrap().id;
-    let grant = read::<Grant>(&db, "grants").remove(0);
+    let grant = read::<ScpEndpointGrant>(&db, "grants").remove(0);
     assert_eq!(
         (&grant.issuer, grant.name.as_ref().map(|name| name.as_str())),
         (id("api"), Some("tests"))
     );
-    assert_eq!(read::<Delivery>(&db, "deliveries").len(), 2);
-    assert_eq!(read::<Sent>(&db, "sent").len(), 2);
+    assert_eq!(read::<ScpDelivery>(&db, "deliveries").len(), 2);
+    assert_eq!(read::<ScpSentCopy>(&db, "sent").len(), 2);
     for (seq, is_acked) in [(1, true), (2, false)] {
         let delivery = db.by_seq(id("web"), seq).unwrap().unwrap();
         assert_eq!(delivery.is_acked, is_acked);

@@ -23,7 +23,7 @@ use messaging_runtime::clock::SystemClock;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::local::{self, LocalListener};
 use messaging_runtime::log::JsonLogger;
-use messaging_store::{OpenError, Store};
+use messaging_store::{SqlStore, StoreOpenError};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
@@ -95,7 +95,7 @@ impl Daemon {
         if repair::is_half_done(&home) {
             return Err(StartError::HalfRepaired);
         }
-        Store::check(&home.store(), &LAYOUT).map_err(store_error)?;
+        SqlStore::check(&home.store(), &LAYOUT).map_err(store_error)?;
 
         let environment = options.environment.clone();
         let proxies = environment.proxies.clone();
@@ -152,7 +152,7 @@ impl Daemon {
             pid: std::process::id(),
             version: release(),
         };
-        let store = Store::open(&home.store(), &LAYOUT, &[]).map_err(store_error)?;
+        let store = SqlStore::open(&home.store(), &LAYOUT, &[]).map_err(store_error)?;
         let (engine, first) =
             DaemonEngine::start(store, boot, clock.now(), SystemRandom).map_err(engine_error)?;
 
@@ -372,10 +372,10 @@ fn bind(path: &std::path::Path, group: Option<u32>) -> Result<LocalListener, Sta
         .map_err(|error| StartError::System { what: "run", error })
 }
 
-fn store_error(error: OpenError) -> StartError {
+fn store_error(error: StoreOpenError) -> StartError {
     match error {
-        OpenError::Refused(refusal) => StartError::StoreRefused(refusal),
-        OpenError::Failed(error) => StartError::Store(error),
+        StoreOpenError::Refused(refusal) => StartError::StoreRefused(refusal),
+        StoreOpenError::Failed(error) => StartError::Store(error),
     }
 }
 

@@ -7,7 +7,7 @@ use std::io;
 
 use messaging_core::code::{Code, Failure};
 use messaging_runtime::access::HAS_MODES;
-use messaging_store::{Refusal, StoreError};
+use messaging_store::{IncompatibleStoreError, StoreError};
 
 pub use crate::host::HostFault;
 pub use crate::keys::KeychainError;
@@ -70,7 +70,7 @@ pub enum StartError {
         host: String,
     },
     /// The store is from another generation or implementation, or needs a newer version.
-    StoreRefused(Refusal),
+    StoreRefused(IncompatibleStoreError),
     /// `config.json` breaks a rule; the failure names the key.
     Config(Failure),
     /// `config.json` has this key twice.
@@ -324,7 +324,7 @@ mod tests {
             (StartError::NotPrivate { what: "run", rule: PrivacyRule::ForeignOwner }, 77),
             (StartError::NotInGroup, 77),
             (StartError::Owned { pid: Some(7) }, 69),
-            (StartError::StoreRefused(Refusal::Generation), 65),
+            (StartError::StoreRefused(IncompatibleStoreError::Generation), 65),
             (StartError::Config(Failure::invalid("relay")), 78),
             (StartError::Identity(Failure::invalid("machine")), 78),
             (StartError::Pairing(Failure::invalid("purpose")), 78),

@@ -17,7 +17,7 @@ use messaging_daemon_engine::{ConnId, DaemonEffect, DaemonEngine, DaemonInput, S
 use messaging_ipc::shapes::{DaemonHealth, RelayState};
 use messaging_runtime::clock::SystemClock;
 use messaging_runtime::log::JsonLogger;
-use messaging_store::{Loop, MAX_BATCH, Released};
+use messaging_store::{CommittedEffects, MAX_BATCH, TurnLoop};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::task::{JoinHandle, yield_now};
 use tokio::time::timeout;
@@ -119,9 +119,9 @@ fn units_of(input: &DaemonInput) -> u32 {
 
 /// Everything the owner thread owns.
 pub(crate) struct Owner {
-    pub(crate) engine: Loop<DaemonEngine>,
+    pub(crate) engine: TurnLoop<DaemonEngine>,
     /// The engine's outputs from startup.
-    pub(crate) first: Option<Released<DaemonEffect>>,
+    pub(crate) first: Option<CommittedEffects<DaemonEffect>>,
     pub(crate) arrivals: mpsc::Receiver<Arrival>,
     pub(crate) link: mpsc::UnboundedSender<LinkCommand>,
     pub(crate) stopping: watch::Sender<bool>,

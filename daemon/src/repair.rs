@@ -18,7 +18,7 @@ use messaging_daemon_engine::{LAYOUT, repair};
 use messaging_runtime::access;
 use messaging_runtime::clock;
 use messaging_runtime::files;
-use messaging_store::{OpenError, Store};
+use messaging_store::{SqlStore, StoreOpenError};
 use serde_json::{Value, json};
 
 use crate::exit::StartError;
@@ -66,11 +66,11 @@ fn unstage(staged: &Path) -> io::Result<()> {
 
 fn salvaged(home: &Home, staged: &Path) -> Result<Value, StartError> {
     let machine = keys::open(home, None)?.1.map(|keys| *keys.machine());
-    let salvage = Store::salvage(&home.store(), staged, &LAYOUT, repair::DERIVED);
+    let salvage = SqlStore::salvage(&home.store(), staged, &LAYOUT, repair::DERIVED);
     let (store, tables) = salvage.map_err(|error| match error {
-        OpenError::Refused(refusal) => StartError::StoreRefused(refusal),
-        OpenError::Failed(messaging_store::StoreError::Corrupt) => StartError::Beyond,
-        OpenError::Failed(error) => StartError::Store(error),
+        StoreOpenError::Refused(refusal) => StartError::StoreRefused(refusal),
+        StoreOpenError::Failed(messaging_store::StoreError::Corrupt) => StartError::Beyond,
+        StoreOpenError::Failed(error) => StartError::Store(error),
     })?;
     let entries = repair::mend(&store, machine.as_ref()).map_err(StartError::Store)?;
     store.checkpoint().map_err(StartError::Store)?;
@@ -93,14 +93,14 @@ fn salvaged(home: &Home, staged: &Path) -> Result<Value, StartError> {
 /// Whether the store needs no repair: every page is intact, and the data needed at startup is
 /// readable.
 fn is_sound(home: &Home) -> Result<bool, StartError> {
-    match Store::is_sound(&home.store(), &LAYOUT) {
+    match SqlStore::is_sound(&home.store(), &LAYOUT) {
         Ok(false) => return Ok(false),
         Ok(true) => {}
-        Err(OpenError::Refused(refusal)) => return Err(StartError::StoreRefused(refusal)),
-        Err(OpenError::Failed(messaging_store::StoreError::Corrupt)) => return Ok(false),
-        Err(OpenError::Failed(error)) => return Err(StartError::Store(error)),
+        Err(StoreOpenError::Refused(refusal)) => return Err(StartError::StoreRefused(refusal)),
+        Err(StoreOpenError::Failed(messaging_store::StoreError::Corrupt)) => return Ok(false),
+        Err(StoreOpenError::Failed(error)) => return Err(StartError::Store(error)),
     }
-    Ok(Store::open(&home.store(), &LAYOUT, &[]).is_ok_and(|store| repair::is_whole(&store)))
+    Ok(SqlStore::open(&home.store(), &LAYOUT, &[]).is_ok_and(|store| repair::is_whole(&store)))
 }
 
 /// Moves the old store aside and the new one into its place. Returns the old store's new name.

@@ -16,7 +16,7 @@ use messaging_daemon_engine::{CompletedSnapshot, DaemonInput, LAYOUT, SNAPSHOT_E
 use messaging_ipc::results::daemon::SnapshotFile;
 use messaging_runtime::access;
 use messaging_runtime::files as disk;
-use messaging_store::Store;
+use messaging_store::SqlStore;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use tokio::runtime::Handle;
@@ -154,7 +154,8 @@ fn copy(
         move || gives_up.load(Ordering::Relaxed)
     };
     let store = staged.join(STORE);
-    Store::copy(&home.store(), &store, &LAYOUT, &SNAPSHOT_EDITS, stop).map_err(io::Error::other)?;
+    SqlStore::copy(&home.store(), &store, &LAYOUT, &SNAPSHOT_EDITS, stop)
+        .map_err(io::Error::other)?;
     let mut files = vec![listed(STORE, &store, gives_up)?];
     if let Some((bytes, _)) = private_file::read_private(&home.config(), CONFIG_BYTES)? {
         let config = staged.join(CONFIG);
@@ -245,7 +246,7 @@ mod tests {
     fn a_copy_is_its_owners_alone_unless_a_host_names_a_group_for_it() {
         let base = tempfile::tempdir().unwrap();
         let home = Home::open(&base.path().join("home")).unwrap();
-        drop(Store::open(&home.store(), &LAYOUT, &[]).unwrap());
+        drop(SqlStore::open(&home.store(), &LAYOUT, &[]).unwrap());
         private_file::write_private(&home.config(), b"{}").unwrap();
         let own = rustix::process::getegid().as_raw();
         for (readers, folder_mode, file_mode) in [(None, 0o700, 0o600), (Some(own), 0o750, 0o640)] {

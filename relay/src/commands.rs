@@ -27,7 +27,7 @@ use std::process::ExitCode;
 
 use clap::{Args as _, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use messaging_relay_engine::{DIRECTORY_RELAY, TEAM_RELAY};
-use messaging_store::Layout;
+use messaging_store::StoreLayout;
 
 use crate::config::readers::with_readers;
 use crate::config::{Config, Flags};
@@ -80,7 +80,7 @@ impl Command {
 }
 
 /// Every database layout that a relay can create.
-const LAYOUTS: [&Layout; 2] = [&TEAM_RELAY, &DIRECTORY_RELAY];
+const LAYOUTS: [&StoreLayout; 2] = [&TEAM_RELAY, &DIRECTORY_RELAY];
 
 /// Run a messaging/1 relay, which routes end-to-end encrypted envelopes between devices and queues them until delivery
 ///

@@ -6,7 +6,7 @@ use messaging_relay_engine::{
     first_records,
 };
 use messaging_runtime::clock::SystemClock;
-use messaging_store::{Layout, OpenError, Store, StoreError};
+use messaging_store::{SqlStore, StoreError, StoreLayout, StoreOpenError};
 
 use crate::config::{Config, RelayId};
 use crate::directory::{DirectorySettings, Witness};
@@ -15,7 +15,7 @@ use crate::start::StartError;
 
 /// A relay's state, loaded for exclusive use.
 pub(crate) struct Loaded {
-    pub(crate) store: Store,
+    pub(crate) store: SqlStore,
     pub(crate) engine: RelayEngine,
     pub(crate) witness: Option<Witness>,
     /// The lock of a database file. PostgreSQL's lease is part of the store.
@@ -45,10 +45,13 @@ pub(crate) fn load(
 
 /// Opens the PostgreSQL shard for reading, without taking its lease. Returns `None` if the shard
 /// does not exist yet, or the database is a file.
-pub(crate) fn snapshot(config: &Config, layout: &Layout) -> Result<Option<Store>, StartError> {
+pub(crate) fn snapshot(
+    config: &Config,
+    layout: &StoreLayout,
+) -> Result<Option<SqlStore>, StartError> {
     match config.postgres.as_ref().map(|database| database.snapshot()) {
         None | Some(Err(messaging_postgres::PostgresError::NoShard)) => Ok(None),
-        Some(session) => Store::over(Box::new(session.map_err(StartError::Postgres)?), layout)
+        Some(session) => SqlStore::over(Box::new(session.map_err(StartError::Postgres)?), layout)
             .map(Some)
             .map_err(StartError::Store),
     }
@@ -71,14 +74,14 @@ pub(crate) fn check_directory(
     let store = if let Some(store) = snapshot(config, &DIRECTORY_RELAY)? {
         store
     } else if config.postgres.is_none() && config.db.exists() {
-        match Store::open_to_read(&config.db, &DIRECTORY_RELAY).map_err(StartError::Store)? {
+        match SqlStore::open_to_read(&config.db, &DIRECTORY_RELAY).map_err(StartError::Store)? {
             Some(store) => store,
             // The store cannot be checked read-only: a real start would write to it first.
             None => return Ok(()),
         }
     } else {
         with_records(relay_id, &directory, |records| {
-            Store::memory(&DIRECTORY_RELAY, records).map_err(StartError::Store)
+            SqlStore::memory(&DIRECTORY_RELAY, records).map_err(StartError::Store)
         })?
     };
     let engine = engine_config(config, relay_id);
@@ -97,18 +100,22 @@ fn engine_config(config: &Config, relay_id: &RelayId) -> engine::RelayEngineConf
 
 /// Opens the store. A full disk does not prevent startup, because existing data can be read and
 /// space may be freed.
-fn open(config: &Config, layout: &Layout, records: &[(&str, &str)]) -> Result<Store, StartError> {
+fn open(
+    config: &Config,
+    layout: &StoreLayout,
+    records: &[(&str, &str)],
+) -> Result<SqlStore, StartError> {
     if let Some(database) = &config.postgres {
         let session = database.lease(Some((layout, records))).map_err(StartError::Postgres)?;
-        return Store::over(Box::new(session), layout).map_err(StartError::Store);
+        return SqlStore::over(Box::new(session), layout).map_err(StartError::Store);
     }
-    match Store::open(&config.db, layout, records) {
+    match SqlStore::open(&config.db, layout, records) {
         Ok(mut store) => {
             store.hold_place().map_err(StartError::Load)?;
             Ok(store)
         }
-        Err(error @ OpenError::Failed(StoreError::Io | StoreError::Full)) => {
-            Store::open_alone(&config.db, layout).map_err(|_| StartError::Store(error))
+        Err(error @ StoreOpenError::Failed(StoreError::Io | StoreError::Full)) => {
+            SqlStore::open_alone(&config.db, layout).map_err(|_| StartError::Store(error))
         }
         Err(error) => Err(StartError::Store(error)),
     }
@@ -120,7 +127,7 @@ fn load_directory(
     settings: &DirectorySettings,
     (relay_id, engine): (&RelayId, engine::RelayEngineConfig),
     clock: &SystemClock,
-) -> Result<(Store, RelayEngine, Witness), StartError> {
+) -> Result<(SqlStore, RelayEngine, Witness), StartError> {
     let directory = settings.for_relay(relay_id);
     // Check a witness file before opening the store, because a new store is bound to its realm
     // permanently. Read a shared witness only after taking the lease, because the lease holder
@@ -150,8 +157,8 @@ fn load_directory(
 fn with_records(
     relay_id: &RelayId,
     directory: &engine::DirectoryConfig,
-    open: impl FnOnce(&[(&str, &str)]) -> Result<Store, StartError>,
-) -> Result<Store, StartError> {
+    open: impl FnOnce(&[(&str, &str)]) -> Result<SqlStore, StartError>,
+) -> Result<SqlStore, StartError> {
     let records =
         directory_records(relay_id.as_str(), directory).map_err(|_| StartError::NoRelayId)?;
     let records: Vec<_> = records.iter().map(|(name, value)| (*name, value.as_str())).collect();

@@ -18,7 +18,9 @@ use messaging_relay_engine::{
 use messaging_runtime::clock::{self, SystemClock};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
-use messaging_store::{Layout, Loop, MAX_BATCH, Released, Remote, StoreError};
+use messaging_store::{
+    CommittedEffects, MAX_BATCH, RemoteDbSession, StoreError, StoreLayout, TurnLoop,
+};
 use messaging_wire::CloseCode;
 use tokio::sync::{OwnedSemaphorePermit, oneshot, watch};
 
@@ -75,7 +77,7 @@ pub(crate) fn start(
     }
     let documents = engine.documents().cloned();
 
-    let mut turns = Loop::new(store, engine, SystemRandom);
+    let mut turns = TurnLoop::new(store, engine, SystemRandom);
     turns.set_stopwatch(clock::stopwatch);
     let owner = Owner {
         turns,
@@ -125,8 +127,8 @@ const FEW: usize = 4;
 
 /// The owner of the relay's state.
 struct Owner {
-    turns: Loop<RelayEngine>,
-    layout: &'static Layout,
+    turns: TurnLoop<RelayEngine>,
+    layout: &'static StoreLayout,
     jobs: Jobs,
     clock: SystemClock,
     health: Arc<Health>,
@@ -217,12 +219,14 @@ impl Owner {
 
     /// Renews the lease on PostgreSQL. Returns `false` once it is lost.
     fn keep_lease(&mut self) -> bool {
-        let Some(renewed) = self.turns.store().remote().map(Remote::renew) else { return true };
+        let Some(renewed) = self.turns.store().remote().map(RemoteDbSession::renew) else {
+            return true;
+        };
         // A renewal is a write, so an idle relay also notices a full disk.
         if renewed.is_err() && !self.turns.machine().gauges().store_failing {
             self.turns.machine_mut().suspect_store(self.clock.now());
         }
-        !self.turns.store().remote().is_some_and(Remote::is_lost)
+        !self.turns.store().remote().is_some_and(RemoteDbSession::is_lost)
     }
 
     /// Collects the queued jobs, and waits briefly for more when that is worthwhile. Returns
@@ -387,7 +391,7 @@ impl Owner {
     }
 
     /// Puts the committed outputs into the mailboxes, then flushes or wakes each mailbox once.
-    fn carry_out(&mut self, released: Released<RelayEffect>) {
+    fn carry_out(&mut self, released: CommittedEffects<RelayEffect>) {
         let mut touched = Vec::new();
         for out in released {
             match out {

@@ -6,7 +6,7 @@ use std::io::ErrorKind;
 
 use messaging_relay_engine::DirectoryStartError;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
-use messaging_store::{OpenError, StoreError};
+use messaging_store::{StoreError, StoreOpenError};
 
 use crate::config::Config;
 use crate::directory::WitnessError;
@@ -24,7 +24,7 @@ pub enum StartError {
     /// Another relay is using the store.
     InUse,
     /// The store did not open.
-    Store(OpenError),
+    Store(StoreOpenError),
     /// The store's contents could not be read.
     Load(StoreError),
     /// A directory's witness could not be opened.
@@ -54,7 +54,7 @@ impl StartError {
     pub(crate) fn is_temporary(self) -> bool {
         match self {
             Self::Postgres(error) => error.is_temporary(),
-            Self::Store(OpenError::Failed(_))
+            Self::Store(StoreOpenError::Failed(_))
             | Self::Load(_)
             | Self::Directory(DirectoryStartError::Store(_)) => true,
             error => matches!(error, Self::Witness(WitnessError::Store(_))),
@@ -64,7 +64,7 @@ impl StartError {
     /// Logs the error.
     pub(crate) fn tell(self, log: &JsonLogger, config: &Config) {
         match self {
-            Self::Store(OpenError::Refused(refusal)) => {
+            Self::Store(StoreOpenError::Refused(refusal)) => {
                 let db = config.db.display().to_string();
                 let fields = [("db", db.into()), ("reason", refusal.name().into())];
                 log.write(LogSeverity::Error, "relay.store_refused", &fields);
@@ -124,8 +124,10 @@ impl StartError {
             Self::Listen(kind) | Self::Metrics(kind) | Self::Thread(kind) => kind.to_string(),
             Self::NoRelayId => "missing".to_owned(),
             Self::InUse => "in_use".to_owned(),
-            Self::Store(OpenError::Refused(refusal)) => refusal.name().to_owned(),
-            Self::Store(OpenError::Failed(error)) | Self::Load(error) => error.name().to_owned(),
+            Self::Store(StoreOpenError::Refused(refusal)) => refusal.name().to_owned(),
+            Self::Store(StoreOpenError::Failed(error)) | Self::Load(error) => {
+                error.name().to_owned()
+            }
             Self::Witness(WitnessError::Io(kind)) => kind.to_string(),
             Self::Witness(WitnessError::Unreadable { .. }) => "unreadable".to_owned(),
             Self::Witness(WitnessError::Mixed { .. }) => "mixed_realms".to_owned(),
@@ -151,10 +153,10 @@ impl StartError {
             Self::Metrics(_) => "give a free local address with --metrics",
             Self::NoRelayId => "set the public origin with --relay-id, such as wss://relay.example",
             Self::InUse => "stop the other relay, or use another file with --db",
-            Self::Store(OpenError::Refused(_)) => {
+            Self::Store(StoreOpenError::Refused(_)) => {
                 "move the file aside with its -wal and -shm files, or use another with --db"
             }
-            Self::Store(OpenError::Failed(_)) => {
+            Self::Store(StoreOpenError::Failed(_)) => {
                 "check that the --db file and its folder are writable"
             }
             Self::Load(_) | Self::Directory(DirectoryStartError::Disagrees) => {

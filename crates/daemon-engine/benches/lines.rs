@@ -20,7 +20,7 @@ use messaging_daemon_engine::{
     ConnId, DaemonEffect, DaemonEngine, DaemonInput, EngineStartParams, LAYOUT, SocketTier,
 };
 use messaging_ipc::request::{Request, RequestId};
-use messaging_store::{Loop, Store};
+use messaging_store::{SqlStore, TurnLoop};
 use rusqlite::{Connection, params};
 use serde_json::{Value, json};
 
@@ -70,7 +70,7 @@ fn calls() -> Vec<(&'static str, &'static str, Value)> {
 }
 
 /// Returns the median CPU time of a call, in ms.
-fn cost(daemon: &mut Loop<DaemonEngine>, method: &str, params: &Value) -> f64 {
+fn cost(daemon: &mut TurnLoop<DaemonEngine>, method: &str, params: &Value) -> f64 {
     let mut times: Vec<f64> = (0..CALLS)
         .map(|_| {
             let request = Request {
@@ -108,7 +108,7 @@ fn cpu() -> f64 {
 }
 
 /// Builds a daemon in a one-person team, with `lines` chat messages.
-fn daemon(path: &Path, lines: u64) -> Loop<DaemonEngine> {
+fn daemon(path: &Path, lines: u64) -> TurnLoop<DaemonEngine> {
     let mut rng = SeededRandom::new(7);
     let keys = IdentityFile::generate(&mut rng);
     let me = Member {
@@ -121,7 +121,7 @@ fn daemon(path: &Path, lines: u64) -> Loop<DaemonEngine> {
     let signing = &keys.identity.signing;
     let genesis = sign_genesis(&"demo".parse().unwrap(), &me, START.wall, signing).unwrap();
     let roster = Roster::from_entries([&genesis]).unwrap();
-    drop(Store::open(path, &LAYOUT, &[]).unwrap());
+    drop(SqlStore::open(path, &LAYOUT, &[]).unwrap());
     let mut conn = Connection::open(path).unwrap();
     let fill = conn.transaction().unwrap();
     for entry in roster.entries() {
@@ -152,7 +152,7 @@ fn daemon(path: &Path, lines: u64) -> Loop<DaemonEngine> {
         pid: 1,
         version: "0.0.0",
     };
-    let store = Store::open(path, &LAYOUT, &[]).unwrap();
+    let store = SqlStore::open(path, &LAYOUT, &[]).unwrap();
     let (mut daemon, _) = DaemonEngine::start(store, boot, START, SeededRandom::new(1)).unwrap();
     let _ = daemon.turn(
         START,

@@ -10,7 +10,8 @@ use messaging_core::time::{Mono, Ms, Now};
 use messaging_ipc::request::RequestId;
 use messaging_ipc::shapes::DaemonHealth;
 use messaging_store::{
-    Batch, Effects, Loop, Machine, Outcome, Released, Settled, Store, StoreError, Turn, View,
+    BatchEndContext, BatchMode, BatchOutcome, CommittedEffects, InputContext, PendingEffects,
+    SqlStore, StateMachine, StoreError, StoreReader, TurnLoop,
 };
 
 use crate::agents::news::waiters::NewsWaiters;
@@ -110,25 +111,25 @@ pub(crate) struct DaemonProcessInfo {
 impl DaemonEngine {
     /// Loads the engine from an open store and starts it.
     ///
-    /// Drive the loop with [`Loop::turn`], after first carrying out the effects returned here.
+    /// Drive the loop with [`TurnLoop::turn`], after first carrying out the effects returned here.
     /// Errors: [`EngineStartError`].
     pub fn start(
-        store: Store,
+        store: SqlStore,
         boot: EngineStartParams,
         now: Now,
         rng: impl Random + Send + 'static,
-    ) -> Result<(Loop<Self>, Released<DaemonEffect>), EngineStartError> {
+    ) -> Result<(TurnLoop<Self>, CommittedEffects<DaemonEffect>), EngineStartError> {
         // Deleted private text is overwritten in the file. Spec: §8.5
         store.view().row("PRAGMA secure_delete = ON", (), |_| Ok(()))?;
         let engine = Self::load(store.view(), boot, now)?;
-        let mut running = Loop::new(store, engine, rng);
+        let mut running = TurnLoop::new(store, engine, rng);
         let first = running.turn(now, [DaemonInput::Start]);
         Ok((running, first))
     }
 
     /// Loads the engine's state from the database.
     pub(crate) fn load(
-        view: View<'_>,
+        view: StoreReader<'_>,
         boot: EngineStartParams,
         now: Now,
     ) -> Result<Self, EngineStartError> {
@@ -242,7 +243,7 @@ impl DaemonEngine {
     }
 
     /// Reloads the in-memory state from the database.
-    fn reload(&mut self, view: &View<'_>, now: Ms) -> Result<(), StoreError> {
+    fn reload(&mut self, view: &StoreReader<'_>, now: Ms) -> Result<(), StoreError> {
         self.home.machine = kv::machine(view)?;
         self.consent.mark_due();
         if self.home.machine.is_some() || self.config.realm.is_some() {
@@ -352,15 +353,15 @@ pub enum DaemonInputOrigin {
     Other,
 }
 
-impl Machine for DaemonEngine {
+impl StateMachine for DaemonEngine {
     type In = DaemonInput;
     type Out = DaemonEffect;
     type Ticket = DaemonInputOrigin;
 
-    fn batch(input: &DaemonInput) -> Batch {
+    fn batch(input: &DaemonInput) -> BatchMode {
         match input {
-            DaemonInput::Start => Batch::Alone,
-            DaemonInput::IpcOpened { .. } => Batch::Free,
+            DaemonInput::Start => BatchMode::Alone,
+            DaemonInput::IpcOpened { .. } => BatchMode::Free,
             DaemonInput::IpcRequest { .. }
             | DaemonInput::IpcClosed { .. }
             | DaemonInput::LinkUp { .. }
@@ -375,7 +376,7 @@ impl Machine for DaemonEngine {
             | DaemonInput::Woke
             | DaemonInput::Snapshotted { .. }
             | DaemonInput::Tick
-            | DaemonInput::Stop => Batch::Shared,
+            | DaemonInput::Stop => BatchMode::Shared,
         }
     }
 
@@ -391,11 +392,11 @@ impl Machine for DaemonEngine {
 
     fn handle(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         input: DaemonInput,
-        out: &mut Effects<DaemonEffect>,
+        out: &mut PendingEffects<DaemonEffect>,
     ) -> Result<(), StoreError> {
-        let may_write = Self::batch(&input) != Batch::Free;
+        let may_write = Self::batch(&input) != BatchMode::Free;
         let is_tick = matches!(input, DaemonInput::Tick);
         if let DaemonInput::IpcRequest { conn, request } = &input {
             self.calls.open((*conn, request.id.clone()));
@@ -441,7 +442,7 @@ impl Machine for DaemonEngine {
         ticket: DaemonInputOrigin,
         error: StoreError,
         now: Now,
-        out: &mut Effects<DaemonEffect>,
+        out: &mut PendingEffects<DaemonEffect>,
     ) {
         if self.store_health.failed(error, now.mono) {
             out.push(DaemonEffect::Log(LogEvent::StoreFailing { error: error.name() }));
@@ -476,9 +477,13 @@ impl Machine for DaemonEngine {
         }
     }
 
-    fn settle(&mut self, settled: &mut Settled<'_>, out: &mut Effects<DaemonEffect>) {
+    fn settle(
+        &mut self,
+        settled: &mut BatchEndContext<'_>,
+        out: &mut PendingEffects<DaemonEffect>,
+    ) {
         match settled.outcome {
-            Outcome::Committed(commit) => {
+            BatchOutcome::Committed(commit) => {
                 self.calls.committed();
                 if commit.changed > 0 && self.store_health.recovered() {
                     out.push(DaemonEffect::Log(LogEvent::StoreRecovered {}));
@@ -487,7 +492,7 @@ impl Machine for DaemonEngine {
                     timers::checkpoint(&mut self.timers, &settled.rows);
                 }
             }
-            Outcome::Failed(_) => {
+            BatchOutcome::Failed(_) => {
                 self.store_health.doubt();
                 self.judging.store_failed();
                 for (conn, id) in self.calls.lost() {
@@ -496,11 +501,12 @@ impl Machine for DaemonEngine {
             }
         }
 
-        let committed = matches!(settled.outcome, Outcome::Committed(_));
+        let committed = matches!(settled.outcome, BatchOutcome::Committed(_));
         wake::settle(self, &settled.rows, settled.now, committed, out);
 
         if self.changes.is_watched() {
-            let wrote = matches!(settled.outcome, Outcome::Committed(commit) if commit.changed > 0);
+            let wrote =
+                matches!(settled.outcome, BatchOutcome::Committed(commit) if commit.changed > 0);
             let health = self.health();
             let is_damaged = self.is_damaged();
             let activity = self.activities.version()

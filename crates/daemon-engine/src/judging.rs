@@ -15,7 +15,7 @@ use messaging_core::json::{self, utf16_cut};
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::{self, Flag};
 use messaging_core::time::Mono;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -94,7 +94,7 @@ pub(crate) fn of<'e>(engine: &'e DaemonEngine, person: &PersonId) -> Option<&'e 
 /// Whether the messages from a device that await the judge are within that device's inbox quota.
 pub(crate) fn has_room(
     config: &DaemonConfig,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     device: &MachineId,
 ) -> Result<bool, StoreError> {
     let (items, bytes) = rows::load(view, device)?;

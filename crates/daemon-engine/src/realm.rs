@@ -26,7 +26,7 @@ use messaging_core::time::Ms;
 use messaging_core::xwing::XWingKey;
 use messaging_ipc::error::Reason;
 use messaging_ipc::shapes::OrgTie;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use crate::turn::ctx::CallError;
 
@@ -118,7 +118,7 @@ pub(crate) struct DeviceRekeyInfo {
 
 impl RealmState {
     /// Loads the stored realm. A roster that no longer verifies counts as database corruption.
-    pub(crate) fn load(view: &View<'_>) -> Result<Self, StoreError> {
+    pub(crate) fn load(view: &StoreReader<'_>) -> Result<Self, StoreError> {
         Ok(TeamRealmState::load(view)?.map(Self::of).unwrap_or_default())
     }
 
@@ -128,7 +128,7 @@ impl RealmState {
     }
 
     /// Reloads the stored state after a failed write.
-    pub(crate) fn reload(&mut self, view: &View<'_>, now: Ms) -> Result<(), StoreError> {
+    pub(crate) fn reload(&mut self, view: &StoreReader<'_>, now: Ms) -> Result<(), StoreError> {
         match &mut self.authority {
             RealmAuthority::None => *self = Self::load(view)?,
             RealmAuthority::Team(team) => {

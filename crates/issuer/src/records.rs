@@ -9,14 +9,15 @@ use messaging_core::random::{self, Random};
 use messaging_core::time::Ms;
 use messaging_runtime::files;
 use messaging_store::{
-    Growth, Layout, OpenError, Pages, SchemaAt, Step, Store, StoreError, Tx, View, params,
+    MigrationStep, SchemaMigration, SchemaVersionLocation, SqlStore, StoreError, StoreLayout,
+    StoreOpenError, StorePageConfig, StoreReader, StoreTx, params,
 };
 
 use crate::{AccountEventFeed, KeyRecord, SigningKeyHistory, TokenSigner};
 
-const LAYOUT: Layout = Layout {
+const LAYOUT: StoreLayout = StoreLayout {
     records: "meta",
-    schema_at: SchemaAt::UserVersion,
+    schema_at: SchemaVersionLocation::UserVersion,
     generation: 1,
     schema: 2,
     min_reader: 1,
@@ -26,14 +27,14 @@ const LAYOUT: Layout = Layout {
             retired_at INTEGER, revoked_at INTEGER);
         CREATE TABLE accounts(id TEXT PRIMARY KEY, email TEXT NOT NULL, name TEXT, signed_in_at INTEGER NOT NULL);
         CREATE TABLE deletions(number INTEGER PRIMARY KEY, id TEXT NOT NULL UNIQUE, at INTEGER NOT NULL);",
-    growth: &[Growth {
+    growth: &[SchemaMigration {
         schema: 2,
         // A resumed account or device keeps its row, so that a directory that rereads the feed from
         // the start still sees the event.
-        steps: &[Step::Create("CREATE TABLE IF NOT EXISTS suspensions(subject TEXT PRIMARY KEY, kind TEXT NOT NULL, at INTEGER NOT NULL)")],
+        steps: &[MigrationStep::Create("CREATE TABLE IF NOT EXISTS suspensions(subject TEXT PRIMARY KEY, kind TEXT NOT NULL, at INTEGER NOT NULL)")],
     }],
     ignored: &["_litestream_"],
-    pages: Pages::SMALL,
+    pages: StorePageConfig::SMALL,
 };
 /// How long a replaced key stays valid, in seconds. The server may still be signing with it while a
 /// command replaces it.
@@ -42,7 +43,7 @@ const GRACE_S: u64 = 60;
 const SUSPENDED: &str = "account.suspended";
 
 /// An open database.
-pub struct IssuerDatabase(Store);
+pub struct IssuerDatabase(SqlStore);
 
 /// A person, as the provider described them at their last sign-in.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,8 +58,8 @@ pub struct IssuerAccount {
 
 impl IssuerDatabase {
     /// Opens the database. A new one gets mode 0600 and its first key.
-    pub fn open(path: &Path, random: &mut impl Random) -> Result<Self, OpenError> {
-        let store = Store::open(path, &LAYOUT, &[])?;
+    pub fn open(path: &Path, random: &mut impl Random) -> Result<Self, StoreOpenError> {
+        let store = SqlStore::open(path, &LAYOUT, &[])?;
         store.write(|tx| {
             tx.overwrite_deleted(true)?;
             if tx.row("SELECT 1 FROM keys", (), |_| Ok(()))?.is_some() {
@@ -210,7 +211,7 @@ fn signer(random: &mut impl Random) -> TokenSigner {
     TokenSigner { kid: fingerprint(key.machine()), key }
 }
 
-fn keys(view: &View<'_>) -> Result<SigningKeyHistory, StoreError> {
+fn keys(view: &StoreReader<'_>) -> Result<SigningKeyHistory, StoreError> {
     type Row = (String, String, Option<[u8; 32]>, i64, Option<i64>, Option<i64>);
     let mut records = Vec::new();
     let mut signer = None;
@@ -235,7 +236,7 @@ fn keys(view: &View<'_>) -> Result<SigningKeyHistory, StoreError> {
     Ok(SigningKeyHistory { signer: signer.ok_or(StoreError::Corrupt)?, records })
 }
 
-fn put_keys(tx: &mut Tx<'_>, chain: &SigningKeyHistory) -> Result<(), StoreError> {
+fn put_keys(tx: &mut StoreTx<'_>, chain: &SigningKeyHistory) -> Result<(), StoreError> {
     tx.execute("DELETE FROM keys", ())?;
     for key in &chain.records {
         let seed = key.retired_at.is_none().then(|| *chain.signer.key.seed());

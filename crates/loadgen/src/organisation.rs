@@ -16,7 +16,7 @@ use messaging_core::limits::{PRESENCE_HEARTBEAT_MS, TTL_MS};
 use messaging_dev_issuer::DevIssuer;
 use messaging_relay::PostgresConfig;
 use messaging_runtime::files;
-use messaging_store::Remote as _;
+use messaging_store::RemoteDbSession as _;
 
 use crate::directory::LoadTestPerson;
 use crate::party::{LoadgenError, now};

@@ -17,7 +17,7 @@ use messaging_core::jcs;
 use messaging_core::keys::{BaseTable, EncSecret, Identity, PrecomputedKey, PublicKey};
 use messaging_core::time::Now;
 use messaging_runtime::entropy::SystemRandom;
-use messaging_store::{Layout, Loop, Pages, Store};
+use messaging_store::{SqlStore, StoreLayout, StorePageConfig, TurnLoop};
 use serde_json::json;
 
 use crate::yardsticks::{BaselineInsertMachine, QUEUE};
@@ -53,12 +53,12 @@ const TIMES: usize = 200;
 impl MessagePathHop {
     /// Returns the number of tables and indexes that the real program's commit writes to, counted
     /// from a system call trace, and the page settings.
-    fn writes(self) -> (u32, Pages) {
+    fn writes(self) -> (u32, StorePageConfig) {
         match self {
-            Self::Send => (16, Pages::SMALL),
+            Self::Send => (16, StorePageConfig::SMALL),
             Self::Relay => (5, QUEUE.pages),
-            Self::Record => (6, Pages::SMALL),
-            Self::Receive => (18, Pages::SMALL),
+            Self::Record => (6, StorePageConfig::SMALL),
+            Self::Receive => (18, StorePageConfig::SMALL),
         }
     }
 }
@@ -80,7 +80,7 @@ fn median(
     let (mut first, mut last) = UnixStream::pair()?;
     let mut threads = Vec::new();
     for (number, &hop) in way.iter().enumerate() {
-        let (trees, pages) = if indexed { hop.writes() } else { (1, Pages::SMALL) };
+        let (trees, pages) = if indexed { hop.writes() } else { (1, StorePageConfig::SMALL) };
         let store = open(&folder.path().join(number.to_string()), trees, pages)?;
         let (to, next) = UnixStream::pair()?;
         let from = std::mem::replace(&mut last, next);
@@ -102,8 +102,8 @@ fn median(
 }
 
 /// Opens a store in which each new row touches `trees` B-trees.
-fn open(path: &Path, trees: u32, pages: Pages) -> Result<Store, MinimalPathError> {
-    let store = Store::open(path, &Layout { pages, ..QUEUE }, &[])?;
+fn open(path: &Path, trees: u32, pages: StorePageConfig) -> Result<SqlStore, MinimalPathError> {
+    let store = SqlStore::open(path, &StoreLayout { pages, ..QUEUE }, &[])?;
     store.write(|tx| {
         (1..trees)
             .try_for_each(|n| tx.execute(&format!("CREATE INDEX i{n} ON rows(pos)"), ()).map(drop))
@@ -113,7 +113,7 @@ fn open(path: &Path, trees: u32, pages: Pages) -> Result<Store, MinimalPathError
 
 fn serve(
     hop: MessagePathHop,
-    store: Store,
+    store: SqlStore,
     mut from: UnixStream,
     mut to: UnixStream,
 ) -> Result<(), MinimalPathError> {
@@ -129,7 +129,7 @@ fn serve(
         let secret = black_box(EncSecret::from_bytes([3; 32])).agree(keys.enc.public());
         let _ = black_box((secret, keys.signing.sign(Domain::Envelope, &text)));
     };
-    let mut rows = Loop::new(store, BaselineInsertMachine, SystemRandom);
+    let mut rows = TurnLoop::new(store, BaselineInsertMachine, SystemRandom);
     let mut message = [0; MESSAGE];
     while from.read_exact(&mut message).is_ok() {
         match hop {
@@ -162,8 +162,9 @@ mod tests {
     fn a_commit_writes_a_page_for_each_tree() {
         let folder = tempfile::tempdir().unwrap();
         for trees in [1, 5, 18] {
-            let store = open(&folder.path().join(trees.to_string()), trees, Pages::SMALL).unwrap();
-            let mut rows = Loop::new(store, BaselineInsertMachine, SystemRandom);
+            let store = open(&folder.path().join(trees.to_string()), trees, StorePageConfig::SMALL)
+                .unwrap();
+            let mut rows = TurnLoop::new(store, BaselineInsertMachine, SystemRandom);
             let before = rows.view().log_bytes();
             let _ = rows.turn(Now::default(), ["x".repeat(MESSAGE)]);
             assert_eq!((rows.view().log_bytes() - before) / 4_096, u64::from(trees));

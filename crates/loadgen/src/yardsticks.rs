@@ -15,8 +15,8 @@ use messaging_core::time::{Mono, Now};
 use messaging_runtime::clock::thread_cpu;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_store::{
-    Batch, Effects, Layout, Loop, Machine, Pages, SchemaAt, Settled, Store, StoreError, Turn,
-    params,
+    BatchEndContext, BatchMode, InputContext, PendingEffects, SchemaVersionLocation, SqlStore,
+    StateMachine, StoreError, StoreLayout, StorePageConfig, TurnLoop, params,
 };
 use serde_json::{Value, json};
 
@@ -147,8 +147,8 @@ fn probe(path: &Path) -> std::io::Result<Duration> {
 fn commit(path: &Path) -> Result<f64, String> {
     const TIMES: u32 = 1_000;
     const MOST: Duration = Duration::from_millis(500);
-    let store = Store::open(path, &BARE, &[]).map_err(|error| error.to_string())?;
-    let mut rows = Loop::new(store, BaselineInsertMachine, SystemRandom);
+    let store = SqlStore::open(path, &BARE, &[]).map_err(|error| error.to_string())?;
+    let mut rows = TurnLoop::new(store, BaselineInsertMachine, SystemRandom);
     let row = "x".repeat(1_536);
     let now = Now { mono: Mono(1), ..Now::default() };
     let start = Instant::now();
@@ -167,8 +167,8 @@ fn commit(path: &Path) -> Result<f64, String> {
 fn rows(path: &Path) -> Result<Duration, String> {
     const TURN: u32 = 64;
     const TURNS: u32 = 64;
-    let store = Store::open(path, &QUEUE, &[]).map_err(|error| error.to_string())?;
-    let mut queue = Loop::new(store, BaselineQueueMachine, SystemRandom);
+    let store = SqlStore::open(path, &QUEUE, &[]).map_err(|error| error.to_string())?;
+    let mut queue = TurnLoop::new(store, BaselineQueueMachine, SystemRandom);
     let now = Now { mono: Mono(1), ..Now::default() };
     let mut cpu = thread_cpu();
     for turn in 0..2 * TURNS {
@@ -191,28 +191,28 @@ fn rows(path: &Path) -> Result<Duration, String> {
 /// the previous turn.
 struct BaselineQueueMachine;
 
-impl Machine for BaselineQueueMachine {
+impl StateMachine for BaselineQueueMachine {
     type In = (u32, String);
     type Out = ();
     type Ticket = ();
 
-    fn batch(_: &(u32, String)) -> Batch {
-        Batch::Shared
+    fn batch(_: &(u32, String)) -> BatchMode {
+        BatchMode::Shared
     }
     fn ticket(&self, _: &(u32, String)) {}
     fn handle(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         (pos, text): (u32, String),
-        _: &mut Effects<()>,
+        _: &mut PendingEffects<()>,
     ) -> Result<(), StoreError> {
         turn.tx.execute("INSERT INTO rows(pos, text) VALUES (?1, ?2)", params![pos, text])?;
         turn.tx.execute("INSERT INTO seen(id, until) VALUES (?1, ?2)", params![pos, pos])?;
         turn.tx.execute("DELETE FROM rows WHERE pos = ?1 - 64", params![pos])?;
         Ok(())
     }
-    fn refused(&mut self, (): (), _: StoreError, _: Now, _: &mut Effects<()>) {}
-    fn settle(&mut self, _: &mut Settled<'_>, _: &mut Effects<()>) {}
+    fn refused(&mut self, (): (), _: StoreError, _: Now, _: &mut PendingEffects<()>) {}
+    fn settle(&mut self, _: &mut BatchEndContext<'_>, _: &mut PendingEffects<()>) {}
     fn deadline(&self) -> Option<Mono> {
         None
     }
@@ -221,34 +221,34 @@ impl Machine for BaselineQueueMachine {
 /// A minimal state machine that inserts one row per input.
 pub(crate) struct BaselineInsertMachine;
 
-impl Machine for BaselineInsertMachine {
+impl StateMachine for BaselineInsertMachine {
     type In = String;
     type Out = ();
     type Ticket = ();
 
-    fn batch(_: &String) -> Batch {
-        Batch::Shared
+    fn batch(_: &String) -> BatchMode {
+        BatchMode::Shared
     }
     fn ticket(&self, _: &String) {}
     fn handle(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         row: String,
-        _: &mut Effects<()>,
+        _: &mut PendingEffects<()>,
     ) -> Result<(), StoreError> {
         turn.tx.execute("INSERT INTO rows(text) VALUES (?1)", params![row])?;
         Ok(())
     }
-    fn refused(&mut self, (): (), _: StoreError, _: Now, _: &mut Effects<()>) {}
-    fn settle(&mut self, _: &mut Settled<'_>, _: &mut Effects<()>) {}
+    fn refused(&mut self, (): (), _: StoreError, _: Now, _: &mut PendingEffects<()>) {}
+    fn settle(&mut self, _: &mut BatchEndContext<'_>, _: &mut PendingEffects<()>) {}
     fn deadline(&self) -> Option<Mono> {
         None
     }
 }
 
-const BARE: Layout = Layout {
+const BARE: StoreLayout = StoreLayout {
     records: "meta",
-    schema_at: SchemaAt::UserVersion,
+    schema_at: SchemaVersionLocation::UserVersion,
     generation: 1,
     schema: 1,
     min_reader: 1,
@@ -257,14 +257,14 @@ const BARE: Layout = Layout {
         CREATE TABLE rows(pos INTEGER PRIMARY KEY AUTOINCREMENT, text TEXT NOT NULL);",
     growth: &[],
     ignored: &[],
-    pages: Pages::SMALL,
+    pages: StorePageConfig::SMALL,
 };
 
 /// A layout with the relay's page size, which fits three messages per page.
-pub(crate) const QUEUE: Layout = Layout {
+pub(crate) const QUEUE: StoreLayout = StoreLayout {
     baseline: "CREATE TABLE meta(key TEXT PRIMARY KEY, value TEXT NOT NULL);
         CREATE TABLE rows(pos INTEGER PRIMARY KEY, text TEXT NOT NULL);
         CREATE TABLE seen(id INTEGER PRIMARY KEY, until INTEGER NOT NULL);",
-    pages: Pages { bytes: 8_192, kept: 512, log_bytes: 16 << 20 },
+    pages: StorePageConfig { bytes: 8_192, kept: 512, log_bytes: 16 << 20 },
     ..BARE
 };

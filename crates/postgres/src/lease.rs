@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use messaging_store::types::Value;
-use messaging_store::{Layout, Step};
+use messaging_store::{MigrationStep, StoreLayout};
 
 use crate::connection::PostgresConnection;
 use crate::{PostgresConfig, PostgresError, PostgresSession, sql};
@@ -35,7 +35,7 @@ const KEY: &str =
     "('x' || left(encode(sha256(convert_to(?1, 'UTF8')), 'hex'), 16))::bit(64)::bigint";
 
 /// A layout, and the additional records for a new store.
-type NewStoreSpec<'a> = (&'a Layout, &'a [(&'a str, &'a str)]);
+type NewStoreSpec<'a> = (&'a StoreLayout, &'a [(&'a str, &'a str)]);
 
 impl PostgresConfig {
     /// Takes the lease without waiting for it. With `create`, creates a missing shard or migrates
@@ -188,7 +188,7 @@ impl PostgresConfig {
     }
 }
 
-fn grow(connection: &PostgresConnection, layout: &Layout) -> Result<(), PostgresError> {
+fn grow(connection: &PostgresConnection, layout: &StoreLayout) -> Result<(), PostgresError> {
     let schema = layout.schema;
     if connection
         .once(&format!("SELECT 1 FROM lease WHERE schema < {schema}"), Vec::new())?
@@ -197,8 +197,8 @@ fn grow(connection: &PostgresConnection, layout: &Layout) -> Result<(), Postgres
         return Ok(());
     }
     let steps = layout.growth.iter().flat_map(|growth| growth.steps).map(|step| match step {
-        Step::Create(sql) => format!("{sql};"),
-        Step::Column { table, name, decl } => {
+        MigrationStep::Create(sql) => format!("{sql};"),
+        MigrationStep::Column { table, name, decl } => {
             format!("ALTER TABLE {table} ADD COLUMN IF NOT EXISTS {name} {decl};")
         }
     });

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::time::Instant;
 
 use messaging_store::types::Value;
-use messaging_store::{Remote, StoreError};
+use messaging_store::{RemoteDbSession, StoreError};
 use tokio_postgres::Statement;
 
 use crate::connection::{
@@ -102,7 +102,7 @@ impl PostgresSession {
     }
 }
 
-impl Remote for PostgresSession {
+impl RemoteDbSession for PostgresSession {
     fn query(&self, sql: &str, params: Vec<Value>) -> Result<PostgresRows, StoreError> {
         let is_small = |values: &[Value]| {
             values

@@ -22,7 +22,7 @@ use messaging_relay_engine::{
     ConnId, FramePreparer, GenesisPolicy, RelayEffect, RelayEngine, RelayEngineConfig, RelayInput,
     TEAM_RELAY, first_records,
 };
-use messaging_store::{Loop, Store};
+use messaging_store::{SqlStore, TurnLoop};
 use serde_json::{Value, json};
 
 const RELAY: &str = "ws://127.0.0.1:8080";
@@ -41,7 +41,7 @@ fn main() {
     writeln!(out, "machines  in a turn   check  prepare     send      ack   all / check").unwrap();
     for (machines, turn) in [(16, 1), (16, 16), (16, 64), (16, 256), (200, 64), (200, 256)] {
         let path = folder.path().join(format!("{machines}-{turn}.db"));
-        let store = Store::open(&path, &TEAM_RELAY, &first_records(RELAY)).unwrap();
+        let store = SqlStore::open(&path, &TEAM_RELAY, &first_records(RELAY)).unwrap();
         let cost = BenchmarkRelay::new(store, machines).run(turn, MESSAGES.min(turn * 400));
         let CpuCostPerMessage { check, prepare, send, ack } = cost;
         let all = (prepare + send + ack) / check;
@@ -51,7 +51,8 @@ fn main() {
         )
         .unwrap();
     }
-    let store = Store::open(&folder.path().join("backlog.db"), &TEAM_RELAY, &first_records(RELAY));
+    let store =
+        SqlStore::open(&folder.path().join("backlog.db"), &TEAM_RELAY, &first_records(RELAY));
     let drained = BenchmarkRelay::new(store.unwrap(), 2).backlog(10_000);
     writeln!(out, "µs of CPU a message; one of a backlog of 10,000: {drained:.1}").unwrap();
 }
@@ -73,7 +74,7 @@ struct BenchmarkDevice {
 }
 
 struct BenchmarkRelay {
-    turns: Loop<RelayEngine>,
+    turns: TurnLoop<RelayEngine>,
     rng: SeededRandom,
     realm: Hash,
     head: RosterHead,
@@ -83,14 +84,14 @@ struct BenchmarkRelay {
 
 impl BenchmarkRelay {
     /// Creates a team of `n` devices, all connected.
-    fn new(store: Store, n: usize) -> Self {
+    fn new(store: SqlStore, n: usize) -> Self {
         let mut config = RelayEngineConfig::new(RELAY);
         config.genesis = GenesisPolicy::Any;
         config.limits.frames_per_minute = 1 << 40;
         config.limits.bytes_per_minute = 1 << 50;
         config.limits.queue_per_sender = 1 << 40;
         let engine = RelayEngine::load(config, store.view(), START).unwrap();
-        let mut turns = Loop::new(store, engine, SeededRandom::new(1));
+        let mut turns = TurnLoop::new(store, engine, SeededRandom::new(1));
         let mut rng = SeededRandom::new(2);
         let mut machines: Vec<BenchmarkDevice> = (0..n).map(|at| machine(at, &mut rng)).collect();
         let founder = &machines[0];
@@ -107,7 +108,7 @@ impl BenchmarkRelay {
         let realm = *roster.team_id().unwrap();
         for (at, machine) in machines.iter_mut().enumerate() {
             let say =
-                |turns: &mut Loop<RelayEngine>, machine: &mut BenchmarkDevice, frame: Value| {
+                |turns: &mut TurnLoop<RelayEngine>, machine: &mut BenchmarkDevice, frame: Value| {
                     let input = machine.input(&frame.to_string());
                     drop(turns.turn(START, [input]));
                 };
@@ -237,7 +238,7 @@ impl BenchmarkRelay {
 }
 
 impl BenchmarkDevice {
-    fn open(&mut self, turns: &mut Loop<RelayEngine>, rng: &mut SeededRandom) -> Nonce32 {
+    fn open(&mut self, turns: &mut TurnLoop<RelayEngine>, rng: &mut SeededRandom) -> Nonce32 {
         let nonce = Nonce32::from_bytes(&random::bytes(rng));
         self.preparer = FramePreparer::new(RELAY, nonce);
         let address: IpAddr = [192, 0, 2, 1].into();

@@ -11,7 +11,7 @@ use messaging_core::realm::{Anchor, RealmView as _};
 use messaging_core::relay_auth::{Hello, HostedHello, RosterHello};
 use messaging_core::roster::RosterHead;
 use messaging_core::time::{Mono, Now};
-use messaging_store::{Effects, Turn};
+use messaging_store::{InputContext, PendingEffects};
 use messaging_wire::{CloseCode, directory, text};
 
 use crate::conns::ConnectionAuthState;
@@ -33,7 +33,7 @@ impl RelayEngine {
         address: IpAddr,
         nonce: Nonce32,
         now: Now,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) {
         let until = now.mono.plus(self.config.limits.hello_timeout_ms);
         self.conns.open(conn, nonce, address, until);
@@ -44,10 +44,10 @@ impl RelayEngine {
     /// Handles a frame from a connection that has not sent a valid `hello` yet.
     pub(crate) fn greet(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         kind: PreparedFrameKind,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let most = self.config.limits.pre_auth_frames;
         let Some(ConnectionAuthState::Greeting { frames, until }) =
@@ -116,20 +116,24 @@ impl RelayEngine {
         }
     }
 
-    pub(crate) fn too_many_before_hello(&mut self, conn: ConnId, out: &mut Effects<RelayEffect>) {
+    pub(crate) fn too_many_before_hello(
+        &mut self,
+        conn: ConnId,
+        out: &mut PendingEffects<RelayEffect>,
+    ) {
         let failure = Failure::new(Code::RateLimited, "frames before hello");
         self.close_with(conn, failure, CloseCode::Protocol, out);
     }
 
     /// Closes the connections that did not send a valid `hello` in time.
-    pub(crate) fn close_late(&mut self, now: Now, out: &mut Effects<RelayEffect>) {
+    pub(crate) fn close_late(&mut self, now: Now, out: &mut PendingEffects<RelayEffect>) {
         for conn in self.conns.late(now.mono) {
             self.turn_away(conn, Failure::new(Code::Expired, "hello"), out);
         }
     }
 
     /// Refuses a `hello`. The client should retry only if the relay is full.
-    fn turn_away(&mut self, conn: ConnId, failure: Failure, out: &mut Effects<RelayEffect>) {
+    fn turn_away(&mut self, conn: ConnId, failure: Failure, out: &mut PendingEffects<RelayEffect>) {
         let full = failure.code == Code::RateLimited;
         if full {
             self.metrics.refused_full += 1;
@@ -143,12 +147,12 @@ impl RelayEngine {
     /// Validates a `hello` in the order of §7, and authenticates the connection as that device.
     fn hello(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         hello: &Hello,
         signed: bool,
         until: Mono,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let now = turn.now;
         let ts = match (hello, &self.realms.directory) {
@@ -174,10 +178,10 @@ impl RelayEngine {
     /// Admits a device that is a current member of its team.
     fn admit_member(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         hello: &RosterHello,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let RosterHello { team: realm, machine, .. } = *hello;
         let now = turn.now;
@@ -206,10 +210,10 @@ impl RelayEngine {
     /// Admits a current device of a person in the directory.
     fn admit_device(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         hello: &HostedHello,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let known = devices::get(&turn.tx, &hello.device)?;
@@ -237,11 +241,11 @@ impl RelayEngine {
     /// older link.
     fn link(
         &mut self,
-        turn: &Turn<'_>,
+        turn: &InputContext<'_>,
         conn: ConnId,
         party: &RealmDeviceId,
         presences: VecDeque<MachineId>,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<bool, FrameHandlingError> {
         // A connection that replaces an older one is admitted even at the connection limit.
         let replaces = self.conns.online(party).is_some();
@@ -271,7 +275,7 @@ impl RelayEngine {
         conn: ConnId,
         party: &RealmDeviceId,
         anchor: Anchor,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) {
         // A directory's `welcome` carries its tree head instead.
         let Anchor::Roster { seq, hash } = anchor else { return };

@@ -3,7 +3,7 @@
 //! Spec: §7 "Limits"
 
 use messaging_core::time::Mono;
-use messaging_store::Effects;
+use messaging_store::PendingEffects;
 
 use crate::engine::RelayEngine;
 use crate::events::{RelayLogEvent, SlowSocketReason};
@@ -13,7 +13,7 @@ use crate::usage::RelayLimitKind;
 
 impl RelayEngine {
     /// Drops the connections that have fallen behind.
-    pub(crate) fn drop_slow(&mut self, now: Mono, out: &mut Effects<RelayEffect>) {
+    pub(crate) fn drop_slow(&mut self, now: Mono, out: &mut PendingEffects<RelayEffect>) {
         let usage =
             RelayLimitKind::BufferedBytes.usage(self.conns.buffered() as u64, &self.config.limits);
         self.warnings.check(usage, now, out);
@@ -25,7 +25,7 @@ impl RelayEngine {
     }
 
     /// Drops the connections with the largest buffers while the total exceeds the budget.
-    pub(crate) fn keep_to_budget(&mut self, out: &mut Effects<RelayEffect>) {
+    pub(crate) fn keep_to_budget(&mut self, out: &mut PendingEffects<RelayEffect>) {
         let budget = self.config.limits.buffered_bytes;
         if self.conns.buffered() <= budget {
             return;
@@ -40,7 +40,7 @@ impl RelayEngine {
         &mut self,
         conn: ConnId,
         reason: SlowSocketReason,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) {
         metrics::count(&mut self.metrics.slow_terminations, reason);
         out.push(RelayEffect::Terminate { conn });

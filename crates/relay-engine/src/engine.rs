@@ -12,7 +12,9 @@ use std::collections::BTreeSet;
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::Req;
 use messaging_core::time::{Mono, Ms, Now};
-use messaging_store::{Batch, Effects, Machine, Settled, StoreError, Turn, View};
+use messaging_store::{
+    BatchEndContext, BatchMode, InputContext, PendingEffects, StateMachine, StoreError, StoreReader,
+};
 use messaging_wire::{CloseCode, directory, text};
 
 use crate::config::RelayEngineConfig;
@@ -94,7 +96,11 @@ impl RelayEngine {
     /// Loads the engine from an open database.
     ///
     /// Cost: counts the queue and the remembered IDs once. Teams are loaded on first use.
-    pub fn load(config: RelayEngineConfig, rows: View<'_>, now: Now) -> Result<Self, StoreError> {
+    pub fn load(
+        config: RelayEngineConfig,
+        rows: StoreReader<'_>,
+        now: Now,
+    ) -> Result<Self, StoreError> {
         Ok(Self {
             conns: ConnectionTable::new(config.limits.socket_bytes),
             realms: RealmRegistry::default(),
@@ -156,7 +162,7 @@ impl RelayEngine {
     }
 
     /// How long the oldest envelope has waited, ms; 0 when none does. Cost: one read.
-    pub fn oldest_queued_ms(rows: &View<'_>, now: Now) -> Result<u64, StoreError> {
+    pub fn oldest_queued_ms(rows: &StoreReader<'_>, now: Now) -> Result<u64, StoreError> {
         Ok(store::queue::oldest(rows)?.map_or(0, |at| now.wall.since(at)))
     }
 
@@ -178,11 +184,11 @@ impl RelayEngine {
 
     fn frame(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         bytes: usize,
         frame: PreparedFrame,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), StoreError> {
         // Ignore frames still in flight from a connection that was closed, or is about to be
         // dropped.
@@ -219,11 +225,11 @@ impl RelayEngine {
     /// the frame waits.
     fn frame_now(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         bytes: usize,
         frame: PreparedFrame,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), StoreError> {
         if let Some(directory) = self.realms.directory.as_deref_mut()
             && !directory.keyring.is_at_hand(frame.kids(), turn.now)
@@ -259,12 +265,12 @@ impl RelayEngine {
     /// except the free acks that deliveries have earned.
     fn take(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         party: &RealmDeviceId,
         bytes: usize,
         kind: PreparedFrameKind,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         match kind {
             PreparedFrameKind::RecvAck(ack) => {
@@ -319,9 +325,9 @@ impl RelayEngine {
     /// Handles the result of a directory errand.
     fn answered(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         answer: BackgroundJobResult,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), StoreError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         match answer {
@@ -379,8 +385,8 @@ impl RelayEngine {
 
     fn tick(
         &mut self,
-        turn: &mut Turn<'_>,
-        out: &mut Effects<RelayEffect>,
+        turn: &mut InputContext<'_>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), StoreError> {
         self.ticked = self.due(turn.now.mono);
         self.tick_directory(turn, out)?;
@@ -399,7 +405,7 @@ impl RelayEngine {
     /// are not overwritten, because they are encrypted and numerous.
     fn overwrite_persons(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         input: &RelayInput,
     ) -> Result<(), StoreError> {
         if self.realms.directory.is_none() || !self.staging {
@@ -416,7 +422,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    fn stop(&mut self, out: &mut Effects<RelayEffect>) {
+    fn stop(&mut self, out: &mut PendingEffects<RelayEffect>) {
         self.stopping = true;
         for conn in self.conns.ids() {
             self.close(conn, CloseCode::Stopping, out);
@@ -424,23 +430,23 @@ impl RelayEngine {
     }
 }
 
-impl Machine for RelayEngine {
+impl StateMachine for RelayEngine {
     type In = RelayInput;
     type Out = RelayEffect;
     type Ticket = RelayInputTicket;
 
-    fn batch(input: &RelayInput) -> Batch {
+    fn batch(input: &RelayInput) -> BatchMode {
         match input {
             RelayInput::Frame { frame, .. } => match &frame.kind {
                 PreparedFrameKind::Send(_)
                 | PreparedFrameKind::Presence(_)
-                | PreparedFrameKind::RecvAck(_) => Batch::Shared,
+                | PreparedFrameKind::RecvAck(_) => BatchMode::Shared,
                 // These run alone: a new connection must start from committed state, and a team's
                 // roster chain may change only between batches.
                 PreparedFrameKind::Hello { .. }
                 | PreparedFrameKind::Append { .. }
-                | PreparedFrameKind::Return { .. } => Batch::Alone,
-                PreparedFrameKind::Directory(asked) if asked.ask.writes() => Batch::Alone,
+                | PreparedFrameKind::Return { .. } => BatchMode::Alone,
+                PreparedFrameKind::Directory(asked) if asked.ask.writes() => BatchMode::Alone,
                 PreparedFrameKind::Directory(_)
                 | PreparedFrameKind::Join(_)
                 | PreparedFrameKind::Sync { .. }
@@ -448,15 +454,15 @@ impl Machine for RelayEngine {
                 | PreparedFrameKind::Misshapen(_)
                 | PreparedFrameKind::Unknown
                 | PreparedFrameKind::NoFrame
-                | PreparedFrameKind::TooLarge => Batch::Free,
+                | PreparedFrameKind::TooLarge => BatchMode::Free,
             },
-            RelayInput::Tick => Batch::Shared,
-            RelayInput::Answer(BackgroundJobResult::Witness(_)) => Batch::Free,
-            RelayInput::Answer(_) => Batch::Alone,
+            RelayInput::Tick => BatchMode::Shared,
+            RelayInput::Answer(BackgroundJobResult::Witness(_)) => BatchMode::Free,
+            RelayInput::Answer(_) => BatchMode::Alone,
             RelayInput::Opened { .. }
             | RelayInput::Drained { .. }
             | RelayInput::Closed { .. }
-            | RelayInput::Stop => Batch::Free,
+            | RelayInput::Stop => BatchMode::Free,
         }
     }
 
@@ -466,7 +472,7 @@ impl Machine for RelayEngine {
         matches!(input, RelayInput::Tick)
     }
 
-    fn prefetch(&mut self, rows: View<'_>, inputs: &[RelayInput]) {
+    fn prefetch(&mut self, rows: StoreReader<'_>, inputs: &[RelayInput]) {
         let mut ids = BTreeSet::new();
         let mut places = Vec::new();
         for input in inputs {
@@ -507,11 +513,11 @@ impl Machine for RelayEngine {
 
     fn handle(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         input: RelayInput,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), StoreError> {
-        self.staging = Self::batch(&input) != Batch::Free;
+        self.staging = Self::batch(&input) != BatchMode::Free;
         if self.stopping && !matches!(input, RelayInput::Closed { .. } | RelayInput::Drained { .. })
         {
             if let RelayInput::Opened { conn, .. } = input {
@@ -549,7 +555,7 @@ impl Machine for RelayEngine {
         RelayInputTicket(asked): RelayInputTicket,
         error: StoreError,
         now: Now,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) {
         self.staging = false;
         while self.staged.len() > self.mark {
@@ -584,7 +590,7 @@ impl Machine for RelayEngine {
         }
     }
 
-    fn settle(&mut self, settled: &mut Settled<'_>, out: &mut Effects<RelayEffect>) {
+    fn settle(&mut self, settled: &mut BatchEndContext<'_>, out: &mut PendingEffects<RelayEffect>) {
         self.staging = false;
         self.mark = 0;
         self.settle_batch(settled, out);

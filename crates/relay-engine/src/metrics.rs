@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use messaging_core::code::Code;
 use messaging_core::time::Ms;
-use messaging_store::Commit;
+use messaging_store::CommitStats;
 
 use crate::directory::{ErasureCause, FeedPollOutcome, WakeOutcome};
 use crate::events::{InternalErrorSite, SlowSocketReason};
@@ -110,7 +110,7 @@ pub const COMMIT_BUCKETS_NS: [u64; 12] = [
 ];
 
 impl RelayEngineCounters {
-    pub(crate) fn committed(&mut self, commit: &Commit) {
+    pub(crate) fn committed(&mut self, commit: &CommitStats) {
         if commit.writes == 0 {
             return;
         }

@@ -3,7 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::limits::PRESENCE_BYTES;
-use messaging_store::Turn;
+use messaging_store::InputContext;
 
 use crate::engine::RelayEngine;
 use crate::halt::{FrameHandlingError, refuse};
@@ -16,7 +16,7 @@ impl RelayEngine {
     /// Validates a presence in the order of §7, and stores it. An outdated one is dropped silently.
     pub(crate) fn presence(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         party: &RealmDeviceId,
         env: &PreparedEnvelope,
     ) -> Result<(), FrameHandlingError> {

@@ -3,7 +3,7 @@
 
 use messaging_core::ids::{HostedPerson, MachineId};
 use messaging_core::time::Now;
-use messaging_store::{StoreError, Turn};
+use messaging_store::{InputContext, StoreError};
 
 use crate::directory::MEMORY_MS;
 use crate::engine::RelayEngine;
@@ -24,7 +24,7 @@ const GREETED: usize = 100;
 
 impl RelayEngine {
     /// Deletes a batch of expired rows.
-    pub(crate) fn purge(&mut self, turn: &mut Turn<'_>) -> Result<(), StoreError> {
+    pub(crate) fn purge(&mut self, turn: &mut InputContext<'_>) -> Result<(), StoreError> {
         let now = turn.now.wall;
         let piece = if turn.tx.is_remote() { REMOTE_PIECE } else { PIECE };
         let rows = queue::expired(&turn.tx, now, piece)?;
@@ -67,7 +67,7 @@ impl RelayEngine {
     /// more newly connected persons remain.
     fn record_activity(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         piece: usize,
         scans: bool,
     ) -> Result<bool, StoreError> {
@@ -100,7 +100,7 @@ impl RelayEngine {
     /// Deletes one recipient's expired envelopes, so that they do not block a valid one.
     pub(crate) fn make_room(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         recipient: &RealmDeviceId,
     ) -> Result<(), StoreError> {
         for place in queue::expired_of(&turn.tx, recipient, turn.now.wall)? {

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use messaging_core::ids::MachineId;
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use crate::store::{RealmDeviceId, queue, seen};
 use crate::usage::RelayLimitKind;
@@ -78,7 +78,7 @@ fn amounts([pair, recipient, queue]: [QueueUsage; 3], [sender, seen]: [u64; 2]) 
 
 impl QueueQuotas {
     /// Counts the whole store.
-    pub(crate) fn load(rows: &View<'_>) -> Result<Self, StoreError> {
+    pub(crate) fn load(rows: &StoreReader<'_>) -> Result<Self, StoreError> {
         let mut quotas = Self::default();
         quotas.count(rows)?;
         Ok(quotas)
@@ -87,7 +87,7 @@ impl QueueQuotas {
     /// Returns the amounts with one more envelope of `bytes`.
     pub(crate) fn with(
         &mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         sender: &RealmDeviceId,
         recipient: &RealmDeviceId,
         bytes: u64,
@@ -124,7 +124,7 @@ impl QueueQuotas {
     /// Returns the senders that have envelopes queued for `recipient`.
     pub(crate) fn senders(
         &mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         recipient: &RealmDeviceId,
     ) -> Result<Vec<MachineId>, StoreError> {
         let inbox = self.inbox(rows, recipient)?;
@@ -210,11 +210,11 @@ impl QueueQuotas {
     }
 
     /// Recounts the totals if they are stale.
-    pub(crate) fn recount(&mut self, rows: &View<'_>) -> Result<(), StoreError> {
+    pub(crate) fn recount(&mut self, rows: &StoreReader<'_>) -> Result<(), StoreError> {
         if self.stale { self.count(rows) } else { Ok(()) }
     }
 
-    fn count(&mut self, rows: &View<'_>) -> Result<(), StoreError> {
+    fn count(&mut self, rows: &StoreReader<'_>) -> Result<(), StoreError> {
         let (count, bytes) = queue::totals(rows)?;
         let seen: BTreeMap<RealmDeviceId, u64> = seen::by_sender(rows)?.into_iter().collect();
         self.total = QueueUsage { rows: count, bytes };
@@ -226,7 +226,7 @@ impl QueueQuotas {
 
     fn inbox(
         &mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         recipient: &RealmDeviceId,
     ) -> Result<&RecipientQueueUsage, StoreError> {
         if !self.inboxes.contains_key(recipient) {

@@ -7,7 +7,7 @@ use messaging_core::ids::{Hash, MachineId, PersonId};
 use messaging_core::keys::PublicKey;
 use messaging_core::realm::{Anchor, DeviceView, RealmKind, RealmView, Relation, RosterView};
 use messaging_core::roster::Role;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use crate::directory::KeyDirectoryState;
 use crate::store::devices;
@@ -38,7 +38,7 @@ impl RealmRegistry {
     /// contains only the `named` devices.
     pub(crate) fn view<'a>(
         &'a mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         realm: &Hash,
         named: &[&MachineId],
     ) -> Result<Option<RoutingRealm<'a>>, StoreError> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use messaging_core::code::Failure;
 use messaging_core::ids::{Hash, MachineId, Req};
-use messaging_store::Effects;
+use messaging_store::PendingEffects;
 use messaging_wire::{CloseCode, text};
 
 use crate::engine::RelayEngine;
@@ -23,7 +23,7 @@ impl RelayEngine {
         conn: ConnId,
         t: &'static str,
         text: impl Into<Arc<str>>,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) {
         let text = text.into();
         if !self.conns.queue(conn, text.len()) {
@@ -42,7 +42,7 @@ impl RelayEngine {
         conn: ConnId,
         id: Option<&Req>,
         refusal: FrameRefusal,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) {
         let FrameRefusal { failure: Failure { code, at }, retry_after_ms } = refusal;
         match id {
@@ -60,14 +60,19 @@ impl RelayEngine {
         conn: ConnId,
         failure: Failure,
         code: CloseCode,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) {
         self.refuse(conn, None, failure.into(), out);
         self.close(conn, code, out);
     }
 
     /// Closes a connection after its queued frames.
-    pub(crate) fn close(&mut self, conn: ConnId, code: CloseCode, out: &mut Effects<RelayEffect>) {
+    pub(crate) fn close(
+        &mut self,
+        conn: ConnId,
+        code: CloseCode,
+        out: &mut PendingEffects<RelayEffect>,
+    ) {
         if !self.conns.is_open(conn) {
             return;
         }
@@ -79,7 +84,7 @@ impl RelayEngine {
     }
 
     /// Forgets a connection.
-    pub(crate) fn gone(&mut self, conn: ConnId, out: &mut Effects<RelayEffect>) {
+    pub(crate) fn gone(&mut self, conn: ConnId, out: &mut PendingEffects<RelayEffect>) {
         self.dirty.remove(&conn);
         if let Some(directory) = self.realms.directory.as_deref_mut() {
             directory.keyring.forget(conn);
@@ -90,7 +95,11 @@ impl RelayEngine {
         self.went_offline(party, out);
     }
 
-    fn went_offline(&mut self, party: Option<RealmDeviceId>, out: &mut Effects<RelayEffect>) {
+    fn went_offline(
+        &mut self,
+        party: Option<RealmDeviceId>,
+        out: &mut PendingEffects<RelayEffect>,
+    ) {
         if let Some(party) = party
             && !self.stopping
         {
@@ -103,7 +112,7 @@ impl RelayEngine {
         &mut self,
         party: &RealmDeviceId,
         online: bool,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) {
         if self.realms.directory.is_some() {
             // In a directory, only those allowed to see a person's presence may learn anything
@@ -121,7 +130,7 @@ impl RelayEngine {
         except: Option<&MachineId>,
         t: &'static str,
         frame: &Arc<str>,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) {
         let others: Vec<ConnId> = self
             .conns

@@ -7,7 +7,7 @@ use messaging_core::ids::Ulid;
 use messaging_core::limits::{BODY_CHARS, CLOCK_SKEW_MS, HEADER_BYTES, TTL_MS};
 use messaging_core::realm::{RealmKind, RealmView, Relation};
 use messaging_core::time::Now;
-use messaging_store::{Effects, Turn};
+use messaging_store::{InputContext, PendingEffects};
 use messaging_wire::{refusals, text};
 
 use crate::deliver::FirstDelivery;
@@ -28,11 +28,11 @@ impl RelayEngine {
     /// that order; then deduplicates, queues and acknowledges.
     pub(crate) fn route(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         party: &RealmDeviceId,
         env: &PreparedEnvelope,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let Some(to) = &env.to else { return refuse(Code::InvalidRequest, "type") };
         let checks = EnvelopeChecks { party, env, now: turn.now };
@@ -54,11 +54,11 @@ impl RelayEngine {
     /// effect.
     fn store_once(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         sender: &RealmDeviceId,
         recipient: &RealmDeviceId,
         env: &PreparedEnvelope,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let PreparedEnvelope { id, exp, .. } = env;
         let text = env.deliver.env();
@@ -133,7 +133,7 @@ impl RelayEngine {
     /// envelope used its ID.
     fn seen_before(
         &self,
-        turn: &Turn<'_>,
+        turn: &InputContext<'_>,
         sender: &RealmDeviceId,
         id: &Ulid,
         digest: &[u8; 32],
@@ -152,11 +152,11 @@ impl RelayEngine {
     /// Returns the first limit that one more envelope would exceed.
     fn exceeded(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         sender: &RealmDeviceId,
         recipient: &RealmDeviceId,
         bytes: u64,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<Option<RelayLimitKind>, FrameHandlingError> {
         let mut amounts = self.quotas.with(&turn.tx, sender, recipient, bytes)?;
         let fits = amounts.iter().all(|(cap, used)| cap.usage(*used, &self.config.limits).fits());
@@ -172,7 +172,11 @@ impl RelayEngine {
     }
 
     /// Counts and returns the refusal of an envelope at a limit.
-    fn full(&mut self, cap: RelayLimitKind, out: &mut Effects<RelayEffect>) -> FrameHandlingError {
+    fn full(
+        &mut self,
+        cap: RelayLimitKind,
+        out: &mut PendingEffects<RelayEffect>,
+    ) -> FrameHandlingError {
         let RelayEngineCounters { queue_full, seen_full, .. } = &mut self.metrics;
         let (count, message) = match cap {
             RelayLimitKind::PairRows | RelayLimitKind::PairBytes => {

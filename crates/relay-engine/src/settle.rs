@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use messaging_core::time::{Ms, Now};
-use messaging_store::{Effects, Outcome, Settled, StoreError, View};
+use messaging_store::{BatchEndContext, BatchOutcome, PendingEffects, StoreError, StoreReader};
 
 use crate::engine::RelayEngine;
 use crate::events::{InternalErrorSite, RelayLogEvent};
@@ -18,18 +18,18 @@ impl RelayEngine {
     /// sockets.
     pub(crate) fn settle_batch(
         &mut self,
-        settled: &mut Settled<'_>,
-        out: &mut Effects<RelayEffect>,
+        settled: &mut BatchEndContext<'_>,
+        out: &mut PendingEffects<RelayEffect>,
     ) {
         let now = settled.now;
         let staged = std::mem::take(&mut self.staged);
         match settled.outcome {
-            Outcome::Committed(_) => {
+            BatchOutcome::Committed(_) => {
                 for change in staged {
                     self.apply(change, now, out);
                 }
             }
-            Outcome::Failed(_) => {
+            BatchOutcome::Failed(_) => {
                 for change in staged.iter().rev() {
                     self.undo(change);
                 }
@@ -121,9 +121,9 @@ impl RelayEngine {
     /// Reapplies a reverted change if the database contains it after all.
     fn reconcile(
         &mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         change: &StagedChange,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), StoreError> {
         match change {
             StagedChange::Queued { recipient, row, .. } => {
@@ -191,7 +191,7 @@ impl RelayEngine {
     }
 
     /// Makes a committed change visible.
-    fn apply(&mut self, change: StagedChange, now: Now, out: &mut Effects<RelayEffect>) {
+    fn apply(&mut self, change: StagedChange, now: Now, out: &mut PendingEffects<RelayEffect>) {
         match change {
             StagedChange::Queued { recipient, row, deliver, .. } => {
                 let pace = self.pace();
@@ -278,14 +278,18 @@ impl RelayEngine {
     }
 
     /// Updates the database's health and the `/readyz` status.
-    fn settle_health(&mut self, settled: &mut Settled<'_>, out: &mut Effects<RelayEffect>) {
+    fn settle_health(
+        &mut self,
+        settled: &mut BatchEndContext<'_>,
+        out: &mut PendingEffects<RelayEffect>,
+    ) {
         let now = settled.now.mono;
         let changed = match settled.outcome {
-            Outcome::Committed(commit) => {
+            BatchOutcome::Committed(commit) => {
                 self.metrics.committed(&commit);
                 commit.changed > 0
             }
-            Outcome::Failed(error) => {
+            BatchOutcome::Failed(error) => {
                 self.failed(error);
                 false
             }

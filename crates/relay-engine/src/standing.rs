@@ -4,7 +4,7 @@
 use messaging_core::ids::{Hash, MachineId};
 use messaging_core::realm::RealmView as _;
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use crate::engine::RelayEngine;
 use crate::store::{blocks, devices};
@@ -26,7 +26,7 @@ impl RelayEngine {
     /// Returns a device's membership status. Call it between two turns of the engine.
     pub fn standing(
         &mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         realm: &Hash,
         device: &MachineId,
     ) -> Result<DeviceMembership, StoreError> {
@@ -45,7 +45,7 @@ impl RelayEngine {
     /// Like [`standing`](Self::standing), but also detects a member that may not act now.
     pub fn standing_at(
         &mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         realm: &Hash,
         device: &MachineId,
         now: Ms,
@@ -67,7 +67,7 @@ impl RelayEngine {
     /// Lists every device that a device's person has or had. `None` in a team.
     pub fn siblings(
         &self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         device: &MachineId,
     ) -> Result<Option<Vec<MachineId>>, StoreError> {
         if self.realms.directory.is_none() {

@@ -22,7 +22,9 @@ pub(crate) mod wakes;
 
 use messaging_core::ids::{Hash, MachineId};
 use messaging_store::types::{FromSql, FromSqlError};
-use messaging_store::{Layout, Pages, Row, SchemaAt, StoreError, Tx};
+use messaging_store::{
+    Row, SchemaVersionLocation, StoreError, StoreLayout, StorePageConfig, StoreTx,
+};
 
 /// The tables that every relay has: its records, and the envelopes in transit.
 ///
@@ -45,7 +47,7 @@ macro_rules! passing {
 }
 
 /// The store of a relay that serves teams.
-pub const TEAM_RELAY: Layout = Layout {
+pub const TEAM_RELAY: StoreLayout = StoreLayout {
     marks: &[("kind", "team")],
     baseline: concat!(
         passing!(),
@@ -59,7 +61,7 @@ pub const TEAM_RELAY: Layout = Layout {
 /// The store of a relay that serves a directory realm.
 ///
 /// `dir_terms` is the search index: the terms that find each person of an organisation.
-pub const DIRECTORY_RELAY: Layout = Layout {
+pub const DIRECTORY_RELAY: StoreLayout = StoreLayout {
     marks: &[("kind", "directory")],
     baseline: concat!(
         passing!(),
@@ -104,9 +106,9 @@ pub const DIRECTORY_RELAY: Layout = Layout {
 };
 
 /// What both kinds of store have in common.
-const RELAY: Layout = Layout {
+const RELAY: StoreLayout = StoreLayout {
     records: "meta",
-    schema_at: SchemaAt::UserVersion,
+    schema_at: SchemaVersionLocation::UserVersion,
     generation: 2,
     schema: 1,
     min_reader: 1,
@@ -117,7 +119,7 @@ const RELAY: Layout = Layout {
     // A sealed text of 1 KiB makes a 2.4 KiB row: three fit in a page of this size, but only one in
     // a page of half the size. A busy relay writes half a MiB per commit, and should not checkpoint
     // every few commits.
-    pages: Pages { bytes: 8_192, kept: 512, log_bytes: 16 << 20 },
+    pages: StorePageConfig { bytes: 8_192, kept: 512, log_bytes: 16 << 20 },
 };
 
 /// Returns the metadata records to store in a new database, alongside those that the database
@@ -128,7 +130,7 @@ pub fn first_records(relay: &str) -> [(&str, &str); 2] {
 }
 
 /// Writes the probe row. Its value differs each time, so committing it always changes a row.
-pub(crate) fn probe(tx: &mut Tx<'_>) -> Result<(), StoreError> {
+pub(crate) fn probe(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO meta(key, value) VALUES ('write_probe', '1')
          ON CONFLICT(key) DO UPDATE SET value = CAST(CAST(meta.value AS BIGINT) + 1 AS TEXT)",
@@ -179,15 +181,16 @@ pub(crate) fn int(n: u64) -> i64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use messaging_store::Store;
+    use messaging_store::SqlStore;
 
     /// Makes a change to the baseline schema visible in review. Once databases have been released,
     /// a change needs a migration step in `growth` instead.
     #[test]
     fn the_baseline_is_the_one_on_record() {
-        let store = Store::memory(&TEAM_RELAY, &first_records("ws://127.0.0.1:8080")).unwrap();
+        let store = SqlStore::memory(&TEAM_RELAY, &first_records("ws://127.0.0.1:8080")).unwrap();
         assert_eq!(store.shape().unwrap(), include_str!("store/schema-1.sql"));
-        let store = Store::memory(&DIRECTORY_RELAY, &first_records("ws://127.0.0.1:8080")).unwrap();
+        let store =
+            SqlStore::memory(&DIRECTORY_RELAY, &first_records("ws://127.0.0.1:8080")).unwrap();
         assert_eq!(store.shape().unwrap(), include_str!("store/directory-1.sql"));
     }
 }

@@ -11,7 +11,7 @@ use messaging_core::json;
 use messaging_core::limits::ROSTER_ENTRY_BYTES;
 use messaging_core::realm::RosterView;
 use messaging_core::roster::Roster;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use crate::store;
 
@@ -26,7 +26,7 @@ impl TeamRosterCache {
     /// first use.
     pub(crate) fn roster(
         &mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         team: &Hash,
     ) -> Result<Option<&mut Roster>, StoreError> {
         if !self.held.contains_key(team) {
@@ -42,7 +42,7 @@ impl TeamRosterCache {
     /// A team as a realm.
     pub(crate) fn view<'a>(
         &'a mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         team: &Hash,
     ) -> Result<Option<RosterView<'a>>, StoreError> {
         let roster = self.roster(rows, team)?;

@@ -22,7 +22,7 @@ use messaging_core::relay_auth::{Challenge, RosterHello};
 use messaging_core::roster::{Member, Op, Role, Roster, sign_genesis};
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::{Mono, Ms, Now};
-use messaging_store::{Loop, Store};
+use messaging_store::{SqlStore, TurnLoop};
 use serde_json::{Value, json};
 
 use crate::{
@@ -43,7 +43,7 @@ enum ObservedConnEvent {
 
 /// A relay, its clock, and each connection's unread events.
 struct RelayEngineFixture {
-    relay: Loop<RelayEngine>,
+    relay: TurnLoop<RelayEngine>,
     now: Now,
     rng: SeededRandom,
     conns: u64,
@@ -114,10 +114,13 @@ fn stranger() -> TestMemberDevice {
 
 /// A new store: in memory, or in the PostgreSQL database that `MESSAGING_TEST_POSTGRES` names.
 #[expect(clippy::disallowed_methods, reason = "the test run chooses the back end")]
-pub(crate) fn empty_store(layout: &messaging_store::Layout, records: &[(&str, &str)]) -> Store {
+pub(crate) fn empty_store(
+    layout: &messaging_store::StoreLayout,
+    records: &[(&str, &str)],
+) -> SqlStore {
     static SHARDS: std::sync::atomic::AtomicU32 = std::sync::atomic::AtomicU32::new(0);
     let Ok(url) = std::env::var("MESSAGING_TEST_POSTGRES") else {
-        return Store::memory(layout, records).unwrap();
+        return SqlStore::memory(layout, records).unwrap();
     };
     let shard = format!(
         "{}-{}",
@@ -126,7 +129,7 @@ pub(crate) fn empty_store(layout: &messaging_store::Layout, records: &[(&str, &s
     );
     let database =
         messaging_postgres::PostgresConfig::new(&url, shard.parse().unwrap(), None).unwrap();
-    Store::over(Box::new(database.lease(Some((layout, records))).unwrap()), layout).unwrap()
+    SqlStore::over(Box::new(database.lease(Some((layout, records))).unwrap()), layout).unwrap()
 }
 
 impl RelayEngineFixture {
@@ -143,14 +146,14 @@ impl RelayEngineFixture {
         Self::over(store, config, START)
     }
 
-    fn over(store: Store, config: RelayEngineConfig, now: Now) -> Self {
+    fn over(store: SqlStore, config: RelayEngineConfig, now: Now) -> Self {
         let engine = RelayEngine::load(config, store.view(), now).unwrap();
         Self::around(engine, store, now)
     }
 
-    fn around(engine: RelayEngine, store: Store, now: Now) -> Self {
+    fn around(engine: RelayEngine, store: SqlStore, now: Now) -> Self {
         Self {
-            relay: Loop::new(store, engine, SeededRandom::new(7)),
+            relay: TurnLoop::new(store, engine, SeededRandom::new(7)),
             now,
             rng: SeededRandom::new(8),
             conns: 0,

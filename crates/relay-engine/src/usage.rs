@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use messaging_core::time::Mono;
-use messaging_store::{Effects, StoreError, View};
+use messaging_store::{PendingEffects, StoreError, StoreReader};
 
 use crate::config::RelayLimits;
 use crate::engine::RelayEngine;
@@ -80,7 +80,7 @@ impl LimitWarningTimes {
         &mut self,
         usage: LimitUsage,
         now: Mono,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> bool {
         let fits = usage.fits();
         let is_near = usage.used.saturating_mul(100) >= usage.limit.saturating_mul(NEAR_PERCENT);
@@ -101,7 +101,7 @@ impl RelayEngine {
     /// Returns how full each limit is. A limit for each device gives its fullest device.
     ///
     /// Cost: linear in the devices, and a count of the teams.
-    pub fn usage(&self, rows: &View<'_>) -> Result<Vec<LimitUsage>, StoreError> {
+    pub fn usage(&self, rows: &StoreReader<'_>) -> Result<Vec<LimitUsage>, StoreError> {
         let mut amounts = Vec::from(self.quotas.fullest());
         amounts.push((RelayLimitKind::Connections, self.conns.linked() as u64));
         amounts.push((RelayLimitKind::BufferedBytes, self.conns.buffered() as u64));

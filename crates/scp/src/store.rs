@@ -10,7 +10,10 @@ use messaging_core::ids::{GroupName, Ulid};
 use messaging_core::time::Ms;
 use messaging_runtime::clock::wall;
 use messaging_store::types::ToSql;
-use messaging_store::{Layout, OpenError, Pages, SchemaAt, Store, StoreError, Tx, params};
+use messaging_store::{
+    SchemaVersionLocation, SqlStore, StoreError, StoreLayout, StoreOpenError, StorePageConfig,
+    StoreTx, params,
+};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -27,9 +30,9 @@ type ScpStoreResult<T> = Result<T, StoreError>;
 /// The most rows of the audit log, so that refused calls cannot fill the disk.
 const AUDIT_ROWS: i64 = 200_000;
 
-const LAYOUT: Layout = Layout {
+const LAYOUT: StoreLayout = StoreLayout {
     records: "meta",
-    schema_at: SchemaAt::UserVersion,
+    schema_at: SchemaVersionLocation::UserVersion,
     generation: 1,
     schema: 1,
     min_reader: 1,
@@ -50,19 +53,19 @@ const LAYOUT: Layout = Layout {
         CREATE TABLE audit(id INTEGER PRIMARY KEY, at INTEGER NOT NULL, doc TEXT NOT NULL);",
     growth: &[],
     ignored: &[],
-    pages: Pages::SMALL,
+    pages: StorePageConfig::SMALL,
 };
 
-pub(crate) struct ScpDatabase(Store);
+pub(crate) struct ScpDatabase(SqlStore);
 
 impl ScpDatabase {
-    pub(crate) fn open(path: &Path) -> Result<Self, OpenError> {
-        Store::open(path, &LAYOUT, &[]).map(Self)
+    pub(crate) fn open(path: &Path) -> Result<Self, StoreOpenError> {
+        SqlStore::open(path, &LAYOUT, &[]).map(Self)
     }
 
     pub(crate) fn write<T>(
         &self,
-        act: impl FnOnce(&mut Tx<'_>) -> ScpStoreResult<T>,
+        act: impl FnOnce(&mut StoreTx<'_>) -> ScpStoreResult<T>,
     ) -> ScpStoreResult<T> {
         self.0.write(act)
     }
@@ -289,29 +292,29 @@ fn text(doc: &impl Serialize) -> ScpStoreResult<String> {
     serde_json::to_string(doc).map_err(|_| StoreError::Other)
 }
 
-fn put(tx: &mut Tx<'_>, table: &str, id: &str, doc: &impl Serialize) -> ScpStoreResult<()> {
+fn put(tx: &mut StoreTx<'_>, table: &str, id: &str, doc: &impl Serialize) -> ScpStoreResult<()> {
     let sql = format!("INSERT INTO {table} VALUES (?1, ?2) ON CONFLICT DO UPDATE SET doc = ?2");
     tx.execute(&sql, [id, &text(doc)?]).map(drop)
 }
 
-pub(crate) fn put_endpoint(tx: &mut Tx<'_>, row: &ScpEndpoint) -> ScpStoreResult<()> {
+pub(crate) fn put_endpoint(tx: &mut StoreTx<'_>, row: &ScpEndpoint) -> ScpStoreResult<()> {
     put(tx, "endpoints", &row.id, row)
 }
 
-pub(crate) fn put_grant(tx: &mut Tx<'_>, grant: &ScpEndpointGrant) -> ScpStoreResult<()> {
+pub(crate) fn put_grant(tx: &mut StoreTx<'_>, grant: &ScpEndpointGrant) -> ScpStoreResult<()> {
     put(tx, "grants", &grant.id, grant)
 }
 
-pub(crate) fn put_group(tx: &mut Tx<'_>, group: &ScpGroupRecord) -> ScpStoreResult<()> {
+pub(crate) fn put_group(tx: &mut StoreTx<'_>, group: &ScpGroupRecord) -> ScpStoreResult<()> {
     put(tx, "groups", group.name.as_str(), group)
 }
 
-pub(crate) fn delete_group(tx: &mut Tx<'_>, name: &GroupName) -> ScpStoreResult<()> {
+pub(crate) fn delete_group(tx: &mut StoreTx<'_>, name: &GroupName) -> ScpStoreResult<()> {
     tx.execute("DELETE FROM groups WHERE id = ?1", [name.as_str()]).map(drop)
 }
 
 /// Deletes an endpoint, and the grant that it spent unless that is a spawn.
-pub(crate) fn delete_endpoint(tx: &mut Tx<'_>, id: &str) -> ScpStoreResult<()> {
+pub(crate) fn delete_endpoint(tx: &mut StoreTx<'_>, id: &str) -> ScpStoreResult<()> {
     tx.execute(
         "DELETE FROM grants WHERE doc ->> 'spender' = ?1 AND doc ->> 'steer_key' IS NULL",
         [id],
@@ -319,14 +322,14 @@ pub(crate) fn delete_endpoint(tx: &mut Tx<'_>, id: &str) -> ScpStoreResult<()> {
     tx.execute("DELETE FROM endpoints WHERE id = ?1", [id]).map(drop)
 }
 
-pub(crate) fn put_sent(tx: &mut Tx<'_>, sent: &ScpSentCopy) -> ScpStoreResult<()> {
+pub(crate) fn put_sent(tx: &mut StoreTx<'_>, sent: &ScpSentCopy) -> ScpStoreResult<()> {
     let doc = text(sent)?;
     let ScpSentCopy { envelope, endpoint, id, thread, expires, .. } = sent;
     let row = params![envelope.as_str(), endpoint, id, thread, expires.as_i64(), doc];
     tx.execute("INSERT OR REPLACE INTO sent VALUES (?1, ?2, ?3, ?4, ?5, ?6)", row).map(drop)
 }
 
-pub(crate) fn audit(tx: &mut Tx<'_>, entry: &ScpAuditEntry) -> ScpStoreResult<()> {
+pub(crate) fn audit(tx: &mut StoreTx<'_>, entry: &ScpAuditEntry) -> ScpStoreResult<()> {
     tx.execute(
         "INSERT INTO audit(at, doc) VALUES (?1, ?2)",
         params![entry.at.0.as_i64(), text(entry)?],
@@ -336,7 +339,7 @@ pub(crate) fn audit(tx: &mut Tx<'_>, entry: &ScpAuditEntry) -> ScpStoreResult<()
 
 /// Adds a delivery, unless the endpoint already has one for the same envelope. Returns its `seq`,
 /// and whether it is new.
-pub(crate) fn deliver(tx: &mut Tx<'_>, delivery: &ScpDelivery) -> ScpStoreResult<(i64, bool)> {
+pub(crate) fn deliver(tx: &mut StoreTx<'_>, delivery: &ScpDelivery) -> ScpStoreResult<(i64, bool)> {
     let ScpDelivery { endpoint, envelope, head, expires, .. } = delivery;
     let known = "SELECT seq FROM deliveries WHERE endpoint = ?1 AND envelope = ?2";
     if let Some(seq) = tx.row(known, [endpoint, envelope.as_str()], |row| row.get(0))? {
@@ -370,7 +373,7 @@ pub(crate) enum ScpDeliveryStage {
 /// Records a step for some of an endpoint's deliveries. Returns how many of them did not have that
 /// step yet.
 pub(crate) fn mark(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     endpoint: &str,
     seqs: &[i64],
     mark: ScpDeliveryStage,

@@ -10,16 +10,16 @@ use std::path::Path;
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
-use crate::error::{OpenError, StoreError};
-use crate::layout::Layout;
-use crate::open::{BUSY_TIMEOUT, READ_WRITE, Store, verdict};
+use crate::error::{StoreError, StoreOpenError};
+use crate::layout::StoreLayout;
+use crate::open::{BUSY_TIMEOUT, READ_WRITE, SqlStore, verdict};
 
-impl Store {
+impl SqlStore {
     /// Opens an existing store exclusively, without creating any file beside it. No other process
     /// can read it until it is [shared](Self::share).
     ///
-    /// Errors: as [`Store::open`]. Creating or migrating a store needs disk space.
-    pub fn open_alone(path: &Path, layout: &Layout) -> Result<Self, OpenError> {
+    /// Errors: as [`SqlStore::open`]. Creating or migrating a store needs disk space.
+    pub fn open_alone(path: &Path, layout: &StoreLayout) -> Result<Self, StoreOpenError> {
         let conn = Connection::open_with_flags(path, READ_WRITE)?;
         conn.busy_timeout(BUSY_TIMEOUT)?;
         conn.pragma_update(None, "locking_mode", "exclusive")?;
@@ -40,12 +40,12 @@ impl Store {
         self.alone.is_some()
     }
 
-    /// Tries to reopen an exclusive store as [`Store::open`] does. Returns whether it is now
+    /// Tries to reopen an exclusive store as [`SqlStore::open`] does. Returns whether it is now
     /// shared.
     ///
     /// Errors: the store could be opened in neither mode. It is then unreadable until a later call
     /// succeeds.
-    pub fn share(&mut self, layout: &Layout) -> Result<bool, StoreError> {
+    pub fn share(&mut self, layout: &StoreLayout) -> Result<bool, StoreError> {
         let Some(path) = self.alone.clone() else { return Ok(true) };
         // Close the old connection first, because it holds the file's lock.
         self.conn = Connection::open_in_memory()?;
@@ -59,8 +59,8 @@ impl Store {
             Err(_) => Self::open_alone(&path, layout),
         };
         *self = opened.map_err(|error| match error {
-            OpenError::Failed(error) => error,
-            OpenError::Refused(_) => StoreError::Corrupt,
+            StoreOpenError::Failed(error) => error,
+            StoreOpenError::Refused(_) => StoreError::Corrupt,
         })?;
         Ok(!self.is_alone())
     }
@@ -70,7 +70,7 @@ impl Store {
 mod tests {
     use super::*;
 
-    fn count(store: &Store) -> i64 {
+    fn count(store: &SqlStore) -> i64 {
         store.view().row("SELECT count(*) FROM t", (), |row| row.get(0)).unwrap().unwrap()
     }
 
@@ -78,25 +78,29 @@ mod tests {
     fn it_reads_and_writes_alone_and_is_shared_later_with_everything_in_it() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.db");
-        let add = |store: &Store| store.write(|tx| tx.execute("INSERT INTO t VALUES (1)", ()));
-        add(&Store::open(&path, &Layout::PLAIN, &[]).unwrap()).unwrap();
+        let add = |store: &SqlStore| store.write(|tx| tx.execute("INSERT INTO t VALUES (1)", ()));
+        add(&SqlStore::open(&path, &StoreLayout::PLAIN, &[]).unwrap()).unwrap();
 
-        let mut store = Store::open_alone(&path, &Layout::PLAIN).unwrap();
+        let mut store = SqlStore::open_alone(&path, &StoreLayout::PLAIN).unwrap();
         assert!(store.is_alone() && !folder.path().join("x.db-shm").exists());
         add(&store).unwrap();
         assert_eq!(count(&store), 2);
 
-        assert_eq!(store.share(&Layout::PLAIN), Ok(true));
+        assert_eq!(store.share(&StoreLayout::PLAIN), Ok(true));
         add(&store).unwrap();
-        assert_eq!(count(&Store::open(&path, &Layout::PLAIN, &[]).unwrap()), 3, "others read it");
-        assert_eq!(store.share(&Layout::PLAIN), Ok(true), "there is nothing to do");
+        assert_eq!(
+            count(&SqlStore::open(&path, &StoreLayout::PLAIN, &[]).unwrap()),
+            3,
+            "others read it"
+        );
+        assert_eq!(store.share(&StoreLayout::PLAIN), Ok(true), "there is nothing to do");
     }
 
     #[test]
     fn a_store_that_is_not_there_is_not_made() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.db");
-        assert!(Store::open_alone(&path, &Layout::PLAIN).is_err());
+        assert!(SqlStore::open_alone(&path, &StoreLayout::PLAIN).is_err());
         assert!(!path.exists());
     }
 }

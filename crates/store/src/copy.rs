@@ -6,26 +6,26 @@ use std::path::Path;
 
 use rusqlite::Connection;
 
-use crate::error::{OpenError, StoreError};
-use crate::layout::Layout;
-use crate::open::{BUSY_TIMEOUT, READ_ONLY, READ_WRITE, Store, create_new_private, verdict};
+use crate::error::{StoreError, StoreOpenError};
+use crate::layout::StoreLayout;
+use crate::open::{BUSY_TIMEOUT, READ_ONLY, READ_WRITE, SqlStore, create_new_private, verdict};
 
-impl Store {
+impl SqlStore {
     /// Copies the store at `from` to `to`, which must not exist. The copy is a compacted snapshot,
     /// has mode 0600, and is synced. The SQL statements in `edits` are run on it, and the bytes
     /// that they delete are overwritten.
     ///
     /// The owner can keep writing, and its WAL grows until the copy ends. `stop` is polled to
-    /// cancel the copy. Errors: as [`Store::check`]; [`StoreError::Full`] and [`StoreError::Io`]
+    /// cancel the copy. Errors: as [`SqlStore::check`]; [`StoreError::Full`] and [`StoreError::Io`]
     /// from writing the copy. The caller must then delete the partial file. Cost: reads and writes
     /// the whole store.
     pub fn copy(
         from: &Path,
         to: &Path,
-        layout: &Layout,
+        layout: &StoreLayout,
         edits: &[&str],
         stop: impl Fn() -> bool + Send + 'static,
-    ) -> Result<(), OpenError> {
+    ) -> Result<(), StoreOpenError> {
         let name = to.to_str().ok_or(StoreError::Io)?;
         create_new_private(to)?;
         let mut conn = Connection::open_with_flags(from, READ_ONLY)?;
@@ -42,7 +42,7 @@ impl Store {
 
 /// Changes a copy that no other process has open. The journal is kept in memory, so the old pages
 /// reach no file.
-fn edit(path: &Path, statements: &[&str]) -> Result<(), OpenError> {
+fn edit(path: &Path, statements: &[&str]) -> Result<(), StoreOpenError> {
     let conn = Connection::open_with_flags(path, READ_WRITE)?;
     conn.pragma_update(None, "journal_mode", "memory")?;
     conn.pragma_update(None, "secure_delete", "ON")?;

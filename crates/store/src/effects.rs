@@ -3,11 +3,11 @@
 
 /// The effects of an open transaction, in order. They cannot be performed yet.
 #[derive(Debug)]
-pub struct Effects<T> {
+pub struct PendingEffects<T> {
     list: Vec<T>,
 }
 
-impl<T> Effects<T> {
+impl<T> PendingEffects<T> {
     /// Creates an empty list.
     #[must_use]
     pub fn new() -> Self {
@@ -39,24 +39,24 @@ impl<T> Effects<T> {
         self.list.split_off(at)
     }
 
-    pub(crate) fn release(self) -> Released<T> {
-        Released { list: self.list }
+    pub(crate) fn release(self) -> CommittedEffects<T> {
+        CommittedEffects { list: self.list }
     }
 }
 
-impl<T> Default for Effects<T> {
+impl<T> Default for PendingEffects<T> {
     fn default() -> Self {
         Self::new()
     }
 }
 
-impl<T> Extend<T> for Effects<T> {
+impl<T> Extend<T> for PendingEffects<T> {
     fn extend<I: IntoIterator<Item = T>>(&mut self, effects: I) {
         self.list.extend(effects);
     }
 }
 
-/// Effects whose writes are on disk. Only a [`Loop`](crate::Loop) creates them, after its commit,
+/// Effects whose writes are on disk. Only a [`TurnLoop`](crate::TurnLoop) creates them, after its commit,
 /// and the I/O layer performs no other effects.
 ///
 /// A caller cannot make one:
@@ -65,11 +65,11 @@ impl<T> Extend<T> for Effects<T> {
 /// ```
 #[derive(Debug)]
 #[must_use = "what was promised must be carried out"]
-pub struct Released<T> {
+pub struct CommittedEffects<T> {
     list: Vec<T>,
 }
 
-impl<T> Released<T> {
+impl<T> CommittedEffects<T> {
     /// Returns the number of effects.
     #[must_use]
     pub fn len(&self) -> usize {
@@ -83,7 +83,7 @@ impl<T> Released<T> {
     }
 }
 
-impl<T> IntoIterator for Released<T> {
+impl<T> IntoIterator for CommittedEffects<T> {
     type Item = T;
     type IntoIter = std::vec::IntoIter<T>;
 

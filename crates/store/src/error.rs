@@ -80,7 +80,7 @@ impl From<rusqlite::Error> for StoreError {
 
 /// Why a store was refused as incompatible. The store was left unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum IncompatibleStoreError {
     /// The file is no SQLite database.
     NotADatabase,
     /// It has tables but no generation number, so it was made by a release that predates generation
@@ -94,7 +94,7 @@ pub enum Refusal {
     Record(&'static str),
 }
 
-impl Refusal {
+impl IncompatibleStoreError {
     /// Returns the name used in logs.
     #[must_use]
     pub const fn name(self) -> &'static str {
@@ -108,7 +108,7 @@ impl Refusal {
     }
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for IncompatibleStoreError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NotADatabase => f.write_str("the file is not a database"),
@@ -122,15 +122,15 @@ impl fmt::Display for Refusal {
 
 /// The error from opening a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OpenError {
+pub enum StoreOpenError {
     /// The store is incompatible, and was left unchanged. To fix this, stop the program, move the
     /// file (with its `-wal` and `-shm`) aside and set up again.
-    Refused(Refusal),
+    Refused(IncompatibleStoreError),
     /// It could not be read, created or brought up to date.
     Failed(StoreError),
 }
 
-impl fmt::Display for OpenError {
+impl fmt::Display for StoreOpenError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Refused(refusal) => write!(f, "database refused: {refusal}"),
@@ -139,22 +139,22 @@ impl fmt::Display for OpenError {
     }
 }
 
-impl std::error::Error for OpenError {}
+impl std::error::Error for StoreOpenError {}
 
-impl From<StoreError> for OpenError {
+impl From<StoreError> for StoreOpenError {
     fn from(error: StoreError) -> Self {
         Self::Failed(error)
     }
 }
 
-impl From<rusqlite::Error> for OpenError {
+impl From<rusqlite::Error> for StoreOpenError {
     fn from(error: rusqlite::Error) -> Self {
         Self::Failed(error.into())
     }
 }
 
-impl From<Refusal> for OpenError {
-    fn from(refusal: Refusal) -> Self {
+impl From<IncompatibleStoreError> for StoreOpenError {
+    fn from(refusal: IncompatibleStoreError) -> Self {
         Self::Refused(refusal)
     }
 }

@@ -5,7 +5,7 @@ use crate::error::StoreError;
 
 /// How a chosen step fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum How {
+pub enum StoreFaultMode {
     /// Nothing was written.
     Lost,
     /// The write was applied, but the caller gets an error.
@@ -17,13 +17,13 @@ pub enum How {
 /// The steps `from <= step < until` fail with `error`. A step is one write statement or one commit of a transaction that
 /// wrote, counted from 0 since the plan was set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Fault {
+pub struct InjectedStoreFault {
     /// The first step that fails.
     pub from: u64,
     /// The first step that works again.
     pub until: u64,
     /// How they fail.
-    pub how: How,
+    pub how: StoreFaultMode,
     /// The error that the caller gets.
     pub error: StoreError,
 }
@@ -32,7 +32,7 @@ pub struct Fault {
 /// step.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FaultPlan {
-    faults: Vec<Fault>,
+    faults: Vec<InjectedStoreFault>,
 }
 
 impl FaultPlan {
@@ -44,25 +44,35 @@ impl FaultPlan {
 
     /// One step fails: the `step`th, counted from 0.
     #[must_use]
-    pub fn nth(step: u64, how: How, error: StoreError) -> Self {
-        Self::none().and(Fault { from: step, until: step.saturating_add(1), how, error })
+    pub fn nth(step: u64, how: StoreFaultMode, error: StoreError) -> Self {
+        Self::none().and(InjectedStoreFault {
+            from: step,
+            until: step.saturating_add(1),
+            how,
+            error,
+        })
     }
 
     /// Every step fails from now on, as on a full disk.
     #[must_use]
     pub fn always(error: StoreError) -> Self {
-        Self::none().and(Fault { from: 0, until: u64::MAX, how: How::Lost, error })
+        Self::none().and(InjectedStoreFault {
+            from: 0,
+            until: u64::MAX,
+            how: StoreFaultMode::Lost,
+            error,
+        })
     }
 
     /// Adds a fault to this plan. If two faults cover a step, the first one added applies.
     #[must_use]
-    pub fn and(mut self, fault: Fault) -> Self {
+    pub fn and(mut self, fault: InjectedStoreFault) -> Self {
         self.faults.push(fault);
         self
     }
 
     /// Returns the fault at `step`, if any.
-    pub(crate) fn at(&self, step: u64) -> Option<(How, StoreError)> {
+    pub(crate) fn at(&self, step: u64) -> Option<(StoreFaultMode, StoreError)> {
         self.faults
             .iter()
             .find(|fault| fault.from <= step && step < fault.until)

@@ -9,21 +9,21 @@ use std::path::{Path, PathBuf};
 
 use rusqlite::config::DbConfig;
 
-use crate::error::{OpenError, StoreError};
-use crate::layout::Layout;
-use crate::open::{Store, beside};
-use crate::stat::{Identity, stat};
+use crate::error::{StoreError, StoreOpenError};
+use crate::layout::StoreLayout;
+use crate::open::{SqlStore, beside};
+use crate::stat::{InodeId, stat};
 
 /// A store's path and the identities of its files when it was opened.
 #[derive(Debug)]
 pub(crate) struct FileIdentity {
     path: PathBuf,
-    file: Identity,
-    log: Identity,
+    file: InodeId,
+    log: InodeId,
 }
 
-impl Store {
-    /// Pins the store to its files. From now on a [`Loop`](crate::Loop) commits nothing and returns
+impl SqlStore {
+    /// Pins the store to its files. From now on a [`TurnLoop`](crate::TurnLoop) commits nothing and returns
     /// [`StoreError::Gone`] while the database file or its WAL is missing or replaced.
     ///
     /// Cost: two file system lookups per commit. Does nothing for an in-memory store. Errors: the
@@ -53,7 +53,7 @@ impl Store {
     /// All committed data is restored. Errors: [`StoreError::Gone`] if another file is at the path,
     /// which is left untouched; any error from writing the copy, which leaves the store as it was.
     /// Cost: one copy of the store, if it was gone.
-    pub fn put_back(&mut self, layout: &Layout) -> Result<bool, StoreError> {
+    pub fn put_back(&mut self, layout: &StoreLayout) -> Result<bool, StoreError> {
         let Some(place) = self.place.as_ref().filter(|place| !place.stands()) else {
             return Ok(false);
         };
@@ -75,8 +75,8 @@ impl Store {
 
         let opened = path.parent().map_or(Ok(()), sync).and_then(|()| {
             let mut store = Self::open(&path, layout, &[]).map_err(|error| match error {
-                OpenError::Failed(error) => error,
-                OpenError::Refused(_) => StoreError::Corrupt,
+                StoreOpenError::Failed(error) => error,
+                StoreOpenError::Refused(_) => StoreError::Corrupt,
             })?;
             store.hold_place().map(|()| store)
         });
@@ -105,7 +105,7 @@ impl FileIdentity {
     }
 }
 
-fn identity(path: &Path) -> Option<Identity> {
+fn identity(path: &Path) -> Option<InodeId> {
     stat(path).map(|found| found.identity)
 }
 
@@ -136,19 +136,19 @@ pub(crate) fn sync(path: &Path) -> Result<(), StoreError> {
 #[cfg(unix)]
 mod tests {
     use super::*;
-    use crate::tx::View;
+    use crate::tx::StoreReader;
 
-    fn held(path: &Path) -> Store {
-        let mut store = Store::open(path, &Layout::PLAIN, &[]).unwrap();
+    fn held(path: &Path) -> SqlStore {
+        let mut store = SqlStore::open(path, &StoreLayout::PLAIN, &[]).unwrap();
         store.hold_place().unwrap();
         store
     }
 
-    fn add(store: &Store, n: i64) {
+    fn add(store: &SqlStore, n: i64) {
         store.write(|tx| tx.execute("INSERT INTO t VALUES (?1)", [n])).unwrap();
     }
 
-    fn sum(view: &View<'_>) -> i64 {
+    fn sum(view: &StoreReader<'_>) -> i64 {
         view.row("SELECT SUM(x) FROM t", (), |row| row.get(0)).unwrap().unwrap()
     }
 
@@ -159,7 +159,10 @@ mod tests {
             let path = folder.path().join("x.db");
             let mut store = held(&path);
             add(&store, 1);
-            assert_eq!((store.is_in_place(), store.put_back(&Layout::PLAIN)), (Ok(()), Ok(false)));
+            assert_eq!(
+                (store.is_in_place(), store.put_back(&StoreLayout::PLAIN)),
+                (Ok(()), Ok(false))
+            );
 
             for suffix in gone {
                 fs::remove_file(beside(&path, suffix)).unwrap();
@@ -167,7 +170,7 @@ mod tests {
             // Data committed before the deletion was noticed is not lost either.
             add(&store, 2);
             assert_eq!(store.is_in_place(), Err(StoreError::Gone), "{gone:?}");
-            assert_eq!(store.put_back(&Layout::PLAIN), Ok(true), "{gone:?}");
+            assert_eq!(store.put_back(&StoreLayout::PLAIN), Ok(true), "{gone:?}");
             assert_eq!(store.is_in_place(), Ok(()));
 
             add(&store, 4);
@@ -177,14 +180,14 @@ mod tests {
                 fs::copy(beside(&path, suffix), beside(&copy, suffix)).unwrap();
             }
             assert_eq!(
-                sum(&Store::open(&copy, &Layout::PLAIN, &[]).unwrap().view()),
+                sum(&SqlStore::open(&copy, &StoreLayout::PLAIN, &[]).unwrap().view()),
                 7,
                 "{gone:?}"
             );
 
             drop(store);
             assert_eq!(
-                sum(&Store::open(&path, &Layout::PLAIN, &[]).unwrap().view()),
+                sum(&SqlStore::open(&path, &StoreLayout::PLAIN, &[]).unwrap().view()),
                 7,
                 "{gone:?}"
             );
@@ -199,7 +202,7 @@ mod tests {
         add(&store, 1);
         fs::rename(&path, folder.path().join("aside.db")).unwrap();
         fs::write(&path, "a backup that an operator has just put here").unwrap();
-        assert_eq!(store.put_back(&Layout::PLAIN), Err(StoreError::Gone));
+        assert_eq!(store.put_back(&StoreLayout::PLAIN), Err(StoreError::Gone));
         assert_eq!(fs::read(&path).unwrap(), b"a backup that an operator has just put here");
         assert_eq!(sum(&store.view()), 1);
     }
@@ -212,9 +215,9 @@ mod tests {
         let mut store = held(&inner.join("x.db"));
         add(&store, 1);
         fs::remove_dir_all(&inner).unwrap();
-        assert_eq!(store.put_back(&Layout::PLAIN), Err(StoreError::Io));
+        assert_eq!(store.put_back(&StoreLayout::PLAIN), Err(StoreError::Io));
         fs::create_dir(&inner).unwrap();
-        assert_eq!(store.put_back(&Layout::PLAIN), Ok(true));
+        assert_eq!(store.put_back(&StoreLayout::PLAIN), Ok(true));
         assert_eq!(sum(&store.view()), 1);
     }
 }

@@ -6,11 +6,11 @@
 /// Its metadata records are in a table with the columns `key` and `value`, and always include
 /// `generation` and `min_reader`.
 #[derive(Clone, Copy, Debug)]
-pub struct Layout {
+pub struct StoreLayout {
     /// The table of records (`meta`, `kv`).
     pub records: &'static str,
     /// Where the schema number is stored.
-    pub schema_at: SchemaAt,
+    pub schema_at: SchemaVersionLocation,
     /// The format generation. A store of another generation is incompatible, and is refused.
     pub generation: u32,
     /// The newest schema that this release knows.
@@ -24,19 +24,19 @@ pub struct Layout {
     /// The SQL of schema 1.
     pub baseline: &'static str,
     /// The migrations after schema 1, in order.
-    pub growth: &'static [Growth],
+    pub growth: &'static [SchemaMigration],
     /// Prefixes of tables that are ignored when deciding whether a store is new (`_litestream_`).
     pub ignored: &'static [&'static str],
     /// Page and cache sizes.
-    pub pages: Pages,
+    pub pages: StorePageConfig,
 }
 
 #[cfg(test)]
-impl Layout {
+impl StoreLayout {
     /// A store with a table `t` of one column.
     pub(crate) const PLAIN: Self = Self {
         records: "meta",
-        schema_at: SchemaAt::UserVersion,
+        schema_at: SchemaVersionLocation::UserVersion,
         generation: 1,
         schema: 1,
         min_reader: 1,
@@ -44,13 +44,13 @@ impl Layout {
         baseline: "CREATE TABLE meta(key TEXT PRIMARY KEY, value TEXT NOT NULL); CREATE TABLE t(x);",
         growth: &[],
         ignored: &[],
-        pages: Pages::SMALL,
+        pages: StorePageConfig::SMALL,
     };
 }
 
 /// A store's page, cache and WAL sizes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Pages {
+pub struct StorePageConfig {
     /// The size of a page, bytes, a power of two from 512 to 65,536. A store that exists keeps the size it was made with.
     pub bytes: u32,
     /// Maximum number of cached pages.
@@ -60,14 +60,14 @@ pub struct Pages {
     pub log_bytes: u32,
 }
 
-impl Pages {
+impl StorePageConfig {
     /// General-purpose sizes: 4 KiB pages, a 2 MiB cache and a 4 MiB write-ahead log.
     pub const SMALL: Self = Self { bytes: 4_096, kept: 512, log_bytes: 4 << 20 };
 }
 
 /// Where the schema number is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SchemaAt {
+pub enum SchemaVersionLocation {
     /// In `PRAGMA user_version`.
     UserVersion,
     /// In the record `schema`.
@@ -76,16 +76,16 @@ pub enum SchemaAt {
 
 /// A migration to a later schema. Its steps are additive and idempotent.
 #[derive(Clone, Copy, Debug)]
-pub struct Growth {
+pub struct SchemaMigration {
     /// The schema number after the steps.
     pub schema: u32,
     /// The steps, in order.
-    pub steps: &'static [Step],
+    pub steps: &'static [MigrationStep],
 }
 
 /// One additive, repeatable change.
 #[derive(Clone, Copy, Debug)]
-pub enum Step {
+pub enum MigrationStep {
     /// `CREATE TABLE IF NOT EXISTS` or `CREATE INDEX IF NOT EXISTS`.
     Create(&'static str),
     /// A nullable column, or one with a constant default; added only when it is missing.

@@ -3,15 +3,15 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! A store is SQLite, in a file or in memory, unless it has a [`Remote`] session. This crate knows no table of the protocol;
+//! A store is SQLite, in a file or in memory, unless it has a [`RemoteDbSession`] session. This crate knows no table of the protocol;
 //! the engines own their SQL.
 //!
 //! # Opening
-//! [`Layout`] describes a store. [`Store::open`] opens a matching store, and refuses any other
+//! [`StoreLayout`] describes a store. [`SqlStore::open`] opens a matching store, and refuses any other
 //! without changing it.
 //! # One turn
-//! A [`Machine`] handles inputs inside one transaction ([`Turn`], [`Tx`]). A [`Loop`] commits once
-//! per batch, and only then releases the [`Effects`], as [`Released`].
+//! A [`StateMachine`] handles inputs inside one transaction ([`InputContext`], [`StoreTx`]). A [`TurnLoop`] commits once
+//! per batch, and only then releases the [`PendingEffects`], as [`CommittedEffects`].
 //! # Faults
 //! [`StoreError`] names what failed; a [`FaultPlan`] makes chosen writes and commits fail, for simulations.
 #![forbid(unsafe_code)]
@@ -34,14 +34,19 @@ mod turn;
 mod tx;
 mod wal_reserve;
 
-pub use effects::{Effects, Released};
-pub use error::{OpenError, Refusal, StoreError};
-pub use fault::{Fault, FaultPlan, How};
-pub use layout::{Growth, Layout, Pages, SchemaAt, Step};
-pub use open::Store;
-pub use remote::Remote;
+pub use effects::{CommittedEffects, PendingEffects};
+pub use error::{IncompatibleStoreError, StoreError, StoreOpenError};
+pub use fault::{FaultPlan, InjectedStoreFault, StoreFaultMode};
+pub use layout::{
+    MigrationStep, SchemaMigration, SchemaVersionLocation, StoreLayout, StorePageConfig,
+};
+pub use open::SqlStore;
+pub use remote::RemoteDbSession;
 pub use rusqlite::{Row, params, types};
-pub use salvage::Salvaged;
+pub use salvage::TableSalvageReport;
 pub use size::FileBytes;
-pub use turn::{Batch, Commit, Loop, MAX_BATCH, Machine, Outcome, Settled, Turn};
-pub use tx::{Tx, View};
+pub use turn::{
+    BatchEndContext, BatchMode, BatchOutcome, CommitStats, InputContext, MAX_BATCH, StateMachine,
+    TurnLoop,
+};
+pub use tx::{StoreReader, StoreTx};

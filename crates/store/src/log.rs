@@ -12,9 +12,9 @@ use std::time::Duration;
 use crate::error::StoreError;
 use crate::open::{BUSY_TIMEOUT, beside};
 use crate::stat::stat;
-use crate::tx::View;
+use crate::tx::StoreReader;
 
-impl View<'_> {
+impl StoreReader<'_> {
     /// The size of the log's file, bytes; 0 without one.
     #[must_use]
     pub fn log_bytes(&self) -> u64 {
@@ -44,12 +44,12 @@ mod tests {
     use std::time::Instant;
 
     use super::*;
-    use crate::layout::{Layout, Pages, SchemaAt};
-    use crate::open::Store;
+    use crate::layout::{SchemaVersionLocation, StoreLayout, StorePageConfig};
+    use crate::open::SqlStore;
 
-    const LAYOUT: Layout = Layout {
+    const LAYOUT: StoreLayout = StoreLayout {
         records: "kv",
-        schema_at: SchemaAt::Record,
+        schema_at: SchemaVersionLocation::Record,
         generation: 2,
         schema: 1,
         min_reader: 1,
@@ -58,12 +58,12 @@ mod tests {
             CREATE TABLE mail(seq INTEGER PRIMARY KEY, body BLOB NOT NULL) STRICT;",
         growth: &[],
         ignored: &[],
-        pages: Pages::SMALL,
+        pages: StorePageConfig::SMALL,
     };
     const MIB: u64 = 1 << 20;
 
     /// Writes and deletes `mib` MiB, in many transactions.
-    fn churn(store: &Store, mib: u64) {
+    fn churn(store: &SqlStore, mib: u64) {
         for _ in 0..mib {
             store
                 .write(|tx| {
@@ -78,7 +78,7 @@ mod tests {
     fn the_log_is_bounded_grows_under_a_reader_and_is_emptied_behind_it() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.db");
-        let store = Store::open(&path, &LAYOUT, &[]).unwrap();
+        let store = SqlStore::open(&path, &LAYOUT, &[]).unwrap();
         churn(&store, 120);
         let calm = store.view().log_bytes();
         assert!(calm < 40 * MIB, "{calm}");
@@ -111,7 +111,7 @@ mod tests {
     fn a_log_that_a_reader_made_large_shrinks_by_itself_too() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.db");
-        let store = Store::open(&path, &LAYOUT, &[]).unwrap();
+        let store = SqlStore::open(&path, &LAYOUT, &[]).unwrap();
         let reader = rusqlite::Connection::open(&path).unwrap();
         reader.execute_batch("BEGIN; SELECT count(*) FROM mail").unwrap();
         churn(&store, 100);
@@ -126,7 +126,7 @@ mod tests {
     fn who_follows_the_log_can_bring_the_store_back() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.db");
-        let store = Store::open(&path, &LAYOUT, &[]).unwrap();
+        let store = SqlStore::open(&path, &LAYOUT, &[]).unwrap();
         churn(&store, 3);
 
         let reader = rusqlite::Connection::open(&path).unwrap();
@@ -146,7 +146,7 @@ mod tests {
             followed = log;
         }
 
-        let last = |store: &Store| {
+        let last = |store: &SqlStore| {
             store.view().row("SELECT max(seq), sum(length(body)) FROM mail", (), |row| {
                 Ok((row.get::<_, i64>(0)?, row.get::<_, i64>(1)?))
             })
@@ -156,17 +156,17 @@ mod tests {
         // The host is lost, along with what is written from here on.
         churn(&store, 1);
         std::fs::write(beside(&copy, "-wal"), &followed).unwrap();
-        let back = Store::open(&copy, &LAYOUT, &[]).unwrap();
+        let back = SqlStore::open(&copy, &LAYOUT, &[]).unwrap();
         assert_eq!(last(&back).unwrap(), expected);
 
         back.checkpoint().unwrap();
         drop(back);
-        assert!(Store::is_sound(&copy, &LAYOUT).unwrap());
+        assert!(SqlStore::is_sound(&copy, &LAYOUT).unwrap());
     }
 
     #[test]
     fn a_store_in_memory_has_no_log() {
-        let store = Store::memory(&LAYOUT, &[]).unwrap();
+        let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
         assert_eq!(store.view().log_bytes(), 0);
         assert!(store.view().fold_log().unwrap());
     }

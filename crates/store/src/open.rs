@@ -11,30 +11,34 @@ use rusqlite::config::DbConfig;
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, OpenFlags, OptionalExtension as _};
 
-use crate::error::{OpenError, Refusal, StoreError};
+use crate::error::{IncompatibleStoreError, StoreError, StoreOpenError};
 use crate::file_identity::FileIdentity;
-use crate::layout::{Growth, Layout, SchemaAt, Step};
-use crate::remote::Remote;
-use crate::tx::{Ledger, Tx, View};
+use crate::layout::{MigrationStep, SchemaMigration, SchemaVersionLocation, StoreLayout};
+use crate::remote::RemoteDbSession;
+use crate::tx::{StoreReader, StoreTx, TransactionState};
 
 /// An open store, migrated to this version's schema.
-pub struct Store {
+pub struct SqlStore {
     pub(crate) conn: Connection,
     /// The database server that holds the rows, if any. `conn` is then an empty database.
-    pub(crate) remote: Option<Box<dyn Remote>>,
+    pub(crate) remote: Option<Box<dyn RemoteDbSession>>,
     /// The store's path, while it is open exclusively.
     pub(crate) alone: Option<PathBuf>,
     /// The files that the store is pinned to, if any.
     pub(crate) place: Option<FileIdentity>,
 }
 
-impl Store {
+impl SqlStore {
     /// Opens the store at `path`, or creates it (mode 0600) with the metadata `records` in addition
     /// to the layout's own.
     ///
     /// Uses WAL, `synchronous=FULL`, enforced foreign keys and a busy timeout of 5 s. Errors:
-    /// [`OpenError::Refused`] for an incompatible store, which is left byte-for-byte unchanged.
-    pub fn open(path: &Path, layout: &Layout, records: &[(&str, &str)]) -> Result<Self, OpenError> {
+    /// [`StoreOpenError::Refused`] for an incompatible store, which is left byte-for-byte unchanged.
+    pub fn open(
+        path: &Path,
+        layout: &StoreLayout,
+        records: &[(&str, &str)],
+    ) -> Result<Self, StoreOpenError> {
         create_private(path)?;
         inspect(path, layout)?;
         let conn = Connection::open_with_flags(path, READ_WRITE)?;
@@ -49,16 +53,16 @@ impl Store {
     /// Checks that the store at `path` is compatible, without changing it. A missing store counts
     /// as compatible.
     ///
-    /// Errors: as [`Store::open`].
-    pub fn check(path: &Path, layout: &Layout) -> Result<(), OpenError> {
+    /// Errors: as [`SqlStore::open`].
+    pub fn check(path: &Path, layout: &StoreLayout) -> Result<(), StoreOpenError> {
         if path.exists() { inspect(path, layout) } else { Ok(()) }
     }
 
-    /// Opens a read-only snapshot of the store at `path`. Returns `None` if [`Store::open`] would
+    /// Opens a read-only snapshot of the store at `path`. Returns `None` if [`SqlStore::open`] would
     /// first have to write the baseline, run a migration, or finish an interrupted rollback.
     ///
-    /// Errors: as [`Store::check`].
-    pub fn open_to_read(path: &Path, layout: &Layout) -> Result<Option<Self>, OpenError> {
+    /// Errors: as [`SqlStore::check`].
+    pub fn open_to_read(path: &Path, layout: &StoreLayout) -> Result<Option<Self>, StoreOpenError> {
         let Some(conn) = reading(path)? else { return Ok(None) };
         // Start a transaction, because the owner may write between two statements.
         conn.execute_batch("BEGIN")?;
@@ -69,8 +73,8 @@ impl Store {
     /// Whether the store at `path` passes SQLite's integrity check. Changes nothing. Cost: reads
     /// the whole store.
     ///
-    /// Errors: as [`Store::check`]; [`StoreError::Busy`] for a store that only a writer can read now.
-    pub fn is_sound(path: &Path, layout: &Layout) -> Result<bool, OpenError> {
+    /// Errors: as [`SqlStore::check`]; [`StoreError::Busy`] for a store that only a writer can read now.
+    pub fn is_sound(path: &Path, layout: &StoreLayout) -> Result<bool, StoreOpenError> {
         let conn = reading(path)?.ok_or(StoreError::Busy)?;
         verdict(&conn, layout)?;
         let found: String = conn.query_row("PRAGMA quick_check(1)", (), |row| row.get(0))?;
@@ -78,15 +82,15 @@ impl Store {
     }
 
     /// Creates an in-memory store, which is lost when dropped.
-    pub fn memory(layout: &Layout, records: &[(&str, &str)]) -> Result<Self, OpenError> {
+    pub fn memory(layout: &StoreLayout, records: &[(&str, &str)]) -> Result<Self, StoreOpenError> {
         let conn = Connection::open_in_memory()?;
         set_page_size(&conn, layout)?;
         Self::prepare(conn, layout, records)
     }
 
     /// The committed rows.
-    pub fn view(&self) -> View<'_> {
-        View::new(&self.conn, self.remote())
+    pub fn view(&self) -> StoreReader<'_> {
+        StoreReader::new(&self.conn, self.remote())
     }
 
     /// Returns the tables, columns, indexes and triggers as sorted statements, one per line, for
@@ -117,11 +121,11 @@ impl Store {
     /// Errors: the error from `act` or from the commit. Nothing is written in that case.
     pub fn write<T>(
         &self,
-        act: impl FnOnce(&mut Tx<'_>) -> Result<T, StoreError>,
+        act: impl FnOnce(&mut StoreTx<'_>) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        let mut ledger = Ledger::default();
+        let mut ledger = TransactionState::default();
         ledger.begin_input(true, false);
-        match act(&mut Tx::new(self.view(), &mut ledger)) {
+        match act(&mut StoreTx::new(self.view(), &mut ledger)) {
             Ok(value) => ledger.commit(self.view()).map(|()| value),
             Err(error) => {
                 ledger.abandon(self.view());
@@ -143,8 +147,8 @@ impl Store {
 
     /// A copy in memory of everything that `view` sees, which is a store of `layout`.
     ///
-    /// Errors: as [`Store::open`].
-    pub fn copy_of(view: &View<'_>, layout: &Layout) -> Result<Self, OpenError> {
+    /// Errors: as [`SqlStore::open`].
+    pub fn copy_of(view: &StoreReader<'_>, layout: &StoreLayout) -> Result<Self, StoreOpenError> {
         if view.is_remote() {
             let copy = Self::memory(layout, &[])?;
             return copy.replace_rows(*view, layout).map(|_| copy);
@@ -164,9 +168,9 @@ impl Store {
 
     pub(crate) fn prepare(
         mut conn: Connection,
-        layout: &Layout,
+        layout: &StoreLayout,
         records: &[(&str, &str)],
-    ) -> Result<Self, OpenError> {
+    ) -> Result<Self, StoreOpenError> {
         for (name, value) in [
             ("synchronous", "FULL"),
             // On macOS `fsync` leaves data in the drive's cache. Other systems ignore these two.
@@ -191,20 +195,20 @@ impl Store {
         conn.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
         conn.set_prepared_statement_cache_capacity(CACHED_STATEMENTS);
         match verdict(&conn, layout)? {
-            Verdict::New => found(&mut conn, layout, records)?,
-            Verdict::Ours { schema } => grow(&mut conn, layout, schema)?,
+            StoreOpenState::New => found(&mut conn, layout, records)?,
+            StoreOpenState::Ours { schema } => grow(&mut conn, layout, schema)?,
         }
         Ok(Self { conn, remote: None, alone: None, place: None })
     }
 }
 
 /// Sets a new store's page size. An existing store keeps its own.
-fn set_page_size(conn: &Connection, layout: &Layout) -> Result<(), OpenError> {
+fn set_page_size(conn: &Connection, layout: &StoreLayout) -> Result<(), StoreOpenError> {
     Ok(conn.pragma_update(None, "page_size", layout.pages.bytes)?)
 }
 
 /// Creates an empty, owner-only file unless one exists. SQLite gives its log the same mode.
-fn create_private(path: &Path) -> Result<(), OpenError> {
+fn create_private(path: &Path) -> Result<(), StoreOpenError> {
     match private_options().create_new(true).open(path) {
         Ok(_) => Ok(()),
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
@@ -231,7 +235,7 @@ fn private_options() -> OpenOptions {
 }
 
 /// Checks a store read-only, because a writable connection would checkpoint a foreign store's log.
-fn inspect(path: &Path, layout: &Layout) -> Result<(), OpenError> {
+fn inspect(path: &Path, layout: &StoreLayout) -> Result<(), StoreOpenError> {
     match reading(path)? {
         Some(conn) => verdict(&conn, layout).map(|_| ()),
         // Only a writer can read past an interrupted rollback; what it rolls back was never part of the store.
@@ -241,7 +245,7 @@ fn inspect(path: &Path, layout: &Layout) -> Result<(), OpenError> {
 
 /// Opens a connection that leaves the database and its side files unchanged. Returns `None` after
 /// an interrupted rollback.
-pub(crate) fn reading(path: &Path) -> Result<Option<Connection>, OpenError> {
+pub(crate) fn reading(path: &Path) -> Result<Option<Connection>, StoreOpenError> {
     if beside(path, "-journal").exists() {
         return Ok(None);
     }
@@ -257,12 +261,12 @@ pub(crate) fn reading(path: &Path) -> Result<Option<Connection>, OpenError> {
 }
 
 /// Whether a store is new or an existing compatible one.
-pub(crate) enum Verdict {
+pub(crate) enum StoreOpenState {
     New,
     Ours { schema: u32 },
 }
 
-impl Verdict {
+impl StoreOpenState {
     /// The schema that the store records.
     pub(crate) fn schema(&self) -> Option<u32> {
         match self {
@@ -272,57 +276,62 @@ impl Verdict {
     }
 }
 
-pub(crate) fn verdict(conn: &Connection, layout: &Layout) -> Result<Verdict, OpenError> {
+pub(crate) fn verdict(
+    conn: &Connection,
+    layout: &StoreLayout,
+) -> Result<StoreOpenState, StoreOpenError> {
     let tables = tables(conn, layout)?;
     if tables.is_empty() {
-        return Ok(Verdict::New);
+        return Ok(StoreOpenState::New);
     }
     if !tables.iter().any(|table| table == layout.records) {
-        return Err(Refusal::NoGeneration.into());
+        return Err(IncompatibleStoreError::NoGeneration.into());
     }
     check_records(layout, |key| record(conn, layout, key))?;
     let schema = match layout.schema_at {
-        SchemaAt::UserVersion => {
+        SchemaVersionLocation::UserVersion => {
             Some(conn.pragma_query_value(None, "user_version", |row| row.get::<_, i64>(0))?)
                 .and_then(|schema| u32::try_from(schema).ok())
         }
-        SchemaAt::Record => record_number(conn, layout, "schema")?,
+        SchemaVersionLocation::Record => record_number(conn, layout, "schema")?,
     };
-    Ok(Verdict::Ours { schema: schema.unwrap_or(0) })
+    Ok(StoreOpenState::Ours { schema: schema.unwrap_or(0) })
 }
 
 /// Refuses a store whose metadata records do not match `layout`.
 pub(crate) fn check_records(
-    layout: &Layout,
-    record: impl Fn(&str) -> Result<Option<String>, OpenError>,
-) -> Result<(), OpenError> {
+    layout: &StoreLayout,
+    record: impl Fn(&str) -> Result<Option<String>, StoreOpenError>,
+) -> Result<(), StoreOpenError> {
     let number = |key| record(key).map(|text| text.and_then(|text| text.parse::<u32>().ok()));
     match number("generation")? {
-        None => return Err(Refusal::NoGeneration.into()),
+        None => return Err(IncompatibleStoreError::NoGeneration.into()),
         Some(generation) if generation != layout.generation => {
-            return Err(Refusal::Generation.into());
+            return Err(IncompatibleStoreError::Generation.into());
         }
         Some(_) => {}
     }
     for (name, value) in layout.marks {
         if record(name)?.as_deref() != Some(value) {
-            return Err(Refusal::Record(name).into());
+            return Err(IncompatibleStoreError::Record(name).into());
         }
     }
     match number("min_reader")? {
         Some(least) if least <= layout.schema => Ok(()),
-        _ => Err(Refusal::MinReader.into()),
+        _ => Err(IncompatibleStoreError::MinReader.into()),
     }
 }
 
-fn tables(conn: &Connection, layout: &Layout) -> Result<Vec<String>, OpenError> {
+fn tables(conn: &Connection, layout: &StoreLayout) -> Result<Vec<String>, StoreOpenError> {
     let read = || -> rusqlite::Result<Vec<String>> {
         let mut statement = conn.prepare("SELECT name FROM sqlite_schema WHERE type = 'table'")?;
         let names = statement.query_map((), |row| row.get(0))?;
         names.collect()
     };
     let mut names = read().map_err(|error| match error.sqlite_error_code() {
-        Some(rusqlite::ErrorCode::NotADatabase) => OpenError::Refused(Refusal::NotADatabase),
+        Some(rusqlite::ErrorCode::NotADatabase) => {
+            StoreOpenError::Refused(IncompatibleStoreError::NotADatabase)
+        }
         _ => error.into(),
     })?;
     names.retain(|name| {
@@ -334,7 +343,11 @@ fn tables(conn: &Connection, layout: &Layout) -> Result<Vec<String>, OpenError> 
 
 /// Returns a record's value as text, whatever its stored type. `None` if it is missing or the table
 /// has other columns.
-fn record(conn: &Connection, layout: &Layout, key: &str) -> Result<Option<String>, OpenError> {
+fn record(
+    conn: &Connection,
+    layout: &StoreLayout,
+    key: &str,
+) -> Result<Option<String>, StoreOpenError> {
     let sql = format!("SELECT value FROM \"{}\" WHERE key = ?1", layout.records);
     let Ok(mut statement) = conn.prepare(&sql) else { return Ok(None) };
     let value = statement
@@ -349,11 +362,20 @@ fn record(conn: &Connection, layout: &Layout, key: &str) -> Result<Option<String
     Ok(value.flatten())
 }
 
-fn record_number(conn: &Connection, layout: &Layout, key: &str) -> Result<Option<u32>, OpenError> {
+fn record_number(
+    conn: &Connection,
+    layout: &StoreLayout,
+    key: &str,
+) -> Result<Option<u32>, StoreOpenError> {
     Ok(record(conn, layout, key)?.and_then(|text| text.parse().ok()))
 }
 
-fn set_record(conn: &Connection, layout: &Layout, key: &str, value: &str) -> rusqlite::Result<()> {
+fn set_record(
+    conn: &Connection,
+    layout: &StoreLayout,
+    key: &str,
+    value: &str,
+) -> rusqlite::Result<()> {
     let sql = format!(
         "INSERT INTO \"{}\"(key, value) VALUES (?1, ?2) ON CONFLICT(key) DO UPDATE SET value = excluded.value",
         layout.records
@@ -364,9 +386,9 @@ fn set_record(conn: &Connection, layout: &Layout, key: &str, value: &str) -> rus
 /// Writes the baseline and the records of a new store, and migrates it to the current schema.
 fn found(
     conn: &mut Connection,
-    layout: &Layout,
+    layout: &StoreLayout,
     records: &[(&str, &str)],
-) -> Result<(), OpenError> {
+) -> Result<(), StoreOpenError> {
     let tx = conn.transaction_with_behavior(rusqlite::TransactionBehavior::Immediate)?;
     tx.execute_batch(layout.baseline)?;
     set_record(&tx, layout, "generation", &layout.generation.to_string())?;
@@ -382,7 +404,7 @@ fn found(
 
 /// Runs every migration step that this version knows, repeating any already applied, and raises the
 /// schema number. Never lowers it.
-fn grow(conn: &mut Connection, layout: &Layout, schema: u32) -> Result<(), OpenError> {
+fn grow(conn: &mut Connection, layout: &StoreLayout, schema: u32) -> Result<(), StoreOpenError> {
     if schema >= layout.schema {
         return Ok(());
     }
@@ -393,11 +415,11 @@ fn grow(conn: &mut Connection, layout: &Layout, schema: u32) -> Result<(), OpenE
     Ok(())
 }
 
-fn apply(conn: &Connection, growth: &[Growth]) -> rusqlite::Result<()> {
+fn apply(conn: &Connection, growth: &[SchemaMigration]) -> rusqlite::Result<()> {
     for step in growth.iter().flat_map(|growth| growth.steps) {
         match step {
-            Step::Create(sql) => conn.execute_batch(sql)?,
-            Step::Column { table, name, decl } => {
+            MigrationStep::Create(sql) => conn.execute_batch(sql)?,
+            MigrationStep::Column { table, name, decl } => {
                 if !conn.column_exists(None, *table, *name)? {
                     conn.execute_batch(&format!(
                         "ALTER TABLE \"{table}\" ADD COLUMN {name} {decl}"
@@ -409,10 +431,14 @@ fn apply(conn: &Connection, growth: &[Growth]) -> rusqlite::Result<()> {
     Ok(())
 }
 
-fn set_schema(conn: &Connection, layout: &Layout) -> rusqlite::Result<()> {
+fn set_schema(conn: &Connection, layout: &StoreLayout) -> rusqlite::Result<()> {
     match layout.schema_at {
-        SchemaAt::UserVersion => conn.pragma_update(None, "user_version", layout.schema),
-        SchemaAt::Record => set_record(conn, layout, "schema", &layout.schema.to_string()),
+        SchemaVersionLocation::UserVersion => {
+            conn.pragma_update(None, "user_version", layout.schema)
+        }
+        SchemaVersionLocation::Record => {
+            set_record(conn, layout, "schema", &layout.schema.to_string())
+        }
     }
 }
 

@@ -1,13 +1,13 @@
 //! Tests of opening a store: creation, migration, and refusal without changes.
 
 use super::*;
-use crate::layout::Pages;
+use crate::layout::StorePageConfig;
 use std::collections::BTreeMap;
 use std::fs;
 
-const RELAYLIKE: Layout = Layout {
+const RELAYLIKE: StoreLayout = StoreLayout {
     records: "meta",
-    schema_at: SchemaAt::UserVersion,
+    schema_at: SchemaVersionLocation::UserVersion,
     generation: 2,
     schema: 1,
     min_reader: 1,
@@ -15,35 +15,39 @@ const RELAYLIKE: Layout = Layout {
     baseline: "CREATE TABLE meta(key TEXT PRIMARY KEY, value TEXT NOT NULL); CREATE TABLE things(a INTEGER);",
     growth: &[],
     ignored: &["_litestream_"],
-    pages: Pages::SMALL,
+    pages: StorePageConfig::SMALL,
 };
 
-const GROWN: Layout = Layout {
+const GROWN: StoreLayout = StoreLayout {
     schema: 3,
     growth: &[
-        Growth {
+        SchemaMigration {
             schema: 2,
-            steps: &[Step::Column { table: "things", name: "b", decl: "INTEGER DEFAULT 7" }],
+            steps: &[MigrationStep::Column {
+                table: "things",
+                name: "b",
+                decl: "INTEGER DEFAULT 7",
+            }],
         },
-        Growth {
+        SchemaMigration {
             schema: 3,
-            steps: &[Step::Create("CREATE INDEX IF NOT EXISTS things_b ON things(b)")],
+            steps: &[MigrationStep::Create("CREATE INDEX IF NOT EXISTS things_b ON things(b)")],
         },
     ],
     ..RELAYLIKE
 };
 
-const DAEMONLIKE: Layout = Layout {
+const DAEMONLIKE: StoreLayout = StoreLayout {
     records: "kv",
-    schema_at: SchemaAt::Record,
+    schema_at: SchemaVersionLocation::Record,
     baseline: "CREATE TABLE kv(key TEXT PRIMARY KEY, value TEXT NOT NULL);",
     marks: &[("impl", "rs1")],
     ..RELAYLIKE
 };
 
-struct Folder(tempfile::TempDir);
+struct TempStoreFolder(tempfile::TempDir);
 
-impl Folder {
+impl TempStoreFolder {
     fn new() -> Self {
         Self(tempfile::tempdir().unwrap())
     }
@@ -64,26 +68,26 @@ impl Folder {
             .map(|path| (path.to_string_lossy().into_owned(), fs::read(&path).unwrap()))
             .collect()
     }
-    fn refused(&self, layout: &Layout) -> OpenError {
+    fn refused(&self, layout: &StoreLayout) -> StoreOpenError {
         let before = self.files();
-        let error = Store::open(&self.db(), layout, &[]).map(|_| ()).unwrap_err();
+        let error = SqlStore::open(&self.db(), layout, &[]).map(|_| ()).unwrap_err();
         assert_eq!(self.files(), before, "a refusal changes nothing");
         error
     }
 }
 
-fn number(store: &Store, sql: &str) -> i64 {
+fn number(store: &SqlStore, sql: &str) -> i64 {
     store.view().row(sql, (), |row| row.get(0)).unwrap().unwrap()
 }
 
-fn text(store: &Store, sql: &str) -> String {
+fn text(store: &SqlStore, sql: &str) -> String {
     store.view().row(sql, (), |row| row.get(0)).unwrap().unwrap()
 }
 
 #[test]
 fn a_new_store_gets_the_baseline_and_its_records() {
-    let folder = Folder::new();
-    let store = Store::open(&folder.db(), &RELAYLIKE, &[("relay_id", "ws://x")]).unwrap();
+    let folder = TempStoreFolder::new();
+    let store = SqlStore::open(&folder.db(), &RELAYLIKE, &[("relay_id", "ws://x")]).unwrap();
     assert_eq!(number(&store, "PRAGMA user_version"), 1);
     assert_eq!(text(&store, "PRAGMA journal_mode"), "wal");
     assert_eq!(number(&store, "PRAGMA synchronous"), 2);
@@ -98,15 +102,15 @@ fn a_new_store_gets_the_baseline_and_its_records() {
         assert_eq!(text(&store, &sql), value, "{key}");
     }
     drop(store);
-    Store::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
+    SqlStore::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
 }
 
 #[cfg(unix)]
 #[test]
 fn only_the_owner_reads_a_store_and_its_log() {
     use std::os::unix::fs::PermissionsExt as _;
-    let folder = Folder::new();
-    let store = Store::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
+    let folder = TempStoreFolder::new();
+    let store = SqlStore::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
     store.conn().execute("INSERT INTO things(a) VALUES (1)", ()).unwrap();
     let copy = folder.0.path().join("copy.db");
     store.copy_to(&copy).unwrap();
@@ -119,166 +123,184 @@ fn only_the_owner_reads_a_store_and_its_log() {
     assert_eq!(seen, 4);
     assert!(store.copy_to(&copy).is_err(), "a copy never overwrites");
     drop(store);
-    assert_eq!(number(&Store::open(&copy, &RELAYLIKE, &[]).unwrap(), "SELECT a FROM things"), 1);
+    assert_eq!(number(&SqlStore::open(&copy, &RELAYLIKE, &[]).unwrap(), "SELECT a FROM things"), 1);
 }
 
 #[test]
 fn a_copy_in_memory_is_a_store_of_its_own() {
-    let store = Store::memory(&RELAYLIKE, &[]).unwrap();
+    let store = SqlStore::memory(&RELAYLIKE, &[]).unwrap();
     store.conn().execute("INSERT INTO things(a) VALUES (1)", ()).unwrap();
-    let copy = Store::copy_of(&store.view(), &RELAYLIKE).unwrap();
+    let copy = SqlStore::copy_of(&store.view(), &RELAYLIKE).unwrap();
     store.conn().execute("UPDATE things SET a = 2", ()).unwrap();
     assert_eq!(number(&copy, "SELECT a FROM things"), 1);
-    assert!(Store::copy_of(&store.view(), &DAEMONLIKE).is_err(), "of another layout");
+    assert!(SqlStore::copy_of(&store.view(), &DAEMONLIKE).is_err(), "of another layout");
 }
 
 #[test]
 fn a_daemons_records_stand_in_its_own_table() {
-    let folder = Folder::new();
-    let store = Store::open(&folder.db(), &DAEMONLIKE, &[]).unwrap();
+    let folder = TempStoreFolder::new();
+    let store = SqlStore::open(&folder.db(), &DAEMONLIKE, &[]).unwrap();
     assert_eq!(text(&store, "SELECT value FROM kv WHERE key = 'schema'"), "1");
     assert_eq!(text(&store, "SELECT value FROM kv WHERE key = 'impl'"), "rs1");
     assert_eq!(number(&store, "PRAGMA user_version"), 0);
     drop(store);
-    Store::open(&folder.db(), &DAEMONLIKE, &[]).unwrap();
+    SqlStore::open(&folder.db(), &DAEMONLIKE, &[]).unwrap();
 }
 
 #[test]
 fn stores_of_others_are_refused_and_unchanged() {
     let meta = "CREATE TABLE meta(key TEXT PRIMARY KEY, value TEXT NOT NULL);";
-    let cases: &[(&str, Refusal)] = &[
-        ("CREATE TABLE queue(x)", Refusal::NoGeneration),
-        ("CREATE TABLE meta(other)", Refusal::NoGeneration),
-        (meta, Refusal::NoGeneration),
+    let cases: &[(&str, IncompatibleStoreError)] = &[
+        ("CREATE TABLE queue(x)", IncompatibleStoreError::NoGeneration),
+        ("CREATE TABLE meta(other)", IncompatibleStoreError::NoGeneration),
+        (meta, IncompatibleStoreError::NoGeneration),
         (
             "INSERT INTO meta VALUES ('generation','1'), ('min_reader','1'), ('kind','team')",
-            Refusal::Generation,
+            IncompatibleStoreError::Generation,
         ),
         (
             "INSERT INTO meta VALUES ('generation','x'), ('min_reader','1'), ('kind','team')",
-            Refusal::NoGeneration,
+            IncompatibleStoreError::NoGeneration,
         ),
         (
             "INSERT INTO meta VALUES ('generation','2'), ('min_reader','2'), ('kind','team')",
-            Refusal::MinReader,
+            IncompatibleStoreError::MinReader,
         ),
-        ("INSERT INTO meta VALUES ('generation','2'), ('kind','team')", Refusal::MinReader),
+        (
+            "INSERT INTO meta VALUES ('generation','2'), ('kind','team')",
+            IncompatibleStoreError::MinReader,
+        ),
         (
             "INSERT INTO meta VALUES ('generation','2'), ('min_reader','1'), ('kind','directory')",
-            Refusal::Record("kind"),
+            IncompatibleStoreError::Record("kind"),
         ),
-        ("INSERT INTO meta VALUES ('generation','2'), ('min_reader','1')", Refusal::Record("kind")),
+        (
+            "INSERT INTO meta VALUES ('generation','2'), ('min_reader','1')",
+            IncompatibleStoreError::Record("kind"),
+        ),
     ];
 
     for (sql, expected) in cases {
         for wal in [false, true] {
-            let folder = Folder::new();
+            let folder = TempStoreFolder::new();
             let sql =
                 if sql.starts_with("INSERT") { format!("{meta}{sql}") } else { (*sql).into() };
             let mode =
                 if wal { "PRAGMA journal_mode=wal; PRAGMA wal_autocheckpoint=0;" } else { "" };
             // The connection stays open, so with WAL the rows are in the log alone.
             let other = folder.raw(&format!("{mode}{sql}"));
-            assert_eq!(folder.refused(&RELAYLIKE), OpenError::Refused(*expected), "{sql}");
+            assert_eq!(folder.refused(&RELAYLIKE), StoreOpenError::Refused(*expected), "{sql}");
             drop(other);
-            assert_eq!(folder.refused(&RELAYLIKE), OpenError::Refused(*expected), "{sql}");
+            assert_eq!(folder.refused(&RELAYLIKE), StoreOpenError::Refused(*expected), "{sql}");
         }
     }
 }
 
 #[test]
 fn a_log_left_by_a_killed_owner_is_not_folded_into_a_refused_store() {
-    let from = Folder::new();
-    let to = Folder::new();
+    let from = TempStoreFolder::new();
+    let to = TempStoreFolder::new();
     let other =
         from.raw("PRAGMA journal_mode=wal; PRAGMA wal_autocheckpoint=0; CREATE TABLE queue(x);");
     fs::copy(from.db(), to.db()).unwrap();
     fs::copy(beside(&from.db(), "-wal"), beside(&to.db(), "-wal")).unwrap();
     drop(other);
-    assert_eq!(to.refused(&RELAYLIKE), OpenError::Refused(Refusal::NoGeneration));
+    assert_eq!(
+        to.refused(&RELAYLIKE),
+        StoreOpenError::Refused(IncompatibleStoreError::NoGeneration)
+    );
 }
 
 #[test]
 fn a_file_that_is_no_database_is_refused() {
-    let folder = Folder::new();
+    let folder = TempStoreFolder::new();
     fs::write(folder.db(), vec![b'x'; 5_000]).unwrap();
-    assert_eq!(folder.refused(&RELAYLIKE), OpenError::Refused(Refusal::NotADatabase));
+    assert_eq!(
+        folder.refused(&RELAYLIKE),
+        StoreOpenError::Refused(IncompatibleStoreError::NotADatabase)
+    );
 }
 
 #[test]
 fn tables_of_a_replicator_do_not_make_a_store_old() {
-    let folder = Folder::new();
+    let folder = TempStoreFolder::new();
     folder.raw(
         "CREATE TABLE _litestream_seq(id INTEGER); CREATE TABLE _litestream_lock(id INTEGER);",
     );
-    Store::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
-    Store::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
+    SqlStore::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
+    SqlStore::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
 }
 
 #[test]
 fn an_empty_file_and_a_missing_folder() {
-    let folder = Folder::new();
+    let folder = TempStoreFolder::new();
     fs::write(folder.db(), b"").unwrap();
-    Store::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
+    SqlStore::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
     let nowhere = folder.0.path().join("no/such/folder.db");
-    let error = Store::open(&nowhere, &RELAYLIKE, &[]).map(|_| ()).unwrap_err();
-    assert_eq!(error, OpenError::Failed(StoreError::Io));
+    let error = SqlStore::open(&nowhere, &RELAYLIKE, &[]).map(|_| ()).unwrap_err();
+    assert_eq!(error, StoreOpenError::Failed(StoreError::Io));
 }
 
 #[test]
 fn a_store_grows_in_place_and_an_older_release_still_opens_it() {
-    let folder = Folder::new();
-    let store = Store::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
+    let folder = TempStoreFolder::new();
+    let store = SqlStore::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
     store.conn().execute("INSERT INTO things(a) VALUES (1)", ()).unwrap();
     drop(store);
-    let store = Store::open(&folder.db(), &GROWN, &[]).unwrap();
+    let store = SqlStore::open(&folder.db(), &GROWN, &[]).unwrap();
     assert_eq!(number(&store, "PRAGMA user_version"), 3);
     assert_eq!(number(&store, "SELECT b FROM things"), 7);
     let grown = store.shape().unwrap();
     drop(store);
 
-    let store = Store::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
+    let store = SqlStore::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
     assert_eq!(number(&store, "PRAGMA user_version"), 3, "the schema is never lowered");
     drop(store);
 
     // The migration steps were applied but the schema number was not, as after restoring one table
     // from a backup.
     folder.raw("PRAGMA user_version = 1");
-    let store = Store::open(&folder.db(), &GROWN, &[]).unwrap();
+    let store = SqlStore::open(&folder.db(), &GROWN, &[]).unwrap();
     assert_eq!(store.shape().unwrap(), grown, "steps may run again");
 
-    let fresh = Store::memory(&GROWN, &[]).unwrap();
+    let fresh = SqlStore::memory(&GROWN, &[]).unwrap();
     assert_eq!(fresh.shape().unwrap().lines().count(), grown.lines().count());
     assert_eq!(number(&fresh, "PRAGMA user_version"), 3);
 }
 
 #[test]
 fn a_store_is_read_as_it_was_while_its_owner_writes() {
-    let folder = Folder::new();
+    let folder = TempStoreFolder::new();
     fs::write(folder.db(), "").unwrap();
-    assert!(Store::open_to_read(&folder.db(), &RELAYLIKE).unwrap().is_none(), "it is still empty");
-    let owner = Store::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
+    assert!(
+        SqlStore::open_to_read(&folder.db(), &RELAYLIKE).unwrap().is_none(),
+        "it is still empty"
+    );
+    let owner = SqlStore::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
     let add = || owner.write(|tx| tx.execute("INSERT INTO things VALUES (1)", ())).unwrap();
     add();
-    let reader = Store::open_to_read(&folder.db(), &RELAYLIKE).unwrap().unwrap();
+    let reader = SqlStore::open_to_read(&folder.db(), &RELAYLIKE).unwrap().unwrap();
     add();
     assert_eq!(number(&reader, "SELECT count(*) FROM things"), 1);
     assert!(reader.write(|tx| tx.execute("INSERT INTO things VALUES (1)", ())).is_err());
-    assert!(Store::open_to_read(&folder.db(), &GROWN).unwrap().is_none(), "it has to grow first");
+    assert!(
+        SqlStore::open_to_read(&folder.db(), &GROWN).unwrap().is_none(),
+        "it has to grow first"
+    );
 }
 
 #[test]
 fn a_store_that_another_process_has_open_opens_too() {
-    let folder = Folder::new();
-    let first = Store::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
+    let folder = TempStoreFolder::new();
+    let first = SqlStore::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
     first.conn().execute("INSERT INTO things(a) VALUES (1)", ()).unwrap();
-    let second = Store::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
+    let second = SqlStore::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
     assert_eq!(number(&second, "SELECT a FROM things"), 1);
 }
 
 #[test]
 fn error_kinds_have_names_and_no_text_of_the_statement() {
-    let store = Store::memory(&RELAYLIKE, &[("k", "v")]).unwrap();
+    let store = SqlStore::memory(&RELAYLIKE, &[("k", "v")]).unwrap();
     let constraint = store.conn().execute("INSERT INTO meta VALUES ('k', 'SECRET')", ());
     let error = StoreError::from(constraint.unwrap_err());
     assert_eq!(error, StoreError::Constraint);
@@ -296,10 +318,10 @@ fn error_kinds_have_names_and_no_text_of_the_statement() {
 
 #[test]
 fn a_sound_store_is_told_from_a_damaged_one_without_touching_it() {
-    let folder = Folder::new();
-    drop(Store::open(&folder.db(), &GROWN, &[]).unwrap());
+    let folder = TempStoreFolder::new();
+    drop(SqlStore::open(&folder.db(), &GROWN, &[]).unwrap());
     let before = folder.files();
-    assert_eq!(Store::is_sound(&folder.db(), &GROWN), Ok(true));
+    assert_eq!(SqlStore::is_sound(&folder.db(), &GROWN), Ok(true));
     assert_eq!(folder.files(), before);
     // Overwrite the last page. Keep the first, so that the file is still a database.
     let mut bytes = fs::read(folder.db()).unwrap();
@@ -308,14 +330,14 @@ fn a_sound_store_is_told_from_a_damaged_one_without_touching_it() {
     bytes[page..].fill(0xA5);
     fs::write(folder.db(), bytes).unwrap();
     let damaged = folder.files();
-    assert_ne!(Store::is_sound(&folder.db(), &GROWN), Ok(true));
+    assert_ne!(SqlStore::is_sound(&folder.db(), &GROWN), Ok(true));
     assert_eq!(folder.files(), damaged);
 }
 
 #[test]
 fn a_statement_beside_a_partial_index_is_compiled_once() {
-    let folder = Folder::new();
-    let store = Store::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
+    let folder = TempStoreFolder::new();
+    let store = SqlStore::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
     let conn = store.conn();
     conn.execute_batch("CREATE INDEX things_a ON things(a) WHERE a > 1").unwrap();
     let mut statement = conn.prepare("SELECT count(*) FROM things WHERE a > ?1").unwrap();

@@ -9,21 +9,21 @@
 use rusqlite::types::Value;
 use rusqlite::{Connection, Params, Row, params_from_iter};
 
-use crate::error::{OpenError, StoreError};
-use crate::layout::Layout;
-use crate::open::{Store, check_records};
+use crate::error::{StoreError, StoreOpenError};
+use crate::layout::StoreLayout;
+use crate::open::{SqlStore, check_records};
 
 /// A session with a database server, and the only writer of its tables. Parameters are written `?1`, `?2` and so on.
 ///
 /// A failed statement ends the transaction: every later one fails until `ROLLBACK`.
-pub trait Remote: Send {
+pub trait RemoteDbSession: Send {
     /// Returns the rows of a query.
     fn query(&self, sql: &str, params: Vec<Value>) -> Result<Vec<Vec<Value>>, StoreError>;
 
     /// Runs a write, and returns how many rows it changed.
     fn execute(&self, sql: &str, params: Vec<Value>) -> Result<usize, StoreError>;
 
-    /// Queues a write; see [`Tx::defer`](crate::Tx::defer).
+    /// Queues a write; see [`StoreTx::defer`](crate::StoreTx::defer).
     fn defer(&self, sql: &str, params: Vec<Value>) -> Result<(), StoreError>;
 
     /// Runs `BEGIN IMMEDIATE`, `COMMIT`, `ROLLBACK` or a savepoint command.
@@ -42,11 +42,14 @@ pub trait Remote: Send {
     fn bytes(&self) -> Result<u64, StoreError>;
 }
 
-impl Store {
+impl SqlStore {
     /// Opens a store of `layout` over a session whose tables exist.
     ///
-    /// Errors: as [`Store::open`].
-    pub fn over(remote: Box<dyn Remote>, layout: &Layout) -> Result<Self, OpenError> {
+    /// Errors: as [`SqlStore::open`].
+    pub fn over(
+        remote: Box<dyn RemoteDbSession>,
+        layout: &StoreLayout,
+    ) -> Result<Self, StoreOpenError> {
         let store = Self {
             conn: Connection::open_in_memory()?,
             remote: Some(remote),
@@ -60,7 +63,7 @@ impl Store {
 
     /// Returns the session, if the rows are in a server.
     #[must_use]
-    pub fn remote(&self) -> Option<&dyn Remote> {
+    pub fn remote(&self) -> Option<&dyn RemoteDbSession> {
         self.remote.as_deref()
     }
 }

@@ -9,13 +9,13 @@ use std::path::Path;
 use rusqlite::types::Value;
 use rusqlite::{Connection, params_from_iter};
 
-use crate::error::{OpenError, Refusal, StoreError};
-use crate::layout::Layout;
-use crate::open::{BUSY_TIMEOUT, READ_WRITE, Store, reading, verdict};
+use crate::error::{IncompatibleStoreError, StoreError, StoreOpenError};
+use crate::layout::StoreLayout;
+use crate::open::{BUSY_TIMEOUT, READ_WRITE, SqlStore, reading, verdict};
 
 /// The salvage result for one table.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Salvaged {
+pub struct TableSalvageReport {
     /// The table.
     pub table: String,
     /// Rows that are in the new store.
@@ -24,19 +24,19 @@ pub struct Salvaged {
     pub lost: bool,
 }
 
-impl Store {
+impl SqlStore {
     /// Copies what can be read of the store at `from` into a new one at `to`, which must not exist. `from` is left as it is.
     ///
     /// Tables whose names start with a prefix in `derived` are built from other tables, and stay
-    /// empty. Errors: [`OpenError::Refused`] for an incompatible store, or one with a later schema
+    /// empty. Errors: [`StoreOpenError::Refused`] for an incompatible store, or one with a later schema
     /// whose unknown data this version would lose; [`StoreError::Corrupt`] if nothing at all can be
     /// read. Cost: reads and writes the whole store.
     pub fn salvage(
         from: &Path,
         to: &Path,
-        layout: &Layout,
+        layout: &StoreLayout,
         derived: &[&str],
-    ) -> Result<(Self, Vec<Salvaged>), OpenError> {
+    ) -> Result<(Self, Vec<TableSalvageReport>), StoreOpenError> {
         let old = match reading(from)? {
             Some(conn) => conn,
             None => Connection::open_with_flags(from, READ_WRITE)?,
@@ -44,10 +44,10 @@ impl Store {
         old.busy_timeout(BUSY_TIMEOUT)?;
         match verdict(&old, layout) {
             Ok(found) if found.schema().is_some_and(|schema| schema > layout.schema) => {
-                return Err(Refusal::MinReader.into());
+                return Err(IncompatibleStoreError::MinReader.into());
             }
             // The records that identify the store may themselves be damaged.
-            Ok(_) | Err(OpenError::Failed(_)) => {}
+            Ok(_) | Err(StoreOpenError::Failed(_)) => {}
             Err(refused) => return Err(refused),
         }
         let new = Self::open(to, layout, &[])?;
@@ -57,10 +57,10 @@ impl Store {
                 continue;
             }
             new.conn().execute_batch("BEGIN IMMEDIATE")?;
-            let salvaged = Copy::of(&old, new.conn(), &table)
+            let salvaged = TableSalvager::of(&old, new.conn(), &table)
                 .map(|mut copy| if has_rowid { copy.by_rowid() } else { copy.both_ends() });
             new.conn().execute_batch("COMMIT")?;
-            all.push(salvaged.unwrap_or(Salvaged { table, rows: 0, lost: true }));
+            all.push(salvaged.unwrap_or(TableSalvageReport { table, rows: 0, lost: true }));
         }
         if all.iter().all(|salvaged| salvaged.rows == 0) && all.iter().any(|table| table.lost) {
             return Err(StoreError::Corrupt.into());
@@ -105,7 +105,7 @@ fn copy_sequences(old: &Connection, new: &Connection) {
 }
 
 /// The state of copying one table.
-struct Copy<'a> {
+struct TableSalvager<'a> {
     old: &'a Connection,
     new: &'a Connection,
     table: String,
@@ -117,14 +117,14 @@ struct Copy<'a> {
 }
 
 /// How a read ended.
-enum End {
+enum TableReadOutcome {
     /// The whole range was read.
     Whole,
     /// The read hit damage after this row.
     Broken(Option<i64>),
 }
 
-impl<'a> Copy<'a> {
+impl<'a> TableSalvager<'a> {
     /// Returns `None` if the old store has no such table, or its columns cannot be read.
     fn of(old: &'a Connection, new: &'a Connection, table: &str) -> Option<Self> {
         let theirs = columns(old, table).ok().filter(|columns| !columns.is_empty())?;
@@ -150,18 +150,22 @@ impl<'a> Copy<'a> {
         })
     }
 
-    fn by_rowid(&mut self) -> Salvaged {
+    fn by_rowid(&mut self) -> TableSalvageReport {
         let mut unread = vec![(i64::MIN, i64::MAX)];
         let mut tries = 0;
         while let Some((low, high)) = unread.pop() {
-            let End::Broken(last) = self.read("rowid", low, high, "ASC") else { continue };
+            let TableReadOutcome::Broken(last) = self.read("rowid", low, high, "ASC") else {
+                continue;
+            };
             self.lost = true;
             tries += 1;
             let Some(low) = last.map_or(Some(low), |last| last.checked_add(1)) else { continue };
             if tries > TRIES || low > high {
                 continue;
             }
-            let End::Broken(first) = self.read("rowid", low, high, "DESC") else { continue };
+            let TableReadOutcome::Broken(first) = self.read("rowid", low, high, "DESC") else {
+                continue;
+            };
             let Some(high) = first.map_or(Some(high), |first| first.checked_sub(1)) else {
                 continue;
             };
@@ -173,7 +177,7 @@ impl<'a> Copy<'a> {
         self.done()
     }
 
-    fn both_ends(&mut self) -> Salvaged {
+    fn both_ends(&mut self) -> TableSalvageReport {
         let key = self.key.clone();
         let order = |direction: &str| {
             let key = key.split(", ").map(|name| format!("{name} {direction}")).collect::<Vec<_>>();
@@ -186,18 +190,18 @@ impl<'a> Copy<'a> {
         };
         for sql in [order("ASC"), order("DESC")] {
             match self.run(&sql, &[]) {
-                End::Whole => break,
-                End::Broken(_) => self.lost = true,
+                TableReadOutcome::Whole => break,
+                TableReadOutcome::Broken(_) => self.lost = true,
             }
         }
         self.done()
     }
 
-    fn done(&self) -> Salvaged {
-        Salvaged { table: self.table.clone(), rows: self.rows, lost: self.lost }
+    fn done(&self) -> TableSalvageReport {
+        TableSalvageReport { table: self.table.clone(), rows: self.rows, lost: self.lost }
     }
 
-    fn read(&mut self, key: &str, low: i64, high: i64, direction: &str) -> End {
+    fn read(&mut self, key: &str, low: i64, high: i64, direction: &str) -> TableReadOutcome {
         let sql = format!(
             "SELECT {key}, {} FROM \"{}\" WHERE {key} BETWEEN ?1 AND ?2 ORDER BY {key} {direction}",
             self.columns, self.table
@@ -206,18 +210,20 @@ impl<'a> Copy<'a> {
     }
 
     /// Copies rows until the end or the first that cannot be read.
-    fn run(&mut self, sql: &str, between: &[i64]) -> End {
+    fn run(&mut self, sql: &str, between: &[i64]) -> TableReadOutcome {
         let mut last = None;
-        let Ok(mut statement) = self.old.prepare(sql) else { return End::Broken(last) };
+        let Ok(mut statement) = self.old.prepare(sql) else {
+            return TableReadOutcome::Broken(last);
+        };
         let width = statement.column_count();
         let Ok(mut rows) = statement.query(params_from_iter(between)) else {
-            return End::Broken(last);
+            return TableReadOutcome::Broken(last);
         };
         loop {
             let row = match rows.next() {
                 Ok(Some(row)) => row,
-                Ok(None) => return End::Whole,
-                Err(_) => return End::Broken(last),
+                Ok(None) => return TableReadOutcome::Whole,
+                Err(_) => return TableReadOutcome::Broken(last),
             };
             let key = row.get::<_, i64>(0).ok();
             let values: rusqlite::Result<Vec<Value>> = (1..width).map(|at| row.get(at)).collect();
@@ -247,11 +253,11 @@ const TRIES: usize = 512;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::layout::{Pages, SchemaAt};
+    use crate::layout::{SchemaVersionLocation, StorePageConfig};
 
-    const LAYOUT: Layout = Layout {
+    const LAYOUT: StoreLayout = StoreLayout {
         records: "kv",
-        schema_at: SchemaAt::Record,
+        schema_at: SchemaVersionLocation::Record,
         generation: 2,
         schema: 1,
         min_reader: 1,
@@ -262,13 +268,13 @@ mod tests {
             CREATE VIRTUAL TABLE found USING fts5(text);",
         growth: &[],
         ignored: &[],
-        pages: Pages::SMALL,
+        pages: StorePageConfig::SMALL,
     };
     const PAGE: usize = 4_096;
 
     /// A store with many rows, its file closed.
     fn filled(path: &Path) {
-        let store = Store::open(path, &LAYOUT, &[]).unwrap();
+        let store = SqlStore::open(path, &LAYOUT, &[]).unwrap();
         store
             .conn()
             .execute_batch(
@@ -284,11 +290,12 @@ mod tests {
         store.checkpoint().unwrap();
     }
 
-    fn salvage(folder: &Path) -> (Store, Vec<Salvaged>) {
-        Store::salvage(&folder.join("old.db"), &folder.join("new.db"), &LAYOUT, &["found"]).unwrap()
+    fn salvage(folder: &Path) -> (SqlStore, Vec<TableSalvageReport>) {
+        SqlStore::salvage(&folder.join("old.db"), &folder.join("new.db"), &LAYOUT, &["found"])
+            .unwrap()
     }
 
-    fn count(store: &Store, sql: &str) -> i64 {
+    fn count(store: &SqlStore, sql: &str) -> i64 {
         store.view().row(sql, (), |row| row.get(0)).unwrap().unwrap()
     }
 
@@ -339,11 +346,11 @@ mod tests {
         conn.execute_batch("UPDATE kv SET value = '2' WHERE key = 'schema'").unwrap();
         drop(conn);
         let new = folder.path().join("new.db");
-        let refused = Store::salvage(&old, &new, &LAYOUT, &[]).err().unwrap();
-        assert_eq!(refused, OpenError::Refused(Refusal::MinReader));
+        let refused = SqlStore::salvage(&old, &new, &LAYOUT, &[]).err().unwrap();
+        assert_eq!(refused, StoreOpenError::Refused(IncompatibleStoreError::MinReader));
         assert!(!new.exists());
         std::fs::write(&old, vec![7; 3 * PAGE]).unwrap();
-        let refused = Store::salvage(&old, &new, &LAYOUT, &[]).err().unwrap();
-        assert_eq!(refused, OpenError::Refused(Refusal::NotADatabase));
+        let refused = SqlStore::salvage(&old, &new, &LAYOUT, &[]).err().unwrap();
+        assert_eq!(refused, StoreOpenError::Refused(IncompatibleStoreError::NotADatabase));
     }
 }

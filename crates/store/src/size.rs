@@ -2,7 +2,7 @@
 //! Spec: §7
 
 use crate::error::StoreError;
-use crate::tx::View;
+use crate::tx::StoreReader;
 
 /// The size of the database file without its log, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -13,7 +13,7 @@ pub struct FileBytes {
     pub free: u64,
 }
 
-impl View<'_> {
+impl StoreReader<'_> {
     /// Returns the file's used and free bytes. Cost: reads its first page.
     pub fn file_bytes(&self) -> Result<FileBytes, StoreError> {
         if let Some(server) = self.remote {
@@ -53,12 +53,12 @@ impl View<'_> {
 
 #[cfg(test)]
 mod tests {
-    use crate::layout::Layout;
-    use crate::open::Store;
+    use crate::layout::StoreLayout;
+    use crate::open::SqlStore;
 
     #[test]
     fn what_is_deleted_is_free_until_it_is_filled_again() {
-        let store = Store::memory(&Layout::PLAIN, &[]).unwrap();
+        let store = SqlStore::memory(&StoreLayout::PLAIN, &[]).unwrap();
         let write = |sql: &'static str| store.write(|tx| tx.execute(sql, ())).unwrap();
         write("INSERT INTO t VALUES (randomblob(1000000))");
         let full = store.view().file_bytes().unwrap();
@@ -72,7 +72,7 @@ mod tests {
     fn the_file_shrinks_each_time_and_keeps_its_rows() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("db");
-        let store = Store::open(&path, &Layout::PLAIN, &[]).unwrap();
+        let store = SqlStore::open(&path, &StoreLayout::PLAIN, &[]).unwrap();
         let write = |sql: &'static str| store.write(|tx| tx.execute(sql, ())).unwrap();
         write("INSERT INTO t VALUES ('kept')");
         for _ in 0..2 {

@@ -9,24 +9,27 @@ use std::path::Path;
 
 /// A file's identity and size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Stat {
-    pub(crate) identity: Identity,
+pub(crate) struct StoreFileStat {
+    pub(crate) identity: InodeId,
     pub(crate) bytes: u64,
 }
 
 /// A file's device and inode number, which distinguish it from another file of the same name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Identity(u64, u64);
+pub(crate) struct InodeId(u64, u64);
 
 /// Returns a file's identity and size, or `None` if it is missing or inaccessible.
-pub(crate) fn stat(path: &Path) -> Option<Stat> {
+pub(crate) fn stat(path: &Path) -> Option<StoreFileStat> {
     #[cfg(target_os = "linux")]
     {
         use rustix::fs::{AtFlags, CWD, StatxFlags, makedev, statx};
         // An old kernel or a sandbox may not support `statx`.
         if let Ok(found) = statx(CWD, path, AtFlags::empty(), StatxFlags::INO | StatxFlags::SIZE) {
             let device = makedev(found.stx_dev_major, found.stx_dev_minor);
-            return Some(Stat { identity: Identity(device, found.stx_ino), bytes: found.stx_size });
+            return Some(StoreFileStat {
+                identity: InodeId(device, found.stx_ino),
+                bytes: found.stx_size,
+            });
         }
     }
     portable(path)
@@ -43,17 +46,17 @@ pub(crate) fn free_bytes(path: &Path) -> Option<u64> {
     }
 }
 
-fn portable(path: &Path) -> Option<Stat> {
+fn portable(path: &Path) -> Option<StoreFileStat> {
     let found = std::fs::metadata(path).ok()?;
     #[cfg(unix)]
     let identity = {
         use std::os::unix::fs::MetadataExt as _;
-        Identity(found.dev(), found.ino())
+        InodeId(found.dev(), found.ino())
     };
     // Elsewhere a file that is open cannot be deleted.
     #[cfg(not(unix))]
-    let identity = Identity(0, 0);
-    Some(Stat { identity, bytes: found.len() })
+    let identity = InodeId(0, 0);
+    Some(StoreFileStat { identity, bytes: found.len() })
 }
 
 #[cfg(test)]

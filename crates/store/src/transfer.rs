@@ -4,26 +4,26 @@
 use rusqlite::params_from_iter;
 use rusqlite::types::Value;
 
-use crate::error::{OpenError, StoreError};
-use crate::layout::Layout;
-use crate::open::Store;
-use crate::tx::View;
+use crate::error::{StoreError, StoreOpenError};
+use crate::layout::StoreLayout;
+use crate::open::SqlStore;
+use crate::tx::StoreReader;
 
 /// The number of rows kept in memory at once.
 const PAGE: usize = 200;
 
-type Rows = Vec<Vec<Value>>;
+type TableRows = Vec<Vec<Value>>;
 
-struct Table {
+struct TableDescription {
     name: String,
     /// The columns of the primary key come first.
     columns: Vec<String>,
     keys: usize,
 }
 
-impl Store {
+impl SqlStore {
     /// Whether the store contains nothing but its metadata records.
-    pub fn is_empty(&self, layout: &Layout) -> Result<bool, OpenError> {
+    pub fn is_empty(&self, layout: &StoreLayout) -> Result<bool, StoreOpenError> {
         for table in tables(layout)?.iter().filter(|table| table.name != layout.records) {
             if !table.page(self.view(), None)?.is_empty() {
                 return Ok(false);
@@ -33,7 +33,11 @@ impl Store {
     }
 
     /// Replaces all rows with those of `from`, in one transaction. Returns their number.
-    pub fn replace_rows(&self, from: View<'_>, layout: &Layout) -> Result<usize, OpenError> {
+    pub fn replace_rows(
+        &self,
+        from: StoreReader<'_>,
+        layout: &StoreLayout,
+    ) -> Result<usize, StoreOpenError> {
         let tables = tables(layout)?;
         let mut count = 0;
         self.write(|tx| {
@@ -58,7 +62,11 @@ impl Store {
     }
 
     /// Whether both stores have exactly the same rows.
-    pub fn has_rows_of(&self, other: View<'_>, layout: &Layout) -> Result<bool, OpenError> {
+    pub fn has_rows_of(
+        &self,
+        other: StoreReader<'_>,
+        layout: &StoreLayout,
+    ) -> Result<bool, StoreOpenError> {
         for table in tables(layout)? {
             let mut last: Option<Vec<Value>> = None;
             loop {
@@ -76,9 +84,13 @@ impl Store {
     }
 }
 
-impl Table {
+impl TableDescription {
     /// Returns the rows that follow `after`, in the order of the primary key.
-    fn page(&self, view: View<'_>, after: Option<&[Value]>) -> Result<Rows, StoreError> {
+    fn page(
+        &self,
+        view: StoreReader<'_>,
+        after: Option<&[Value]>,
+    ) -> Result<TableRows, StoreError> {
         let columns = self.columns.join(", ");
         let keys = self.columns[..self.keys].join(", ");
         let filter =
@@ -92,8 +104,8 @@ impl Table {
 }
 
 /// Lists the tables of a layout. Each must have a primary key.
-fn tables(layout: &Layout) -> Result<Vec<Table>, OpenError> {
-    let model = Store::memory(layout, &[])?;
+fn tables(layout: &StoreLayout) -> Result<Vec<TableDescription>, StoreOpenError> {
+    let model = SqlStore::memory(layout, &[])?;
     let names: Vec<String> =
         model
             .view()
@@ -102,7 +114,11 @@ fn tables(layout: &Layout) -> Result<Vec<Table>, OpenError> {
         let sql = "SELECT name, pk > 0 FROM pragma_table_info(?1) ORDER BY pk = 0, pk, cid";
         let columns: Vec<(String, bool)> = model.view().rows(sql, [&name], |row| row.try_into())?;
         let keys = columns.iter().filter(|(_, is_key)| *is_key).count();
-        Ok(Table { name, keys, columns: columns.into_iter().map(|(name, _)| name).collect() })
+        Ok(TableDescription {
+            name,
+            keys,
+            columns: columns.into_iter().map(|(name, _)| name).collect(),
+        })
     };
     names.into_iter().map(describe).collect()
 }

@@ -4,12 +4,12 @@
 use messaging_core::random::Random;
 use messaging_core::time::{Mono, Now};
 
-use crate::effects::{Effects, Released};
+use crate::effects::{CommittedEffects, PendingEffects};
 use crate::error::StoreError;
 use crate::fault::FaultPlan;
-use crate::layout::Layout;
-use crate::open::Store;
-use crate::tx::{Ledger, Tx, View};
+use crate::layout::StoreLayout;
+use crate::open::SqlStore;
+use crate::tx::{StoreReader, StoreTx, TransactionState};
 use crate::wal_reserve::WalReserve;
 
 /// Maximum number of inputs in one transaction.
@@ -17,7 +17,7 @@ pub const MAX_BATCH: usize = 256;
 
 /// How an input is batched with others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Batch {
+pub enum BatchMode {
     /// Writes nothing, and has no effect that depends on a write of the same batch. Its memory
     /// changes and effects are kept, in order, even if the commit fails.
     Free,
@@ -32,8 +32,8 @@ pub enum Batch {
 /// own: the loop provides time, randomness and rows.
 ///
 /// Its memory is a cache of committed rows. A memory change that depends on a write is *staged*,
-/// and applied by [`settle`](Machine::settle).
-pub trait Machine {
+/// and applied by [`settle`](StateMachine::settle).
+pub trait StateMachine {
     /// The input type.
     type In;
     /// The effect type.
@@ -42,14 +42,14 @@ pub trait Machine {
     type Ticket;
 
     /// How an input joins a batch.
-    fn batch(input: &Self::In) -> Batch;
+    fn batch(input: &Self::In) -> BatchMode;
 
     /// Whether the input's writes are undone together when one of them fails, by a savepoint around them.
     ///
     /// A savepoint copies every page that the input touches; a batch's first writing input needs
     /// none. Without a savepoint, an input whose first write fails is still refused alone, since a
     /// failed statement undoes itself. An input that fails after a successful write fails the whole
-    /// batch, unless it reverted that write ([`Tx::undone`]). A full disk or an I/O error ends the
+    /// batch, unless it reverted that write ([`StoreTx::undone`]). A full disk or an I/O error ends the
     /// whole transaction either way.
     fn guarded(_input: &Self::In) -> bool {
         true
@@ -57,101 +57,101 @@ pub trait Machine {
 
     /// Reads in one round trip the rows that a turn's inputs would otherwise read one by one.
     /// Called only for a remote store.
-    fn prefetch(&mut self, _rows: View<'_>, _inputs: &[Self::In]) {}
+    fn prefetch(&mut self, _rows: StoreReader<'_>, _inputs: &[Self::In]) {}
 
-    /// Returns the data that [`refused`](Machine::refused) needs to answer this input.
+    /// Returns the data that [`refused`](StateMachine::refused) needs to answer this input.
     fn ticket(&self, input: &Self::In) -> Self::Ticket;
 
     /// Handles one input. A refusal is an effect; only a failed read or write is an `Err`, and then every write and effect of
     /// this input is undone.
     fn handle(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         input: Self::In,
-        out: &mut Effects<Self::Out>,
+        out: &mut PendingEffects<Self::Out>,
     ) -> Result<(), StoreError>;
 
     /// Handles an input whose writes were undone: drops its staged changes and answers it.
     ///
     /// Called once per input: right after its `handle` failed, or when the whole batch is lost. In
-    /// the latter case it is called in order for each input that is not `Batch::Free` and was not
+    /// the latter case it is called in order for each input that is not `BatchMode::Free` and was not
     /// already refused.
     fn refused(
         &mut self,
         ticket: Self::Ticket,
         error: StoreError,
         now: Now,
-        out: &mut Effects<Self::Out>,
+        out: &mut PendingEffects<Self::Out>,
     );
 
     /// Ends a batch: applies the staged changes, or drops them.
     ///
     /// Effects made here are released with the batch's. After a failure the machine also forgets every cached row that the
     /// batch touched and reads it again: a commit that reports failure may have been applied.
-    fn settle(&mut self, settled: &mut Settled<'_>, out: &mut Effects<Self::Out>);
+    fn settle(&mut self, settled: &mut BatchEndContext<'_>, out: &mut PendingEffects<Self::Out>);
 
     /// Returns when the machine next needs a tick, if no other input arrives first.
     fn deadline(&self) -> Option<Mono>;
 }
 
 /// The context for handling one input.
-pub struct Turn<'a> {
+pub struct InputContext<'a> {
     /// The clocks, read once for the whole turn.
     pub now: Now,
     /// Randomness.
     pub rng: &'a mut dyn Random,
     /// The rows, and the open transaction.
-    pub tx: Tx<'a>,
+    pub tx: StoreTx<'a>,
 }
 
 /// The context for settling a batch.
-pub struct Settled<'a> {
+pub struct BatchEndContext<'a> {
     /// The clocks of the turn.
     pub now: Now,
     /// Randomness.
     pub rng: &'a mut dyn Random,
     /// The committed rows.
-    pub rows: View<'a>,
+    pub rows: StoreReader<'a>,
     /// Whether the batch was committed.
-    pub outcome: Outcome,
+    pub outcome: BatchOutcome,
 }
 
 /// How a batch ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum BatchOutcome {
     /// Its writes, if any, are on disk.
-    Committed(Commit),
+    Committed(CommitStats),
     /// Its writes are treated as lost.
     Failed(StoreError),
 }
 
 /// Statistics of a commit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Commit {
+pub struct CommitStats {
     /// The number of write statements; 0 means that nothing was written or synced.
     pub writes: u64,
     /// Rows that they changed.
     pub changed: u64,
-    /// Time in the commit, ns; 0 without a stopwatch ([`Loop::set_stopwatch`]).
+    /// Time in the commit, ns; 0 without a stopwatch ([`TurnLoop::set_stopwatch`]).
     pub nanos: u64,
 }
 
 /// Drives one machine over one store. It owns both, so no locking is needed.
-pub struct Loop<M> {
+pub struct TurnLoop<M> {
     machine: M,
-    store: Store,
+    store: SqlStore,
     rng: Box<dyn Random + Send>,
-    ledger: Ledger,
+    ledger: TransactionState,
     room: WalReserve,
     stopwatch: Option<fn() -> u64>,
 }
 
-impl<M: Machine> Loop<M> {
+impl<M: StateMachine> TurnLoop<M> {
     /// A loop over an open store, and a machine that was loaded from it.
-    pub fn new(store: Store, machine: M, rng: impl Random + Send + 'static) -> Self {
+    pub fn new(store: SqlStore, machine: M, rng: impl Random + Send + 'static) -> Self {
         let room = WalReserve::of(store.conn());
         let rng = Box::new(rng);
-        let ledger = Ledger::default();
+        let ledger = TransactionState::default();
         Self { machine, store, rng, ledger, room, stopwatch: None }
     }
 
@@ -159,7 +159,11 @@ impl<M: Machine> Loop<M> {
     /// are durable.
     ///
     /// A batch holds at most [`MAX_BATCH`] inputs. Cost: one sync for each batch that wrote.
-    pub fn turn(&mut self, now: Now, inputs: impl IntoIterator<Item = M::In>) -> Released<M::Out> {
+    pub fn turn(
+        &mut self,
+        now: Now,
+        inputs: impl IntoIterator<Item = M::In>,
+    ) -> CommittedEffects<M::Out> {
         if self.store.remote().is_none() {
             return self.run(now, inputs);
         }
@@ -168,19 +172,24 @@ impl<M: Machine> Loop<M> {
         self.run(now, inputs)
     }
 
-    fn run(&mut self, now: Now, inputs: impl IntoIterator<Item = M::In>) -> Released<M::Out> {
-        let mut out = Effects::new();
-        let mut batch = Open { start: 0, inputs: Vec::new() };
+    fn run(
+        &mut self,
+        now: Now,
+        inputs: impl IntoIterator<Item = M::In>,
+    ) -> CommittedEffects<M::Out> {
+        let mut out = PendingEffects::new();
+        let mut batch = OpenBatch { start: 0, inputs: Vec::new() };
         for input in inputs {
             let how = M::batch(&input);
-            if (how == Batch::Alone && !batch.inputs.is_empty()) || batch.inputs.len() >= MAX_BATCH
+            if (how == BatchMode::Alone && !batch.inputs.is_empty())
+                || batch.inputs.len() >= MAX_BATCH
             {
                 self.close(now, &mut batch, &mut out);
             }
             let lost = self.take(now, how, input, &mut batch, &mut out);
             if let Some(error) = lost {
                 self.lose(now, error, &mut batch, &mut out);
-            } else if how == Batch::Alone {
+            } else if how == BatchMode::Alone {
                 self.close(now, &mut batch, &mut out);
             }
         }
@@ -212,27 +221,27 @@ impl<M: Machine> Loop<M> {
     }
 
     /// Returns the machine and the committed rows, for a query that fills its caches.
-    pub fn machine_and_view(&mut self) -> (&mut M, View<'_>) {
+    pub fn machine_and_view(&mut self) -> (&mut M, StoreReader<'_>) {
         (&mut self.machine, self.store.view())
     }
 
     /// The committed rows.
-    pub fn view(&self) -> View<'_> {
+    pub fn view(&self) -> StoreReader<'_> {
         self.store.view()
     }
 
     /// The store.
-    pub fn store(&self) -> &Store {
+    pub fn store(&self) -> &SqlStore {
         &self.store
     }
 
-    /// Lets other processes read a store that had to be opened exclusively; see [`Store::share`].
-    pub fn share(&mut self, layout: &Layout) -> Result<bool, StoreError> {
+    /// Lets other processes read a store that had to be opened exclusively; see [`SqlStore::share`].
+    pub fn share(&mut self, layout: &StoreLayout) -> Result<bool, StoreError> {
         self.store.share(layout)
     }
 
-    /// Rewrites the store's files if they were deleted while open; see [`Store::put_back`].
-    pub fn put_back(&mut self, layout: &Layout) -> Result<bool, StoreError> {
+    /// Rewrites the store's files if they were deleted while open; see [`SqlStore::put_back`].
+    pub fn put_back(&mut self, layout: &StoreLayout) -> Result<bool, StoreError> {
         self.store.put_back(layout)
     }
 
@@ -247,14 +256,14 @@ impl<M: Machine> Loop<M> {
         self.ledger.steps
     }
 
-    /// Sets the monotonic clock, in ns, that times commits ([`Commit::nanos`]).
+    /// Sets the monotonic clock, in ns, that times commits ([`CommitStats::nanos`]).
     pub fn set_stopwatch(&mut self, stopwatch: fn() -> u64) {
         self.stopwatch = Some(stopwatch);
     }
 
     /// Ends the loop and returns the store as the last commit left it. Dropping the machine here is
     /// equivalent to a crash between two turns.
-    pub fn into_store(self) -> Store {
+    pub fn into_store(self) -> SqlStore {
         self.store
     }
 
@@ -262,35 +271,55 @@ impl<M: Machine> Loop<M> {
     fn take(
         &mut self,
         now: Now,
-        how: Batch,
+        how: BatchMode,
         input: M::In,
-        batch: &mut Open<M::Ticket>,
-        out: &mut Effects<M::Out>,
+        batch: &mut OpenBatch<M::Ticket>,
+        out: &mut PendingEffects<M::Out>,
     ) -> Option<StoreError> {
         let ticket = self.machine.ticket(&input);
         let start = out.len();
-        self.ledger.begin_input(how != Batch::Free, M::guarded(&input));
-        let mut turn =
-            Turn { now, rng: &mut *self.rng, tx: Tx::new(self.store.view(), &mut self.ledger) };
+        self.ledger.begin_input(how != BatchMode::Free, M::guarded(&input));
+        let mut turn = InputContext {
+            now,
+            rng: &mut *self.rng,
+            tx: StoreTx::new(self.store.view(), &mut self.ledger),
+        };
         let result = self.machine.handle(&mut turn, input, out);
         let result = result.and_then(|()| self.ledger.end_input(self.store.view()));
         let Err(error) = result else {
-            batch.inputs.push(Input { ticket: Some(ticket), how, effects: out.len() - start });
+            batch.inputs.push(BatchedInput {
+                ticket: Some(ticket),
+                how,
+                effects: out.len() - start,
+            });
             return None;
         };
         out.truncate(start);
         if !self.ledger.undo_input(self.store.view()) {
-            batch.inputs.push(Input { ticket: Some(ticket), how: Batch::Shared, effects: 0 });
+            batch.inputs.push(BatchedInput {
+                ticket: Some(ticket),
+                how: BatchMode::Shared,
+                effects: 0,
+            });
             return Some(error);
         }
         self.machine.refused(ticket, error, now, out);
         // Keep its refusal whether or not the batch commits.
-        batch.inputs.push(Input { ticket: None, how: Batch::Free, effects: out.len() - start });
+        batch.inputs.push(BatchedInput {
+            ticket: None,
+            how: BatchMode::Free,
+            effects: out.len() - start,
+        });
         None
     }
 
     /// Commits the batch and settles it.
-    fn close(&mut self, now: Now, batch: &mut Open<M::Ticket>, out: &mut Effects<M::Out>) {
+    fn close(
+        &mut self,
+        now: Now,
+        batch: &mut OpenBatch<M::Ticket>,
+        out: &mut PendingEffects<M::Out>,
+    ) {
         let before = self.stopwatch.map(|watch| watch());
         let placed = if self.ledger.writes > 0 { self.store.is_in_place() } else { Ok(()) };
         if let Err(error) = placed.and_then(|()| self.ledger.commit(self.store.view())) {
@@ -301,43 +330,45 @@ impl<M: Machine> Loop<M> {
             (Some(before), Some(watch)) if self.ledger.writes > 0 => watch().saturating_sub(before),
             _ => 0,
         };
-        let commit = Commit { writes: self.ledger.writes, changed: self.ledger.changed, nanos };
-        self.settle(now, Outcome::Committed(commit), batch, out);
+        let commit =
+            CommitStats { writes: self.ledger.writes, changed: self.ledger.changed, nanos };
+        self.settle(now, BatchOutcome::Committed(commit), batch, out);
     }
 
-    /// Handles a lost batch: refuses each input in order, except that `Batch::Free` inputs keep
+    /// Handles a lost batch: refuses each input in order, except that `BatchMode::Free` inputs keep
     /// their effects.
     fn lose(
         &mut self,
         now: Now,
         error: StoreError,
-        batch: &mut Open<M::Ticket>,
-        out: &mut Effects<M::Out>,
+        batch: &mut OpenBatch<M::Ticket>,
+        out: &mut PendingEffects<M::Out>,
     ) {
         self.ledger.abandon(self.store.view());
         let mut held = out.split_off(batch.start).into_iter();
         for input in batch.inputs.drain(..) {
             let effects = held.by_ref().take(input.effects);
             match input.ticket {
-                Some(ticket) if input.how != Batch::Free => {
+                Some(ticket) if input.how != BatchMode::Free => {
                     effects.for_each(drop);
                     self.machine.refused(ticket, error, now, out);
                 }
                 _ => out.extend(effects),
             }
         }
-        self.settle(now, Outcome::Failed(error), batch, out);
+        self.settle(now, BatchOutcome::Failed(error), batch, out);
     }
 
     fn settle(
         &mut self,
         now: Now,
-        outcome: Outcome,
-        batch: &mut Open<M::Ticket>,
-        out: &mut Effects<M::Out>,
+        outcome: BatchOutcome,
+        batch: &mut OpenBatch<M::Ticket>,
+        out: &mut PendingEffects<M::Out>,
     ) {
         self.ledger.reset();
-        let mut settled = Settled { now, rng: &mut *self.rng, rows: self.store.view(), outcome };
+        let mut settled =
+            BatchEndContext { now, rng: &mut *self.rng, rows: self.store.view(), outcome };
         self.machine.settle(&mut settled, out);
         batch.inputs.clear();
         batch.start = out.len();
@@ -345,14 +376,14 @@ impl<M: Machine> Loop<M> {
 }
 
 /// The batch that is open: where its effects begin, and its inputs.
-struct Open<T> {
+struct OpenBatch<T> {
     start: usize,
-    inputs: Vec<Input<T>>,
+    inputs: Vec<BatchedInput<T>>,
 }
 
-struct Input<T> {
+struct BatchedInput<T> {
     ticket: Option<T>,
-    how: Batch,
+    how: BatchMode,
     /// How many effects it made.
     effects: usize,
 }

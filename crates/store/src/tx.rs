@@ -7,18 +7,18 @@ use std::ops::Deref;
 use rusqlite::{Connection, Params, Row};
 
 use crate::error::StoreError;
-use crate::fault::{FaultPlan, How};
-use crate::remote::{self, Remote};
+use crate::fault::{FaultPlan, StoreFaultMode};
+use crate::remote::{self, RemoteDbSession};
 
 /// A read handle to a store.
 #[derive(Clone, Copy)]
-pub struct View<'a> {
+pub struct StoreReader<'a> {
     pub(crate) conn: &'a Connection,
-    pub(crate) remote: Option<&'a dyn Remote>,
+    pub(crate) remote: Option<&'a dyn RemoteDbSession>,
 }
 
-impl<'a> View<'a> {
-    pub(crate) fn new(conn: &'a Connection, remote: Option<&'a dyn Remote>) -> Self {
+impl<'a> StoreReader<'a> {
+    pub(crate) fn new(conn: &'a Connection, remote: Option<&'a dyn RemoteDbSession>) -> Self {
         Self { conn, remote }
     }
 
@@ -34,7 +34,7 @@ impl<'a> View<'a> {
     }
 
     fn in_transaction(&self) -> bool {
-        self.remote.map_or_else(|| !self.conn.is_autocommit(), Remote::in_transaction)
+        self.remote.map_or_else(|| !self.conn.is_autocommit(), RemoteDbSession::in_transaction)
     }
 
     pub(crate) fn conn(&self) -> &'a Connection {
@@ -104,13 +104,13 @@ impl<'a> View<'a> {
 ///
 /// The transaction begins with the batch's first write. Each later input that writes gets its own
 /// savepoint, if `Machine::guarded` asks for one.
-pub struct Tx<'a> {
-    view: View<'a>,
-    ledger: &'a mut Ledger,
+pub struct StoreTx<'a> {
+    view: StoreReader<'a>,
+    ledger: &'a mut TransactionState,
 }
 
-impl<'a> Tx<'a> {
-    pub(crate) fn new(view: View<'a>, ledger: &'a mut Ledger) -> Self {
+impl<'a> StoreTx<'a> {
+    pub(crate) fn new(view: StoreReader<'a>, ledger: &'a mut TransactionState) -> Self {
         Self { view, ledger }
     }
 
@@ -132,15 +132,15 @@ impl<'a> Tx<'a> {
     fn write(&mut self, sql: &str, params: impl Params, defers: bool) -> Result<usize, StoreError> {
         self.ledger.before_write(self.view)?;
         let fault = self.ledger.step();
-        if let Some((How::Lost, error)) = fault {
+        if let Some((StoreFaultMode::Lost, error)) = fault {
             return Err(error);
         }
-        if let Some((How::EndsTransaction, error)) = fault {
+        if let Some((StoreFaultMode::EndsTransaction, error)) = fault {
             run(self.view, "ROLLBACK")?;
             return Err(error);
         }
-        if let Some((How::AppliedButReportedLost, error)) = fault
-            && self.ledger.undo == Undo::Nothing
+        if let Some((StoreFaultMode::AppliedButReportedLost, error)) = fault
+            && self.ledger.undo == RollbackMode::Nothing
         {
             // Nothing could undo an unguarded write, so skip it. A statement that really fails
             // undoes itself.
@@ -154,7 +154,7 @@ impl<'a> Tx<'a> {
             }
             Some(server) => server.execute(sql, remote::values(conn, sql, params)?)?,
         };
-        if let Some((How::AppliedButReportedLost, error)) = fault {
+        if let Some((StoreFaultMode::AppliedButReportedLost, error)) = fault {
             return Err(error);
         }
         self.ledger.wrote(changed);
@@ -175,31 +175,31 @@ impl<'a> Tx<'a> {
         Ok(self.view.conn.pragma_update(None, "secure_delete", on)?)
     }
 
-    /// The row id of the last row inserted by [`Tx::execute`].
+    /// The row id of the last row inserted by [`StoreTx::execute`].
     #[must_use]
     pub fn last_insert_rowid(&self) -> i64 {
         self.view.conn.last_insert_rowid()
     }
 }
 
-impl<'a> Deref for Tx<'a> {
-    type Target = View<'a>;
+impl<'a> Deref for StoreTx<'a> {
+    type Target = StoreReader<'a>;
 
-    fn deref(&self) -> &View<'a> {
+    fn deref(&self) -> &StoreReader<'a> {
         &self.view
     }
 }
 
 /// The loop's transaction state.
 #[derive(Debug, Default)]
-pub(crate) struct Ledger {
+pub(crate) struct TransactionState {
     pub(crate) faults: FaultPlan,
     pub(crate) steps: u64,
     /// Writes and changed rows of the batch.
     pub(crate) writes: u64,
     pub(crate) changed: u64,
     open: bool,
-    undo: Undo,
+    undo: RollbackMode,
     may_write: bool,
     guarded: bool,
     /// The batch's counters when the present input began.
@@ -208,7 +208,7 @@ pub(crate) struct Ledger {
 
 /// How to undo the current input's writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Undo {
+enum RollbackMode {
     /// The input has not written, or is not guarded.
     #[default]
     Nothing,
@@ -218,7 +218,7 @@ enum Undo {
     Savepoint,
 }
 
-impl Ledger {
+impl TransactionState {
     /// Starts an input. `may_write` is false for a `Batch::Free` input, and `guarded` means that
     /// its writes can be undone.
     pub(crate) fn begin_input(&mut self, may_write: bool, guarded: bool) {
@@ -228,16 +228,16 @@ impl Ledger {
     }
 
     /// Ends an input, adding its writes to the batch.
-    pub(crate) fn end_input(&mut self, view: View<'_>) -> Result<(), StoreError> {
-        if self.undo == Undo::Savepoint {
+    pub(crate) fn end_input(&mut self, view: StoreReader<'_>) -> Result<(), StoreError> {
+        if self.undo == RollbackMode::Savepoint {
             run(view, "RELEASE input")?;
         }
-        self.undo = Undo::Nothing;
+        self.undo = RollbackMode::Nothing;
         Ok(())
     }
 
     /// Undoes the current input's writes. Returns `false` if the whole batch is lost.
-    pub(crate) fn undo_input(&mut self, view: View<'_>) -> bool {
+    pub(crate) fn undo_input(&mut self, view: StoreReader<'_>) -> bool {
         let wrote = self.writes > self.mark.0;
         self.undone();
         if !self.open {
@@ -247,12 +247,12 @@ impl Ledger {
             return false;
         }
         match std::mem::take(&mut self.undo) {
-            Undo::Nothing => !wrote,
-            Undo::Transaction => {
+            RollbackMode::Nothing => !wrote,
+            RollbackMode::Transaction => {
                 self.open = false;
                 run(view, "ROLLBACK").is_ok()
             }
-            Undo::Savepoint => {
+            RollbackMode::Savepoint => {
                 run(view, "ROLLBACK TO input").and_then(|()| run(view, "RELEASE input")).is_ok()
             }
         }
@@ -264,13 +264,15 @@ impl Ledger {
     }
 
     /// Commits the transaction. After an error, none of the batch counts as written.
-    pub(crate) fn commit(&mut self, view: View<'_>) -> Result<(), StoreError> {
+    pub(crate) fn commit(&mut self, view: StoreReader<'_>) -> Result<(), StoreError> {
         if !self.open {
             return Ok(());
         }
         let done = match self.step() {
-            Some((How::Lost | How::EndsTransaction, error)) => Err(error),
-            Some((How::AppliedButReportedLost, error)) => run(view, "COMMIT").and(Err(error)),
+            Some((StoreFaultMode::Lost | StoreFaultMode::EndsTransaction, error)) => Err(error),
+            Some((StoreFaultMode::AppliedButReportedLost, error)) => {
+                run(view, "COMMIT").and(Err(error))
+            }
             None => run(view, "COMMIT"),
         };
         if done.is_err() {
@@ -281,13 +283,13 @@ impl Ledger {
     }
 
     /// Rolls back the transaction.
-    pub(crate) fn abandon(&mut self, view: View<'_>) {
+    pub(crate) fn abandon(&mut self, view: StoreReader<'_>) {
         if view.in_transaction() || view.is_remote() {
             // This can fail only if no transaction is open, which is the goal anyway.
             let _ = run(view, "ROLLBACK");
         }
         self.open = false;
-        self.undo = Undo::Nothing;
+        self.undo = RollbackMode::Nothing;
     }
 
     /// Begins the next batch.
@@ -295,10 +297,10 @@ impl Ledger {
         self.writes = 0;
         self.changed = 0;
         self.open = false;
-        self.undo = Undo::Nothing;
+        self.undo = RollbackMode::Nothing;
     }
 
-    fn before_write(&mut self, view: View<'_>) -> Result<(), StoreError> {
+    fn before_write(&mut self, view: StoreReader<'_>) -> Result<(), StoreError> {
         if !self.may_write {
             return Err(StoreError::Other);
         }
@@ -306,16 +308,16 @@ impl Ledger {
             run(view, "BEGIN IMMEDIATE")?;
             self.open = true;
             if self.guarded {
-                self.undo = Undo::Transaction;
+                self.undo = RollbackMode::Transaction;
             }
-        } else if self.guarded && self.undo == Undo::Nothing {
+        } else if self.guarded && self.undo == RollbackMode::Nothing {
             run(view, "SAVEPOINT input")?;
-            self.undo = Undo::Savepoint;
+            self.undo = RollbackMode::Savepoint;
         }
         Ok(())
     }
 
-    fn step(&mut self) -> Option<(How, StoreError)> {
+    fn step(&mut self) -> Option<(StoreFaultMode, StoreError)> {
         let fault = self.faults.at(self.steps);
         self.steps += 1;
         fault
@@ -327,7 +329,7 @@ impl Ledger {
     }
 }
 
-fn run(view: View<'_>, sql: &str) -> Result<(), StoreError> {
+fn run(view: StoreReader<'_>, sql: &str) -> Result<(), StoreError> {
     if let Some(server) = view.remote {
         return server.control(sql);
     }
@@ -340,8 +342,8 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::layout::Layout;
-    use crate::open::Store;
+    use crate::layout::StoreLayout;
+    use crate::open::SqlStore;
 
     proptest! {
         /// Each input is a number of writes, and whether it fails after them.
@@ -349,14 +351,14 @@ mod tests {
         fn a_guarded_input_is_undone_alone_wherever_it_stands_in_its_batch(
             inputs in prop::collection::vec((0..3_usize, any::<bool>()), 0..5),
         ) {
-            let store = Store::memory(&Layout::PLAIN, &[]).unwrap();
+            let store = SqlStore::memory(&StoreLayout::PLAIN, &[]).unwrap();
             let view = store.view();
-            let mut ledger = Ledger::default();
+            let mut ledger = TransactionState::default();
             let mut kept = Vec::new();
             for (n, (writes, fails)) in (0_i64..).zip(inputs) {
                 ledger.begin_input(true, true);
                 for _ in 0..writes {
-                    Tx::new(view, &mut ledger).execute("INSERT INTO t VALUES (?1)", [n]).unwrap();
+                    StoreTx::new(view, &mut ledger).execute("INSERT INTO t VALUES (?1)", [n]).unwrap();
                 }
                 if fails {
                     prop_assert!(ledger.undo_input(view));

@@ -70,12 +70,12 @@ impl WalReserve {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::layout::Layout;
-    use crate::open::Store;
+    use crate::layout::StoreLayout;
+    use crate::open::SqlStore;
 
     /// Adds rows, preallocating after each. Returns how often the log file grew, and its maximum
     /// length.
-    fn add(store: &Store, room: &mut WalReserve, rows: u32) -> (u32, u64) {
+    fn add(store: &SqlStore, room: &mut WalReserve, rows: u32) -> (u32, u64) {
         let mut grew = 0;
         let mut longest = store.view().log_bytes();
         for _ in 0..rows {
@@ -93,7 +93,7 @@ mod tests {
     fn most_commits_leave_the_logs_file_as_long_as_it_is() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.db");
-        let store = Store::open(&path, &Layout::PLAIN, &[]).unwrap();
+        let store = SqlStore::open(&path, &StoreLayout::PLAIN, &[]).unwrap();
         let mut room = WalReserve::of(store.conn());
         let (grew, _) = add(&store, &mut room, 500);
         assert!((1..4).contains(&grew), "{grew} of 500");
@@ -101,13 +101,13 @@ mod tests {
         assert!(store.view().fold_log().unwrap());
         let (grew, longest) = add(&store, &mut room, 5_000);
         assert!((1..6).contains(&grew), "{grew} of 5,000");
-        assert!(longest < u64::from(Layout::PLAIN.pages.log_bytes) + (1 << 20), "{longest}");
+        assert!(longest < u64::from(StoreLayout::PLAIN.pages.log_bytes) + (1 << 20), "{longest}");
     }
 
     #[test]
     fn the_last_bytes_of_a_disk_are_left_to_others() {
         let folder = tempfile::tempdir().unwrap();
-        let store = Store::open(&folder.path().join("x.db"), &Layout::PLAIN, &[]).unwrap();
+        let store = SqlStore::open(&folder.path().join("x.db"), &StoreLayout::PLAIN, &[]).unwrap();
         let mut room = WalReserve::of(store.conn());
         let ample = AMPLE * room.most;
         for free in [None, Some(0), Some(ample - 1), Some(ample)] {
@@ -122,14 +122,14 @@ mod tests {
     fn a_crash_behind_the_room_loses_nothing() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.db");
-        let store = Store::open(&path, &Layout::PLAIN, &[]).unwrap();
+        let store = SqlStore::open(&path, &StoreLayout::PLAIN, &[]).unwrap();
         add(&store, &mut WalReserve::of(store.conn()), 70);
         let copy = folder.path().join("copy.db");
         for suffix in ["", "-wal"] {
             std::fs::copy(beside(&path, suffix), beside(&copy, suffix)).unwrap();
         }
-        let back = Store::open(&copy, &Layout::PLAIN, &[]).unwrap();
-        let count = |store: &Store| {
+        let back = SqlStore::open(&copy, &StoreLayout::PLAIN, &[]).unwrap();
+        let count = |store: &SqlStore| {
             store.view().row("SELECT count(*) FROM t", (), |row| row.get::<_, i64>(0)).unwrap()
         };
         assert_eq!(count(&back), Some(70));
@@ -139,7 +139,7 @@ mod tests {
 
     #[test]
     fn a_store_in_memory_needs_none() {
-        let store = Store::memory(&Layout::PLAIN, &[]).unwrap();
+        let store = SqlStore::memory(&StoreLayout::PLAIN, &[]).unwrap();
         WalReserve::of(store.conn()).make();
     }
 }

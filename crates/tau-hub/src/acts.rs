@@ -5,7 +5,7 @@ use messaging_core::code::Code;
 use messaging_core::peer_text::PeerText;
 use messaging_runtime::clock::wall;
 use messaging_runtime::entropy::SystemRandom;
-use messaging_store::{Tx, View};
+use messaging_store::{StoreReader, StoreTx};
 use messaging_tau::contact::State;
 use messaging_tau::turn::clean_name;
 use messaging_tau::{Address, Content, Id, Kind, Sub};
@@ -177,7 +177,7 @@ pub fn send(
 }
 
 /// Finds an accepted contact. Errors: `request_required`.
-pub(crate) fn accepted(view: &View<'_>, address: &Address) -> Result<Contact, Error> {
+pub(crate) fn accepted(view: &StoreReader<'_>, address: &Address) -> Result<Contact, Error> {
     contacts::get(view, address)?.filter(|contact| contact.state == State::Accepted).ok_or_else(
         || {
             Error::new(Code::RequestRequired, format!("{address} is not an accepted contact")).next(
@@ -187,7 +187,7 @@ pub(crate) fn accepted(view: &View<'_>, address: &Address) -> Result<Contact, Er
     )
 }
 
-fn known(view: &View<'_>, address: &Address) -> Result<Contact, Error> {
+fn known(view: &StoreReader<'_>, address: &Address) -> Result<Contact, Error> {
     let missing = || {
         Error::new(Code::NotFound, format!("{address} is not among your tau contacts"))
             .next("see `messaging tau contacts`.")
@@ -196,7 +196,7 @@ fn known(view: &View<'_>, address: &Address) -> Result<Contact, Error> {
 }
 
 /// Drops the queued envelopes and the queued work for an address.
-fn cut_off(tx: &mut Tx<'_>, address: &Address) -> Result<(), Error> {
+fn cut_off(tx: &mut StoreTx<'_>, address: &Address) -> Result<(), Error> {
     outbox::clear(tx, address)?;
     Ok(work::clear(tx, address)?)
 }

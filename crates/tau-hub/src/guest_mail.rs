@@ -4,7 +4,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::time::Ms;
-use messaging_store::Tx;
+use messaging_store::StoreTx;
 use messaging_tau::{Address, Content, Sub, turn};
 
 use crate::outbox::{self, Author};
@@ -32,7 +32,7 @@ pub(crate) struct Letter {
 /// was not sent. `to` is `None` for the guest that sends the hub's own notices.
 pub(crate) fn take(
     node: &Node,
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     to: Option<&Address>,
     letter: &Letter,
     now: Ms,
@@ -62,7 +62,7 @@ pub(crate) fn take(
 /// Queues a letter for a contact. All checks run before the first write.
 fn send(
     node: &Node,
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     address: &Address,
     letter: &Letter,
     now: Ms,

@@ -9,7 +9,7 @@ use messaging_egress::TlsTrustStore;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::files;
 use messaging_runtime::variables::variable;
-use messaging_store::{Store, StoreError, Tx, View};
+use messaging_store::{SqlStore, StoreError, StoreReader, StoreTx};
 use messaging_tau::{Address, Identity};
 
 use crate::settings::Settings;
@@ -38,7 +38,7 @@ pub struct Variables {
 /// One tau, as this process has opened it.
 pub struct Node {
     folder: PathBuf,
-    store: Store,
+    store: SqlStore,
     pub(crate) variables: Variables,
     pub(crate) trust: TlsTrustStore,
     /// Whether to refuse to send text that contains a credential.
@@ -71,7 +71,7 @@ impl Node {
         files::create_private_folders(&folder).map_err(|why| Error::file(&folder, why))?;
         let path = folder.join(DATABASE);
         let store =
-            Store::open(&path, &store::LAYOUT, &[]).map_err(|why| Error::file(&path, why))?;
+            SqlStore::open(&path, &store::LAYOUT, &[]).map_err(|why| Error::file(&path, why))?;
         Ok(Self {
             folder,
             store,
@@ -220,14 +220,14 @@ impl Node {
         self.folder.join(name)
     }
 
-    pub(crate) fn view(&self) -> View<'_> {
+    pub(crate) fn view(&self) -> StoreReader<'_> {
         self.store.view()
     }
 
     /// Runs one transaction, which holds the write lock from its first read. After any error nothing is written.
     pub(crate) fn write<T>(
         &self,
-        act: impl FnOnce(&mut Tx<'_>) -> Result<T, Error>,
+        act: impl FnOnce(&mut StoreTx<'_>) -> Result<T, Error>,
     ) -> Result<T, Error> {
         let mut refusal = None;
         let written = self.store.write(|tx| {

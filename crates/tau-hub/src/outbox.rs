@@ -14,7 +14,7 @@ use messaging_core::time::Ms;
 use messaging_egress::HttpRequestError;
 use messaging_runtime::clock::wall;
 use messaging_runtime::entropy::SystemRandom;
-use messaging_store::Tx;
+use messaging_store::StoreTx;
 use messaging_tau::{
     Address, Content, ENVELOPE_BYTES, Header, Id, Identity, SealedBox, TEXT_CHARS,
 };
@@ -56,7 +56,7 @@ enum Tried {
 /// Errors: `too_large`; `secret_refused`.
 pub(crate) fn queue(
     node: &Node,
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     contact: &Contact,
     (place, content): (Place, Content),
     author: Author,
@@ -108,7 +108,7 @@ pub(crate) fn queue(
 }
 
 /// Drops everything that waits for a contact.
-pub(crate) fn clear(tx: &mut Tx<'_>, address: &Address) -> Result<(), Error> {
+pub(crate) fn clear(tx: &mut StoreTx<'_>, address: &Address) -> Result<(), Error> {
     for (seq, outgoing) in outbox::oldest(tx, address, i64::MAX)? {
         outbox::remove(tx, seq)?;
         log::set_stage(tx, address, &outgoing.place.id, Stage::Rejected)?;
@@ -185,7 +185,7 @@ async fn flush(node: &Node, address: &Address, own: Option<&Id>) -> Result<(), E
 
 /// Records an attempt. Returns whether the next envelope may follow.
 fn settle(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     seq: i64,
     outgoing: Outgoing,
     tried: &Tried,

@@ -5,7 +5,7 @@ use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
 use messaging_runtime::clock::wall;
 use messaging_runtime::log::LogSeverity;
-use messaging_store::{Tx, View};
+use messaging_store::{StoreReader, StoreTx};
 use messaging_tau::contact::{self, State};
 use messaging_tau::turn::clean_name;
 use messaging_tau::{Address, Card, Content, Envelope, Id};
@@ -85,7 +85,7 @@ async fn verify(node: &Node, envelope: &Envelope, state: Option<State>) -> Resul
 /// card was being fetched.
 fn record(
     node: &Node,
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     envelope: &Envelope,
     card: Option<Card>,
     now: Ms,
@@ -166,7 +166,7 @@ fn record(
 /// Queues a message for delivery as mail, and also for an automatic reply if a command is set to
 /// answer it.
 fn route(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     settings: &Settings,
     turn: Turn,
     place: &Place,
@@ -205,7 +205,7 @@ fn route(
 /// Describes the limit, if any, that forbids a command or an agent to answer a message with this
 /// number of `hops`.
 pub(crate) fn limit(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     settings: &Settings,
     address: &Address,
     hops: u64,
@@ -222,7 +222,7 @@ pub(crate) fn limit(
 }
 
 /// Notifies the person, once, that an envelope did not match the stored keys.
-fn key_changed(tx: &mut Tx<'_>, contact: Contact, now: Ms) -> Result<(), Error> {
+fn key_changed(tx: &mut StoreTx<'_>, contact: Contact, now: Ms) -> Result<(), Error> {
     if contact.key_changed {
         return Ok(());
     }

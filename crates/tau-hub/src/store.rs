@@ -8,15 +8,18 @@ pub(crate) mod outbox;
 pub(crate) mod work;
 
 use messaging_core::time::Ms;
-use messaging_store::{Growth, Layout, Pages, SchemaAt, Step, StoreError, Tx, View, params};
+use messaging_store::{
+    MigrationStep, SchemaMigration, SchemaVersionLocation, StoreError, StoreLayout,
+    StorePageConfig, StoreReader, StoreTx, params,
+};
 use messaging_tau::Address;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 /// A row's `data` is its JSON. Other columns repeat what queries select by.
-pub(crate) const LAYOUT: Layout = Layout {
+pub(crate) const LAYOUT: StoreLayout = StoreLayout {
     records: "meta",
-    schema_at: SchemaAt::Record,
+    schema_at: SchemaVersionLocation::Record,
     generation: 1,
     schema: 2,
     min_reader: 1,
@@ -41,16 +44,16 @@ CREATE TABLE counted (address TEXT NOT NULL, what TEXT NOT NULL, at INTEGER NOT 
 ",
     growth: &[SCHEMA_2],
     ignored: &[],
-    pages: Pages::SMALL,
+    pages: StorePageConfig::SMALL,
 };
 
 /// Adds the signed time of each handled envelope, and each sender's cutoff.
-const SCHEMA_2: Growth = Growth {
+const SCHEMA_2: SchemaMigration = SchemaMigration {
     schema: 2,
     steps: &[
-        Step::Column { table: "handled", name: "ts", decl: "INTEGER" },
-        Step::Create("CREATE INDEX IF NOT EXISTS handled_ts ON handled(address, ts)"),
-        Step::Create(
+        MigrationStep::Column { table: "handled", name: "ts", decl: "INTEGER" },
+        MigrationStep::Create("CREATE INDEX IF NOT EXISTS handled_ts ON handled(address, ts)"),
+        MigrationStep::Create(
             "CREATE TABLE IF NOT EXISTS cutoffs (address TEXT PRIMARY KEY, ts INTEGER NOT NULL) STRICT",
         ),
     ],
@@ -68,24 +71,24 @@ pub(crate) enum Counted {
 }
 
 /// Returns this tau's address.
-pub(crate) fn address(view: &View<'_>) -> Result<Option<Address>, StoreError> {
+pub(crate) fn address(view: &StoreReader<'_>) -> Result<Option<Address>, StoreError> {
     let text: Option<String> =
         view.row("SELECT value FROM meta WHERE key = 'address'", (), |row| row.get(0))?;
     text.map(|text| Address::parse(&text).map_err(|_| StoreError::Corrupt)).transpose()
 }
 
-pub(crate) fn set_address(tx: &mut Tx<'_>, address: &Address) -> Result<(), StoreError> {
+pub(crate) fn set_address(tx: &mut StoreTx<'_>, address: &Address) -> Result<(), StoreError> {
     tx.execute("REPLACE INTO meta VALUES ('address', ?1)", [address.as_str()]).map(drop)
 }
 
 /// Returns a number that changes when another process commits.
-pub(crate) fn version(view: &View<'_>) -> Result<Option<i64>, StoreError> {
+pub(crate) fn version(view: &StoreReader<'_>) -> Result<Option<i64>, StoreError> {
     view.row("PRAGMA data_version", (), |row| row.get(0))
 }
 
 /// Counts the answers or new threads sent to a contact in the last hour.
 pub(crate) fn in_last_hour(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     address: &Address,
     what: Counted,
     now: Ms,
@@ -99,7 +102,7 @@ pub(crate) fn in_last_hour(
 }
 
 pub(crate) fn count(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     address: &Address,
     what: Counted,
     now: Ms,
@@ -146,10 +149,13 @@ mod tests {
     fn the_schema_is_as_released() {
         insta::assert_snapshot!(
             "hub_schema_1",
-            messaging_store::Store::memory(&Layout { schema: 1, growth: &[], ..LAYOUT }, &[])
-                .unwrap()
-                .shape()
-                .unwrap()
+            messaging_store::SqlStore::memory(
+                &StoreLayout { schema: 1, growth: &[], ..LAYOUT },
+                &[]
+            )
+            .unwrap()
+            .shape()
+            .unwrap()
         );
     }
 }

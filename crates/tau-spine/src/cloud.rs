@@ -6,7 +6,7 @@ use std::time::Duration;
 use hyper::Method;
 use messaging_egress::{HttpRequestError, connect};
 use messaging_runtime::clock::wall;
-use messaging_store::{View, params};
+use messaging_store::{StoreReader, params};
 use percent_encoding::percent_decode_str;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
@@ -33,7 +33,7 @@ impl Document {
     }
 
     /// Returns a member's JSON text. SQLite keeps its numbers and the order of its keys.
-    pub(crate) fn member(&self, view: &View<'_>, name: &str) -> Option<String> {
+    pub(crate) fn member(&self, view: &StoreReader<'_>, name: &str) -> Option<String> {
         view.row("SELECT ?1 -> ?2", params![self.0, format!("$.{name}")], |row| row.get(0))
             .ok()
             .flatten()
@@ -65,7 +65,7 @@ pub(crate) async fn state(db: &Db, key: &str, request: &mut Request) -> Handled 
     }
     match *request.method() {
         Method::GET => {
-            let read = move |tx: &mut messaging_store::Tx<'_>| {
+            let read = move |tx: &mut messaging_store::StoreTx<'_>| {
                 tx.row("SELECT value, updated_at FROM state WHERE key = ?1", [&key], |row| {
                     let (value, at): (String, i64) = row.try_into()?;
                     Ok(format!(r#"{{"key":"{key}","value":{value},"updated_at":{at}}}"#))

@@ -1,6 +1,6 @@
 //! The rows of the mailbox: queued envelopes, the ids that were seen, and the tau's own card.
 
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use messaging_tau::Key;
 use serde::{Deserialize, Serialize};
 
@@ -32,7 +32,7 @@ pub(crate) enum Arrival {
 /// Checks for a duplicate, the sender's hourly limit and a full mailbox, and stores the envelope if
 /// it passes. Times are Unix seconds.
 pub(crate) fn queue(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     (sender, id): (&str, &str),
     envelope: &str,
     now: i64,
@@ -64,12 +64,16 @@ pub(crate) fn queue(
 }
 
 /// Counts the envelopes that wait.
-pub(crate) fn depth(view: &View<'_>) -> Result<i64, StoreError> {
+pub(crate) fn depth(view: &StoreReader<'_>) -> Result<i64, StoreError> {
     Ok(view.row("SELECT count(*) FROM mailbox", (), |row| row.get(0))?.unwrap_or(0))
 }
 
 /// Lists the oldest envelopes after a `seq`, each as the JSON of an update.
-pub(crate) fn updates(view: &View<'_>, after: i64, limit: i64) -> Result<Vec<String>, StoreError> {
+pub(crate) fn updates(
+    view: &StoreReader<'_>,
+    after: i64,
+    limit: i64,
+) -> Result<Vec<String>, StoreError> {
     let sql = "SELECT seq, received_at, envelope FROM mailbox WHERE seq > ?1 ORDER BY seq LIMIT ?2";
     view.rows(sql, params![after, limit], |row| {
         let (seq, at, envelope): (i64, i64, String) = row.try_into()?;
@@ -78,41 +82,41 @@ pub(crate) fn updates(view: &View<'_>, after: i64, limit: i64) -> Result<Vec<Str
 }
 
 /// Deletes envelopes, and returns how many there were.
-pub(crate) fn ack(tx: &mut Tx<'_>, seqs: &[i64]) -> Result<usize, StoreError> {
+pub(crate) fn ack(tx: &mut StoreTx<'_>, seqs: &[i64]) -> Result<usize, StoreError> {
     seqs.iter().map(|seq| tx.execute("DELETE FROM mailbox WHERE seq = ?1", [seq])).sum()
 }
 
 /// Deletes envelopes after seven days, and seen IDs after one day.
-pub(crate) fn sweep(tx: &mut Tx<'_>, now: i64) -> Result<(), StoreError> {
+pub(crate) fn sweep(tx: &mut StoreTx<'_>, now: i64) -> Result<(), StoreError> {
     tx.execute("DELETE FROM mailbox WHERE received_at < ?1", [now - 7 * DAY])?;
     tx.execute("DELETE FROM seen WHERE at < ?1", [now - DAY]).map(drop)
 }
 
-pub(crate) fn card(view: &View<'_>) -> Result<Option<Published>, StoreError> {
+pub(crate) fn card(view: &StoreReader<'_>) -> Result<Option<Published>, StoreError> {
     let text: Option<String> =
         view.row("SELECT value FROM meta WHERE key = 'card'", (), |row| row.get(0))?;
     text.map(|text| serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)).transpose()
 }
 
-pub(crate) fn publish(tx: &mut Tx<'_>, card: &Published) -> Result<(), StoreError> {
+pub(crate) fn publish(tx: &mut StoreTx<'_>, card: &Published) -> Result<(), StoreError> {
     tx.execute("REPLACE INTO meta VALUES ('card', ?1)", [serde_json::json!(card).to_string()])
         .map(drop)
 }
 
 #[cfg(test)]
 mod tests {
-    use messaging_store::Store;
+    use messaging_store::SqlStore;
 
     use super::*;
     use crate::store::LAYOUT;
 
-    fn arrive(store: &Store, sender: &str, id: i64, now: i64) -> Arrival {
+    fn arrive(store: &SqlStore, sender: &str, id: i64, now: i64) -> Arrival {
         store.write(|tx| queue(tx, (sender, &id.to_string()), "{}", now)).unwrap()
     }
 
     #[test]
     fn a_duplicate_is_known_before_the_hourly_limit_and_that_before_a_full_mailbox() {
-        let store = Store::memory(&LAYOUT, &[]).unwrap();
+        let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
         for id in 0..MAILBOX {
             assert_eq!(
                 arrive(&store, &format!("s{}", id / HOURLY), id, 0),
@@ -132,7 +136,7 @@ mod tests {
 
     #[test]
     fn ids_are_kept_for_a_day_and_envelopes_for_a_week() {
-        let store = Store::memory(&LAYOUT, &[]).unwrap();
+        let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
         let swept = |now| store.write(|tx| sweep(tx, now).and_then(|()| depth(tx))).unwrap();
         arrive(&store, "a", 1, 0);
         assert_eq!((swept(DAY), arrive(&store, "a", 1, DAY)), (1, Arrival::Duplicate));
@@ -144,7 +148,7 @@ mod tests {
     fn the_schema_is_as_released() {
         insta::assert_snapshot!(
             "spine_schema_1",
-            Store::memory(&LAYOUT, &[]).unwrap().shape().unwrap()
+            SqlStore::memory(&LAYOUT, &[]).unwrap().shape().unwrap()
         );
     }
 }

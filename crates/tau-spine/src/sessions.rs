@@ -1,7 +1,7 @@
 //! Cloud mode: `/hub/sessions`, the store of a tau's sessions, their agents, messages and events.
 
 use messaging_runtime::clock::wall;
-use messaging_store::{StoreError, Tx, params};
+use messaging_store::{StoreError, StoreTx, params};
 use serde_json::{Map, Value, json};
 
 use crate::cloud::{Document, decoded, is_name};
@@ -46,7 +46,7 @@ impl From<StoreError> for Stop {
 }
 
 type Done = Result<Reply, Stop>;
-type Handler = fn(&mut Tx<'_>, &Call) -> Done;
+type Handler = fn(&mut StoreTx<'_>, &Call) -> Done;
 
 pub(crate) async fn route(db: &Db, path: Option<&str>, request: &mut Request) -> Handled {
     let parts: Vec<&str> = path.map(|path| path.split('/').collect()).unwrap_or_default();
@@ -107,20 +107,20 @@ fn checked(id: String) -> Result<String, Error> {
 }
 
 impl Call {
-    fn data(&self, tx: &Tx<'_>) -> Result<String, Error> {
+    fn data(&self, tx: &StoreTx<'_>) -> Result<String, Error> {
         self.body.member(tx, "data").ok_or(Error::BadRequest("data is missing"))
     }
 
-    fn parsed<T: serde::de::DeserializeOwned>(&self, tx: &Tx<'_>, name: &str) -> Option<T> {
+    fn parsed<T: serde::de::DeserializeOwned>(&self, tx: &StoreTx<'_>, name: &str) -> Option<T> {
         serde_json::from_str(&self.body.member(tx, name)?).ok()
     }
 
-    fn id(&self, tx: &Tx<'_>, name: &str) -> Result<String, Error> {
+    fn id(&self, tx: &StoreTx<'_>, name: &str) -> Result<String, Error> {
         checked(self.parsed(tx, name).ok_or(BAD_ID)?)
     }
 
     /// Creates a session unless it exists. Returns whether it did.
-    fn insert(&self, tx: &mut Tx<'_>, sid: &str, data: &str) -> Result<usize, StoreError> {
+    fn insert(&self, tx: &mut StoreTx<'_>, sid: &str, data: &str) -> Result<usize, StoreError> {
         tx.execute(
             "INSERT OR IGNORE INTO sessions VALUES (?1, 0, ?2, ?2, '{}', ?3)",
             params![sid, self.now, data],
@@ -128,19 +128,19 @@ impl Call {
     }
 
     /// Creates the path's session with default data, unless it exists.
-    fn ensure(&self, tx: &mut Tx<'_>) -> Result<usize, StoreError> {
+    fn ensure(&self, tx: &mut StoreTx<'_>) -> Result<usize, StoreError> {
         let data = json!({"session_id": self.sid, "session_type": "AGENT", "created_at": self.now, "updated_at": self.now});
         self.insert(tx, &self.sid, &data.to_string())
     }
 
     /// Makes a session the most recently updated. `turn` orders writes within one millisecond.
-    fn touch(&self, tx: &mut Tx<'_>, sid: &str) -> Result<usize, StoreError> {
+    fn touch(&self, tx: &mut StoreTx<'_>, sid: &str) -> Result<usize, StoreError> {
         let sql = "UPDATE sessions SET updated_at = ?2, turn = (SELECT max(turn) + 1 FROM sessions) WHERE sid = ?1";
         tx.execute(sql, params![sid, self.now])
     }
 
     /// Answers an insert that changed `rows` rows.
-    fn created(&self, tx: &mut Tx<'_>, sid: &str, rows: usize) -> Done {
+    fn created(&self, tx: &mut StoreTx<'_>, sid: &str, rows: usize) -> Done {
         if rows == 0 {
             return Err(Error::Code(409, "exists").into());
         }
@@ -149,7 +149,7 @@ impl Call {
     }
 
     /// Answers an update that changed `rows` rows.
-    fn replaced(&self, tx: &mut Tx<'_>, rows: usize) -> Done {
+    fn replaced(&self, tx: &mut StoreTx<'_>, rows: usize) -> Done {
         if rows == 0 {
             return Err(NOT_FOUND.into());
         }
@@ -162,35 +162,35 @@ fn found(data: Option<String>) -> Done {
     Ok(http::raw(200, format!(r#"{{"data":{}}}"#, data.ok_or(NOT_FOUND)?)))
 }
 
-fn list(tx: &mut Tx<'_>, call: &Call) -> Done {
+fn list(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     let sql = "SELECT json_object('session_id', sid, 'created_at', created_at, 'updated_at', updated_at, 'meta', json(meta),
                  'message_count', (SELECT count(*) FROM messages WHERE messages.sid = sessions.sid))
                FROM sessions ORDER BY turn DESC LIMIT ?1";
     Ok(http::list("sessions", &tx.rows(sql, [call.limit], |row| row.get(0))?))
 }
 
-fn create(tx: &mut Tx<'_>, call: &Call) -> Done {
+fn create(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     let sid = call.id(tx, "session_id")?;
     let data = call.data(tx)?;
     let rows = call.insert(tx, &sid, &data)?;
     call.created(tx, &sid, rows)
 }
 
-fn session(tx: &mut Tx<'_>, call: &Call) -> Done {
+fn session(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     found(tx.row("SELECT data FROM sessions WHERE sid = ?1", [&call.sid], |row| row.get(0))?)
 }
 
-fn stored_meta(tx: &Tx<'_>, call: &Call) -> Result<Map<String, Value>, StoreError> {
+fn stored_meta(tx: &StoreTx<'_>, call: &Call) -> Result<Map<String, Value>, StoreError> {
     let text: Option<String> =
         tx.row("SELECT meta FROM sessions WHERE sid = ?1", [&call.sid], |row| row.get(0))?;
     serde_json::from_str(text.as_deref().unwrap_or("{}")).map_err(|_| StoreError::Corrupt)
 }
 
-fn meta(tx: &mut Tx<'_>, call: &Call) -> Done {
+fn meta(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     Ok(http::reply(200, &json!({"meta": stored_meta(tx, call)?})))
 }
 
-fn merge_meta(tx: &mut Tx<'_>, call: &Call) -> Done {
+fn merge_meta(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     let patch: Map<String, Value> =
         call.parsed(tx, "meta").ok_or(Error::BadRequest("meta must be an object"))?;
     let mut merged = stored_meta(tx, call)?;
@@ -204,7 +204,7 @@ fn merge_meta(tx: &mut Tx<'_>, call: &Call) -> Done {
     Ok(http::reply(200, &json!({"meta": merged})))
 }
 
-fn events(tx: &mut Tx<'_>, call: &Call) -> Done {
+fn events(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     Ok(http::list(
         "events",
         &tx.rows("SELECT data FROM events WHERE sid = ?1 ORDER BY seq", [&call.sid], |row| {
@@ -213,7 +213,7 @@ fn events(tx: &mut Tx<'_>, call: &Call) -> Done {
     ))
 }
 
-fn add_event(tx: &mut Tx<'_>, call: &Call) -> Done {
+fn add_event(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     let data = call.data(tx)?;
     call.ensure(tx)?;
     let rows =
@@ -221,7 +221,7 @@ fn add_event(tx: &mut Tx<'_>, call: &Call) -> Done {
     call.created(tx, &call.sid, rows)
 }
 
-fn add_agent(tx: &mut Tx<'_>, call: &Call) -> Done {
+fn add_agent(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     let aid = call.id(tx, "agent_id")?;
     let data = call.data(tx)?;
     tx.row("SELECT 1 FROM sessions WHERE sid = ?1", [&call.sid], |_| Ok(()))?.ok_or(NOT_FOUND)?;
@@ -232,7 +232,7 @@ fn add_agent(tx: &mut Tx<'_>, call: &Call) -> Done {
     call.created(tx, &call.sid, rows)
 }
 
-fn agent(tx: &mut Tx<'_>, call: &Call) -> Done {
+fn agent(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     found(tx.row(
         "SELECT data FROM agents WHERE sid = ?1 AND aid = ?2",
         [&call.sid, &call.aid],
@@ -240,7 +240,7 @@ fn agent(tx: &mut Tx<'_>, call: &Call) -> Done {
     )?)
 }
 
-fn put_agent(tx: &mut Tx<'_>, call: &Call) -> Done {
+fn put_agent(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     let data = call.data(tx)?;
     let rows = tx.execute(
         "UPDATE agents SET data = ?3 WHERE sid = ?1 AND aid = ?2",
@@ -249,7 +249,7 @@ fn put_agent(tx: &mut Tx<'_>, call: &Call) -> Done {
     call.replaced(tx, rows)
 }
 
-fn require_agent(tx: &Tx<'_>, call: &Call) -> Result<(), Stop> {
+fn require_agent(tx: &StoreTx<'_>, call: &Call) -> Result<(), Stop> {
     Ok(tx
         .row(
             "SELECT 1 FROM agents WHERE sid = ?1 AND aid = ?2",
@@ -259,7 +259,7 @@ fn require_agent(tx: &Tx<'_>, call: &Call) -> Result<(), Stop> {
         .ok_or(NOT_FOUND)?)
 }
 
-fn messages(tx: &mut Tx<'_>, call: &Call) -> Done {
+fn messages(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     require_agent(tx, call)?;
     let sql =
         "SELECT data FROM messages WHERE sid = ?1 AND aid = ?2 ORDER BY mid LIMIT ?3 OFFSET ?4";
@@ -269,7 +269,7 @@ fn messages(tx: &mut Tx<'_>, call: &Call) -> Done {
     ))
 }
 
-fn add_message(tx: &mut Tx<'_>, call: &Call) -> Done {
+fn add_message(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     let mid = call.parsed(tx, "message_id").filter(|mid: &i64| *mid >= 0).ok_or(BAD_NUMBER)?;
     let data = call.data(tx)?;
     require_agent(tx, call)?;
@@ -280,12 +280,12 @@ fn add_message(tx: &mut Tx<'_>, call: &Call) -> Done {
     call.created(tx, &call.sid, rows)
 }
 
-fn message(tx: &mut Tx<'_>, call: &Call) -> Done {
+fn message(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     let sql = "SELECT data FROM messages WHERE sid = ?1 AND aid = ?2 AND mid = ?3";
     found(tx.row(sql, params![call.sid, call.aid, call.mid], |row| row.get(0))?)
 }
 
-fn put_message(tx: &mut Tx<'_>, call: &Call) -> Done {
+fn put_message(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     let data = call.data(tx)?;
     let sql = "UPDATE messages SET data = ?4 WHERE sid = ?1 AND aid = ?2 AND mid = ?3";
     let rows = tx.execute(sql, params![call.sid, call.aid, call.mid, data])?;

@@ -4,13 +4,16 @@
 use std::path::Path;
 
 use messaging_runtime::log::{JsonLogger, LogSeverity};
-use messaging_store::{Layout, OpenError, Pages, SchemaAt, Store, StoreError, Tx};
+use messaging_store::{
+    SchemaVersionLocation, SqlStore, StoreError, StoreLayout, StoreOpenError, StorePageConfig,
+    StoreTx,
+};
 use tokio::sync::{mpsc, oneshot};
 
 /// The spine's database. The tables of cloud mode stay empty in local mode.
-pub(crate) const LAYOUT: Layout = Layout {
+pub(crate) const LAYOUT: StoreLayout = StoreLayout {
     records: "meta",
-    schema_at: SchemaAt::Record,
+    schema_at: SchemaVersionLocation::Record,
     generation: 1,
     schema: 1,
     min_reader: 1,
@@ -33,7 +36,7 @@ CREATE INDEX events_session ON events(sid);
 ",
     growth: &[],
     ignored: &["_litestream_"],
-    pages: Pages::SMALL,
+    pages: StorePageConfig::SMALL,
 };
 
 /// The maximum number of jobs per commit, and the queue's capacity.
@@ -41,7 +44,7 @@ const BATCH: usize = 256;
 
 /// Hands a job's result to its caller.
 type Answer = Box<dyn FnOnce()>;
-type Job = Box<dyn FnOnce(&mut Tx<'_>) -> Result<Answer, StoreError> + Send>;
+type Job = Box<dyn FnOnce(&mut StoreTx<'_>) -> Result<Answer, StoreError> + Send>;
 
 enum Order {
     Job(Job),
@@ -56,8 +59,8 @@ pub(crate) struct Db(mpsc::Sender<Order>);
 pub(crate) struct Failed;
 
 impl Db {
-    pub(crate) fn open(path: &Path, log: JsonLogger) -> Result<Self, OpenError> {
-        let store = Store::open(path, &LAYOUT, &[])?;
+    pub(crate) fn open(path: &Path, log: JsonLogger) -> Result<Self, StoreOpenError> {
+        let store = SqlStore::open(path, &LAYOUT, &[])?;
         let (send, mut orders) = mpsc::channel(BATCH);
         std::thread::spawn(move || {
             let mut batch = Vec::new();
@@ -77,7 +80,7 @@ impl Db {
     /// Runs a job, and returns its result once its writes are durable.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
-        job: impl FnOnce(&mut Tx<'_>) -> Result<T, StoreError> + Send + 'static,
+        job: impl FnOnce(&mut StoreTx<'_>) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, Failed> {
         let (answer, answered) = oneshot::channel();
         let job: Job = Box::new(move |tx| {
@@ -97,7 +100,7 @@ impl Db {
     }
 }
 
-fn commit(store: &Store, batch: Vec<Order>) -> Result<(), StoreError> {
+fn commit(store: &SqlStore, batch: Vec<Order>) -> Result<(), StoreError> {
     let mut checkpoints = Vec::new();
     let answers = store.write(|tx| {
         let mut answers = Vec::new();
@@ -121,7 +124,7 @@ mod tests {
     #[test]
     fn no_job_of_a_failed_batch_is_answered_or_stored() {
         let folder = tempfile::tempdir().unwrap();
-        let store = Store::open(&folder.path().join("spine.db"), &LAYOUT, &[]).unwrap();
+        let store = SqlStore::open(&folder.path().join("spine.db"), &LAYOUT, &[]).unwrap();
         let (answer, answers) = std::sync::mpsc::channel();
         let insert = |key: &'static str| {
             let answer = answer.clone();

@@ -19,7 +19,7 @@ use messaging_relay_engine::{
     BackgroundJobResult, ConnId, FramePreparer, PreparedFrame, RelayBackgroundJob, RelayEffect,
     RelayEngine, RelayEngineConfig, RelayInput,
 };
-use messaging_store::Loop;
+use messaging_store::TurnLoop;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -139,7 +139,7 @@ pub struct Said {
 
 /// A directory over a store on disk.
 pub struct Crowd {
-    engine: Loop<RelayEngine>,
+    engine: TurnLoop<RelayEngine>,
     people: People,
     preparers: BTreeMap<ConnId, FramePreparer>,
     conns: u64,
@@ -157,7 +157,7 @@ impl Crowd {
         config.limits.pre_auth_frames = A_LINE;
         let engine = directory.load(config, &store, &mut Vec::new(), now)?;
         let rng = Dice::new(now.wall.0);
-        let engine = Loop::new(store, engine, rng);
+        let engine = TurnLoop::new(store, engine, rng);
         Ok(Self { engine, people: People::new()?, preparers: BTreeMap::new(), conns: 0 })
     }
 

@@ -12,7 +12,7 @@ use messaging_relay_engine::{
     AccountFeedResponse, BackgroundJobResult, DIRECTORY_RELAY, DirectoryConfig, HostWakeResponse,
     RelayBackgroundJob, RelayEngine, RelayEngineConfig, ServiceKey, directory_records,
 };
-use messaging_store::{Store, View};
+use messaging_store::{SqlStore, StoreReader};
 use serde_json::{Value, json};
 
 use crate::programs::Problem;
@@ -48,14 +48,14 @@ impl SimulatedDirectory {
     }
 
     /// Opens or creates the store in `file`. Without a file, creates an empty one in memory.
-    pub(crate) fn store(&self, file: Option<&Path>) -> Result<Store, String> {
+    pub(crate) fn store(&self, file: Option<&Path>) -> Result<SqlStore, String> {
         let records = directory_records(self.origin, &self.config())
             .map_err(|failure| format!("{failure:?}"))?;
         let records: Vec<(&str, &str)> =
             records.iter().map(|(name, value)| (*name, value.as_str())).collect();
         let store = match file {
-            Some(file) => Store::open(file, &DIRECTORY_RELAY, &records),
-            None => Store::memory(&DIRECTORY_RELAY, &records),
+            Some(file) => SqlStore::open(file, &DIRECTORY_RELAY, &records),
+            None => SqlStore::memory(&DIRECTORY_RELAY, &records),
         };
         store.map_err(|error| format!("{error:?}"))
     }
@@ -64,7 +64,7 @@ impl SimulatedDirectory {
     pub(crate) fn load(
         &self,
         relay: RelayEngineConfig,
-        store: &Store,
+        store: &SqlStore,
         witness: &mut Vec<WitnessLine>,
         now: Now,
     ) -> Result<RelayEngine, String> {
@@ -119,7 +119,10 @@ pub(crate) fn key_set(rotations: usize) -> Value {
 }
 
 /// Returns the newest entry of a person, committed or not.
-pub(crate) fn head(rows: &View<'_>, person: &HostedPerson) -> Result<Option<LogHead>, Problem> {
+pub(crate) fn head(
+    rows: &StoreReader<'_>,
+    person: &HostedPerson,
+) -> Result<Option<LogHead>, Problem> {
     let newest = "SELECT seq, hash FROM dir_log WHERE person = ?1 ORDER BY seq DESC LIMIT 1";
     let read = rows.row(newest, [person.as_str()], |row| {
         Ok((row.get::<_, i64>(0)?, row.get::<_, String>(1)?))

@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 
 use messaging_daemon_engine::LAYOUT;
-use messaging_store::Store;
+use messaging_store::SqlStore;
 use serde_json::{Value, json};
 
 use super::process::messagingd;
@@ -18,7 +18,7 @@ fn filled() -> (Rig, PathBuf) {
     let (folder, home) = fresh_home();
     let mut rig = Rig::start_in(folder);
     rig.stop();
-    let store = Store::open(&home.join("messaging.db"), &LAYOUT, &[]).unwrap();
+    let store = SqlStore::open(&home.join("messaging.db"), &LAYOUT, &[]).unwrap();
     store
         .write(|tx| {
             tx.execute(
@@ -79,7 +79,7 @@ fn a_daemon_on_a_damaged_store_says_so_stops_when_asked_and_is_mended() {
     assert_eq!(told["lost"], json!(["notices"]));
     let aside = home.join(told["aside"].as_str().unwrap());
     assert_eq!(std::fs::read(&aside).unwrap().len(), damaged.len(), "the old one is kept");
-    assert_eq!(Store::is_sound(&home.join("messaging.db"), &LAYOUT), Ok(true));
+    assert_eq!(SqlStore::is_sound(&home.join("messaging.db"), &LAYOUT), Ok(true));
     rig.launch();
     let kept = rig.admin().call("notice.list", &json!({"limit": 100})).unwrap();
     let kept = kept["notices"].as_array().unwrap().len();
@@ -93,7 +93,7 @@ fn a_daemon_on_a_damaged_store_says_so_stops_when_asked_and_is_mended() {
 fn a_start_that_meets_damage_names_the_repair() {
     let (_rig, home) = filled();
     let path = home.join("messaging.db");
-    let store = Store::open(&path, &LAYOUT, &[]).unwrap();
+    let store = SqlStore::open(&path, &LAYOUT, &[]).unwrap();
     // The store names a device, but its team's roster entry cannot even be parsed.
     store
         .write(|tx| {

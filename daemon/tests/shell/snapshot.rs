@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use messaging_daemon_engine::LAYOUT;
-use messaging_store::Store;
+use messaging_store::SqlStore;
 use serde_json::{Value, json};
 
 use super::rig::{Rig, fresh_home, mode};
@@ -16,7 +16,7 @@ fn heavy() -> Rig {
     let (folder, home) = fresh_home();
     let mut rig = Rig::start_in(folder);
     rig.stop();
-    let store = Store::open(&home.join("messaging.db"), &LAYOUT, &[]).unwrap();
+    let store = SqlStore::open(&home.join("messaging.db"), &LAYOUT, &[]).unwrap();
     store
         .write(|tx| {
             tx.execute(
@@ -73,7 +73,7 @@ fn a_copy_is_whole_while_writes_go_on_and_nobody_waits_for_it() {
         assert_eq!(mode(&folder.join(file)), 0o600, "{file}");
     }
     let db = folder.join("messaging.db");
-    assert_eq!(Store::is_sound(&db, &LAYOUT), Ok(true));
+    assert_eq!(SqlStore::is_sound(&db, &LAYOUT), Ok(true));
     let bytes = std::fs::read(&db).unwrap();
     assert!(bytes.len() > 30_000_000);
     let secret = b"a-ticket-that-is-worth-something";

@@ -5,33 +5,33 @@
 use std::path::Path;
 
 use messaging_daemon_engine::LAYOUT;
-use messaging_store::{Growth, Layout, Step, Store};
+use messaging_store::{MigrationStep, SchemaMigration, SqlStore, StoreLayout};
 use serde_json::json;
 
 use super::rig::{Rig, fresh_home, refusal};
 
 /// The next version's layout, with an extra table, column and index.
-const LATER: Layout = Layout {
+const LATER: StoreLayout = StoreLayout {
     schema: LAYOUT.schema + 1,
-    growth: &[Growth {
+    growth: &[SchemaMigration {
         schema: LAYOUT.schema + 1,
         steps: &[
-            Step::Create(
+            MigrationStep::Create(
                 "CREATE TABLE IF NOT EXISTS moods (id TEXT PRIMARY KEY, mood TEXT NOT NULL) STRICT",
             ),
-            Step::Column { table: "sessions", name: "mood", decl: "TEXT DEFAULT 'calm'" },
-            Step::Create("CREATE INDEX IF NOT EXISTS sessions_mood ON sessions(mood)"),
+            MigrationStep::Column { table: "sessions", name: "mood", decl: "TEXT DEFAULT 'calm'" },
+            MigrationStep::Create("CREATE INDEX IF NOT EXISTS sessions_mood ON sessions(mood)"),
         ],
     }],
     ..LAYOUT
 };
 
-fn text(store: &Store, sql: &str) -> Option<String> {
+fn text(store: &SqlStore, sql: &str) -> Option<String> {
     store.view().row(sql, (), |row| row.get(0)).unwrap()
 }
 
-fn later(path: &Path) -> Store {
-    Store::open(path, &LATER, &[]).unwrap()
+fn later(path: &Path) -> SqlStore {
+    SqlStore::open(path, &LATER, &[]).unwrap()
 }
 
 #[test]
@@ -43,7 +43,8 @@ fn a_store_of_schema_1_opens_with_its_session_and_mail() {
     for end in ["", "-wal", "-shm"] {
         let _ = std::fs::remove_file(format!("{}{end}", path.display()));
     }
-    let old = Store::open(&path, &Layout { schema: 1, growth: &[], ..LAYOUT }, &[]).unwrap();
+    let old =
+        SqlStore::open(&path, &StoreLayout { schema: 1, growth: &[], ..LAYOUT }, &[]).unwrap();
     let id = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
     old.write(|tx| {
         tx.execute(

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use messaging_runtime::files;
-use messaging_store::{Layout, OpenError, Store, StoreError};
+use messaging_store::{SqlStore, StoreError, StoreLayout, StoreOpenError};
 use serde_json::json;
 
 use super::quantity::bytes;
@@ -65,7 +65,7 @@ impl Backup {
     /// Detects the database's layout (team relay or directory).
     ///
     /// Errors: the database has neither layout, or cannot be read.
-    fn layout(&self) -> Result<&'static Layout, Refusal> {
+    fn layout(&self) -> Result<&'static StoreLayout, Refusal> {
         let db = shown(self.db.as_os_str());
         if crate::config::may_hold_password(&db) {
             return Err(Refusal::usage(
@@ -80,9 +80,9 @@ impl Backup {
             ));
         }
         for layout in LAYOUTS {
-            match Store::check(&self.db, layout) {
+            match SqlStore::check(&self.db, layout) {
                 Ok(()) => return Ok(layout),
-                Err(OpenError::Refused(_)) => {}
+                Err(StoreOpenError::Refused(_)) => {}
                 Err(error) => return Err(refusal(error)),
             }
         }
@@ -93,15 +93,15 @@ impl Backup {
     }
 }
 
-/// Errors: as [`Store::copy`]; [`StoreError::Corrupt`] if the copy is damaged, which means that the
+/// Errors: as [`SqlStore::copy`]; [`StoreError::Corrupt`] if the copy is damaged, which means that the
 /// source is too.
-fn copy(db: &Path, part: &Path, layout: &Layout) -> Result<(), OpenError> {
-    Store::copy(db, part, layout, &[], || false)?;
-    if Store::is_sound(part, layout)? { Ok(()) } else { Err(StoreError::Corrupt.into()) }
+fn copy(db: &Path, part: &Path, layout: &StoreLayout) -> Result<(), StoreOpenError> {
+    SqlStore::copy(db, part, layout, &[], || false)?;
+    if SqlStore::is_sound(part, layout)? { Ok(()) } else { Err(StoreError::Corrupt.into()) }
 }
 
 /// Renames the copy to its final name and returns its size.
-fn finish(part: &Path, to: &Path) -> Result<u64, OpenError> {
+fn finish(part: &Path, to: &Path) -> Result<u64, StoreOpenError> {
     let named = || {
         let size = part.metadata()?.len();
         files::rename(part, to)?;
@@ -113,13 +113,13 @@ fn finish(part: &Path, to: &Path) -> Result<u64, OpenError> {
     named().map_err(|_: std::io::Error| StoreError::Io.into())
 }
 
-fn refusal(error: OpenError) -> Refusal {
+fn refusal(error: StoreOpenError) -> Refusal {
     let next = match error {
-        OpenError::Failed(StoreError::Full) => "free some space on the backup's disk",
-        OpenError::Failed(StoreError::Corrupt) => {
+        StoreOpenError::Failed(StoreError::Full) => "free some space on the backup's disk",
+        StoreOpenError::Failed(StoreError::Corrupt) => {
             "the database is damaged: restore the last good backup (see docs/operators/relay.md)"
         }
-        OpenError::Failed(StoreError::Busy) => "try again",
+        StoreOpenError::Failed(StoreError::Busy) => "try again",
         _ => "check that this user can read the database and write the backup",
     };
     Refusal::failed(format!("the backup failed: {error}"), next)
@@ -135,7 +135,7 @@ mod tests {
     fn a_damaged_database_is_called_damaged_and_not_somebody_elses() {
         let folder = TempDir::new().unwrap();
         let [db, to] = ["relay.db", "copy.db"].map(|name| folder.path().join(name));
-        drop(Store::open(&db, &TEAM_RELAY, &[]).unwrap());
+        drop(SqlStore::open(&db, &TEAM_RELAY, &[]).unwrap());
         // The disk lost all but the first page.
         std::fs::File::options().write(true).open(&db).unwrap().set_len(4_096).unwrap();
         let refusal = Backup { to: to.clone(), db, json: false }.run().unwrap_err();

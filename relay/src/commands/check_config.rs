@@ -10,7 +10,7 @@ use clap::Args;
 use messaging_egress::IpRange;
 use messaging_relay_engine::{DIRECTORY_RELAY, GenesisPolicy, TEAM_RELAY};
 use messaging_runtime::files;
-use messaging_store::{Layout, Store, StoreError};
+use messaging_store::{SqlStore, StoreError, StoreLayout};
 use serde_json::json;
 
 use super::answer::table;
@@ -164,11 +164,11 @@ fn is_taken(listen: &Listen) -> Result<bool, StartError> {
 }
 
 /// Checks that the database belongs to this kind of relay, or can be created.
-fn check_store(db: &Path, layout: &Layout) -> Result<(), StartError> {
+fn check_store(db: &Path, layout: &StoreLayout) -> Result<(), StartError> {
     if !files::may_write(db) {
         return Err(StartError::Store(StoreError::Io.into()));
     }
-    Store::check(db, layout).map_err(StartError::Store)
+    SqlStore::check(db, layout).map_err(StartError::Store)
 }
 
 /// Fills in the settings whose defaults the relay derives from other settings.

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use messaging_postgres::{PostgresConfig, PostgresError};
 use messaging_relay_engine::{DIRECTORY_RELAY, WITNESS_LINES, witness_lines};
-use messaging_store::{Layout, OpenError, Store, View};
+use messaging_store::{SqlStore, StoreLayout, StoreOpenError, StoreReader};
 use serde_json::json;
 
 use super::{LAYOUTS, Refusal};
@@ -157,18 +157,18 @@ impl Side {
     }
 
     /// Detects the database's layout (team relay or directory).
-    fn layout(&self) -> Result<&'static Layout, Refusal> {
+    fn layout(&self) -> Result<&'static StoreLayout, Refusal> {
         for layout in LAYOUTS {
             let checked = match &self.database {
-                Some(database) => Store::over(
+                Some(database) => SqlStore::over(
                     Box::new(database.snapshot().map_err(|error| self.refusal(error))?),
                     layout,
                 )
                 .map(drop),
-                None if self.path.is_file() => Store::check(&self.path, layout),
+                None if self.path.is_file() => SqlStore::check(&self.path, layout),
                 None => break,
             };
-            if !matches!(checked, Err(OpenError::Refused(_))) {
+            if !matches!(checked, Err(StoreOpenError::Refused(_))) {
                 return checked.map(|()| layout).map_err(failed(self.flag));
             }
         }
@@ -179,12 +179,16 @@ impl Side {
     }
 
     /// Opens the database and locks it, so that no relay can use it.
-    fn take(&self, layout: &Layout, creates: bool) -> Result<(Store, Option<Lock>), Refusal> {
+    fn take(
+        &self,
+        layout: &StoreLayout,
+        creates: bool,
+    ) -> Result<(SqlStore, Option<Lock>), Refusal> {
         let (store, lock) = match &self.database {
             // The PostgreSQL server may take a moment to notice that a relay has stopped, so wait
             // briefly for the lease.
             Some(database) => (
-                Store::over(
+                SqlStore::over(
                     Box::new(
                         database
                             .lease_within(2, creates.then_some((layout, &[])))
@@ -201,7 +205,7 @@ impl Side {
                         "stop it first",
                     )
                 })?;
-                (Store::open(&self.path, layout, &[]), Some(lock))
+                (SqlStore::open(&self.path, layout, &[]), Some(lock))
             }
         };
         Ok((store.map_err(failed(self.flag))?, lock))
@@ -214,7 +218,11 @@ impl Side {
 
 /// Writes every tree head to the new witness and returns their number. Fails if the old or the new
 /// witness has a head that the database lacks.
-fn copy_witness(rows: View<'_>, old: (&Path, bool), new: (&Path, bool)) -> Result<u64, Refusal> {
+fn copy_witness(
+    rows: StoreReader<'_>,
+    old: (&Path, bool),
+    new: (&Path, bool),
+) -> Result<u64, Refusal> {
     let lines = |after, most| {
         witness_lines(&rows, after, most).map_err(failed("cannot read the tree heads"))
     };

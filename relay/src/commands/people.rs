@@ -9,7 +9,7 @@ use messaging_core::time::Ms;
 use messaging_postgres::{PostgresConfig, ShardName};
 use messaging_relay_engine::{DIRECTORY_RELAY, ListedDevice, ListedPerson, people};
 use messaging_runtime::clock;
-use messaging_store::Store;
+use messaging_store::SqlStore;
 use serde_json::{Value, json};
 
 use super::Refusal;
@@ -64,19 +64,19 @@ impl People {
         })
     }
 
-    fn open(self) -> Result<Store, Refusal> {
+    fn open(self) -> Result<SqlStore, Refusal> {
         if !PostgresConfig::is_url(&self.db) {
             if !Path::new(&self.db).is_file() {
                 return Err(unreadable("the database file does not exist"));
             }
-            let store =
-                Store::open_to_read(Path::new(&self.db), &DIRECTORY_RELAY).map_err(unreadable)?;
+            let store = SqlStore::open_to_read(Path::new(&self.db), &DIRECTORY_RELAY)
+                .map_err(unreadable)?;
             return store.ok_or_else(|| unreadable("the database cannot be read now"));
         }
         let database = PostgresConfig::new(&self.db, self.shard, self.db_password_file);
         let session = database.map_err(|rule| Refusal::usage("--db is invalid", rule))?.snapshot();
         let session = session.map_err(|error| Refusal::failed(error.to_string(), error.next()))?;
-        Store::over(Box::new(session), &DIRECTORY_RELAY).map_err(unreadable)
+        SqlStore::over(Box::new(session), &DIRECTORY_RELAY).map_err(unreadable)
     }
 }
 

@@ -11,7 +11,7 @@ use messaging_core::time::Ms;
 use messaging_daemon_engine::LAYOUT;
 use messaging_runtime::access::{self, FileStatus, HAS_MODES, closing_command};
 use messaging_runtime::{files, process};
-use messaging_store::{OpenError, Store, StoreError};
+use messaging_store::{SqlStore, StoreError, StoreOpenError};
 use messaging_worker::offer::Offers;
 
 use super::DoctorCheck;
@@ -255,19 +255,19 @@ pub(super) fn store(home: &Path, in_use: bool) -> DoctorCheck {
     if !path.exists() {
         return DoctorCheck::ok(id, "none yet");
     }
-    match Store::is_sound(&path, &LAYOUT) {
+    match SqlStore::is_sound(&path, &LAYOUT) {
         Ok(true) => DoctorCheck::ok(id, format!("intact, schema {} or older", LAYOUT.schema)),
-        Ok(false) | Err(OpenError::Failed(StoreError::Corrupt)) => {
+        Ok(false) | Err(StoreOpenError::Failed(StoreError::Corrupt)) => {
             DoctorCheck::fail(id, "the database is damaged", "run `messaging daemon repair`.")
                 .coded("store_damaged")
         }
-        Err(OpenError::Refused(refusal)) => DoctorCheck::fail(
+        Err(StoreOpenError::Refused(refusal)) => DoctorCheck::fail(
             id,
             refusal.to_string(),
             "use the version that created the database, or move it aside and set up this device again.",
         )
         .coded("store_refused"),
-        Err(OpenError::Failed(error)) => DoctorCheck::warn(
+        Err(StoreOpenError::Failed(error)) => DoctorCheck::warn(
             id,
             format!("the database cannot be read ({})", error.name()),
             "check the disk, then run this again.",
@@ -379,7 +379,7 @@ mod tests {
         let home = home_with(0o700);
         assert_eq!(store(home.path(), false).state, DoctorCheckStatus::Ok);
         let path = home.path().join("messaging.db");
-        drop(Store::open(&path, &LAYOUT, &[]).unwrap());
+        drop(SqlStore::open(&path, &LAYOUT, &[]).unwrap());
         assert_eq!(store(home.path(), false).state, DoctorCheckStatus::Ok);
         std::fs::write(
             &path,

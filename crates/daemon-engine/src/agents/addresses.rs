@@ -9,7 +9,7 @@ use messaging_core::ids::{Address, MachineId, PersonId, SessionAddress, SessionN
 use messaging_core::presence::{Activity, PresenceSession, Tier};
 use messaging_ipc::error::Reason;
 use messaging_ipc::shapes::Expect;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use crate::agents::presence;
 use crate::clients::lineage::MessageCounterpart;
@@ -111,7 +111,7 @@ impl DaemonEngine {
 /// Returns all known sessions: this device's first, in presence order, then the others by device.
 pub(crate) fn all<'e>(
     engine: &'e DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
 ) -> Result<Vec<KnownSession<'e>>, StoreError> {
     let mut known = own(engine, sessions::open(view)?);
     for row in rows::all(view)? {
@@ -123,7 +123,7 @@ pub(crate) fn all<'e>(
 /// Returns a person's sessions that have this name.
 fn named<'e>(
     engine: &'e DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &PersonId,
     name: &SessionName,
 ) -> Result<Vec<KnownSession<'e>>, StoreError> {
@@ -139,7 +139,7 @@ fn named<'e>(
 /// Returns the terminals of this device's person, on all their devices.
 pub(crate) fn own_terminals(
     engine: &DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
 ) -> Result<Vec<(MachineId, SessionName)>, StoreError> {
     let Some((_, person)) = engine.own() else { return Ok(Vec::new()) };
     let mut known = own(engine, sessions::open(view)?);
@@ -190,7 +190,7 @@ fn listed(engine: &DaemonEngine, row: PresenceRow) -> Vec<KnownSession<'_>> {
 /// Errors: `ambiguous_address`, `unknown_session`, `no_recipients`.
 pub(crate) fn resolve<'e>(
     engine: &'e DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     address: &Address,
 ) -> CallResult<ResolvedAddress<'e>> {
     let mut matches = named(engine, view, &address.person, &address.session)?;
@@ -243,7 +243,7 @@ pub(crate) fn resolve<'e>(
 /// Returns the recipient's session, if a presence lists it.
 pub(crate) fn listed_at<'e>(
     engine: &'e DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     to: &EnvelopeRecipient,
 ) -> Result<Option<KnownSession<'e>>, StoreError> {
     let Some(name) = &to.agent else { return Ok(None) };
@@ -255,7 +255,7 @@ pub(crate) fn listed_at<'e>(
 /// Classifies a session on another device for a scope check.
 pub(crate) fn remote(
     engine: &DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     other: &EnvelopeRecipient,
 ) -> Result<MessageCounterpart<'static>, StoreError> {
     if engine.own().is_none_or(|(_, own)| own != other.person) {

@@ -6,7 +6,7 @@
 use messaging_core::ids::{PersonId, SessionName};
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::shapes::{ConvEntry, Direction, TaskRole};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use crate::clients::views;
 use crate::store::agent_history::{self, AgentHistoryRange, AgentHistoryRow, AgentHistorySource};
@@ -16,7 +16,7 @@ use crate::store::{inbox, sent, tasks};
 /// Returns a page of a conversation, oldest first, and whether more entries follow in the paging
 /// direction.
 pub(crate) fn page(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     peer: (&PersonId, &SessionName),
     part: AgentHistoryRange<'_>,
@@ -36,7 +36,7 @@ pub(crate) fn page(
     Ok((entries, more))
 }
 
-fn entry(view: &View<'_>, entry: &AgentHistoryRow) -> Result<Option<ConvEntry>, StoreError> {
+fn entry(view: &StoreReader<'_>, entry: &AgentHistoryRow) -> Result<Option<ConvEntry>, StoreError> {
     match entry.source {
         AgentHistorySource::Inbox => {
             Ok(inbox::by_id(view, &entry.id)?.map(|row| ConvEntry::Mail {

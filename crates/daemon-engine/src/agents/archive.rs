@@ -13,7 +13,7 @@ use messaging_ipc::line::LINE_BYTES;
 use messaging_ipc::results::archive::{Held, HeldMail, HeldPage, MailHits};
 use messaging_ipc::scalars::Target;
 use messaging_ipc::shapes::Direction;
-use messaging_store::{StoreError, Tx, View};
+use messaging_store::{StoreError, StoreReader, StoreTx};
 use serde_json::Value;
 
 use crate::agents::tasks::view;
@@ -24,7 +24,7 @@ use crate::store::{channels, inbox, lines, mail_index, sent, sent_text};
 
 /// Builds the filter of a call. `None` means that nothing can match, as for an unknown channel.
 pub(crate) fn filter<'a>(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     with: Option<&'a Target>,
     since: Option<Ms>,
 ) -> Result<Option<ArchiveFilter<'a>>, StoreError> {
@@ -52,7 +52,7 @@ pub(crate) fn filter<'a>(
 
 /// Finds mail that contains every word of `query`, newest first.
 pub(crate) fn search(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     query: &str,
     filter: &ArchiveFilter<'_>,
     mut from: Option<ArchiveCursor>,
@@ -90,7 +90,7 @@ pub(crate) fn search(
 }
 
 /// Indexes some more mail for [`search`], and returns whether any is left.
-pub(crate) fn index(tx: &mut Tx<'_>) -> Result<bool, StoreError> {
+pub(crate) fn index(tx: &mut StoreTx<'_>) -> Result<bool, StoreError> {
     mail_index::catch_up(tx, |message| {
         views::text(&serde_json::from_str(message).unwrap_or_default())
     })
@@ -98,7 +98,7 @@ pub(crate) fn index(tx: &mut Tx<'_>) -> Result<bool, StoreError> {
 
 /// Returns the next page of all mail and chat messages, oldest first.
 pub(crate) fn page(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     filter: &ArchiveFilter<'_>,
     mut from: Option<ArchiveCursor>,
     limit: usize,
@@ -125,7 +125,7 @@ pub(crate) fn page(
 
 /// Loads the whole entry at a cursor; `None` if retention has deleted it.
 fn held(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     names: &mut ChannelNameCache,
     place: &ArchiveCursor,
 ) -> Result<Option<Held>, StoreError> {
@@ -138,12 +138,12 @@ fn held(
 }
 
 /// Returns an agent's message with its content. Looks in received mail first, then in sent mail.
-pub(crate) fn message(view: &View<'_>, id: Ulid) -> Result<Option<HeldMail>, StoreError> {
+pub(crate) fn message(view: &StoreReader<'_>, id: Ulid) -> Result<Option<HeldMail>, StoreError> {
     let at = |table| whole(view, &ArchiveCursor { at: Ms(0), id, table });
     at(ArchiveTable::Inbox)?.map_or_else(|| at(ArchiveTable::Sent), |mail| Ok(Some(mail)))
 }
 
-fn whole(view: &View<'_>, place: &ArchiveCursor) -> Result<Option<HeldMail>, StoreError> {
+fn whole(view: &StoreReader<'_>, place: &ArchiveCursor) -> Result<Option<HeldMail>, StoreError> {
     let Some((mut mail, message)) = load(view, place)? else { return Ok(None) };
     mail.message = message.as_ref().map(view::object).transpose()?;
     Ok(Some(mail))
@@ -151,7 +151,7 @@ fn whole(view: &View<'_>, place: &ArchiveCursor) -> Result<Option<HeldMail>, Sto
 
 /// Loads a message and, if stored, its content; `None` if retention has deleted it.
 fn load(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     place: &ArchiveCursor,
 ) -> Result<Option<(HeldMail, Option<Value>)>, StoreError> {
     match place.table {

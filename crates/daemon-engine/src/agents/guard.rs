@@ -9,7 +9,7 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
 use messaging_ipc::latest::{GuardExemption, GuardedMail, GuardedSender, ListRequests};
 use messaging_ipc::shapes::{HeldAsk, RequestView, TaskRole};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use super::news;
 use super::tasks::view as task_view;
@@ -99,7 +99,7 @@ pub(crate) fn record_denial(
 
 /// Shows a delivered item as a request. Returns `None` if it has no sending agent.
 pub(crate) fn as_request(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     item: InboxRow,
 ) -> Result<Option<RequestView>, StoreError> {
     let denied = guard::denied_call(view, &item.id)?;

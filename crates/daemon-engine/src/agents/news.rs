@@ -18,7 +18,7 @@ use messaging_core::time::Ms;
 use messaging_ipc::results::news::NewsEntry;
 use messaging_ipc::scalars::Room;
 use messaging_ipc::shapes::{TaskRole, WorkerScope};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
 use crate::agents::tasks::view as task_view;
@@ -143,7 +143,7 @@ pub(crate) fn list(
 
 fn items(
     engine: &DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     audience: UnseenItemFilter<'_>,
     limit: usize,
@@ -189,7 +189,7 @@ fn is_for(audience: UnseenItemFilter<'_>, entry: &NewsEntry) -> bool {
 /// agent.
 fn entry(
     engine: &DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     row: &NewsRow,
     now: Ms,
 ) -> Result<Option<NewsEntry>, StoreError> {
@@ -238,7 +238,7 @@ fn entry(
 }
 
 fn line_in_room(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     row: &NewsRow,
 ) -> Result<Option<(ChatMessageRow, Room)>, StoreError> {
     let Some(line) = lines::get(view, &row.id)? else { return Ok(None) };
@@ -260,7 +260,7 @@ fn failed_send(row: &SentRow) -> NewsEntry {
 /// Returns the current trust class of a person's own messages.
 pub(crate) fn class_of(
     engine: &DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &PersonId,
     now: Ms,
 ) -> Result<ConsentClass, StoreError> {

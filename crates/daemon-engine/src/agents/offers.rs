@@ -12,7 +12,7 @@ use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::results::offer::{OfferTask, OfferTasks};
 use messaging_ipc::shapes::TaskRole;
-use messaging_store::{StoreError, Tx, View};
+use messaging_store::{StoreError, StoreReader, StoreTx};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -56,11 +56,11 @@ pub(crate) struct OfferAccessPolicy {
 
 impl OfferAccessPolicy {
     /// Stores an offer's policy.
-    pub(crate) fn store(&self, tx: &mut Tx<'_>, name: &SessionName) -> Result<(), StoreError> {
+    pub(crate) fn store(&self, tx: &mut StoreTx<'_>, name: &SessionName) -> Result<(), StoreError> {
         kv::set(tx, &Self::key(name), &json!(self).to_string())
     }
 
-    fn load(view: &View<'_>, name: &SessionName) -> Result<Self, StoreError> {
+    fn load(view: &StoreReader<'_>, name: &SessionName) -> Result<Self, StoreError> {
         let text = kv::get(view, &Self::key(name))?.ok_or(StoreError::Corrupt)?;
         serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)
     }
@@ -151,7 +151,7 @@ pub(crate) fn remove(
 
 fn judge(
     engine: &DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     policy: &OfferAccessPolicy,
     task: &TaskRow,
     now: Ms,
@@ -215,7 +215,10 @@ fn tell_limit(
 }
 
 /// Whether a session is an offer's worker, or runs below one.
-pub(crate) fn is_below_offer(view: &View<'_>, session: &SessionRow) -> Result<bool, StoreError> {
+pub(crate) fn is_below_offer(
+    view: &StoreReader<'_>,
+    session: &SessionRow,
+) -> Result<bool, StoreError> {
     if session.tree.parent.is_none() {
         return Ok(false);
     }

@@ -17,7 +17,7 @@ use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::presence::Tier;
 use messaging_core::time::{Mono, Now};
 use messaging_ipc::params::session::Host;
-use messaging_store::{Effects, StoreError, View};
+use messaging_store::{PendingEffects, StoreError, StoreReader};
 use serde::Deserialize as _;
 
 use crate::config::DaemonConfig;
@@ -109,7 +109,7 @@ impl SessionWakeQueue {
     /// waiting.
     fn next_call(
         &mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         session: SessionId,
     ) -> Result<Option<(Vec<Ulid>, usize)>, StoreError> {
         let (tried, tries) = match self.call.take() {
@@ -196,10 +196,10 @@ pub(crate) fn ended(
 /// Queues the committed wake-ups after a turn, and emits the calls that are due.
 pub(crate) fn settle(
     engine: &mut DaemonEngine,
-    rows: &View<'_>,
+    rows: &StoreReader<'_>,
     now: Now,
     committed: bool,
-    out: &mut Effects<DaemonEffect>,
+    out: &mut PendingEffects<DaemonEffect>,
 ) {
     let fresh = std::mem::take(&mut engine.wakes.fresh);
     if committed {

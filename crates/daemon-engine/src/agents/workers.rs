@@ -19,7 +19,7 @@ use messaging_core::task::TaskState;
 use messaging_core::time::Mono;
 use messaging_ipc::params::worker::End;
 use messaging_ipc::shapes::{EndReason, Observed, Worker, WorkerResult, WorkerScope, WorkerState};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use serde_json::json;
 
 use crate::agents::news::offers::{self, PendingDeliveryFilter};
@@ -287,7 +287,7 @@ fn end_task(
 /// Converts a worker to an IPC result.
 pub(crate) fn view(
     engine: &DaemonEngine,
-    rows: &View<'_>,
+    rows: &StoreReader<'_>,
     row: WorkerRow,
 ) -> Result<Worker, StoreError> {
     let session = session_rows::get(rows, row.session)?.ok_or(StoreError::Corrupt)?;
@@ -316,7 +316,7 @@ pub(crate) fn view(
 /// Converts the workers of these sessions to IPC results.
 pub(crate) fn views(
     engine: &DaemonEngine,
-    rows: &View<'_>,
+    rows: &StoreReader<'_>,
     sessions: &[SessionId],
 ) -> Result<Vec<Worker>, StoreError> {
     let found = sessions.iter().filter_map(|session| workers::get(rows, *session).transpose());

@@ -12,7 +12,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{MachineId, SessionName, Ulid};
 use messaging_ipc::error::Refusal;
 use messaging_ipc::shapes::TaskRole;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
 use crate::config::DaemonConfig;
@@ -195,7 +195,7 @@ pub(crate) fn person_spoke(cx: &mut TurnContext<'_, '_>) -> Result<(), StoreErro
 /// Returns the chain record of the earlier message that an outgoing message refers to: by task,
 /// else by reply, else by context.
 fn named(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     ties: &CausalLinks<'_>,
 ) -> Result<Option<MessageChainRecord>, StoreError> {
     if let Some(task) = ties.task
@@ -215,7 +215,11 @@ fn named(
 }
 
 /// Whether a message to `to` forwards a chain that another sender started here.
-fn forwards(view: &View<'_>, root: &Ulid, to: &EnvelopeRecipient) -> Result<bool, StoreError> {
+fn forwards(
+    view: &StoreReader<'_>,
+    root: &Ulid,
+    to: &EnvelopeRecipient,
+) -> Result<bool, StoreError> {
     let same = |(device, agent): (MachineId, Option<SessionName>)| {
         device == to.device && agent == to.agent
     };
@@ -225,7 +229,7 @@ fn forwards(view: &View<'_>, root: &Ulid, to: &EnvelopeRecipient) -> Result<bool
 /// Finds an inbox item's chain through the messages, tasks and context that it refers to. A reply
 /// counts only if it answers mail that was sent from here to the item's sender.
 fn behind(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     item: &InboxRow,
     grants: Option<&Value>,
 ) -> Result<Option<MessageChainRecord>, StoreError> {

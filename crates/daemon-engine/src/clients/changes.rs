@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use messaging_ipc::event::Event;
 use messaging_ipc::shapes::DaemonHealth;
-use messaging_store::Effects;
+use messaging_store::PendingEffects;
 
 use crate::turn::input::{ConnId, DaemonEffect};
 
@@ -52,7 +52,7 @@ impl ChangeWatchers {
         &mut self,
         wrote: bool,
         now: VolatileState,
-        out: &mut Effects<DaemonEffect>,
+        out: &mut PendingEffects<DaemonEffect>,
     ) {
         // `seen` is `None` for the first watcher. That watcher reads the state after this turn, so
         // it sees `now` without being notified.

@@ -6,7 +6,7 @@
 use messaging_core::code::Code;
 use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::shapes::{Kinship, WorkerScope};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use crate::store::allowed;
 use crate::store::sessions::{self, SessionId, SessionRow};
@@ -26,7 +26,10 @@ pub(crate) enum MessageCounterpart<'a> {
 }
 
 /// Lists a session's ancestors, nearest first.
-pub(crate) fn ancestors(view: &View<'_>, session: SessionId) -> Result<Vec<SessionId>, StoreError> {
+pub(crate) fn ancestors(
+    view: &StoreReader<'_>,
+    session: SessionId,
+) -> Result<Vec<SessionId>, StoreError> {
     let mut found = Vec::new();
     let mut at = session;
     // A repaired store could hold a cycle.
@@ -39,7 +42,7 @@ pub(crate) fn ancestors(view: &View<'_>, session: SessionId) -> Result<Vec<Sessi
 
 /// Whether `session` descends from `ancestor`.
 pub(crate) fn descends(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     ancestor: SessionId,
 ) -> Result<bool, StoreError> {
@@ -48,7 +51,7 @@ pub(crate) fn descends(
 
 /// Returns the sender's relation to the recipient.
 pub(crate) fn kinship(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     from: &SessionRow,
     to: &SessionRow,
 ) -> Result<Option<Kinship>, StoreError> {
@@ -65,7 +68,7 @@ pub(crate) fn kinship(
 
 /// Returns the session's scope if it excludes the counterpart.
 pub(crate) fn excluding(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: &SessionRow,
     other: MessageCounterpart<'_>,
 ) -> Result<Option<WorkerScope>, StoreError> {
@@ -98,7 +101,7 @@ pub(crate) fn excluding(
 ///
 /// Errors: `forbidden`, naming the scope.
 pub(crate) fn check_send(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     from: &SessionRow,
     to: MessageCounterpart<'_>,
 ) -> Result<(), CallError> {
@@ -113,7 +116,7 @@ pub(crate) fn check_send(
 
 /// Checks the scope at one end of an exchange.
 pub(crate) fn check_end(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: &SessionRow,
     other: MessageCounterpart<'_>,
 ) -> Result<(), CallError> {

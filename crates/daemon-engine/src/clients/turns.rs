@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use messaging_core::peek::{self, RECENT_MESSAGES, TURNS};
 use messaging_ipc::shapes::{AgentTurn, TurnRole};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use crate::clients::views;
 use crate::store::sessions::SessionId;
@@ -65,7 +65,7 @@ impl RecentAgentTurns {
     }
 
     /// Deletes the turns of the sessions that have ended.
-    pub(crate) fn prune(&mut self, view: &View<'_>) -> Result<(), StoreError> {
+    pub(crate) fn prune(&mut self, view: &StoreReader<'_>) -> Result<(), StoreError> {
         for session in self.0.keys().copied().collect::<Vec<_>>() {
             if !notes::is_peeked(view, session)? {
                 self.0.remove(&session);

@@ -8,7 +8,7 @@ use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_ipc::results::activity::{Attention, Reported};
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::Activity;
-use messaging_store::View;
+use messaging_store::StoreReader;
 
 use super::worker::{WorkerControlScope, refuse_under_host};
 use super::{HandlerResponse, HandlerResult, IpcCallContext, collision, not_found};
@@ -28,7 +28,7 @@ use crate::turn::ctx::{CallResult, TurnContext};
 /// Errors: `not_found`; `forbidden` under a supervising host.
 pub(super) fn agent_of(
     engine: &DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     key: &SessionKey,
 ) -> CallResult<SessionRow> {
     refuse_under_host(engine)?;

@@ -13,7 +13,7 @@ use messaging_ipc::results::Done;
 use messaging_ipc::results::archive::HeldMail;
 use messaging_ipc::results::people::{AgentConversation, AgentRead, AgentState, AgentView};
 use messaging_ipc::scalars::{Conversation, True};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
 use crate::agents::{agent_history, archive};
@@ -50,7 +50,7 @@ pub(super) fn list(
     Ok(HandlerResponse::Now(found))
 }
 
-fn view(view: &View<'_>, row: &SessionRow, wakes: bool) -> Result<AgentView, StoreError> {
+fn view(view: &StoreReader<'_>, row: &SessionRow, wakes: bool) -> Result<AgentView, StoreError> {
     let figures = rows::figures(view, row.id)?;
     let note = notes::get(view, row.id)?;
     let parent = row.tree.parent.map(|id| sessions::get(view, id)).transpose()?.flatten();

@@ -8,7 +8,7 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::params::activity::{Dialog, INPUT_BYTES, MOST_WAIT_SECONDS, SetAway};
 use messaging_ipc::results::Done;
 use messaging_ipc::results::activity::Decision;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
 use super::activity::agent_of;
@@ -112,14 +112,14 @@ pub(super) fn ask(
 /// until the worker is next steered.
 fn worker_may_wait(
     approvals: &approvals::PermissionPrompts,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     worker: SessionId,
 ) -> Result<bool, StoreError> {
     let timed_out_at = approvals.history(worker).and_then(|history| history.timed_out_at);
     timed_out_at.map_or(Ok(true), |at| workers::was_steered(view, worker, at))
 }
 
-fn is_away(view: &View<'_>) -> Result<bool, StoreError> {
+fn is_away(view: &StoreReader<'_>) -> Result<bool, StoreError> {
     Ok(kv::get(view, kv::AWAY)?.is_some())
 }
 

@@ -13,7 +13,7 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::results::session::Contacts;
 use messaging_ipc::scalars::True;
 use messaging_ipc::shapes::{DirectoryEntry, Reach, ReachSource, SessionState, SessionTier};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::agents::addresses::{self, KnownSession};
@@ -87,7 +87,7 @@ fn fitting(entries: impl Iterator<Item = DirectoryEntry>) -> Vec<DirectoryEntry>
 
 /// Adds the folder and branch to the entries for this device's sessions. The person and their agents see these even
 /// if they are not shared with others.
-fn add_folders(view: &View<'_>, entries: &mut [DirectoryEntry]) -> Result<(), StoreError> {
+fn add_folders(view: &StoreReader<'_>, entries: &mut [DirectoryEntry]) -> Result<(), StoreError> {
     for entry in entries.iter_mut().filter(|entry| entry.own.is_some()) {
         if let Some(row) = sessions::by_name(view, &entry.agent)?.filter(|row| row.folder.is_some())
         {

@@ -7,7 +7,7 @@ use messaging_core::limits::TRUST_DEFAULT_MS;
 use messaging_core::time::Ms;
 use messaging_ipc::params::consent::{ListGrants, SetGrant, Subject as Named};
 use messaging_ipc::results::request::{GrantPreview, GrantSet, Grants};
-use messaging_store::View;
+use messaging_store::StoreReader;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
 use crate::engine::DaemonEngine;
@@ -126,7 +126,7 @@ fn until(params: &SetGrant, now: Ms) -> CallResult<Option<Ms>> {
 }
 
 /// Resolves a call's subject. A channel is identified by its local name.
-fn subject(view: &View<'_>, named: Named) -> CallResult<Subject> {
+fn subject(view: &StoreReader<'_>, named: Named) -> CallResult<Subject> {
     match (named.person, named.channel) {
         (Some(person), _) => Ok(Subject::Person(person)),
         (None, Some(name)) => {

@@ -9,7 +9,7 @@ use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::group::{ChangeGroup, GROUPS_PER_AGENT, GroupAction, Resolve};
 use messaging_ipc::results::group::{Group, Groups, Recipients};
 use messaging_ipc::scalars::Broadcast;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use super::worker::{WorkerControlScope, refuse_under_host};
 use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
@@ -76,7 +76,7 @@ pub(super) fn list(
     Ok(HandlerResponse::Now(all(cx.tx)?))
 }
 
-fn all(view: &View<'_>) -> Result<Groups, StoreError> {
+fn all(view: &StoreReader<'_>) -> Result<Groups, StoreError> {
     let mut groups: Vec<Group> = Vec::new();
     for (name, member) in groups::all(view)? {
         match groups.last_mut().filter(|last| last.name == name) {

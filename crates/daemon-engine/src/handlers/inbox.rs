@@ -7,7 +7,7 @@ use messaging_core::receipt::ReceiptStage;
 use messaging_ipc::params::inbox::{Ack, AckStage, GetItem, ListItems};
 use messaging_ipc::results::inbox::{Acked, InboxEntry, InboxPage};
 use messaging_ipc::shapes::A2aObject;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
@@ -81,7 +81,7 @@ pub(super) fn ack(
 
 /// Loads an item if it is in this session's inbox.
 pub(super) fn own(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: &SessionRow,
     id: &Ulid,
 ) -> Result<Option<InboxRow>, StoreError> {
@@ -89,7 +89,7 @@ pub(super) fn own(
 }
 
 /// Loads an item's A2A message, with its provenance.
-pub(super) fn message(view: &View<'_>, row: &InboxRow) -> CallResult<A2aObject> {
+pub(super) fn message(view: &StoreReader<'_>, row: &InboxRow) -> CallResult<A2aObject> {
     match inbox::message(view, row.seq)? {
         Some(Value::Object(members)) => Ok(A2aObject::new(members)),
         _ => Err(StoreError::Corrupt.into()),

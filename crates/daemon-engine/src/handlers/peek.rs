@@ -8,7 +8,7 @@ use messaging_ipc::error::Refusal;
 use messaging_ipc::params::peek::{Peek, PostTurn, SetNote};
 use messaging_ipc::results::Done;
 use messaging_ipc::results::peek::{Note, Peeked};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use super::worker::{WorkerControlScope, refuse_under_host};
 use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
@@ -119,7 +119,7 @@ pub(super) fn peek(
     }))
 }
 
-fn output(view: &View<'_>, session: SessionId) -> Result<Option<PeerText>, StoreError> {
+fn output(view: &StoreReader<'_>, session: SessionId) -> Result<Option<PeerText>, StoreError> {
     Ok(match workers::get(view, session)?.map(|worker| worker.result) {
         None => None,
         Some(Some(result)) => Some(result.output),

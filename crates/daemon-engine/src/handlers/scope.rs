@@ -9,7 +9,7 @@ use messaging_ipc::params::scope::{ALLOWED_AGENTS, Allow, SetAgentScope};
 use messaging_ipc::results::Done;
 use messaging_ipc::results::scope::{AgentScope, Scopes};
 use messaging_ipc::shapes::WorkerScope;
-use messaging_store::{StoreError, Tx, View};
+use messaging_store::{StoreError, StoreReader, StoreTx};
 
 use super::worker::{WorkerControlScope, refuse_under_host};
 use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
@@ -34,7 +34,7 @@ pub(super) fn list(
 }
 
 fn scopes(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     reach: WorkerControlScope,
     caller: SessionId,
 ) -> Result<Scopes, StoreError> {
@@ -94,7 +94,7 @@ pub(super) fn allow(
 
 /// Adds the second session of each pair to the allow list of the first, unless the first's scope
 /// already includes it.
-fn add(tx: &mut Tx<'_>, entries: Vec<(&SessionRow, &SessionRow)>) -> CallResult<()> {
+fn add(tx: &mut StoreTx<'_>, entries: Vec<(&SessionRow, &SessionRow)>) -> CallResult<()> {
     let mut new = Vec::new();
     for (session, other) in entries {
         if lineage::excluding(tx, session, MessageCounterpart::Local(other))?.is_none() {
@@ -115,7 +115,7 @@ fn add(tx: &mut Tx<'_>, entries: Vec<(&SessionRow, &SessionRow)>) -> CallResult<
 
 /// Removes allow-list entries, including the copies that their sessions may have passed on to
 /// descendants.
-fn remove(tx: &mut Tx<'_>, entries: &[(&SessionRow, &SessionRow)]) -> Result<(), StoreError> {
+fn remove(tx: &mut StoreTx<'_>, entries: &[(&SessionRow, &SessionRow)]) -> Result<(), StoreError> {
     for row in sessions::open(tx)? {
         let ancestors = lineage::ancestors(tx, row.id)?;
         for (session, other) in entries {
@@ -143,7 +143,7 @@ pub(super) fn set(
 
 /// Sets a session's scope, and narrows any descendant's wider scope to match. Unless the scope is
 /// being widened, the allow lists of all these sessions are emptied.
-pub(super) fn change(tx: &mut Tx<'_>, id: SessionId, scope: WorkerScope) -> CallResult<()> {
+pub(super) fn change(tx: &mut StoreTx<'_>, id: SessionId, scope: WorkerScope) -> CallResult<()> {
     let tree = sessions::get(tx, id)?.ok_or(StoreError::Other)?.tree;
     if let Some(parent) = tree.parent.map(|parent| sessions::get(tx, parent)).transpose()?.flatten()
     {
@@ -177,7 +177,7 @@ pub(super) fn check_within(parent: &SessionRow, scope: WorkerScope) -> CallResul
 }
 
 /// Finds an agent of this device. A guest and a terminal are not agents.
-fn find(view: &View<'_>, name: &SessionName) -> CallResult<SessionRow> {
+fn find(view: &StoreReader<'_>, name: &SessionName) -> CallResult<SessionRow> {
     let found = sessions::by_name(view, name)?.filter(|row| !row.is_guest && !row.is_cli());
     Ok(found.ok_or_else(|| unknown(name))?)
 }

@@ -12,7 +12,7 @@ use messaging_ipc::results::Done;
 use messaging_ipc::results::session::{CheckedCaller, Registered};
 use messaging_ipc::scalars::{List, Nullable, Str};
 use messaging_ipc::shapes::{SessionState, SessionTier};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
@@ -191,7 +191,7 @@ pub(super) fn register_guest(
 /// Returns a new session's position in the worker tree, if its client descends from a worker's
 /// keeper.
 fn below_worker(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     ancestors: &[ProcessId],
 ) -> Result<WorkerTreePosition, StoreError> {
     let running = workers::running(view)?;

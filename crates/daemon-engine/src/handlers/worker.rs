@@ -18,7 +18,7 @@ use messaging_ipc::results::Done;
 use messaging_ipc::results::worker::{OneWorker, WaitedWorkers, WorkerNews, Workers};
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::Observed;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
 use crate::agents::tasks::executor;
@@ -60,7 +60,11 @@ impl WorkerControlScope {
     }
 
     /// Whether the reach includes a session.
-    pub(super) fn covers(self, view: &View<'_>, session: SessionId) -> Result<bool, StoreError> {
+    pub(super) fn covers(
+        self,
+        view: &StoreReader<'_>,
+        session: SessionId,
+    ) -> Result<bool, StoreError> {
         match self {
             Self::Everything => Ok(true),
             Self::Below(ancestor) => lineage::descends(view, session, ancestor),
@@ -70,7 +74,11 @@ impl WorkerControlScope {
     /// Finds the newest worker with this name.
     ///
     /// Errors: `not_found`, also for a worker out of reach.
-    pub(super) fn worker(self, view: &View<'_>, name: &SessionName) -> CallResult<SessionId> {
+    pub(super) fn worker(
+        self,
+        view: &StoreReader<'_>,
+        name: &SessionName,
+    ) -> CallResult<SessionId> {
         for session in rows::sessions(view, Some(name))? {
             if self.covers(view, session)? {
                 return Ok(session);
@@ -79,7 +87,7 @@ impl WorkerControlScope {
         Err(Refusal::new(Code::NotFound, format!("you have no worker named \"{name}\"")).into())
     }
 
-    fn running(self, view: &View<'_>) -> Result<Vec<SessionId>, StoreError> {
+    fn running(self, view: &StoreReader<'_>) -> Result<Vec<SessionId>, StoreError> {
         let mut found = Vec::new();
         for row in rows::running(view)? {
             if self.covers(view, row.session)? {
@@ -89,7 +97,7 @@ impl WorkerControlScope {
         Ok(found)
     }
 
-    fn named(self, view: &View<'_>, names: &[SessionName]) -> CallResult<Vec<SessionId>> {
+    fn named(self, view: &StoreReader<'_>, names: &[SessionName]) -> CallResult<Vec<SessionId>> {
         let mut found = Vec::new();
         for name in names {
             let session = self.worker(view, name)?;
@@ -112,7 +120,7 @@ pub(super) fn refuse_under_host(engine: &DaemonEngine) -> CallResult<()> {
     Ok(())
 }
 
-fn of_keeper(view: &View<'_>, key: &SessionKey) -> CallResult<WorkerRow> {
+fn of_keeper(view: &StoreReader<'_>, key: &SessionKey) -> CallResult<WorkerRow> {
     rows::by_keeper(view, &sessions::key_hash(key)?)?.ok_or_else(|| not_found("unknown keeper"))
 }
 

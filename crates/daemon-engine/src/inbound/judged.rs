@@ -7,7 +7,7 @@ use messaging_core::ids::{MachineId, SessionAddress, Ulid};
 use messaging_core::json;
 use messaging_core::receipt::Receipt;
 use messaging_ipc::shapes::Approved;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use super::deliver::{IncomingMail, StorePayloadResult};
 use super::release::{ApprovedRequest, release};
@@ -75,7 +75,7 @@ pub(super) fn ask(
 
 /// Returns the request for a task, if it waits for the judge or for the person.
 pub(super) fn request_of(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     device: &MachineId,
     task: &Ulid,
 ) -> Result<Option<HeldRequestRow>, StoreError> {

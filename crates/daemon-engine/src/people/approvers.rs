@@ -12,7 +12,7 @@ use messaging_core::code::Code;
 use messaging_core::envelope::Envelope;
 use messaging_core::ids::MachineId;
 use messaging_core::payload::MessagePayload;
-use messaging_store::{StoreError, Tx, View};
+use messaging_store::{StoreError, StoreReader, StoreTx};
 use serde_json::{Value, json};
 
 use crate::engine::DaemonEngine;
@@ -45,7 +45,7 @@ pub(crate) fn sibling<'e>(engine: &'e DaemonEngine, id: &MachineId) -> Option<&'
 /// Returns the approver devices. One that has left the realm is omitted, and can never rejoin under its id.
 pub(crate) fn listed(
     engine: &DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
 ) -> Result<Vec<RealmDevice>, StoreError> {
     let Some(text) = kv::get(view, kv::APPROVERS)? else { return Ok(Vec::new()) };
     let ids: Vec<MachineId> = serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
@@ -53,19 +53,26 @@ pub(crate) fn listed(
 }
 
 /// Replaces the list of approver devices.
-pub(crate) fn store(tx: &mut Tx<'_>, ids: &[MachineId]) -> Result<(), StoreError> {
+pub(crate) fn store(tx: &mut StoreTx<'_>, ids: &[MachineId]) -> Result<(), StoreError> {
     kv::set(tx, kv::APPROVERS, &json!(ids).to_string())
 }
 
 /// Whether a device's latest presence lists [`FEATURE`].
-pub(crate) fn is_supported(view: &View<'_>, device: &RealmDevice) -> Result<bool, StoreError> {
+pub(crate) fn is_supported(
+    view: &StoreReader<'_>,
+    device: &RealmDevice,
+) -> Result<bool, StoreError> {
     let rows = presence::of_person(view, &device.person)?;
     let mut rows = rows.iter().filter(|row| row.device == device.machine);
     Ok(rows.any(|row| row.body.features.iter().any(|feature| feature.as_str() == FEATURE)))
 }
 
 /// Whether a device may answer prompts. An older daemon may not, because it would let an agent write [`EXTENSION`].
-fn is_approver(engine: &DaemonEngine, view: &View<'_>, id: &MachineId) -> Result<bool, StoreError> {
+fn is_approver(
+    engine: &DaemonEngine,
+    view: &StoreReader<'_>,
+    id: &MachineId,
+) -> Result<bool, StoreError> {
     let listed = listed(engine, view)?;
     listed
         .iter()
@@ -86,7 +93,7 @@ pub(crate) fn mark(payload: &MessagePayload) -> Option<&Value> {
 /// Whether the person typed this mail on an approver device.
 pub(crate) fn is_typed(
     engine: &DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     envelope: &Envelope,
     payload: &MessagePayload,
 ) -> Result<bool, StoreError> {

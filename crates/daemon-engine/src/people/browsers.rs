@@ -8,7 +8,7 @@ use messaging_core::time::{Mono, Ms};
 use messaging_ipc::params::web::Subscription;
 use messaging_ipc::results::web::Browser;
 use messaging_ipc::shapes::TaskRole;
-use messaging_store::{StoreError, Tx, View};
+use messaging_store::{StoreError, StoreReader, StoreTx};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -97,7 +97,10 @@ pub(crate) struct PairedBrowserRecord {
 }
 
 /// Returns the browsers whose token has not expired.
-pub(crate) fn load(view: &View<'_>, now: Ms) -> Result<Vec<PairedBrowserRecord>, StoreError> {
+pub(crate) fn load(
+    view: &StoreReader<'_>,
+    now: Ms,
+) -> Result<Vec<PairedBrowserRecord>, StoreError> {
     let Some(text) = kv::get(view, kv::BROWSERS)? else { return Ok(Vec::new()) };
     let mut all: Vec<PairedBrowserRecord> =
         serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
@@ -106,7 +109,10 @@ pub(crate) fn load(view: &View<'_>, now: Ms) -> Result<Vec<PairedBrowserRecord>,
 }
 
 /// Replaces the list of browsers.
-pub(crate) fn store(tx: &mut Tx<'_>, browsers: &[PairedBrowserRecord]) -> Result<(), StoreError> {
+pub(crate) fn store(
+    tx: &mut StoreTx<'_>,
+    browsers: &[PairedBrowserRecord],
+) -> Result<(), StoreError> {
     kv::set(tx, kv::BROWSERS, &json!(browsers).to_string())
 }
 

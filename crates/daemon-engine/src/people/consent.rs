@@ -24,7 +24,7 @@ use messaging_core::consent::{
 use messaging_core::ids::{MachineId, PersonId};
 use messaging_core::payload::MessagePayload;
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use crate::engine::DaemonEngine;
 use crate::realm::RealmState;
@@ -67,7 +67,7 @@ impl ConsentState {
 /// channel with a grant; none for this device's own person.
 pub(crate) fn judge(
     engine: &DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     from: &PersonId,
     what: &Arrived<'_>,
     now: Ms,
@@ -100,7 +100,7 @@ pub(crate) fn is_blocked(
 /// Returns the relation of `from` to this person, and the sender's permissions.
 pub(crate) fn policy(
     realm: &RealmState,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     own: &PersonId,
     from: &PersonId,
     now: Ms,

@@ -18,7 +18,7 @@ use messaging_ipc::latest::NoticeKind;
 use messaging_ipc::results::notice::Counts;
 use messaging_ipc::scalars::{Conversation, Room};
 use messaging_ipc::shapes::{Notice, NoticeCategory, NoticeDevice, NoticeFrom, RemoveBy};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use crate::engine::DaemonEngine;
 use crate::people::chats;
@@ -201,7 +201,7 @@ fn file(
 /// set.
 pub(crate) fn view(
     engine: &DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     row: NoticeRow,
     with_lines: bool,
 ) -> Result<Notice, StoreError> {
@@ -243,7 +243,10 @@ pub(crate) fn from(realm: &RealmState, person: &PersonId) -> NoticeFrom {
     NoticeFrom { name: name.unwrap_or_else(|| PeerText::new(person.as_str())), email, org }
 }
 
-fn conversation(view: &View<'_>, place: NoticeOrigin) -> Result<Option<Conversation>, StoreError> {
+fn conversation(
+    view: &StoreReader<'_>,
+    place: NoticeOrigin,
+) -> Result<Option<Conversation>, StoreError> {
     Ok(match place {
         NoticeOrigin::Room(RoomKey::Dm(person)) => Some(Conversation::Room(Room::Dm(person))),
         NoticeOrigin::Room(RoomKey::Channel(id)) => {
@@ -273,7 +276,7 @@ fn remove_by(engine: &DaemonEngine) -> Option<RemoveBy> {
 }
 
 /// Returns the counts of the person's unread messages, requests, questions and alerts.
-pub(crate) fn counts(view: &View<'_>, now: Ms) -> Result<Counts, StoreError> {
+pub(crate) fn counts(view: &StoreReader<'_>, now: Ms) -> Result<Counts, StoreError> {
     let [mail, questions, alerts] = notices::mail_questions_alerts(view)?;
     let unread = chats::unread(view)?;
     let requests = notices::requests(view, now)?;

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use messaging_core::ids::{MachineId, SessionName};
 use messaging_core::jcs;
 use messaging_ipc::scalars::SessionKey;
-use messaging_store::{StoreError, Tx};
+use messaging_store::{StoreError, StoreTx};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
@@ -36,7 +36,7 @@ pub(crate) enum RestoredAccess<'a> {
 
 impl RestoredAccess<'_> {
     /// Withdraws the alert that this is off, because the person has added it again.
-    pub(crate) fn clear_alert(&self, tx: &mut Tx<'_>) -> Result<(), StoreError> {
+    pub(crate) fn clear_alert(&self, tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
         notice_rows::forget(tx, &format!("a_{}", self.source()?))
     }
 
@@ -136,6 +136,6 @@ fn alert_offer(
 }
 
 /// Deletes a JSON list and returns it. A damaged one counts as empty, so that the daemon starts.
-fn take_list<T: DeserializeOwned>(tx: &mut Tx<'_>, key: &str) -> Result<Vec<T>, StoreError> {
+fn take_list<T: DeserializeOwned>(tx: &mut StoreTx<'_>, key: &str) -> Result<Vec<T>, StoreError> {
     Ok(kv::take(tx, key)?.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default())
 }

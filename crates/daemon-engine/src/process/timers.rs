@@ -2,7 +2,7 @@
 //! Spec: §2, §8.5
 
 use messaging_core::time::Mono;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use crate::agents::stages;
 use crate::agents::tasks::{endings, executor, lost};
@@ -133,7 +133,7 @@ fn expire(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(),
 
 /// Shrinks the file and checkpoints the write-ahead log after a sweep, so that deleted data leaves the log too. If a
 /// reader blocks it, it is retried next minute.
-pub(crate) fn checkpoint(timers: &mut SweepTimers, rows: &View<'_>) {
+pub(crate) fn checkpoint(timers: &mut SweepTimers, rows: &StoreReader<'_>) {
     // A failure, as on a full disk, leaves the file as it is until the next sweep.
     let _ = rows.shrink();
     timers.unfolded = !rows.fold_log().unwrap_or(false);

@@ -14,7 +14,7 @@ use messaging_core::realm::RealmView as _;
 use messaging_core::roster::Role;
 use messaging_core::time::{Mono, Ms};
 use messaging_directory_client::{AlarmKind, BindingState, DirectoryClient, DirectoryPins};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use super::{RealmAuthority, RealmDevice, RealmState, VerifiedProfile};
 use crate::store::key_directory as stored;
@@ -37,7 +37,7 @@ pub(crate) struct DirectoryRealmState {
 impl RealmState {
     /// Loads a directory realm from the database.
     pub(crate) fn of_directory(
-        view: &View<'_>,
+        view: &StoreReader<'_>,
         pins: DirectoryPins,
         now: Ms,
     ) -> Result<Self, StoreError> {

@@ -8,7 +8,7 @@ use messaging_core::ids::MachineId;
 use messaging_core::json;
 use messaging_core::limits::ROSTER_FRAME_BYTES;
 use messaging_core::roster::Roster;
-use messaging_store::{Store, StoreError, Tx, params};
+use messaging_store::{SqlStore, StoreError, StoreTx, params};
 
 use crate::realm::RealmState;
 use crate::store::kv;
@@ -18,7 +18,7 @@ pub const DERIVED: &[&str] = &["lines_found", "lines_terms", "inbox_found", "sen
 
 /// Whether the data needed at startup is readable, and the search index matches the chat messages.
 #[must_use]
-pub fn is_whole(store: &Store) -> bool {
+pub fn is_whole(store: &SqlStore) -> bool {
     let check = "INSERT INTO lines_found (lines_found, rank) VALUES ('integrity-check', 1)";
     kv::machine(&store.view()).is_ok()
         && RealmState::load(&store.view()).is_ok()
@@ -29,7 +29,7 @@ pub fn is_whole(store: &Store) -> bool {
 /// number of roster entries kept; the relay has the later ones.
 ///
 /// Errors: those of the database, in which case nothing was changed.
-pub fn mend(store: &Store, machine: Option<&MachineId>) -> Result<u64, StoreError> {
+pub fn mend(store: &SqlStore, machine: Option<&MachineId>) -> Result<u64, StoreError> {
     let (roster, entries) = longest(store)?;
     store.write(|tx| {
         tx.execute("DELETE FROM roster WHERE seq >= ?1", params![as_i64(entries)])?;
@@ -51,7 +51,7 @@ pub fn mend(store: &Store, machine: Option<&MachineId>) -> Result<u64, StoreErro
 }
 
 /// Returns the longest prefix of the roster that verifies, and its length.
-fn longest(store: &Store) -> Result<(Roster, u64), StoreError> {
+fn longest(store: &SqlStore) -> Result<(Roster, u64), StoreError> {
     let mut roster = Roster::new();
     let mut count = 0;
     store.view().each("SELECT seq, entry FROM roster ORDER BY seq", (), |row| {
@@ -67,7 +67,7 @@ fn longest(store: &Store) -> Result<(Roster, u64), StoreError> {
 }
 
 /// Advances the change counters, so that no number is used twice.
-fn numbers(tx: &mut Tx<'_>) -> Result<(), StoreError> {
+fn numbers(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
     let highest = "SELECT max(coalesce(max(seq), 0), coalesce(max(change_seq), 0)) FROM lines";
     let highest: i64 = tx.row(highest, (), |row| row.get(0))?.unwrap_or_default();
     let held = kv::number(tx, kv::CHAT_SEQ).unwrap_or_default();
@@ -120,7 +120,7 @@ mod tests {
 
     #[test]
     fn saved_lines_are_found_and_numbers_go_on() {
-        let store = Store::memory(&LAYOUT, &[]).unwrap();
+        let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
         store
             .write(|tx| {
                 tx.execute(

@@ -13,7 +13,7 @@ use messaging_core::ids::MachineId;
 use messaging_core::realm::Anchor;
 use messaging_core::roster::{Member, Roster, RosterHead};
 use messaging_core::time::Mono;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use super::{DeviceRekeyInfo, RealmAuthority, RealmDevice, RealmState};
 use crate::store::roster;
@@ -125,7 +125,7 @@ impl RealmState {
 /// The queries that every kind of realm supports.
 impl TeamRealmState {
     /// Loads the stored team, or `None` if there is none.
-    pub(super) fn load(view: &View<'_>) -> Result<Option<Self>, StoreError> {
+    pub(super) fn load(view: &StoreReader<'_>) -> Result<Option<Self>, StoreError> {
         let roster = stored(view)?;
         if roster.head().is_none() {
             return Ok(None);
@@ -137,7 +137,7 @@ impl TeamRealmState {
     /// Reloads the stored state, and returns whether the roster changed. A chain with the same head
     /// is the same chain, so it is not verified again. That matters because every failed call runs
     /// this while the disk is full.
-    pub(super) fn reload(&mut self, view: &View<'_>) -> Result<bool, StoreError> {
+    pub(super) fn reload(&mut self, view: &StoreReader<'_>) -> Result<bool, StoreError> {
         let held = self.roster.head().map(|head| (head.seq, head.hash));
         let other = if roster::last(view)? == held { None } else { Some(stored(view)?) };
         self.divergence = divergence::load(view, other.as_ref().unwrap_or(&self.roster))?;
@@ -183,7 +183,7 @@ impl TeamRealmState {
     }
 }
 
-fn stored(view: &View<'_>) -> Result<Roster, StoreError> {
+fn stored(view: &StoreReader<'_>) -> Result<Roster, StoreError> {
     let entries = roster::entries(view)?;
     if entries.is_empty() {
         return Ok(Roster::new());

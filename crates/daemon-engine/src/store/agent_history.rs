@@ -4,7 +4,7 @@
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
 use messaging_ipc::shapes::TaskRole;
-use messaging_store::{StoreError, View, params};
+use messaging_store::{StoreError, StoreReader, params};
 
 use super::columns::ColumnReader;
 use super::sessions::SessionId;
@@ -100,7 +100,7 @@ const DEALINGS: &str = "
 
 /// Returns a page of a session's conversation with one agent on any device, in paging order.
 pub(crate) fn entries(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     (person, agent): (&PersonId, &SessionName),
     part: AgentHistoryRange<'_>,
@@ -139,7 +139,7 @@ pub(crate) fn entries(
 
 /// Returns a session's `limit` most recent peers, newest first.
 pub(crate) fn peers(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     limit: usize,
 ) -> Result<Vec<AgentPeerRow>, StoreError> {
@@ -163,7 +163,7 @@ pub(crate) fn peers(
 
 /// Returns a session's number of peers and the time of its last exchange.
 pub(crate) fn figures(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
 ) -> Result<AgentHistoryStats, StoreError> {
     let row = view.row(

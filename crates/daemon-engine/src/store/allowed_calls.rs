@@ -6,7 +6,7 @@ use messaging_core::jcs;
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::latest::Approval;
 use messaging_ipc::shapes::Worker;
-use messaging_store::{StoreError, Tx, View};
+use messaging_store::{StoreError, StoreReader, StoreTx};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -67,13 +67,13 @@ impl AllowedCall {
 }
 
 /// Lists the allowed calls, oldest first.
-pub(crate) fn all(view: &View<'_>) -> Result<Vec<AllowedCall>, StoreError> {
+pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<AllowedCall>, StoreError> {
     let Some(text) = kv::get(view, kv::ALLOWED_CALLS)? else { return Ok(Vec::new()) };
     serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)
 }
 
 /// Allows a call from now on.
-pub(crate) fn add(tx: &mut Tx<'_>, call: AllowedCall) -> Result<(), StoreError> {
+pub(crate) fn add(tx: &mut StoreTx<'_>, call: AllowedCall) -> Result<(), StoreError> {
     let mut calls = all(tx)?;
     calls.push(call);
     calls.drain(..calls.len().saturating_sub(KEPT));
@@ -81,7 +81,7 @@ pub(crate) fn add(tx: &mut Tx<'_>, call: AllowedCall) -> Result<(), StoreError> 
 }
 
 /// Revokes the calls of all runs of a worker, and of every worker in its worktree.
-pub(crate) fn revoke(tx: &mut Tx<'_>, worker: &WorkerRow) -> Result<(), StoreError> {
+pub(crate) fn revoke(tx: &mut StoreTx<'_>, worker: &WorkerRow) -> Result<(), StoreError> {
     let name = sessions::get(tx, worker.session)?.ok_or(StoreError::Corrupt)?.name;
     let mut calls = all(tx)?;
     calls.retain(|call| call.cwd != worker.cwd || (call.worker != name && worker.branch.is_none()));

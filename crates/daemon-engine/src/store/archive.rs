@@ -3,7 +3,7 @@
 
 use messaging_core::ids::{Label, PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, View, params};
+use messaging_store::{StoreError, StoreReader, params};
 use serde::{Deserialize, Serialize};
 
 use super::columns::ColumnReader;
@@ -53,7 +53,7 @@ pub(crate) struct ArchiveFilter<'a> {
 /// Returns the positions of at most `limit` messages from these tables, in the given time order,
 /// starting after `from` if it is set.
 pub(crate) fn places(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     tables: &[ArchiveTable],
     filter: &ArchiveFilter<'_>,
     newest_first: bool,
@@ -73,7 +73,7 @@ pub(crate) fn places(
 }
 
 fn of_table(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     table: ArchiveTable,
     filter: &ArchiveFilter<'_>,
     newest_first: bool,

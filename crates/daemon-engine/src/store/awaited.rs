@@ -5,24 +5,24 @@
 //! for the real answer. `tasks.questions` counts the executor's questions since the last answer.
 
 use messaging_core::ids::{MachineId, Ulid};
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::sessions::SessionId;
 
 /// Records that the answer to a sent message wakes its sender.
-pub(crate) fn expect_reply(tx: &mut Tx<'_>, sent: &Ulid) -> Result<(), StoreError> {
+pub(crate) fn expect_reply(tx: &mut StoreTx<'_>, sent: &Ulid) -> Result<(), StoreError> {
     tx.execute("UPDATE sent SET wakes = 2 WHERE id = ?1", params![sent.as_str()]).map(drop)
 }
 
 /// Whether a sent message still earns a wake.
-pub(crate) fn expects_reply(view: &View<'_>, sent: &Ulid) -> Result<bool, StoreError> {
+pub(crate) fn expects_reply(view: &StoreReader<'_>, sent: &Ulid) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM sent WHERE id = ?1 AND wakes > 0";
     Ok(view.row(sql, params![sent.as_str()], |_| Ok(()))?.is_some())
 }
 
 /// Uses up the wake that a session's message to `from` earned. Returns whether there was one.
 pub(crate) fn take_reply(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     session: SessionId,
     from: &MachineId,
     sent: &Ulid,
@@ -34,7 +34,7 @@ pub(crate) fn take_reply(
 
 /// Counts a question about a task of this session.
 pub(crate) fn add_question(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     session: SessionId,
     task: &Ulid,
 ) -> Result<(), StoreError> {
@@ -44,7 +44,7 @@ pub(crate) fn add_question(
 
 /// Lets the requester's next follow-up wake the executor of a task that its person approved.
 pub(crate) fn expect_retry(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     session: SessionId,
     task: &Ulid,
 ) -> Result<(), StoreError> {
@@ -55,7 +55,7 @@ pub(crate) fn expect_retry(
 
 /// Whether a task has had a second question while its first is unanswered.
 pub(crate) fn has_repeated_question(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     task: &Ulid,
 ) -> Result<bool, StoreError> {
@@ -65,7 +65,7 @@ pub(crate) fn has_repeated_question(
 
 /// Records that a task's question was answered. Returns whether there was one.
 pub(crate) fn take_question(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     session: SessionId,
     task: &Ulid,
 ) -> Result<bool, StoreError> {
@@ -74,6 +74,6 @@ pub(crate) fn take_question(
 }
 
 /// Marks an inbox item as an answer that its agent asked for.
-pub(crate) fn mark(tx: &mut Tx<'_>, item: &Ulid) -> Result<(), StoreError> {
+pub(crate) fn mark(tx: &mut StoreTx<'_>, item: &Ulid) -> Result<(), StoreError> {
     tx.execute("UPDATE inbox SET awaited = 1 WHERE id = ?1", params![item.as_str()]).map(drop)
 }

@@ -7,7 +7,7 @@
 use messaging_core::consent::VerifiedCard;
 use messaging_core::ids::PersonId;
 use messaging_core::time::Ms;
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, ColumnResult, stored};
 
@@ -34,17 +34,20 @@ fn read(row: &Row<'_>) -> ColumnResult<VerifiedCard> {
 }
 
 /// Returns a person's card.
-pub(crate) fn get(view: &View<'_>, person: &PersonId) -> Result<Option<VerifiedCard>, StoreError> {
+pub(crate) fn get(
+    view: &StoreReader<'_>,
+    person: &PersonId,
+) -> Result<Option<VerifiedCard>, StoreError> {
     view.row("SELECT card FROM cards WHERE person = ?1", params![person.as_str()], read)
 }
 
 /// Returns all cards, ordered by person.
-pub(crate) fn all(view: &View<'_>) -> Result<Vec<VerifiedCard>, StoreError> {
+pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<VerifiedCard>, StoreError> {
     view.rows("SELECT card FROM cards ORDER BY person", (), read)
 }
 
 /// Stores a card, replacing its person's previous one.
-pub(crate) fn put(tx: &mut Tx<'_>, card: &VerifiedCard, at: Ms) -> Result<(), StoreError> {
+pub(crate) fn put(tx: &mut StoreTx<'_>, card: &VerifiedCard, at: Ms) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO cards (person, card, seq, at) VALUES (?1, ?2, ?3, ?4)
          ON CONFLICT (person) DO UPDATE SET card = excluded.card, seq = excluded.seq, at = excluded.at",
@@ -54,14 +57,14 @@ pub(crate) fn put(tx: &mut Tx<'_>, card: &VerifiedCard, at: Ms) -> Result<(), St
 }
 
 /// Deletes a person's card.
-pub(crate) fn delete(tx: &mut Tx<'_>, person: &PersonId) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, person: &PersonId) -> Result<(), StoreError> {
     tx.execute("DELETE FROM cards WHERE person = ?1", params![person.as_str()])?;
     Ok(())
 }
 
 /// Returns when a card was last requested in the given direction.
 pub(crate) fn asked_at(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &PersonId,
     asks: CardRequestDirection,
 ) -> Result<Option<Ms>, StoreError> {
@@ -74,7 +77,7 @@ pub(crate) fn asked_at(
 
 /// Records a card request.
 pub(crate) fn asked(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     person: &PersonId,
     asks: CardRequestDirection,
     at: Ms,

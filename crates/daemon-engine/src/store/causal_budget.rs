@@ -6,7 +6,7 @@
 
 use messaging_core::ids::{MachineId, SessionName, Ulid};
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, ColumnResult, stored};
 use super::sessions::SessionId;
@@ -43,7 +43,10 @@ pub(crate) struct UnattendedRun {
 }
 
 /// Records a message. An existing row, as for mail between two local sessions, is left unchanged.
-pub(crate) fn insert(tx: &mut Tx<'_>, new: &NewMessageChainRecord<'_>) -> Result<(), StoreError> {
+pub(crate) fn insert(
+    tx: &mut StoreTx<'_>,
+    new: &NewMessageChainRecord<'_>,
+) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO ancestry (id, root, context, counts, at) VALUES (?1, ?2, ?3, ?4, ?5) ON CONFLICT DO NOTHING",
         params![new.id.as_str(), new.root.as_str(), new.context, new.counts, new.at.as_i64()],
@@ -57,13 +60,16 @@ fn read(row: &messaging_store::Row<'_>) -> ColumnResult<MessageChainRecord> {
 }
 
 /// Returns a message's trace.
-pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<MessageChainRecord>, StoreError> {
+pub(crate) fn get(
+    view: &StoreReader<'_>,
+    id: &Ulid,
+) -> Result<Option<MessageChainRecord>, StoreError> {
     view.row("SELECT root, at FROM ancestry WHERE id = ?1", params![id.as_str()], read)
 }
 
 /// Returns the trace of a context's newest message.
 pub(crate) fn in_context(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     context: &str,
 ) -> Result<Option<MessageChainRecord>, StoreError> {
     view.row(
@@ -75,7 +81,7 @@ pub(crate) fn in_context(
 
 /// Counts the messages that this device's agents sent in the chain of `root`. Counting stops at
 /// `most`.
-pub(crate) fn count(view: &View<'_>, root: &Ulid, most: u64) -> Result<u64, StoreError> {
+pub(crate) fn count(view: &StoreReader<'_>, root: &Ulid, most: u64) -> Result<u64, StoreError> {
     let row = view.row(
         "SELECT count(*) FROM (SELECT 1 FROM ancestry WHERE root = ?1 AND counts LIMIT ?2)",
         params![root.as_str(), stored(most)],
@@ -86,7 +92,7 @@ pub(crate) fn count(view: &View<'_>, root: &Ulid, most: u64) -> Result<u64, Stor
 
 /// Returns the trace of the newest item that arrived after `since` and was shown to the session.
 pub(crate) fn last_shown(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     since: Ms,
 ) -> Result<Option<MessageChainRecord>, StoreError> {
@@ -100,7 +106,7 @@ pub(crate) fn last_shown(
 
 /// Returns the device and agent that sent an inbox item.
 pub(crate) fn author(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     id: &Ulid,
 ) -> Result<Option<(MachineId, Option<SessionName>)>, StoreError> {
     view.row(
@@ -114,7 +120,7 @@ pub(crate) fn author(
 }
 
 /// Returns a session's current run.
-pub(crate) fn run(view: &View<'_>, session: SessionId) -> Result<UnattendedRun, StoreError> {
+pub(crate) fn run(view: &StoreReader<'_>, session: SessionId) -> Result<UnattendedRun, StoreError> {
     let found = view.row(
         "SELECT since, root FROM acts WHERE session_id = ?1",
         params![session.0],
@@ -128,7 +134,7 @@ pub(crate) fn run(view: &View<'_>, session: SessionId) -> Result<UnattendedRun, 
 
 /// Stores a session's current run.
 pub(crate) fn set_run(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     session: SessionId,
     run: &UnattendedRun,
 ) -> Result<(), StoreError> {
@@ -142,7 +148,7 @@ pub(crate) fn set_run(
 
 /// Deletes the records of messages older than `before`, with `most` as the limit on their number.
 /// Also deletes the runs of deleted sessions.
-pub(crate) fn forget(tx: &mut Tx<'_>, before: Ms, most: u32) -> Result<usize, StoreError> {
+pub(crate) fn forget(tx: &mut StoreTx<'_>, before: Ms, most: u32) -> Result<usize, StoreError> {
     let messages = tx.execute(
         "DELETE FROM ancestry WHERE id IN (SELECT id FROM ancestry WHERE at <= ?1 LIMIT ?2)",
         params![before.as_i64(), most],

@@ -4,7 +4,7 @@
 use messaging_core::conv::Conv;
 use messaging_core::ids::{EncKey, MachineId, Ulid};
 use messaging_core::time::Ms;
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, ColumnResult};
 
@@ -39,7 +39,7 @@ fn read(row: &Row<'_>) -> ColumnResult<ChannelChangeRow> {
 }
 
 /// Records a change.
-pub(crate) fn insert(tx: &mut Tx<'_>, row: &ChannelChangeRow) -> Result<(), StoreError> {
+pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &ChannelChangeRow) -> Result<(), StoreError> {
     let conv = serde_json::to_string(&row.conv).map_err(|_| StoreError::Other)?;
     tx.execute(
         &format!("INSERT INTO channel_changes ({COLUMNS}) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)"),
@@ -58,7 +58,7 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &ChannelChangeRow) -> Result<(), Stor
 
 /// Returns the change that an envelope carries.
 pub(crate) fn get(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     envelope: &Ulid,
 ) -> Result<Option<ChannelChangeRow>, StoreError> {
     let sql = format!("SELECT {COLUMNS} FROM channel_changes WHERE envelope_id = ?1");
@@ -66,13 +66,16 @@ pub(crate) fn get(
 }
 
 /// Records that the device could not decrypt a change.
-pub(crate) fn set_rejected(tx: &mut Tx<'_>, envelope: &Ulid) -> Result<(), StoreError> {
+pub(crate) fn set_rejected(tx: &mut StoreTx<'_>, envelope: &Ulid) -> Result<(), StoreError> {
     let sql = "UPDATE channel_changes SET rejected = 1 WHERE envelope_id = ?1";
     tx.execute(sql, params![envelope.as_str()]).map(drop)
 }
 
 /// Returns the changes that were rejected, or sent at or before `before`, oldest first.
-pub(crate) fn failed(view: &View<'_>, before: Ms) -> Result<Vec<ChannelChangeRow>, StoreError> {
+pub(crate) fn failed(
+    view: &StoreReader<'_>,
+    before: Ms,
+) -> Result<Vec<ChannelChangeRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM channel_changes WHERE rejected OR sent_at <= ?1 ORDER BY made_at, rowid"
     );
@@ -80,12 +83,12 @@ pub(crate) fn failed(view: &View<'_>, before: Ms) -> Result<Vec<ChannelChangeRow
 }
 
 /// Stops tracking an envelope.
-pub(crate) fn delete(tx: &mut Tx<'_>, envelope: &Ulid) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, envelope: &Ulid) -> Result<(), StoreError> {
     tx.execute("DELETE FROM channel_changes WHERE envelope_id = ?1", params![envelope.as_str()])
         .map(drop)
 }
 
 /// Forgets all changes. A snapshot's may have been undone since, so they must not be resent.
-pub(crate) fn clear(tx: &mut Tx<'_>) -> Result<(), StoreError> {
+pub(crate) fn clear(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
     tx.execute("DELETE FROM channel_changes", ()).map(drop)
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use messaging_core::channel::ChannelRecord;
 use messaging_core::ids::{ChannelName, PersonId, Ulid};
 use messaging_core::time::Ms;
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, ColumnResult};
 
@@ -29,7 +29,7 @@ fn read(row: &Row<'_>) -> ColumnResult<ChannelRow> {
 }
 
 /// Adds a channel.
-pub(crate) fn insert(tx: &mut Tx<'_>, row: &ChannelRow) -> Result<(), StoreError> {
+pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &ChannelRow) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO channels (id, name, creator, persons, local_name, created_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
         params![
@@ -45,7 +45,7 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &ChannelRow) -> Result<(), StoreError
 }
 
 /// Stores a channel's member list.
-pub(crate) fn set_persons(tx: &mut Tx<'_>, record: &ChannelRecord) -> Result<(), StoreError> {
+pub(crate) fn set_persons(tx: &mut StoreTx<'_>, record: &ChannelRecord) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE channels SET persons = ?2 WHERE id = ?1",
         params![record.id.as_str(), persons_text(&record.persons)?],
@@ -54,19 +54,19 @@ pub(crate) fn set_persons(tx: &mut Tx<'_>, record: &ChannelRecord) -> Result<(),
 }
 
 /// Deletes a channel.
-pub(crate) fn delete(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
     tx.execute("DELETE FROM channels WHERE id = ?1", params![id.as_str()])?;
     Ok(())
 }
 
 /// Returns the channel with this id.
-pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<ChannelRow>, StoreError> {
+pub(crate) fn get(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<ChannelRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM channels WHERE id = ?1"), params![id.as_str()], read)
 }
 
 /// Returns the channel with this local name.
 pub(crate) fn by_local(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     name: &ChannelName,
 ) -> Result<Option<ChannelRow>, StoreError> {
     view.row(
@@ -77,38 +77,41 @@ pub(crate) fn by_local(
 }
 
 /// Returns all channels, ordered by local name.
-pub(crate) fn all(view: &View<'_>) -> Result<Vec<ChannelRow>, StoreError> {
+pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<ChannelRow>, StoreError> {
     view.rows(&format!("SELECT {COLUMNS} FROM channels ORDER BY local_name"), (), read)
 }
 
 /// Returns the local names of all channels.
-pub(crate) fn local_names(view: &View<'_>) -> Result<BTreeSet<ChannelName>, StoreError> {
+pub(crate) fn local_names(view: &StoreReader<'_>) -> Result<BTreeSet<ChannelName>, StoreError> {
     let names =
         view.rows("SELECT local_name FROM channels", (), |row| ColumnReader::of(row).value())?;
     Ok(names.into_iter().collect())
 }
 
 /// Returns a channel's local name.
-pub(crate) fn local_name(view: &View<'_>, id: &Ulid) -> Result<Option<ChannelName>, StoreError> {
+pub(crate) fn local_name(
+    view: &StoreReader<'_>,
+    id: &Ulid,
+) -> Result<Option<ChannelName>, StoreError> {
     view.row("SELECT local_name FROM channels WHERE id = ?1", params![id.as_str()], |row| {
         ColumnReader::of(row).value()
     })
 }
 
 /// Returns the ids of all channels.
-pub(crate) fn ids(view: &View<'_>) -> Result<BTreeSet<Ulid>, StoreError> {
+pub(crate) fn ids(view: &StoreReader<'_>) -> Result<BTreeSet<Ulid>, StoreError> {
     let ids = view.rows("SELECT id FROM channels", (), |row| ColumnReader::of(row).value())?;
     Ok(ids.into_iter().collect())
 }
 
 /// Counts the channels.
-pub(crate) fn count(view: &View<'_>) -> Result<usize, StoreError> {
+pub(crate) fn count(view: &StoreReader<'_>) -> Result<usize, StoreError> {
     let count = view.row("SELECT count(*) FROM channels", (), |row| row.get::<_, i64>(0))?;
     Ok(count.and_then(|count| usize::try_from(count).ok()).unwrap_or_default())
 }
 
 /// Records that this person has left a channel. The record expires at `until`.
-pub(crate) fn remember_left(tx: &mut Tx<'_>, id: &Ulid, until: Ms) -> Result<(), StoreError> {
+pub(crate) fn remember_left(tx: &mut StoreTx<'_>, id: &Ulid, until: Ms) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO channels_left (id, until) VALUES (?1, ?2)
          ON CONFLICT (id) DO UPDATE SET until = max(until, excluded.until)",
@@ -118,7 +121,7 @@ pub(crate) fn remember_left(tx: &mut Tx<'_>, id: &Ulid, until: Ms) -> Result<(),
 }
 
 /// Whether this person recently left a channel or was removed from it.
-pub(crate) fn was_left(view: &View<'_>, id: &Ulid, now: Ms) -> Result<bool, StoreError> {
+pub(crate) fn was_left(view: &StoreReader<'_>, id: &Ulid, now: Ms) -> Result<bool, StoreError> {
     let left = view.row(
         "SELECT 1 FROM channels_left WHERE id = ?1 AND until > ?2",
         params![id.as_str(), now.as_i64()],

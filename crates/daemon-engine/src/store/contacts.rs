@@ -4,7 +4,7 @@
 
 use messaging_core::ids::{MachineId, PersonId, Ulid};
 use messaging_core::time::Ms;
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde_json::Value;
 
 use super::columns::{ColumnReader, ColumnResult};
@@ -39,7 +39,7 @@ fn read(row: &Row<'_>) -> ColumnResult<ContactRow> {
 
 /// Stores a request, replacing any expired one from the same person.
 pub(crate) fn insert(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     row: &ContactRow,
     envelope: &Value,
     payload: &Value,
@@ -61,14 +61,14 @@ pub(crate) fn insert(
 }
 
 /// Returns the request with envelope `id`.
-pub(crate) fn by_id(view: &View<'_>, id: &Ulid) -> Result<Option<ContactRow>, StoreError> {
+pub(crate) fn by_id(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<ContactRow>, StoreError> {
     let sql = format!("SELECT {COLUMNS} FROM contact_requests WHERE id = ?1");
     view.row(&sql, params![id.as_str()], read)
 }
 
 /// Returns a person's request, unless it has expired.
 pub(crate) fn of_person(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &PersonId,
     now: Ms,
 ) -> Result<Option<ContactRow>, StoreError> {
@@ -77,13 +77,13 @@ pub(crate) fn of_person(
 }
 
 /// Returns the unexpired requests, oldest first.
-pub(crate) fn open(view: &View<'_>, now: Ms) -> Result<Vec<ContactRow>, StoreError> {
+pub(crate) fn open(view: &StoreReader<'_>, now: Ms) -> Result<Vec<ContactRow>, StoreError> {
     let sql = format!("SELECT {COLUMNS} FROM contact_requests WHERE exp > ?1 ORDER BY at, rowid");
     view.rows(&sql, params![now.as_i64()], read)
 }
 
 /// Counts the unexpired requests.
-pub(crate) fn count(view: &View<'_>, now: Ms) -> Result<u64, StoreError> {
+pub(crate) fn count(view: &StoreReader<'_>, now: Ms) -> Result<u64, StoreError> {
     let sql = "SELECT count(*) FROM contact_requests WHERE exp > ?1";
     let count = view.row(sql, params![now.as_i64()], |row| ColumnReader::of(row).count())?;
     Ok(count.unwrap_or_default())
@@ -92,7 +92,7 @@ pub(crate) fn count(view: &View<'_>, now: Ms) -> Result<u64, StoreError> {
 /// Returns a request's envelope and payload, or `None` if they are damaged. A damaged request can
 /// still be declined.
 pub(crate) fn contents(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     row: &ContactRow,
 ) -> Result<Option<(Value, Value)>, StoreError> {
     let read = view.row(
@@ -107,7 +107,7 @@ pub(crate) fn contents(
 }
 
 /// Deletes an answered request.
-pub(crate) fn delete(tx: &mut Tx<'_>, row: &ContactRow) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, row: &ContactRow) -> Result<(), StoreError> {
     tx.execute(
         "DELETE FROM contact_requests WHERE device = ?1 AND id = ?2",
         params![row.device.as_str(), row.id.as_str()],
@@ -117,7 +117,7 @@ pub(crate) fn delete(tx: &mut Tx<'_>, row: &ContactRow) -> Result<(), StoreError
 
 /// Records a request sent to a person, with its chat message.
 pub(crate) fn asked(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     person: &PersonId,
     line: &Ulid,
     at: Ms,
@@ -130,14 +130,17 @@ pub(crate) fn asked(
 }
 
 /// Returns when a person was last sent a request, if they have not written since.
-pub(crate) fn unanswered(view: &View<'_>, person: &PersonId) -> Result<Option<Ms>, StoreError> {
+pub(crate) fn unanswered(
+    view: &StoreReader<'_>,
+    person: &PersonId,
+) -> Result<Option<Ms>, StoreError> {
     let sql = "SELECT at FROM contact_sent WHERE person = ?1 AND answered_at IS NULL";
     view.row(sql, params![person.as_str()], |row| ColumnReader::of(row).ms())
 }
 
 /// Counts the persons other than `except` who were sent a request between `since` and `now`.
 pub(crate) fn asked_since(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     except: &PersonId,
     since: Ms,
     now: Ms,
@@ -151,7 +154,7 @@ pub(crate) fn asked_since(
 }
 
 /// Records that a person replied.
-pub(crate) fn wrote(tx: &mut Tx<'_>, person: &PersonId, at: Ms) -> Result<(), StoreError> {
+pub(crate) fn wrote(tx: &mut StoreTx<'_>, person: &PersonId, at: Ms) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE contact_sent SET answered_at = ?2 WHERE person = ?1 AND answered_at IS NULL",
         params![person.as_str(), at.as_i64()],

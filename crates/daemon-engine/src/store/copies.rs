@@ -5,7 +5,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{MachineId, PersonId, Ulid};
 use messaging_core::time::Ms;
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, ColumnResult};
 
@@ -80,7 +80,7 @@ fn read(row: &Row<'_>) -> ColumnResult<ChatCopyRow> {
 }
 
 /// Records a copy.
-pub(crate) fn insert(tx: &mut Tx<'_>, row: &ChatCopyRow) -> Result<(), StoreError> {
+pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &ChatCopyRow) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO line_copies (envelope_id, line_id, person, device, state, code, exp)
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
@@ -98,7 +98,10 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &ChatCopyRow) -> Result<(), StoreErro
 }
 
 /// Returns the copy that an envelope carries.
-pub(crate) fn get(view: &View<'_>, envelope: &Ulid) -> Result<Option<ChatCopyRow>, StoreError> {
+pub(crate) fn get(
+    view: &StoreReader<'_>,
+    envelope: &Ulid,
+) -> Result<Option<ChatCopyRow>, StoreError> {
     view.row(
         &format!("SELECT {COLUMNS} FROM line_copies WHERE envelope_id = ?1"),
         params![envelope.as_str()],
@@ -107,7 +110,7 @@ pub(crate) fn get(view: &View<'_>, envelope: &Ulid) -> Result<Option<ChatCopyRow
 }
 
 /// Stores a copy's delivery state.
-pub(crate) fn set_state(tx: &mut Tx<'_>, row: &ChatCopyRow) -> Result<(), StoreError> {
+pub(crate) fn set_state(tx: &mut StoreTx<'_>, row: &ChatCopyRow) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE line_copies SET state = ?2, code = ?3 WHERE envelope_id = ?1",
         params![row.envelope.as_str(), row.state.word(), row.code.map(Code::as_str)],
@@ -116,7 +119,7 @@ pub(crate) fn set_state(tx: &mut Tx<'_>, row: &ChatCopyRow) -> Result<(), StoreE
 }
 
 /// Returns a chat message's copies, grouped by person.
-pub(crate) fn of_line(view: &View<'_>, line: &Ulid) -> Result<Vec<ChatCopyRow>, StoreError> {
+pub(crate) fn of_line(view: &StoreReader<'_>, line: &Ulid) -> Result<Vec<ChatCopyRow>, StoreError> {
     view.rows(
         &format!(
             "SELECT {COLUMNS} FROM line_copies WHERE line_id = ?1 ORDER BY person, envelope_id"
@@ -127,7 +130,10 @@ pub(crate) fn of_line(view: &View<'_>, line: &Ulid) -> Result<Vec<ChatCopyRow>, 
 }
 
 /// Returns the unsettled copies addressed to a device.
-pub(crate) fn open_to(view: &View<'_>, device: &MachineId) -> Result<Vec<ChatCopyRow>, StoreError> {
+pub(crate) fn open_to(
+    view: &StoreReader<'_>,
+    device: &MachineId,
+) -> Result<Vec<ChatCopyRow>, StoreError> {
     view.rows(
         &format!(
             "SELECT {COLUMNS} FROM line_copies WHERE state IN ('sent', 'held') AND device = ?1 ORDER BY envelope_id"
@@ -139,7 +145,7 @@ pub(crate) fn open_to(view: &View<'_>, device: &MachineId) -> Result<Vec<ChatCop
 
 /// Returns the unconfirmed copies that expired at or before `before`, oldest first.
 pub(crate) fn overdue(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     before: Ms,
     limit: u32,
 ) -> Result<Vec<ChatCopyRow>, StoreError> {

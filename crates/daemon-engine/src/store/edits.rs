@@ -8,7 +8,7 @@ use messaging_core::time::Ms;
 use messaging_ipc::params::activity::MOST_EDITS;
 use messaging_ipc::scalars::{Printable, Str};
 use messaging_ipc::shapes::{Action, Change, Edit, EditedFile};
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use rusqlite::Row;
 
 use super::columns::{ColumnReader, stored};
@@ -36,7 +36,7 @@ fn read(row: &Row<'_>) -> rusqlite::Result<Edit> {
 
 /// Records a session's edits, and deletes its oldest ones above the limit.
 pub(crate) fn record(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     key_hash: &str,
     files: &[EditedFile],
     now: Ms,
@@ -54,12 +54,12 @@ pub(crate) fn record(
     tx.execute(&sql, params![key_hash]).map(drop)
 }
 
-pub(crate) fn delete(tx: &mut Tx<'_>, id: u64) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, id: u64) -> Result<(), StoreError> {
     tx.execute("DELETE FROM edits WHERE id = ?1", params![stored(id)]).map(drop)
 }
 
 /// Deletes the edits of the sessions that have ended or were taken over.
-pub(crate) fn sweep(tx: &mut Tx<'_>) -> Result<(), StoreError> {
+pub(crate) fn sweep(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
     let sql = "DELETE FROM edits WHERE key_hash NOT IN (SELECT key_hash FROM sessions WHERE closed_at IS NULL)";
     tx.execute(sql, ()).map(drop)
 }
@@ -67,7 +67,7 @@ pub(crate) fn sweep(tx: &mut Tx<'_>) -> Result<(), StoreError> {
 /// Lists other agents' edits that a change may collide with, newest first: edits of its file in any
 /// worktree, or edits in its git command's worktree.
 pub(crate) fn met_by(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     change: &Change,
 ) -> Result<Vec<Edit>, StoreError> {
@@ -82,7 +82,7 @@ pub(crate) fn met_by(
 }
 
 /// Lists the latest edits of one agent, or of all.
-pub(crate) fn latest(view: &View<'_>, agent: Option<&str>) -> Result<Vec<Edit>, StoreError> {
+pub(crate) fn latest(view: &StoreReader<'_>, agent: Option<&str>) -> Result<Vec<Edit>, StoreError> {
     let sql = format!(
         "{RUNNING} AND name = coalesce(?1, name) ORDER BY edits.id DESC LIMIT {MOST_EDITS}"
     );
@@ -90,7 +90,7 @@ pub(crate) fn latest(view: &View<'_>, agent: Option<&str>) -> Result<Vec<Edit>, 
 }
 
 /// Lists the latest 200 edits of files that another running agent has edited too.
-pub(crate) fn shared(view: &View<'_>) -> Result<Vec<Edit>, StoreError> {
+pub(crate) fn shared(view: &StoreReader<'_>) -> Result<Vec<Edit>, StoreError> {
     let sql = format!(
         "{RUNNING} AND EXISTS (SELECT 1 FROM edits AS other CROSS JOIN sessions AS owner USING (key_hash)
            WHERE other.repository = edits.repository AND other.path = edits.path AND owner.id <> sessions.id

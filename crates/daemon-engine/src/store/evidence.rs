@@ -3,7 +3,7 @@
 //! Spec: §5 "Roster head check", §8.5
 
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 /// The number of rows kept in addition to the evidence for divergence alarms, which takes at most
 /// 16 rows.
@@ -33,7 +33,7 @@ impl RosterEvidenceKind {
 /// Stores a proof unless it is already stored, and returns its row id. Deletes the oldest proofs to
 /// keep at most a hundred.
 pub(crate) fn keep(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     kind: RosterEvidenceKind,
     at: Ms,
     envelope: &str,
@@ -62,13 +62,13 @@ pub(crate) fn keep(
 }
 
 /// Returns the proof with row id `id`.
-pub(crate) fn get(view: &View<'_>, id: i64) -> Result<Option<String>, StoreError> {
+pub(crate) fn get(view: &StoreReader<'_>, id: i64) -> Result<Option<String>, StoreError> {
     view.row("SELECT envelope FROM evidence WHERE id = ?1", params![id], |row| row.get(0))
 }
 
 /// Counts the stored proofs of a kind.
 #[cfg(test)]
-pub(crate) fn count(view: &View<'_>, kind: RosterEvidenceKind) -> Result<u64, StoreError> {
+pub(crate) fn count(view: &StoreReader<'_>, kind: RosterEvidenceKind) -> Result<u64, StoreError> {
     let count =
         view.row("SELECT count(*) FROM evidence WHERE kind = ?1", params![kind.as_str()], |row| {
             super::columns::ColumnReader::of(row).count()

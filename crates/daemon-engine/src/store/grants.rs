@@ -7,7 +7,7 @@
 use messaging_core::consent::{Levels, Subject, VerifiedGrant};
 use messaging_core::ids::{MachineId, PersonId, Ulid};
 use messaging_core::time::Ms;
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde::{Deserialize, Serialize};
 
 use super::columns::{ColumnReader, ColumnResult};
@@ -35,18 +35,21 @@ fn read(row: &Row<'_>) -> ColumnResult<VerifiedGrant> {
 }
 
 /// Returns the grant for a subject.
-pub(crate) fn get(view: &View<'_>, subject: &Subject) -> Result<Option<VerifiedGrant>, StoreError> {
+pub(crate) fn get(
+    view: &StoreReader<'_>,
+    subject: &Subject,
+) -> Result<Option<VerifiedGrant>, StoreError> {
     view.row("SELECT grant FROM grants WHERE subject = ?1", params![key(subject)], read)
 }
 
 /// Returns all grants, newest first.
-pub(crate) fn all(view: &View<'_>) -> Result<Vec<VerifiedGrant>, StoreError> {
+pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<VerifiedGrant>, StoreError> {
     view.rows("SELECT grant FROM grants ORDER BY ts DESC, gid DESC", (), read)
 }
 
 /// Returns the grants that give trust, expired or not, and for which the person has not yet been
 /// warned of the expiry.
-pub(crate) fn trusting(view: &View<'_>) -> Result<Vec<VerifiedGrant>, StoreError> {
+pub(crate) fn trusting(view: &StoreReader<'_>) -> Result<Vec<VerifiedGrant>, StoreError> {
     view.rows(
         "SELECT grant FROM grants WHERE warned IS NOT gid AND json_extract(grant, '$.trustedUntil') IS NOT NULL",
         (),
@@ -55,7 +58,7 @@ pub(crate) fn trusting(view: &View<'_>) -> Result<Vec<VerifiedGrant>, StoreError
 }
 
 /// Records that the person was warned that a grant's trust expires.
-pub(crate) fn warned(tx: &mut Tx<'_>, subject: &Subject) -> Result<(), StoreError> {
+pub(crate) fn warned(tx: &mut StoreTx<'_>, subject: &Subject) -> Result<(), StoreError> {
     tx.execute("UPDATE grants SET warned = gid WHERE subject = ?1", params![key(subject)])?;
     Ok(())
 }
@@ -63,7 +66,7 @@ pub(crate) fn warned(tx: &mut Tx<'_>, subject: &Subject) -> Result<(), StoreErro
 /// Flags a device's future-dated grants. Returns the flagged grants whose timestamp has now passed,
 /// and clears their flag.
 pub(crate) fn come(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     by: &MachineId,
     now: Ms,
 ) -> Result<Vec<VerifiedGrant>, StoreError> {
@@ -82,7 +85,7 @@ pub(crate) fn come(
 /// Returns the grants for the channels that a person is in, according to this device's member
 /// lists.
 pub(crate) fn of_channels(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &PersonId,
 ) -> Result<Vec<VerifiedGrant>, StoreError> {
     let rows = view.rows(
@@ -98,13 +101,13 @@ pub(crate) fn of_channels(
 }
 
 /// Counts the grants.
-pub(crate) fn count(view: &View<'_>) -> Result<u64, StoreError> {
+pub(crate) fn count(view: &StoreReader<'_>) -> Result<u64, StoreError> {
     let count = view.row("SELECT count(*) FROM grants", (), |row| ColumnReader::of(row).count())?;
     Ok(count.unwrap_or_default())
 }
 
 /// Stores a grant, replacing the previous one for its subject.
-pub(crate) fn put(tx: &mut Tx<'_>, grant: &VerifiedGrant) -> Result<(), StoreError> {
+pub(crate) fn put(tx: &mut StoreTx<'_>, grant: &VerifiedGrant) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO grants (subject, grant, ts, gid, by_device) VALUES (?1, ?2, ?3, ?4, ?5)
          ON CONFLICT (subject) DO UPDATE SET grant = excluded.grant, ts = excluded.ts, gid = excluded.gid,
@@ -121,14 +124,14 @@ pub(crate) fn put(tx: &mut Tx<'_>, grant: &VerifiedGrant) -> Result<(), StoreErr
 }
 
 /// Deletes the grant for a subject.
-pub(crate) fn delete(tx: &mut Tx<'_>, subject: &Subject) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, subject: &Subject) -> Result<(), StoreError> {
     tx.execute("DELETE FROM grants WHERE subject = ?1", params![key(subject)])?;
     Ok(())
 }
 
 /// Adds a lapsed grant to the review list, replacing an earlier one. A grant without levels is
 /// stored too: it is hidden, but keeps older grants from coming back.
-pub(crate) fn review(tx: &mut Tx<'_>, lapsed: &LapsedGrantRow) -> Result<(), StoreError> {
+pub(crate) fn review(tx: &mut StoreTx<'_>, lapsed: &LapsedGrantRow) -> Result<(), StoreError> {
     let held = last_lapsed(tx, &lapsed.subject)?;
     if held.is_some_and(|held| (held.ts, held.id) > (lapsed.said.ts, lapsed.said.id)) {
         return Ok(());
@@ -144,7 +147,7 @@ pub(crate) fn review(tx: &mut Tx<'_>, lapsed: &LapsedGrantRow) -> Result<(), Sto
 
 /// Returns a subject's last lapsed grant, unless a later grant has replaced it.
 pub(crate) fn last_lapsed(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     subject: &Subject,
 ) -> Result<Option<LapsedLevels>, StoreError> {
     view.row("SELECT levels FROM grant_review WHERE subject = ?1", params![key(subject)], |row| {
@@ -153,7 +156,7 @@ pub(crate) fn last_lapsed(
 }
 
 /// Returns each subject's last lapsed grant, including those with nothing to review.
-pub(crate) fn lapsed(view: &View<'_>) -> Result<Vec<(Subject, LapsedLevels)>, StoreError> {
+pub(crate) fn lapsed(view: &StoreReader<'_>) -> Result<Vec<(Subject, LapsedLevels)>, StoreError> {
     view.rows("SELECT subject, levels FROM grant_review ORDER BY subject", (), |row| {
         let mut c = ColumnReader::of(row);
         Ok((c.word(subject)?, c.json()?))
@@ -161,7 +164,7 @@ pub(crate) fn lapsed(view: &View<'_>) -> Result<Vec<(Subject, LapsedLevels)>, St
 }
 
 /// Returns the review list, newest first.
-pub(crate) fn reviews(view: &View<'_>) -> Result<Vec<LapsedGrantRow>, StoreError> {
+pub(crate) fn reviews(view: &StoreReader<'_>) -> Result<Vec<LapsedGrantRow>, StoreError> {
     let lapsed = view.rows(
         "SELECT subject, levels, lapsed_at FROM grant_review ORDER BY lapsed_at DESC, subject",
         (),
@@ -174,7 +177,7 @@ pub(crate) fn reviews(view: &View<'_>) -> Result<Vec<LapsedGrantRow>, StoreError
 }
 
 /// Removes a subject from the review list if this grant is newer than the lapsed one.
-pub(crate) fn reviewed(tx: &mut Tx<'_>, grant: &VerifiedGrant) -> Result<(), StoreError> {
+pub(crate) fn reviewed(tx: &mut StoreTx<'_>, grant: &VerifiedGrant) -> Result<(), StoreError> {
     let held = last_lapsed(tx, &grant.subject)?;
     if held.is_some_and(|held| (grant.ts, grant.id) > (held.ts, held.id)) {
         tx.execute("DELETE FROM grant_review WHERE subject = ?1", params![key(&grant.subject)])?;
@@ -183,7 +186,7 @@ pub(crate) fn reviewed(tx: &mut Tx<'_>, grant: &VerifiedGrant) -> Result<(), Sto
 }
 
 /// Returns when each of the person's devices was last sent all grants.
-pub(crate) fn peers(view: &View<'_>) -> Result<Vec<(MachineId, Ms)>, StoreError> {
+pub(crate) fn peers(view: &StoreReader<'_>) -> Result<Vec<(MachineId, Ms)>, StoreError> {
     view.rows("SELECT device, snapshot_at FROM grant_peers", (), |row| {
         let mut c = ColumnReader::of(row);
         Ok((c.value()?, c.ms()?))
@@ -191,7 +194,7 @@ pub(crate) fn peers(view: &View<'_>) -> Result<Vec<(MachineId, Ms)>, StoreError>
 }
 
 /// Records that a device was sent all grants.
-pub(crate) fn told(tx: &mut Tx<'_>, device: &MachineId, at: Ms) -> Result<(), StoreError> {
+pub(crate) fn told(tx: &mut StoreTx<'_>, device: &MachineId, at: Ms) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO grant_peers (device, snapshot_at) VALUES (?1, ?2)
          ON CONFLICT (device) DO UPDATE SET snapshot_at = excluded.snapshot_at",
@@ -201,12 +204,12 @@ pub(crate) fn told(tx: &mut Tx<'_>, device: &MachineId, at: Ms) -> Result<(), St
 }
 
 /// Clears a device's snapshot record, so that it is sent all grants again.
-pub(crate) fn tell_again(tx: &mut Tx<'_>, device: &MachineId) -> Result<(), StoreError> {
+pub(crate) fn tell_again(tx: &mut StoreTx<'_>, device: &MachineId) -> Result<(), StoreError> {
     tx.execute("DELETE FROM grant_peers WHERE device = ?1", params![device.as_str()]).map(drop)
 }
 
 /// Clears the snapshot records, so that every device is sent all grants again.
-pub(crate) fn tell_all_again(tx: &mut Tx<'_>) -> Result<(), StoreError> {
+pub(crate) fn tell_all_again(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
     tx.execute("DELETE FROM grant_peers", ())?;
     Ok(())
 }

@@ -5,7 +5,7 @@ use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
 use messaging_ipc::latest::{GuardExemption, GuardedSender};
 use messaging_ipc::shapes::Approved;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::ColumnReader;
 use super::inbox::{self, COLUMNS, InboxRow};
@@ -25,7 +25,7 @@ pub(crate) struct GuardFacts {
 }
 
 /// Describes an item, if its sender is guarded.
-pub(crate) fn of_item(view: &View<'_>, id: &Ulid) -> Result<Option<GuardFacts>, StoreError> {
+pub(crate) fn of_item(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<GuardFacts>, StoreError> {
     let sql = format!(
         "SELECT awaited OR approved = 2 OR (wake_hint AND approved), approved = 2, {AWAITED}
          FROM inbox WHERE id = ?1 AND consent = 'guarded'"
@@ -44,7 +44,7 @@ pub(crate) fn of_item(view: &View<'_>, id: &Ulid) -> Result<Option<GuardFacts>, 
 
 /// Whether a task that a session executes has a request or a follow-up that starts a guard.
 pub(crate) fn has_guarded_text(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     task: &Ulid,
 ) -> Result<bool, StoreError> {
@@ -55,12 +55,12 @@ pub(crate) fn has_guarded_text(
 }
 
 /// Records that a guarded turn sent a message.
-pub(crate) fn set_sent_under_guard(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError> {
+pub(crate) fn set_sent_under_guard(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
     tx.execute("UPDATE sent SET guarded = 1 WHERE id = ?1", params![id.as_str()]).map(drop)
 }
 
 /// Whether a message is known to have been sent outside a guarded turn.
-pub(crate) fn was_sent_freely(view: &View<'_>, id: &Ulid) -> Result<bool, StoreError> {
+pub(crate) fn was_sent_freely(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM sent WHERE id = ?1 AND NOT guarded";
     Ok(view.row(sql, params![id.as_str()], |_| Ok(()))?.is_some())
 }
@@ -76,7 +76,7 @@ fn actionable() -> String {
 
 /// Lists the latest 100 such items, or only those with a denied call.
 pub(crate) fn latest_actionable(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     needs_denial: bool,
     now: Ms,
 ) -> Result<Vec<InboxRow>, StoreError> {
@@ -90,7 +90,7 @@ pub(crate) fn latest_actionable(
 
 /// Returns one such item.
 pub(crate) fn actionable_by_id(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     id: &Ulid,
     now: Ms,
 ) -> Result<Option<InboxRow>, StoreError> {
@@ -100,7 +100,7 @@ pub(crate) fn actionable_by_id(
 
 /// Returns the sender's latest such item that a session has read, or else was pointed to.
 pub(crate) fn latest_shown(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     sender: &GuardedSender,
     now: Ms,
@@ -115,13 +115,13 @@ pub(crate) fn latest_shown(
 }
 
 /// Returns the call that the guard last denied for an item, until the person answers.
-pub(crate) fn denied_call(view: &View<'_>, id: &Ulid) -> Result<Option<String>, StoreError> {
+pub(crate) fn denied_call(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<String>, StoreError> {
     let sql = "SELECT denied FROM inbox WHERE id = ?1";
     Ok(view.row(sql, params![id.as_str()], |row| ColumnReader::of(row).text_or_none())?.flatten())
 }
 
 pub(crate) fn set_denied_call(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     id: &Ulid,
     call: Option<&str>,
 ) -> Result<(), StoreError> {
@@ -129,7 +129,7 @@ pub(crate) fn set_denied_call(
 }
 
 /// Makes a delivered item news again, as a request that its agent is to carry out.
-pub(crate) fn reopen_to_act(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError> {
+pub(crate) fn reopen_to_act(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
     let sql = "UPDATE inbox SET stage = 'delivered', read_at = NULL, pointed = 0, reported = 0, reminders = 0 WHERE id = ?1";
     tx.execute(sql, params![id.as_str()])?;
     tx.execute("DELETE FROM news WHERE id = ?1", params![id.as_str()])?;

@@ -7,7 +7,7 @@ use messaging_core::ids::{MachineId, PersonId, SessionName, Ulid};
 use messaging_core::prefilter::Flag;
 use messaging_core::time::Ms;
 use messaging_ipc::shapes::DelegationSummary;
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -87,7 +87,7 @@ fn read(row: &Row<'_>) -> ColumnResult<HeldRequestRow> {
 
 /// Stores a held request.
 pub(crate) fn insert(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     row: &HeldRequestRow,
     envelope: &Value,
     payload: &Value,
@@ -116,13 +116,16 @@ pub(crate) fn insert(
 
 /// Returns the held request with envelope `id`, from any sender. Ids are random, and a duplicate id
 /// is rejected.
-pub(crate) fn by_id(view: &View<'_>, id: &Ulid) -> Result<Option<HeldRequestRow>, StoreError> {
+pub(crate) fn by_id(
+    view: &StoreReader<'_>,
+    id: &Ulid,
+) -> Result<Option<HeldRequestRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM held WHERE id = ?1"), params![id.as_str()], read)
 }
 
 /// Returns a device's held requests for one task.
 pub(crate) fn of_task(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     device: &MachineId,
     task: &Ulid,
 ) -> Result<Vec<HeldRequestRow>, StoreError> {
@@ -135,7 +138,7 @@ pub(crate) fn of_task(
 
 /// Lists the requests held for a session.
 pub(crate) fn for_session(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
 ) -> Result<Vec<HeldRequestRow>, StoreError> {
     view.rows(
@@ -147,7 +150,7 @@ pub(crate) fn for_session(
 
 /// Returns a held request's envelope and payload.
 pub(crate) fn contents(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     row: &HeldRequestRow,
 ) -> Result<Option<(Value, Value)>, StoreError> {
     view.row(
@@ -162,7 +165,7 @@ pub(crate) fn contents(
 
 /// Returns the unexpired requests that await the person, oldest first, from one sender or from all.
 pub(crate) fn open(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: Option<&PersonId>,
     now: Ms,
 ) -> Result<Vec<HeldRequestRow>, StoreError> {
@@ -177,7 +180,7 @@ pub(crate) fn open(
 }
 
 /// Counts the requests that await the person: from one sender, and in total.
-pub(crate) fn counts(view: &View<'_>, person: &PersonId) -> Result<(u64, u64), StoreError> {
+pub(crate) fn counts(view: &StoreReader<'_>, person: &PersonId) -> Result<(u64, u64), StoreError> {
     let row = view.row(
         "SELECT count(*) FILTER (WHERE person = ?1), count(*) FROM held WHERE judged_in IS NULL",
         params![person.as_str()],
@@ -190,7 +193,7 @@ pub(crate) fn counts(view: &View<'_>, person: &PersonId) -> Result<(u64, u64), S
 }
 
 /// Deletes an answered request.
-pub(crate) fn delete(tx: &mut Tx<'_>, row: &HeldRequestRow) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, row: &HeldRequestRow) -> Result<(), StoreError> {
     tx.execute(
         "DELETE FROM held WHERE device = ?1 AND id = ?2",
         params![row.device.as_str(), row.id.as_str()],
@@ -199,6 +202,6 @@ pub(crate) fn delete(tx: &mut Tx<'_>, row: &HeldRequestRow) -> Result<(), StoreE
 }
 
 /// Deletes the requests that expired unanswered, without notifying anyone. Returns their number.
-pub(crate) fn expire(tx: &mut Tx<'_>, now: Ms) -> Result<usize, StoreError> {
+pub(crate) fn expire(tx: &mut StoreTx<'_>, now: Ms) -> Result<usize, StoreError> {
     tx.execute("DELETE FROM held WHERE exp <= ?1", params![now.as_i64()])
 }

@@ -2,7 +2,7 @@
 //! Spec: §6.1
 
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::ColumnReader;
 
@@ -17,7 +17,7 @@ pub(crate) struct IdempotencyRecord {
 
 /// Returns the first use of `key` within `scope`, unless it has expired.
 pub(crate) fn get(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     scope: &str,
     key: &str,
     now: Ms,
@@ -34,7 +34,7 @@ pub(crate) fn get(
 
 /// Records the first use of `key`.
 pub(crate) fn put(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     scope: &str,
     key: &str,
     used: &IdempotencyRecord,

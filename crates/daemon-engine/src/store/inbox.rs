@@ -8,7 +8,7 @@ use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::shapes::{Approved, Kinship, TypedIn};
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde_json::Value;
 
 use super::columns::{ColumnReader, ColumnResult, stored};
@@ -127,7 +127,11 @@ pub(super) fn read(row: &Row<'_>) -> ColumnResult<InboxRow> {
 }
 
 /// Stores an item and its message, which is JSON text with the provenance already set.
-pub(crate) fn insert(tx: &mut Tx<'_>, row: &InboxRow, message: &str) -> Result<(), StoreError> {
+pub(crate) fn insert(
+    tx: &mut StoreTx<'_>,
+    row: &InboxRow,
+    message: &str,
+) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO inbox (id, from_device, from_person, from_label, from_agent, session_id, session_name, kind,
            message_id, context_id, task_id, reply_to, preview, attachments, consent, wake, chain, stage, bytes, ts,
@@ -169,13 +173,13 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &InboxRow, message: &str) -> Result<(
 }
 
 /// Returns the item with envelope `id`, in any session.
-pub(crate) fn by_id(view: &View<'_>, id: &Ulid) -> Result<Option<InboxRow>, StoreError> {
+pub(crate) fn by_id(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<InboxRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM inbox WHERE id = ?1"), params![id.as_str()], read)
 }
 
 /// Whether a session's item has not yet been handed to an agent.
 pub(crate) fn waits_for(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     id: &Ulid,
 ) -> Result<bool, StoreError> {
@@ -188,7 +192,7 @@ pub(crate) fn waits_for(
 }
 
 /// Returns an item's message.
-pub(crate) fn message(view: &View<'_>, seq: i64) -> Result<Option<Value>, StoreError> {
+pub(crate) fn message(view: &StoreReader<'_>, seq: i64) -> Result<Option<Value>, StoreError> {
     view.row("SELECT message FROM inbox WHERE seq = ?1", params![seq], |row| {
         ColumnReader::of(row).any_json()
     })
@@ -196,7 +200,7 @@ pub(crate) fn message(view: &View<'_>, seq: i64) -> Result<Option<Value>, StoreE
 
 /// Lists the messages of a session's latest items, without a worker's own prompt.
 pub(crate) fn latest_messages(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     limit: usize,
 ) -> Result<Vec<Value>, StoreError> {
@@ -211,7 +215,7 @@ pub(crate) fn latest_messages(
 
 /// Moves an item to `stage`; `read_at` is set when it is read.
 pub(crate) fn set_stage(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     seq: i64,
     stage: Stage,
     read_at: Option<Ms>,
@@ -224,14 +228,17 @@ pub(crate) fn set_stage(
 }
 
 /// Returns the number and total size of the items stored from one device.
-pub(crate) fn held_from(view: &View<'_>, device: &MachineId) -> Result<(u64, u64), StoreError> {
+pub(crate) fn held_from(
+    view: &StoreReader<'_>,
+    device: &MachineId,
+) -> Result<(u64, u64), StoreError> {
     let sql = "SELECT count(*), coalesce(sum(bytes), 0) FROM inbox WHERE from_device = ?1";
     Ok(view.row(sql, params![device.as_str()], items_and_bytes)?.unwrap_or_default())
 }
 
 /// Returns the number and total size of a session's unread items from one sending session.
 pub(crate) fn unread_from(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     device: &MachineId,
     agent: &SessionName,
@@ -250,7 +257,7 @@ fn items_and_bytes(row: &Row<'_>) -> ColumnResult<(u64, u64)> {
 }
 
 /// Whether a session that still exists has an item that was not handed over.
-pub(crate) fn any_waiting(view: &View<'_>) -> Result<bool, StoreError> {
+pub(crate) fn any_waiting(view: &StoreReader<'_>) -> Result<bool, StoreError> {
     let row = view.row(
         "SELECT 1 FROM sessions AS s JOIN inbox AS i ON i.session_id = s.id AND i.stage = 'delivered'
          WHERE s.closed_at IS NULL LIMIT 1",
@@ -263,7 +270,7 @@ pub(crate) fn any_waiting(view: &View<'_>) -> Result<bool, StoreError> {
 /// Returns a page of a session's items, newest first. Items from the same millisecond are in
 /// reverse storage order.
 pub(crate) fn page(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     unread_only: bool,
     before: Option<(Ms, &Ulid)>,
@@ -286,7 +293,7 @@ pub(crate) fn page(
 }
 
 /// Counts a session's unread items.
-pub(crate) fn unread(view: &View<'_>, session: SessionId) -> Result<u64, StoreError> {
+pub(crate) fn unread(view: &StoreReader<'_>, session: SessionId) -> Result<u64, StoreError> {
     let row = view.row(
         "SELECT count(*) FROM inbox WHERE session_id = ?1 AND stage IN ('delivered', 'handed_to_agent')",
         params![session.0],
@@ -340,7 +347,7 @@ pub(super) const AUDIENCE: &str =
 /// Returns the first unseen items: those from `terminals` (a JSON array of `device/agent`), then
 /// those from unguarded senders, then the rest. Each group is oldest first.
 pub(crate) fn unseen(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     audience: UnseenItemFilter<'_>,
     terminals: &str,
@@ -360,7 +367,7 @@ pub(crate) fn unseen(
 
 /// Counts the unseen items.
 pub(crate) fn count_unseen(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     audience: UnseenItemFilter<'_>,
 ) -> Result<u64, StoreError> {
@@ -375,7 +382,7 @@ pub(crate) fn count_unseen(
 /// `Some(true)`, these are the guarded senders. Otherwise they are the senders of own, trusted and
 /// approved mail, and of awaited answers. Pass `None` for a session without peer turns. Items of ended tasks are skipped.
 pub(crate) fn wakers(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     peer_turn: Option<bool>,
 ) -> Result<Vec<PersonId>, StoreError> {
@@ -394,7 +401,7 @@ pub(crate) fn wakers(
 
 /// Records that the person approved an item: 1 for an answer, and 2 to act on it.
 pub(crate) fn set_approved(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     id: &Ulid,
     approved: Approved,
 ) -> Result<(), StoreError> {
@@ -404,14 +411,14 @@ pub(crate) fn set_approved(
 }
 
 /// Records where the person typed an item.
-pub(crate) fn set_typed(tx: &mut Tx<'_>, id: &Ulid, place: TypedIn) -> Result<(), StoreError> {
+pub(crate) fn set_typed(tx: &mut StoreTx<'_>, id: &Ulid, place: TypedIn) -> Result<(), StoreError> {
     tx.execute("UPDATE inbox SET typed = 1 WHERE id = ?1", params![id.as_str()])?;
     set_provenance(tx, id, TypedIn::MEMBER, &serde_json::json!(place))
 }
 
 /// Adds a member to the provenance of an item, and of the task that it requests.
 fn set_provenance(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     id: &Ulid,
     member: &str,
     value: &Value,
@@ -430,32 +437,40 @@ fn set_provenance(
 
 /// Whether the agent has been shown neither the item nor a pointer to it (a note that the item
 /// exists).
-pub(crate) fn is_unseen(view: &View<'_>, id: &Ulid) -> Result<bool, StoreError> {
+pub(crate) fn is_unseen(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM inbox WHERE id = ?1 AND stage = 'delivered' AND NOT pointed";
     Ok(view.row(sql, params![id.as_str()], |_| Ok(()))?.is_some())
 }
 
 /// Records whether the agent was shown a pointer to an item, which removes the item from the news.
-pub(crate) fn set_pointed(tx: &mut Tx<'_>, id: &Ulid, pointed: bool) -> Result<(), StoreError> {
+pub(crate) fn set_pointed(
+    tx: &mut StoreTx<'_>,
+    id: &Ulid,
+    pointed: bool,
+) -> Result<(), StoreError> {
     tx.execute("UPDATE inbox SET pointed = ?2 WHERE id = ?1", params![id.as_str(), pointed])
         .map(drop)
 }
 
 /// Puts the session's items that were shown only as a pointer back into its news.
-pub(crate) fn forget_pointers(tx: &mut Tx<'_>, session: SessionId) -> Result<(), StoreError> {
+pub(crate) fn forget_pointers(tx: &mut StoreTx<'_>, session: SessionId) -> Result<(), StoreError> {
     let sql =
         "UPDATE inbox SET pointed = 0 WHERE session_id = ?1 AND stage = 'delivered' AND pointed";
     tx.execute(sql, params![session.0]).map(drop)
 }
 
 /// Moves an item back to a stage before `read`.
-pub(crate) fn restore_stage(tx: &mut Tx<'_>, id: &Ulid, stage: Stage) -> Result<(), StoreError> {
+pub(crate) fn restore_stage(
+    tx: &mut StoreTx<'_>,
+    id: &Ulid,
+    stage: Stage,
+) -> Result<(), StoreError> {
     let sql = "UPDATE inbox SET stage = ?2, read_at = NULL WHERE id = ?1";
     tx.execute(sql, params![id.as_str(), stage.as_str()]).map(drop)
 }
 
 /// Whether the session answered an item, or finished the task that the item requests.
-pub(crate) fn was_answered(view: &View<'_>, item: &InboxRow) -> Result<bool, StoreError> {
+pub(crate) fn was_answered(view: &StoreReader<'_>, item: &InboxRow) -> Result<bool, StoreError> {
     let row = view.row(
         "SELECT 1 FROM sent WHERE session_id = ?1 AND reply_to = ?2
          UNION ALL SELECT 1 FROM tasks WHERE id = ?3 AND role = 'executor' AND request_id = ?2
@@ -470,7 +485,7 @@ pub(crate) fn was_answered(view: &View<'_>, item: &InboxRow) -> Result<bool, Sto
 /// own person or a trusted one. Messages of an ended task count as answered. Those from an ended
 /// worker are skipped, because it cannot receive a reply.
 pub(crate) fn unanswered(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     own: Option<&MachineId>,
     now: Ms,

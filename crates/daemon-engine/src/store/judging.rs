@@ -3,7 +3,7 @@
 //! Spec: §11 "Pre-filter and judge"
 
 use messaging_core::ids::{MachineId, Ulid};
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, ColumnResult, stored};
 
@@ -78,7 +78,7 @@ fn read(row: &Row<'_>) -> ColumnResult<JudgeCaseRow> {
 
 /// Appends a case, ignoring its `seq` and `verdict`.
 pub(crate) fn insert(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     case: &JudgeCaseRow,
     question: &str,
 ) -> Result<(), StoreError> {
@@ -97,23 +97,23 @@ pub(crate) fn insert(
 }
 
 /// Lists the cases, oldest first.
-pub(crate) fn all(view: &View<'_>) -> Result<Vec<JudgeCaseRow>, StoreError> {
+pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<JudgeCaseRow>, StoreError> {
     view.rows(&format!("SELECT {COLUMNS} FROM judging ORDER BY seq"), (), read)
 }
 
 /// Returns one case.
-pub(crate) fn get(view: &View<'_>, seq: i64) -> Result<Option<JudgeCaseRow>, StoreError> {
+pub(crate) fn get(view: &StoreReader<'_>, seq: i64) -> Result<Option<JudgeCaseRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM judging WHERE seq = ?1"), params![seq], read)
 }
 
 /// Returns the JSON line for the judge's command.
-pub(crate) fn question(view: &View<'_>, seq: i64) -> Result<String, StoreError> {
+pub(crate) fn question(view: &StoreReader<'_>, seq: i64) -> Result<String, StoreError> {
     let sql = "SELECT question FROM judging WHERE seq = ?1";
     view.row(sql, params![seq], |row| ColumnReader::of(row).text())?.ok_or(StoreError::Other)
 }
 
 /// Counts the cases of a device, and their bytes.
-pub(crate) fn load(view: &View<'_>, device: &MachineId) -> Result<(u64, u64), StoreError> {
+pub(crate) fn load(view: &StoreReader<'_>, device: &MachineId) -> Result<(u64, u64), StoreError> {
     let sql = "SELECT count(*), coalesce(sum(bytes), 0) FROM judging WHERE device = ?1";
     let found = view.row(sql, params![device.as_str()], |row| {
         let mut c = ColumnReader::of(row);
@@ -123,7 +123,7 @@ pub(crate) fn load(view: &View<'_>, device: &MachineId) -> Result<(u64, u64), St
 }
 
 /// Returns, for each device, the first row of the outbox that waits for a verdict.
-pub(crate) fn first_unsent(view: &View<'_>) -> Result<Vec<(MachineId, i64)>, StoreError> {
+pub(crate) fn first_unsent(view: &StoreReader<'_>) -> Result<Vec<(MachineId, i64)>, StoreError> {
     let sql = "SELECT device, min(outbox.seq) FROM judging CROSS JOIN outbox USING (id)
                WHERE side = 'out' AND waits GROUP BY device";
     view.rows(sql, (), |row| {
@@ -134,7 +134,7 @@ pub(crate) fn first_unsent(view: &View<'_>) -> Result<Vec<(MachineId, i64)>, Sto
 
 /// Stores a verdict, and deletes the question's text.
 pub(crate) fn decide(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     seq: i64,
     verdict: JudgeDecision,
     reason: &str,
@@ -144,6 +144,6 @@ pub(crate) fn decide(
 }
 
 /// Deletes a case whose verdict was applied.
-pub(crate) fn delete(tx: &mut Tx<'_>, seq: i64) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, seq: i64) -> Result<(), StoreError> {
     tx.execute("DELETE FROM judging WHERE seq = ?1", params![seq]).map(drop)
 }

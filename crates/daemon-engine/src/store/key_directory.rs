@@ -3,7 +3,7 @@
 //! Spec: §15.9
 
 use messaging_directory_client::{DirectoryStoreRecord, PersonRow, StoredDirectoryState};
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, stored};
 use super::kv;
@@ -18,7 +18,7 @@ const OWN: &str = "dir.own";
 const ALARM: &str = "dir.alarm";
 
 /// Loads all stored directory state.
-pub(crate) fn kept(view: &View<'_>) -> Result<StoredDirectoryState, StoreError> {
+pub(crate) fn kept(view: &StoreReader<'_>) -> Result<StoredDirectoryState, StoreError> {
     let columns = "person, log, keys, size, verified_at, tombstone";
     let persons =
         view.rows(&format!("SELECT {columns} FROM dir_persons ORDER BY person"), (), |row| {
@@ -42,7 +42,7 @@ pub(crate) fn kept(view: &View<'_>) -> Result<StoredDirectoryState, StoreError> 
 }
 
 /// Stores a record, replacing the previous one.
-pub(crate) fn keep(tx: &mut Tx<'_>, record: &DirectoryStoreRecord) -> Result<(), StoreError> {
+pub(crate) fn keep(tx: &mut StoreTx<'_>, record: &DirectoryStoreRecord) -> Result<(), StoreError> {
     match record {
         DirectoryStoreRecord::Head(text) => kv::set(tx, HEAD, text),
         DirectoryStoreRecord::Archive(text) => kv::set(tx, ARCHIVE, text),

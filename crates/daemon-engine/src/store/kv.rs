@@ -2,7 +2,7 @@
 //! Spec: §8.8
 
 use messaging_core::ids::{Hash, Label, MachineId, PersonId, RelayUrl};
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use serde::{Deserialize, Serialize};
 
 /// The device that this database belongs to, written once its keys are stored.
@@ -80,12 +80,12 @@ pub(crate) struct IdentityConfig {
 }
 
 /// Returns the text at `key`.
-pub(crate) fn get(view: &View<'_>, key: &str) -> Result<Option<String>, StoreError> {
+pub(crate) fn get(view: &StoreReader<'_>, key: &str) -> Result<Option<String>, StoreError> {
     view.row("SELECT value FROM kv WHERE key = ?1", params![key], |row| row.get(0))
 }
 
 /// Sets `key`.
-pub(crate) fn set(tx: &mut Tx<'_>, key: &str, value: &str) -> Result<(), StoreError> {
+pub(crate) fn set(tx: &mut StoreTx<'_>, key: &str, value: &str) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO kv (key, value) VALUES (?1, ?2) ON CONFLICT (key) DO UPDATE SET value = excluded.value",
         params![key, value],
@@ -94,13 +94,13 @@ pub(crate) fn set(tx: &mut Tx<'_>, key: &str, value: &str) -> Result<(), StoreEr
 }
 
 /// Deletes `key`.
-pub(crate) fn delete(tx: &mut Tx<'_>, key: &str) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, key: &str) -> Result<(), StoreError> {
     tx.execute("DELETE FROM kv WHERE key = ?1", params![key])?;
     Ok(())
 }
 
 /// Deletes `key`, and returns its text.
-pub(crate) fn take(tx: &mut Tx<'_>, key: &str) -> Result<Option<String>, StoreError> {
+pub(crate) fn take(tx: &mut StoreTx<'_>, key: &str) -> Result<Option<String>, StoreError> {
     let text = get(tx, key)?;
     if text.is_some() {
         delete(tx, key)?;
@@ -109,7 +109,7 @@ pub(crate) fn take(tx: &mut Tx<'_>, key: &str) -> Result<Option<String>, StoreEr
 }
 
 /// Returns the device that this database belongs to.
-pub(crate) fn machine(view: &View<'_>) -> Result<Option<MachineId>, StoreError> {
+pub(crate) fn machine(view: &StoreReader<'_>) -> Result<Option<MachineId>, StoreError> {
     match get(view, IDENTITY_MACHINE)? {
         Some(text) => text.parse().map(Some).map_err(|_| StoreError::Corrupt),
         None => Ok(None),
@@ -117,7 +117,9 @@ pub(crate) fn machine(view: &View<'_>) -> Result<Option<MachineId>, StoreError> 
 }
 
 /// Returns the membership settings that the configuration must contain.
-pub(crate) fn identity_config(view: &View<'_>) -> Result<Option<IdentityConfig>, StoreError> {
+pub(crate) fn identity_config(
+    view: &StoreReader<'_>,
+) -> Result<Option<IdentityConfig>, StoreError> {
     match get(view, IDENTITY_CONFIG)? {
         Some(text) => serde_json::from_str(&text).map(Some).map_err(|_| StoreError::Corrupt),
         None => Ok(None),
@@ -126,7 +128,7 @@ pub(crate) fn identity_config(view: &View<'_>) -> Result<Option<IdentityConfig>,
 
 /// Stores the membership settings that the configuration must contain.
 pub(crate) fn set_identity_config(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     config: &IdentityConfig,
 ) -> Result<(), StoreError> {
     let text = serde_json::to_string(config).map_err(|_| StoreError::Other)?;
@@ -134,7 +136,7 @@ pub(crate) fn set_identity_config(
 }
 
 /// Returns the number at `key`, or 0 if it is not set.
-pub(crate) fn number(view: &View<'_>, key: &str) -> Result<u64, StoreError> {
+pub(crate) fn number(view: &StoreReader<'_>, key: &str) -> Result<u64, StoreError> {
     match get(view, key)? {
         Some(text) => text.parse().map_err(|_| StoreError::Corrupt),
         None => Ok(0),

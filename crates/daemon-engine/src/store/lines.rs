@@ -13,7 +13,7 @@ use messaging_core::file::StoredFile;
 use messaging_core::ids::{Label, MachineId, PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
 use messaging_ipc::shapes::{Direction, LineState};
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, ColumnResult, stored};
 use super::kv;
@@ -78,14 +78,18 @@ fn read(row: &Row<'_>) -> ColumnResult<ChatMessageRow> {
 }
 
 /// Allocates the next change sequence number. Numbers are never reused, even after deletions.
-pub(crate) fn next_seq(tx: &mut Tx<'_>) -> Result<u64, StoreError> {
+pub(crate) fn next_seq(tx: &mut StoreTx<'_>) -> Result<u64, StoreError> {
     let seq = kv::number(tx, kv::CHAT_SEQ)? + 1;
     kv::set(tx, kv::CHAT_SEQ, &seq.to_string())?;
     Ok(seq)
 }
 
 /// Inserts a chat message, and indexes it under the folded text `fold`.
-pub(crate) fn insert(tx: &mut Tx<'_>, row: &ChatMessageRow, fold: &str) -> Result<(), StoreError> {
+pub(crate) fn insert(
+    tx: &mut StoreTx<'_>,
+    row: &ChatMessageRow,
+    fold: &str,
+) -> Result<(), StoreError> {
     let fold = search::indexed(fold);
     let files = list_text(&row.files)?;
     tx.execute(
@@ -124,12 +128,12 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &ChatMessageRow, fold: &str) -> Resul
 }
 
 /// Returns the chat message with this `id`.
-pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<ChatMessageRow>, StoreError> {
+pub(crate) fn get(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<ChatMessageRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM lines WHERE id = ?1"), params![id.as_str()], read)
 }
 
 /// Stores a chat message's delivery state and its new change number.
-pub(crate) fn set_state(tx: &mut Tx<'_>, row: &ChatMessageRow) -> Result<(), StoreError> {
+pub(crate) fn set_state(tx: &mut StoreTx<'_>, row: &ChatMessageRow) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE lines SET state = ?2, refused = ?3, change_seq = ?4 WHERE id = ?1",
         params![
@@ -144,7 +148,7 @@ pub(crate) fn set_state(tx: &mut Tx<'_>, row: &ChatMessageRow) -> Result<(), Sto
 
 /// Returns the channel notes that contain a person's id.
 pub(crate) fn notices_with(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &PersonId,
 ) -> Result<Vec<ChatMessageRow>, StoreError> {
     view.rows(
@@ -159,7 +163,7 @@ pub(crate) fn notices_with(
 
 /// Stores a chat message's new text and change number, and reindexes it under `fold`.
 pub(crate) fn set_text(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     row: &ChatMessageRow,
     fold: &str,
 ) -> Result<(), StoreError> {

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, stored};
 
@@ -17,14 +17,14 @@ const STEP: (u32, usize) = (1_000, 1 << 20);
 /// finds them sooner.
 const MOST_CANDIDATES: usize = 5_000;
 
-fn indexed_up_to(view: &View<'_>, table: &str) -> Result<i64, StoreError> {
+fn indexed_up_to(view: &StoreReader<'_>, table: &str) -> Result<i64, StoreError> {
     let sql = format!("SELECT rowid FROM {table}_found ORDER BY rowid DESC LIMIT 1");
     Ok(view.row(&sql, (), |row| row.get(0))?.unwrap_or(0))
 }
 
 /// Indexes the next messages, with `text_of` reading each one's JSON. Returns whether any are left.
 pub(crate) fn catch_up(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     text_of: impl Fn(&str) -> String,
 ) -> Result<bool, StoreError> {
     let (most_rows, most_bytes) = STEP;
@@ -55,7 +55,7 @@ pub(crate) fn catch_up(
 }
 
 /// Removes up to `limit` deleted messages from each index. Returns the larger count.
-pub(crate) fn forget(tx: &mut Tx<'_>, limit: u32) -> Result<usize, StoreError> {
+pub(crate) fn forget(tx: &mut StoreTx<'_>, limit: u32) -> Result<usize, StoreError> {
     let mut most = 0;
     for table in TABLES {
         // Newest first, because `sent_text` may reuse its highest row ids.
@@ -71,7 +71,7 @@ pub(crate) fn forget(tx: &mut Tx<'_>, limit: u32) -> Result<usize, StoreError> {
 /// Lists the ids of the messages that may contain every lowercase word. `None` if the index does
 /// not narrow the search.
 pub(crate) fn candidates(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     words: &[String],
 ) -> Result<Option<Vec<String>>, StoreError> {
     let mut trigrams = BTreeSet::new();

@@ -6,7 +6,7 @@
 
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::stage::Stage;
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, ColumnResult, stored};
 use super::sessions::SessionId;
@@ -77,7 +77,7 @@ fn read(row: &Row<'_>) -> ColumnResult<NewsRow> {
 /// Adds a pending entry, replacing an older one for the same object. Keeps only the newest [`KEPT`]
 /// entries of each kind, since a session without hooks never consumes them.
 pub(crate) fn add(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     session: SessionId,
     kind: NewsRowKind,
     id: Ulid,
@@ -92,12 +92,16 @@ pub(crate) fn add(
 }
 
 /// Adds an entry that was offered to the harness.
-pub(crate) fn offer(tx: &mut Tx<'_>, session: SessionId, row: &NewsRow) -> Result<(), StoreError> {
+pub(crate) fn offer(
+    tx: &mut StoreTx<'_>,
+    session: SessionId,
+    row: &NewsRow,
+) -> Result<(), StoreError> {
     insert(tx, session, row, true)
 }
 
 fn insert(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     session: SessionId,
     row: &NewsRow,
     offered: bool,
@@ -119,17 +123,23 @@ fn insert(
 }
 
 /// Returns the pending entries, oldest first.
-pub(crate) fn waiting(view: &View<'_>, session: SessionId) -> Result<Vec<NewsRow>, StoreError> {
+pub(crate) fn waiting(
+    view: &StoreReader<'_>,
+    session: SessionId,
+) -> Result<Vec<NewsRow>, StoreError> {
     of_session(view, session, false)
 }
 
 /// Returns the offered entries, oldest first.
-pub(crate) fn offered(view: &View<'_>, session: SessionId) -> Result<Vec<NewsRow>, StoreError> {
+pub(crate) fn offered(
+    view: &StoreReader<'_>,
+    session: SessionId,
+) -> Result<Vec<NewsRow>, StoreError> {
     of_session(view, session, true)
 }
 
 fn of_session(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     offered: bool,
 ) -> Result<Vec<NewsRow>, StoreError> {
@@ -142,24 +152,28 @@ fn of_session(
 }
 
 /// Returns the highest `seq` in the table. Later rows get a higher one.
-pub(crate) fn mark(view: &View<'_>) -> Result<u64, StoreError> {
+pub(crate) fn mark(view: &StoreReader<'_>) -> Result<u64, StoreError> {
     let sql = "SELECT coalesce(max(seq), 0) FROM news";
     Ok(view.row(sql, (), |row| ColumnReader::of(row).count())?.unwrap_or_default())
 }
 
 /// Deletes one entry.
-pub(crate) fn delete(tx: &mut Tx<'_>, seq: u64) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, seq: u64) -> Result<(), StoreError> {
     tx.execute("DELETE FROM news WHERE seq = ?1", params![stored(seq)]).map(drop)
 }
 
 /// Deletes the pending entries for one object.
-pub(crate) fn forget(tx: &mut Tx<'_>, session: SessionId, id: &Ulid) -> Result<(), StoreError> {
+pub(crate) fn forget(
+    tx: &mut StoreTx<'_>,
+    session: SessionId,
+    id: &Ulid,
+) -> Result<(), StoreError> {
     let sql = "DELETE FROM news WHERE session_id = ?1 AND offered = 0 AND id = ?2";
     tx.execute(sql, params![session.0, id.as_str()]).map(drop)
 }
 
 /// Deletes all entries of a session.
-pub(crate) fn clear(tx: &mut Tx<'_>, session: SessionId) -> Result<(), StoreError> {
+pub(crate) fn clear(tx: &mut StoreTx<'_>, session: SessionId) -> Result<(), StoreError> {
     tx.execute("DELETE FROM news WHERE session_id = ?1", params![session.0]).map(drop)
 }
 
@@ -168,7 +182,10 @@ const KEPT: u32 = 200;
 
 /// Deletes the news about a sent message and its task, because the call's result already reports
 /// it.
-pub(crate) fn forget_sent(tx: &mut Tx<'_>, row: &super::sent::SentRow) -> Result<(), StoreError> {
+pub(crate) fn forget_sent(
+    tx: &mut StoreTx<'_>,
+    row: &super::sent::SentRow,
+) -> Result<(), StoreError> {
     let Some(session) = row.session else { return Ok(()) };
     [&row.id].into_iter().chain(&row.task_id).try_for_each(|id| forget(tx, session, id).map(drop))
 }

@@ -4,7 +4,7 @@
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::time::Ms;
 use messaging_ipc::shapes::{NoticeCategory, NoticeDevice};
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde_json::Value;
 
 use super::columns::{ColumnReader, ColumnResult};
@@ -45,7 +45,7 @@ fn read(row: &Row<'_>) -> ColumnResult<NoticeRow> {
 }
 
 /// Inserts a notification unless its id exists. Returns whether it is new.
-pub(crate) fn file(tx: &mut Tx<'_>, row: &NoticeRow) -> Result<bool, StoreError> {
+pub(crate) fn file(tx: &mut StoreTx<'_>, row: &NoticeRow) -> Result<bool, StoreError> {
     let device = match &row.device {
         Some(device) => Some(serde_json::to_string(device).map_err(|_| StoreError::Other)?),
         None => None,
@@ -68,12 +68,16 @@ pub(crate) fn file(tx: &mut Tx<'_>, row: &NoticeRow) -> Result<bool, StoreError>
 }
 
 /// Returns a notification's sequence number, whether or not it was seen.
-pub(crate) fn seq_of(view: &View<'_>, id: &str) -> Result<Option<i64>, StoreError> {
+pub(crate) fn seq_of(view: &StoreReader<'_>, id: &str) -> Result<Option<i64>, StoreError> {
     view.row("SELECT seq FROM notices WHERE id = ?1", params![id], |row| row.get(0))
 }
 
 /// Returns the unseen notifications after `seq`, oldest first.
-pub(crate) fn after(view: &View<'_>, seq: i64, limit: u32) -> Result<Vec<NoticeRow>, StoreError> {
+pub(crate) fn after(
+    view: &StoreReader<'_>,
+    seq: i64,
+    limit: u32,
+) -> Result<Vec<NoticeRow>, StoreError> {
     view.rows(
         &format!("SELECT {COLUMNS} FROM notices WHERE acked_at IS NULL AND seq > ?1 ORDER BY seq LIMIT ?2"),
         params![seq, limit],
@@ -82,7 +86,7 @@ pub(crate) fn after(view: &View<'_>, seq: i64, limit: u32) -> Result<Vec<NoticeR
 }
 
 /// Returns the unseen notifications, newest first.
-pub(crate) fn newest(view: &View<'_>, limit: u32) -> Result<Vec<NoticeRow>, StoreError> {
+pub(crate) fn newest(view: &StoreReader<'_>, limit: u32) -> Result<Vec<NoticeRow>, StoreError> {
     view.rows(
         &format!("SELECT {COLUMNS} FROM notices WHERE acked_at IS NULL ORDER BY seq DESC LIMIT ?1"),
         params![limit],
@@ -91,7 +95,7 @@ pub(crate) fn newest(view: &View<'_>, limit: u32) -> Result<Vec<NoticeRow>, Stor
 }
 
 /// Marks a notification as seen. Returns whether it was unseen.
-pub(crate) fn ack(tx: &mut Tx<'_>, id: &str, at: Ms) -> Result<bool, StoreError> {
+pub(crate) fn ack(tx: &mut StoreTx<'_>, id: &str, at: Ms) -> Result<bool, StoreError> {
     let acked = tx.execute(
         "UPDATE notices SET acked_at = ?2 WHERE id = ?1 AND acked_at IS NULL",
         params![id, at.as_i64()],
@@ -100,25 +104,25 @@ pub(crate) fn ack(tx: &mut Tx<'_>, id: &str, at: Ms) -> Result<bool, StoreError>
 }
 
 /// Deletes a notification if it was seen, so that it can be raised again.
-pub(crate) fn forget_seen(tx: &mut Tx<'_>, id: &str) -> Result<(), StoreError> {
+pub(crate) fn forget_seen(tx: &mut StoreTx<'_>, id: &str) -> Result<(), StoreError> {
     tx.execute("DELETE FROM notices WHERE id = ?1 AND acked_at IS NOT NULL", params![id]).map(drop)
 }
 
 /// Deletes a notification, so that its id can be used again.
-pub(crate) fn forget(tx: &mut Tx<'_>, id: &str) -> Result<(), StoreError> {
+pub(crate) fn forget(tx: &mut StoreTx<'_>, id: &str) -> Result<(), StoreError> {
     tx.execute("DELETE FROM notices WHERE id = ?1", params![id])?;
     Ok(())
 }
 
 /// Deletes the notifications of a deleted room.
-pub(crate) fn forget_room(tx: &mut Tx<'_>, room: &RoomKey) -> Result<(), StoreError> {
+pub(crate) fn forget_room(tx: &mut StoreTx<'_>, room: &RoomKey) -> Result<(), StoreError> {
     tx.execute("DELETE FROM notices WHERE room = ?1", params![room.to_string()])?;
     Ok(())
 }
 
 /// Counts the requests that await the person: unexpired held requests and message requests, and
 /// suggestions.
-pub(crate) fn requests(view: &View<'_>, now: Ms) -> Result<u64, StoreError> {
+pub(crate) fn requests(view: &StoreReader<'_>, now: Ms) -> Result<u64, StoreError> {
     let count = view.row(
         "SELECT (SELECT count(*) FROM held WHERE exp > ?1 AND judged_in IS NULL)
            + (SELECT count(*) FROM contact_requests WHERE exp > ?1) + (SELECT count(*) FROM suggestions)",
@@ -130,7 +134,7 @@ pub(crate) fn requests(view: &View<'_>, now: Ms) -> Result<u64, StoreError> {
 
 /// Counts the unread mail in the person's mailboxes, the person's tasks that wait for input, and
 /// the unacknowledged alerts.
-pub(crate) fn mail_questions_alerts(view: &View<'_>) -> Result<[u64; 3], StoreError> {
+pub(crate) fn mail_questions_alerts(view: &StoreReader<'_>) -> Result<[u64; 3], StoreError> {
     let counts = view.row(
         "WITH own AS (SELECT id FROM sessions WHERE agent = 'cli' AND closed_at IS NULL) SELECT
            (SELECT count(*) FROM inbox WHERE session_id IN own AND stage IN ('delivered', 'handed_to_agent')),

@@ -9,7 +9,7 @@ use messaging_core::code::Code;
 use messaging_core::envelope::{Class, SealedType};
 use messaging_core::ids::{EncKey, MachineId, PersonId, Ulid};
 use messaging_core::time::Ms;
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, ColumnResult, stored};
 
@@ -95,7 +95,7 @@ fn read(row: &Row<'_>) -> ColumnResult<OutboxRow> {
 }
 
 /// Appends an envelope.
-pub(crate) fn insert(tx: &mut Tx<'_>, new: &NewOutboxRow<'_>) -> Result<(), StoreError> {
+pub(crate) fn insert(tx: &mut StoreTx<'_>, new: &NewOutboxRow<'_>) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO outbox (id, to_device, to_person, type, class, bytes, created_at, exp, envelope, fresh_needed,
            misdated, seal_keys)
@@ -120,14 +120,17 @@ pub(crate) fn insert(tx: &mut Tx<'_>, new: &NewOutboxRow<'_>) -> Result<(), Stor
 
 /// Returns the first row whose timestamp came from a wrong clock or is later than `latest`, and all
 /// rows after it.
-pub(crate) fn since_misdated(view: &View<'_>, latest: Ms) -> Result<Vec<OutboxRow>, StoreError> {
+pub(crate) fn since_misdated(
+    view: &StoreReader<'_>,
+    latest: Ms,
+) -> Result<Vec<OutboxRow>, StoreError> {
     let first = "SELECT min(seq) FROM outbox WHERE misdated OR created_at > ?1";
     let sql = format!("SELECT {COLUMNS} FROM outbox WHERE seq >= ({first}) ORDER BY seq");
     view.rows(&sql, params![latest.as_i64()], read)
 }
 
 /// Returns the keys that decrypt the envelope at `seq`, or `None` for a row from an older version.
-pub(crate) fn seal_keys(view: &View<'_>, seq: i64) -> Result<Option<SealKeys>, StoreError> {
+pub(crate) fn seal_keys(view: &StoreReader<'_>, seq: i64) -> Result<Option<SealKeys>, StoreError> {
     let sql = "SELECT seal_keys FROM outbox WHERE seq = ?1";
     Ok(view
         .row(sql, params![seq], |row| ColumnReader::of(row).word_or_none(SealKeys::parse))?
@@ -135,14 +138,18 @@ pub(crate) fn seal_keys(view: &View<'_>, seq: i64) -> Result<Option<SealKeys>, S
 }
 
 /// Sets whether a row must be sealed again.
-pub(crate) fn set_misdated(tx: &mut Tx<'_>, seq: i64, misdated: bool) -> Result<(), StoreError> {
+pub(crate) fn set_misdated(
+    tx: &mut StoreTx<'_>,
+    seq: i64,
+    misdated: bool,
+) -> Result<(), StoreError> {
     tx.execute("UPDATE outbox SET misdated = ?2 WHERE seq = ?1", params![seq, misdated]).map(drop)
 }
 
 /// Replaces a row's envelope with one that has new timestamps, and updates its delivery records to
 /// match.
 pub(crate) fn replace(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     id: &Ulid,
     (ts, exp): (Ms, Ms),
     envelope: &str,
@@ -163,7 +170,7 @@ pub(crate) fn replace(
 
 /// Returns the task that a row updates, and the latest time of that task's earlier updates.
 pub(crate) fn previous_update(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     row: &OutboxRow,
 ) -> Result<Option<(Ulid, Ms)>, StoreError> {
     let sql = "SELECT task_id, ts FROM sent
@@ -177,7 +184,7 @@ pub(crate) fn previous_update(
 
 /// Returns the task updates queued for a person's devices, each with its task.
 pub(crate) fn task_updates(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &PersonId,
 ) -> Result<Vec<(Ulid, Ulid)>, StoreError> {
     let sql = "SELECT o.id, s.task_id FROM outbox AS o JOIN sent AS s ON s.id = o.id
@@ -189,7 +196,7 @@ pub(crate) fn task_updates(
 }
 
 /// Returns the envelope `id`, if it is still queued.
-pub(crate) fn by_id(view: &View<'_>, id: &Ulid) -> Result<Option<OutboxRow>, StoreError> {
+pub(crate) fn by_id(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<OutboxRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM outbox WHERE id = ?1"), params![id.as_str()], read)
 }
 
@@ -197,7 +204,7 @@ pub(crate) fn by_id(view: &View<'_>, id: &Ulid) -> Result<Option<OutboxRow>, Sto
 ///
 /// A row waits behind an older deferred row for the same device, so that mail keeps its order.
 pub(crate) fn each_due(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     now: Ms,
     mut see: impl FnMut(OutboxRow) -> bool,
 ) -> Result<(), StoreError> {
@@ -213,12 +220,12 @@ pub(crate) fn each_due(
 }
 
 /// Returns the text of the envelope at `seq`.
-pub(crate) fn envelope(view: &View<'_>, seq: i64) -> Result<Option<String>, StoreError> {
+pub(crate) fn envelope(view: &StoreReader<'_>, seq: i64) -> Result<Option<String>, StoreError> {
     view.row("SELECT envelope FROM outbox WHERE seq = ?1", params![seq], |row| row.get(0))
 }
 
 /// Returns when the next deferred row may be sent.
-pub(crate) fn next_retry(view: &View<'_>, now: Ms) -> Result<Option<Ms>, StoreError> {
+pub(crate) fn next_retry(view: &StoreReader<'_>, now: Ms) -> Result<Option<Ms>, StoreError> {
     let at = view.row(
         "SELECT min(next_at) FROM outbox WHERE next_at > ?1",
         params![now.as_i64()],
@@ -228,7 +235,7 @@ pub(crate) fn next_retry(view: &View<'_>, now: Ms) -> Result<Option<Ms>, StoreEr
 }
 
 /// Returns the number and total size of the queued rows.
-pub(crate) fn load(view: &View<'_>) -> Result<(u64, u64), StoreError> {
+pub(crate) fn load(view: &StoreReader<'_>) -> Result<(u64, u64), StoreError> {
     let row = view.row("SELECT count(*), coalesce(sum(bytes), 0) FROM outbox", (), |row| {
         let mut c = ColumnReader::of(row);
         Ok((c.count()?, c.count()?))
@@ -237,14 +244,14 @@ pub(crate) fn load(view: &View<'_>) -> Result<(u64, u64), StoreError> {
 }
 
 /// Whether the outbox has any rows.
-pub(crate) fn any(view: &View<'_>) -> Result<bool, StoreError> {
+pub(crate) fn any(view: &StoreReader<'_>) -> Result<bool, StoreError> {
     let row = view.row("SELECT 1 FROM outbox LIMIT 1", (), |_| Ok(()))?;
     Ok(row.is_some())
 }
 
 /// Whether any envelope queued for a person concerns a task that existed at `at`.
 pub(crate) fn is_about_task_of(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &PersonId,
     at: Ms,
 ) -> Result<bool, StoreError> {
@@ -255,7 +262,7 @@ pub(crate) fn is_about_task_of(
 
 /// Defers a row until `next_at`, after the relay answered `code`.
 pub(crate) fn put_off(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     seq: i64,
     code: Code,
     next_at: Ms,
@@ -268,7 +275,7 @@ pub(crate) fn put_off(
 }
 
 /// Defers every row until `next_at` at least, with `code`.
-pub(crate) fn put_off_all(tx: &mut Tx<'_>, code: Code, next_at: Ms) -> Result<(), StoreError> {
+pub(crate) fn put_off_all(tx: &mut StoreTx<'_>, code: Code, next_at: Ms) -> Result<(), StoreError> {
     let sql = "UPDATE outbox SET code = ?1, next_at = ?2 WHERE next_at < ?2";
     tx.execute(sql, params![code.as_str(), next_at.as_i64()]).map(drop)
 }
@@ -284,7 +291,7 @@ pub(crate) enum OutboxFilter<'a> {
 
 /// Returns the devices that some queued envelopes are for.
 pub(crate) fn recipients(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     among: OutboxFilter<'_>,
 ) -> Result<Vec<MachineId>, StoreError> {
     let (filter, key) = match among {
@@ -300,7 +307,7 @@ pub(crate) fn recipients(
 }
 
 /// Makes the rows deferred with `code` due now.
-pub(crate) fn release(tx: &mut Tx<'_>, code: Code, now: Ms) -> Result<usize, StoreError> {
+pub(crate) fn release(tx: &mut StoreTx<'_>, code: Code, now: Ms) -> Result<usize, StoreError> {
     tx.execute(
         "UPDATE outbox SET next_at = ?2 WHERE code = ?1 AND next_at > ?2",
         params![code.as_str(), now.as_i64()],
@@ -309,7 +316,7 @@ pub(crate) fn release(tx: &mut Tx<'_>, code: Code, now: Ms) -> Result<usize, Sto
 
 /// Makes a person's rows deferred with `code` due now.
 pub(crate) fn release_to(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     person: &PersonId,
     code: Code,
     now: Ms,
@@ -324,7 +331,7 @@ pub(crate) fn release_to(
 /// that hold it back, if any. They may belong to the envelope itself or to an older one for the
 /// same device.
 pub(crate) fn holds(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     id: &Ulid,
     now: Ms,
 ) -> Result<Vec<Option<(Code, Ms)>>, StoreError> {
@@ -338,7 +345,7 @@ pub(crate) fn holds(
 }
 
 /// Whether any row is still deferred with `code`.
-pub(crate) fn has_put_off(view: &View<'_>, code: Code, now: Ms) -> Result<bool, StoreError> {
+pub(crate) fn has_put_off(view: &StoreReader<'_>, code: Code, now: Ms) -> Result<bool, StoreError> {
     let row = view.row(
         "SELECT 1 FROM outbox WHERE code = ?1 AND next_at > ?2 LIMIT 1",
         params![code.as_str(), now.as_i64()],
@@ -348,13 +355,13 @@ pub(crate) fn has_put_off(view: &View<'_>, code: Code, now: Ms) -> Result<bool, 
 }
 
 /// Whether any row is deferred past `latest`.
-pub(crate) fn waits_past(view: &View<'_>, latest: Ms) -> Result<bool, StoreError> {
+pub(crate) fn waits_past(view: &StoreReader<'_>, latest: Ms) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM outbox WHERE next_at > ?1 LIMIT 1";
     Ok(view.row(sql, params![latest.as_i64()], |_| Ok(()))?.is_some())
 }
 
 /// Makes the rows deferred past `latest` due now.
-pub(crate) fn release_past(tx: &mut Tx<'_>, latest: Ms, now: Ms) -> Result<usize, StoreError> {
+pub(crate) fn release_past(tx: &mut StoreTx<'_>, latest: Ms, now: Ms) -> Result<usize, StoreError> {
     tx.execute(
         "UPDATE outbox SET next_at = ?2 WHERE next_at > ?1",
         params![latest.as_i64(), now.as_i64()],
@@ -362,13 +369,13 @@ pub(crate) fn release_past(tx: &mut Tx<'_>, latest: Ms, now: Ms) -> Result<usize
 }
 
 /// Deletes a row.
-pub(crate) fn delete(tx: &mut Tx<'_>, seq: i64) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, seq: i64) -> Result<(), StoreError> {
     tx.execute("DELETE FROM outbox WHERE seq = ?1", params![seq])?;
     Ok(())
 }
 
 /// Returns the expired rows, oldest first.
-pub(crate) fn expired(view: &View<'_>, now: Ms) -> Result<Vec<OutboxRow>, StoreError> {
+pub(crate) fn expired(view: &StoreReader<'_>, now: Ms) -> Result<Vec<OutboxRow>, StoreError> {
     view.rows(
         &format!("SELECT {COLUMNS} FROM outbox WHERE exp <= ?1 ORDER BY seq"),
         params![now.as_i64()],
@@ -377,6 +384,6 @@ pub(crate) fn expired(view: &View<'_>, now: Ms) -> Result<Vec<OutboxRow>, StoreE
 }
 
 /// Returns all rows, oldest first.
-pub(crate) fn all(view: &View<'_>) -> Result<Vec<OutboxRow>, StoreError> {
+pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<OutboxRow>, StoreError> {
     view.rows(&format!("SELECT {COLUMNS} FROM outbox ORDER BY seq"), (), read)
 }

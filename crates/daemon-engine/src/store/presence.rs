@@ -4,7 +4,7 @@
 use messaging_core::ids::{MachineId, PersonId};
 use messaging_core::presence::PresencePayload;
 use messaging_core::time::Ms;
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, ColumnResult, stored};
 
@@ -29,21 +29,24 @@ fn read(row: &Row<'_>) -> ColumnResult<Option<PresenceRow>> {
 }
 
 /// Returns the sequence number of the latest presence of `device`.
-pub(crate) fn last_seq(view: &View<'_>, device: &MachineId) -> Result<Option<u64>, StoreError> {
+pub(crate) fn last_seq(
+    view: &StoreReader<'_>,
+    device: &MachineId,
+) -> Result<Option<u64>, StoreError> {
     view.row("SELECT seq FROM presence WHERE device = ?1", params![device.as_str()], |row| {
         ColumnReader::of(row).count()
     })
 }
 
 /// Returns every device's latest presence, ordered by device.
-pub(crate) fn all(view: &View<'_>) -> Result<Vec<PresenceRow>, StoreError> {
+pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<PresenceRow>, StoreError> {
     let rows = view.rows(&format!("SELECT {COLUMNS} FROM presence ORDER BY device"), (), read)?;
     Ok(rows.into_iter().flatten().collect())
 }
 
 /// Returns the presences of one person's devices, ordered by device.
 pub(crate) fn of_person(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &PersonId,
 ) -> Result<Vec<PresenceRow>, StoreError> {
     let rows = view.rows(
@@ -56,7 +59,11 @@ pub(crate) fn of_person(
 
 /// Whether a presence received after `since` reports that the person has no visible window on that
 /// device.
-pub(crate) fn is_away(view: &View<'_>, device: &MachineId, since: Ms) -> Result<bool, StoreError> {
+pub(crate) fn is_away(
+    view: &StoreReader<'_>,
+    device: &MachineId,
+    since: Ms,
+) -> Result<bool, StoreError> {
     let found = view.row(
         &format!("SELECT {COLUMNS} FROM presence WHERE device = ?1 AND received_at > ?2"),
         params![device.as_str(), since.as_i64()],
@@ -67,7 +74,7 @@ pub(crate) fn is_away(view: &View<'_>, device: &MachineId, since: Ms) -> Result<
 
 /// Replaces a device's presence.
 pub(crate) fn put(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     device: &MachineId,
     person: &PersonId,
     seq: u64,
@@ -92,7 +99,7 @@ pub(crate) fn put(
 }
 
 /// Deletes a removed device's presence.
-pub(crate) fn delete(tx: &mut Tx<'_>, device: &MachineId) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, device: &MachineId) -> Result<(), StoreError> {
     tx.execute("DELETE FROM presence WHERE device = ?1", params![device.as_str()])?;
     Ok(())
 }

@@ -2,14 +2,14 @@
 //! Spec: §5 "The successor rule", §15.3; 5.33, §15.9
 
 use messaging_core::ids::{Label, MachineId};
-use messaging_store::{StoreError, Tx, params};
+use messaging_store::{StoreError, StoreTx, params};
 
 /// Moves all references from `old` to `new`: sent mail, received and held mail, and tasks.
 ///
 /// `label` is the new device's label, if known. Cost: one scan of the sent messages and one of the
 /// tasks.
 pub(crate) fn follow(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     old: &MachineId,
     new: &MachineId,
     label: Option<&Label>,

@@ -3,7 +3,7 @@
 
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::ColumnReader;
 use super::inbox::{self, AUDIENCE, COLUMNS, InboxRow, UnseenItemFilter};
@@ -14,7 +14,7 @@ use super::stalled::OPEN;
 /// typed messages without a reply, and the newest message of each open task. A worker's own task is excluded, because it
 /// ends with the worker's process.
 pub(crate) fn owed(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     audience: UnseenItemFilter<'_>,
     now: Ms,
@@ -37,7 +37,10 @@ pub(crate) fn owed(
 }
 
 /// Lists the latest 50 questions to the person's terminals. Any later message to the asker counts as an answer.
-pub(crate) fn asked_of_person(view: &View<'_>, now: Ms) -> Result<Vec<InboxRow>, StoreError> {
+pub(crate) fn asked_of_person(
+    view: &StoreReader<'_>,
+    now: Ms,
+) -> Result<Vec<InboxRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM inbox
          WHERE session_id IN (SELECT id FROM sessions WHERE agent = 'cli' AND closed_at IS NULL)
@@ -51,7 +54,11 @@ pub(crate) fn asked_of_person(view: &View<'_>, now: Ms) -> Result<Vec<InboxRow>,
 
 /// Whether the session is waiting for a task, worker or question that it started at or after
 /// `since`. It counts as waiting until it has been shown the result.
-pub(crate) fn waits(view: &View<'_>, session: SessionId, since: Ms) -> Result<bool, StoreError> {
+pub(crate) fn waits(
+    view: &StoreReader<'_>,
+    session: SessionId,
+    since: Ms,
+) -> Result<bool, StoreError> {
     let row = view.row(
         "SELECT 1 FROM tasks WHERE session_id = ?1 AND role = 'requester' AND created_at >= ?2
            AND id NOT IN (SELECT task FROM workers WHERE NOT push)
@@ -100,7 +107,7 @@ impl AnswerDelayReason {
 }
 
 /// Reads an item's record.
-pub(crate) fn record(view: &View<'_>, id: &Ulid) -> Result<ReminderRecord, StoreError> {
+pub(crate) fn record(view: &StoreReader<'_>, id: &Ulid) -> Result<ReminderRecord, StoreError> {
     let sql = "SELECT reminders, coalesce(said, ''), typed, told FROM inbox WHERE id = ?1";
     let row = view.row(sql, params![id.as_str()], |row| {
         let mut c = ColumnReader::of(row);
@@ -116,7 +123,7 @@ pub(crate) fn record(view: &View<'_>, id: &Ulid) -> Result<ReminderRecord, Store
 
 /// Records the delay that an item's sender was told of, or that it is over.
 pub(crate) fn set_told(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     id: &Ulid,
     delay: Option<AnswerDelayReason>,
 ) -> Result<(), StoreError> {
@@ -125,18 +132,18 @@ pub(crate) fn set_told(
 }
 
 /// Records that the daemon wrote a sent message, which therefore does not count as the agent's reply.
-pub(crate) fn set_automatic(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError> {
+pub(crate) fn set_automatic(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
     tx.execute("UPDATE sent SET automatic = 1 WHERE id = ?1", params![id.as_str()]).map(drop)
 }
 
 /// Counts a reminder, and stores what the model has said so far.
-pub(crate) fn add(tx: &mut Tx<'_>, id: &Ulid, said: &str) -> Result<(), StoreError> {
+pub(crate) fn add(tx: &mut StoreTx<'_>, id: &Ulid, said: &str) -> Result<(), StoreError> {
     let sql = "UPDATE inbox SET reminders = reminders + 1, said = ?2 WHERE id = ?1";
     tx.execute(sql, params![id.as_str(), said]).map(drop)
 }
 
 /// Records that an item's sender was notified that no answer came.
-pub(crate) fn set_reported(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError> {
+pub(crate) fn set_reported(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
     let sql = "UPDATE inbox SET reported = 1, said = NULL WHERE id = ?1";
     tx.execute(sql, params![id.as_str()]).map(drop)
 }
@@ -144,7 +151,7 @@ pub(crate) fn set_reported(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError>
 /// Marks the task's messages that the agent was shown as answered, because the agent asked for
 /// input.
 pub(crate) fn set_task_reported(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     session: SessionId,
     task: &Ulid,
 ) -> Result<(), StoreError> {
@@ -154,6 +161,6 @@ pub(crate) fn set_task_reported(
 }
 
 /// Records that a sent message asks for a reply.
-pub(crate) fn set_asks(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError> {
+pub(crate) fn set_asks(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
     tx.execute("UPDATE sent SET asks = 1 WHERE id = ?1", params![id.as_str()]).map(drop)
 }

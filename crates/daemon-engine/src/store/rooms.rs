@@ -9,7 +9,7 @@ use std::str::FromStr;
 use messaging_core::code::Failure;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, stored};
 
@@ -89,7 +89,7 @@ impl FromStr for NoticeOrigin {
 }
 
 /// Returns the person's read cursor in a room, initially 0.
-pub(crate) fn read_up_to(view: &View<'_>, room: &RoomKey) -> Result<u64, StoreError> {
+pub(crate) fn read_up_to(view: &StoreReader<'_>, room: &RoomKey) -> Result<u64, StoreError> {
     let cursor = view.row(
         "SELECT up_to FROM read_cursors WHERE room = ?1",
         params![room.to_string()],
@@ -99,7 +99,11 @@ pub(crate) fn read_up_to(view: &View<'_>, room: &RoomKey) -> Result<u64, StoreEr
 }
 
 /// Moves a room's cursor forward; it never goes back.
-pub(crate) fn mark_read(tx: &mut Tx<'_>, room: &RoomKey, up_to: u64) -> Result<(), StoreError> {
+pub(crate) fn mark_read(
+    tx: &mut StoreTx<'_>,
+    room: &RoomKey,
+    up_to: u64,
+) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO read_cursors (room, up_to) VALUES (?1, ?2)
          ON CONFLICT (room) DO UPDATE SET up_to = max(up_to, excluded.up_to)",
@@ -109,14 +113,14 @@ pub(crate) fn mark_read(tx: &mut Tx<'_>, room: &RoomKey, up_to: u64) -> Result<(
 }
 
 /// Deletes the read cursor of a deleted room.
-pub(crate) fn forget_cursor(tx: &mut Tx<'_>, room: &RoomKey) -> Result<(), StoreError> {
+pub(crate) fn forget_cursor(tx: &mut StoreTx<'_>, room: &RoomKey) -> Result<(), StoreError> {
     tx.execute("DELETE FROM read_cursors WHERE room = ?1", params![room.to_string()])?;
     Ok(())
 }
 
 /// Returns the persons who have a direct conversation here. Cost: one lookup per person, regardless
 /// of the number of messages.
-pub(crate) fn dm_persons(view: &View<'_>) -> Result<Vec<PersonId>, StoreError> {
+pub(crate) fn dm_persons(view: &StoreReader<'_>) -> Result<Vec<PersonId>, StoreError> {
     view.rows(
         "WITH RECURSIVE rooms (found) AS (
            SELECT min(room_id) FROM lines WHERE room_kind = 'dm'
@@ -130,7 +134,10 @@ pub(crate) fn dm_persons(view: &View<'_>) -> Result<Vec<PersonId>, StoreError> {
 }
 
 /// Returns the sequence number and time of a room's newest message.
-pub(crate) fn last(view: &View<'_>, room: &RoomKey) -> Result<Option<(u64, Ms)>, StoreError> {
+pub(crate) fn last(
+    view: &StoreReader<'_>,
+    room: &RoomKey,
+) -> Result<Option<(u64, Ms)>, StoreError> {
     view.row(
         "SELECT seq, at FROM lines WHERE room_kind = ?1 AND room_id = ?2 ORDER BY seq DESC LIMIT 1",
         params![room.kind(), room.id()],
@@ -142,7 +149,11 @@ pub(crate) fn last(view: &View<'_>, room: &RoomKey) -> Result<Option<(u64, Ms)>,
 }
 
 /// Counts a room's incoming messages after the cursor.
-pub(crate) fn unread(view: &View<'_>, room: &RoomKey, up_to: u64) -> Result<u64, StoreError> {
+pub(crate) fn unread(
+    view: &StoreReader<'_>,
+    room: &RoomKey,
+    up_to: u64,
+) -> Result<u64, StoreError> {
     let count = view.row(
         "SELECT count(*) FROM lines WHERE room_kind = ?1 AND room_id = ?2 AND seq > ?3 AND direction = 'in'",
         params![room.kind(), room.id(), stored(up_to)],

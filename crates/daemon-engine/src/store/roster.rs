@@ -2,18 +2,18 @@
 //! Spec: §4, §8.8
 
 use messaging_core::ids::Hash;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use serde_json::Value;
 
 use super::columns::{ColumnReader, stored};
 
 /// Returns all entries, genesis first.
-pub(crate) fn entries(view: &View<'_>) -> Result<Vec<Value>, StoreError> {
+pub(crate) fn entries(view: &StoreReader<'_>) -> Result<Vec<Value>, StoreError> {
     view.rows("SELECT entry FROM roster ORDER BY seq", (), |row| ColumnReader::of(row).any_json())
 }
 
 /// Returns the sequence number and hash of the last entry.
-pub(crate) fn last(view: &View<'_>) -> Result<Option<(u64, Hash)>, StoreError> {
+pub(crate) fn last(view: &StoreReader<'_>) -> Result<Option<(u64, Hash)>, StoreError> {
     view.row("SELECT seq, hash FROM roster ORDER BY seq DESC LIMIT 1", (), |row| {
         let mut c = ColumnReader::of(row);
         Ok((c.count()?, c.value()?))
@@ -22,7 +22,7 @@ pub(crate) fn last(view: &View<'_>) -> Result<Option<(u64, Hash)>, StoreError> {
 
 /// Appends an entry.
 pub(crate) fn append(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     seq: u64,
     hash: &Hash,
     entry: &str,
@@ -35,7 +35,7 @@ pub(crate) fn append(
 }
 
 /// Deletes the chain, after an unfinished create or join or when a home starts over.
-pub(crate) fn clear(tx: &mut Tx<'_>) -> Result<(), StoreError> {
+pub(crate) fn clear(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
     tx.execute("DELETE FROM roster", ())?;
     Ok(())
 }

@@ -1,15 +1,17 @@
 //! The tables of `messaging.db`: schema 1, and what later schemas add.
 //! Spec: §8.8
 
-use messaging_store::{Growth, Layout, Pages, SchemaAt, Step};
+use messaging_store::{
+    MigrationStep, SchemaMigration, SchemaVersionLocation, StoreLayout, StorePageConfig,
+};
 
 /// The layout of `messaging.db`.
 ///
 /// A database whose `impl` mark is missing or different is rejected, just like a database of
 /// another generation, so that another implementation's tables are never opened by mistake.
-pub const LAYOUT: Layout = Layout {
+pub const LAYOUT: StoreLayout = StoreLayout {
     records: "kv",
-    schema_at: SchemaAt::Record,
+    schema_at: SchemaVersionLocation::Record,
     generation: 2,
     schema: 9,
     min_reader: 1,
@@ -17,72 +19,84 @@ pub const LAYOUT: Layout = Layout {
     baseline: BASELINE,
     growth: &[SCHEMA_2, SCHEMA_3, SCHEMA_4, SCHEMA_5, SCHEMA_6, SCHEMA_7, SCHEMA_8, SCHEMA_9],
     ignored: &[],
-    pages: Pages::SMALL,
+    pages: StorePageConfig::SMALL,
 };
 
 /// Adds a session's folder, channels and hooks, and its news.
-const SCHEMA_2: Growth = Growth {
+const SCHEMA_2: SchemaMigration = SchemaMigration {
     schema: 2,
     steps: &[
-        Step::Column { table: "sessions", name: "folder", decl: "TEXT" },
-        Step::Column { table: "sessions", name: "wished", decl: "TEXT" },
-        Step::Column { table: "sessions", name: "channels", decl: "TEXT" },
-        Step::Column { table: "sessions", name: "hooks", decl: "INTEGER NOT NULL DEFAULT 0" },
-        Step::Column { table: "inbox", name: "wake_hint", decl: "INTEGER NOT NULL DEFAULT 0" },
-        Step::Column { table: "inbox", name: "pointed", decl: "INTEGER NOT NULL DEFAULT 0" },
-        Step::Create(
+        MigrationStep::Column { table: "sessions", name: "folder", decl: "TEXT" },
+        MigrationStep::Column { table: "sessions", name: "wished", decl: "TEXT" },
+        MigrationStep::Column { table: "sessions", name: "channels", decl: "TEXT" },
+        MigrationStep::Column { table: "sessions", name: "hooks", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Column { table: "inbox", name: "wake_hint", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Column { table: "inbox", name: "pointed", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Create(
             "CREATE TABLE IF NOT EXISTS news (
                seq INTEGER PRIMARY KEY AUTOINCREMENT, session_id INTEGER NOT NULL, kind TEXT NOT NULL,
                id TEXT NOT NULL, offered INTEGER NOT NULL, was TEXT, stage TEXT, guarded_from TEXT
              ) STRICT",
         ),
-        Step::Create("CREATE INDEX IF NOT EXISTS news_session ON news(session_id, offered, seq)"),
+        MigrationStep::Create("CREATE INDEX IF NOT EXISTS news_session ON news(session_id, offered, seq)"),
     ],
 };
 
 /// Adds what is needed to seal an envelope again, and a task's late result.
-const SCHEMA_3: Growth = Growth {
+const SCHEMA_3: SchemaMigration = SchemaMigration {
     schema: 3,
     steps: &[
-        Step::Column { table: "outbox", name: "seal_keys", decl: "TEXT" },
-        Step::Column { table: "outbox", name: "misdated", decl: "INTEGER NOT NULL DEFAULT 0" },
-        Step::Column { table: "outbox", name: "resealed", decl: "INTEGER NOT NULL DEFAULT 0" },
-        Step::Column { table: "tasks", name: "ended_here", decl: "INTEGER NOT NULL DEFAULT 0" },
-        Step::Column { table: "tasks", name: "late", decl: "TEXT" },
+        MigrationStep::Column { table: "outbox", name: "seal_keys", decl: "TEXT" },
+        MigrationStep::Column {
+            table: "outbox",
+            name: "misdated",
+            decl: "INTEGER NOT NULL DEFAULT 0",
+        },
+        MigrationStep::Column {
+            table: "outbox",
+            name: "resealed",
+            decl: "INTEGER NOT NULL DEFAULT 0",
+        },
+        MigrationStep::Column {
+            table: "tasks",
+            name: "ended_here",
+            decl: "INTEGER NOT NULL DEFAULT 0",
+        },
+        MigrationStep::Column { table: "tasks", name: "late", decl: "TEXT" },
     ],
 };
 
 /// Adds workers, guests, the tree of sessions, groups, notes, a chat message's files, an item's relation and flags, the judge's questions, and the
 /// indexes of agents' conversations.
-const SCHEMA_4: Growth = Growth {
+const SCHEMA_4: SchemaMigration = SchemaMigration {
     schema: 4,
     steps: &[
-        Step::Column { table: "sessions", name: "parent_id", decl: "INTEGER" },
-        Step::Column { table: "sessions", name: "scope", decl: "TEXT" },
-        Step::Column { table: "sessions", name: "is_worker", decl: "INTEGER NOT NULL DEFAULT 0" },
-        Step::Column { table: "sessions", name: "is_guest", decl: "INTEGER NOT NULL DEFAULT 0" },
-        Step::Column { table: "sessions", name: "title", decl: "TEXT" },
-        Step::Column { table: "sessions", name: "work_state", decl: "TEXT" },
-        Step::Column { table: "sessions", name: "work_note", decl: "TEXT" },
-        Step::Column { table: "sessions", name: "peek", decl: "INTEGER NOT NULL DEFAULT 0" },
-        Step::Create(
+        MigrationStep::Column { table: "sessions", name: "parent_id", decl: "INTEGER" },
+        MigrationStep::Column { table: "sessions", name: "scope", decl: "TEXT" },
+        MigrationStep::Column { table: "sessions", name: "is_worker", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Column { table: "sessions", name: "is_guest", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Column { table: "sessions", name: "title", decl: "TEXT" },
+        MigrationStep::Column { table: "sessions", name: "work_state", decl: "TEXT" },
+        MigrationStep::Column { table: "sessions", name: "work_note", decl: "TEXT" },
+        MigrationStep::Column { table: "sessions", name: "peek", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Create(
             "CREATE TABLE IF NOT EXISTS group_members (
                session_id INTEGER NOT NULL, name TEXT NOT NULL, PRIMARY KEY (session_id, name)
              ) STRICT, WITHOUT ROWID",
         ),
-        Step::Column { table: "lines", name: "files", decl: "TEXT" },
-        Step::Column { table: "inbox", name: "flags", decl: "TEXT" },
-        Step::Column { table: "held", name: "judged_in", decl: "TEXT" },
-        Step::Create(
+        MigrationStep::Column { table: "lines", name: "files", decl: "TEXT" },
+        MigrationStep::Column { table: "inbox", name: "flags", decl: "TEXT" },
+        MigrationStep::Column { table: "held", name: "judged_in", decl: "TEXT" },
+        MigrationStep::Create(
             "CREATE TABLE IF NOT EXISTS judging (
                seq INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL, side TEXT NOT NULL, device TEXT NOT NULL,
                waits INTEGER NOT NULL, bytes INTEGER NOT NULL, verdict TEXT, reason TEXT, question TEXT NOT NULL
              ) STRICT",
         ),
-        Step::Column { table: "inbox", name: "relation", decl: "TEXT" },
-        Step::Column { table: "inbox", name: "steer_key", decl: "TEXT" },
-        Step::Column { table: "inbox", name: "require_reply", decl: "INTEGER" },
-        Step::Create(
+        MigrationStep::Column { table: "inbox", name: "relation", decl: "TEXT" },
+        MigrationStep::Column { table: "inbox", name: "steer_key", decl: "TEXT" },
+        MigrationStep::Column { table: "inbox", name: "require_reply", decl: "INTEGER" },
+        MigrationStep::Create(
             "CREATE TABLE IF NOT EXISTS workers (
                session_id INTEGER PRIMARY KEY, keeper_hash TEXT NOT NULL UNIQUE, task TEXT NOT NULL UNIQUE,
                parent TEXT NOT NULL, depth INTEGER NOT NULL, steer_key TEXT NOT NULL, push INTEGER NOT NULL, harness TEXT,
@@ -91,47 +105,59 @@ const SCHEMA_4: Growth = Growth {
                tail TEXT NOT NULL DEFAULT ''
              ) STRICT",
         ),
-        Step::Create(
+        MigrationStep::Create(
             "CREATE INDEX IF NOT EXISTS workers_running ON workers(session_id) WHERE result IS NULL",
         ),
-        Step::Create(
+        MigrationStep::Create(
             "CREATE INDEX IF NOT EXISTS inbox_peer ON inbox(session_id, from_person || '/' || from_agent, arrived_at)",
         ),
-        Step::Create(
+        MigrationStep::Create(
             "CREATE INDEX IF NOT EXISTS sent_peer ON sent(session_id, to_person || '/' || to_agent, ts) WHERE type = 'message'",
         ),
     ],
 };
 
 /// Adds whether the person approved an item, its reminders, and whether a sent message is a question.
-const SCHEMA_5: Growth = Growth {
+const SCHEMA_5: SchemaMigration = SchemaMigration {
     schema: 5,
     steps: &[
-        Step::Column { table: "inbox", name: "approved", decl: "INTEGER NOT NULL DEFAULT 0" },
-        Step::Column { table: "inbox", name: "reminders", decl: "INTEGER NOT NULL DEFAULT 0" },
-        Step::Column { table: "inbox", name: "said", decl: "TEXT" },
-        Step::Column { table: "inbox", name: "reported", decl: "INTEGER NOT NULL DEFAULT 0" },
-        Step::Column { table: "sent", name: "asks", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Column {
+            table: "inbox",
+            name: "approved",
+            decl: "INTEGER NOT NULL DEFAULT 0",
+        },
+        MigrationStep::Column {
+            table: "inbox",
+            name: "reminders",
+            decl: "INTEGER NOT NULL DEFAULT 0",
+        },
+        MigrationStep::Column { table: "inbox", name: "said", decl: "TEXT" },
+        MigrationStep::Column {
+            table: "inbox",
+            name: "reported",
+            decl: "INTEGER NOT NULL DEFAULT 0",
+        },
+        MigrationStep::Column { table: "sent", name: "asks", decl: "INTEGER NOT NULL DEFAULT 0" },
     ],
 };
 
 /// Adds the files that agents have edited, and the indexes of mail.
-const SCHEMA_6: Growth = Growth {
+const SCHEMA_6: SchemaMigration = SchemaMigration {
     schema: 6,
     steps: &[
-        Step::Create(
+        MigrationStep::Create(
             "CREATE TABLE IF NOT EXISTS edits (
                id INTEGER PRIMARY KEY AUTOINCREMENT, key_hash TEXT NOT NULL, repository TEXT NOT NULL,
                worktree TEXT NOT NULL, path TEXT NOT NULL, head TEXT, at INTEGER NOT NULL, UNIQUE (key_hash, worktree, path)
              ) STRICT",
         ),
-        Step::Create("CREATE INDEX IF NOT EXISTS edits_file ON edits(repository, path)"),
-        Step::Create(
+        MigrationStep::Create("CREATE INDEX IF NOT EXISTS edits_file ON edits(repository, path)"),
+        MigrationStep::Create(
             "CREATE VIRTUAL TABLE IF NOT EXISTS inbox_found USING fts5(
                text, content = '', contentless_delete = 1, detail = none, tokenize = 'trigram case_sensitive 1'
              )",
         ),
-        Step::Create(
+        MigrationStep::Create(
             "CREATE VIRTUAL TABLE IF NOT EXISTS sent_text_found USING fts5(
                text, content = '', contentless_delete = 1, detail = none, tokenize = 'trigram case_sensitive 1'
              )",
@@ -140,9 +166,9 @@ const SCHEMA_6: Growth = Growth {
 };
 
 /// Adds the allow lists of scoped sessions.
-const SCHEMA_7: Growth = Growth {
+const SCHEMA_7: SchemaMigration = SchemaMigration {
     schema: 7,
-    steps: &[Step::Create(
+    steps: &[MigrationStep::Create(
         "CREATE TABLE IF NOT EXISTS allowed (
            session_id INTEGER NOT NULL, other_id INTEGER NOT NULL, PRIMARY KEY (session_id, other_id)
          ) STRICT, WITHOUT ROWID",
@@ -150,17 +176,17 @@ const SCHEMA_7: Growth = Growth {
 };
 
 /// Adds which answers wake an agent, what was told of a turn that ended without one, and unconfirmed channel changes.
-const SCHEMA_8: Growth = Growth {
+const SCHEMA_8: SchemaMigration = SchemaMigration {
     schema: 8,
     steps: &[
-        Step::Column { table: "inbox", name: "awaited", decl: "INTEGER NOT NULL DEFAULT 0" },
-        Step::Column { table: "inbox", name: "typed", decl: "INTEGER NOT NULL DEFAULT 0" },
-        Step::Column { table: "inbox", name: "told", decl: "TEXT" },
-        Step::Column { table: "sent", name: "wakes", decl: "INTEGER NOT NULL DEFAULT 0" },
-        Step::Column { table: "sent", name: "automatic", decl: "INTEGER NOT NULL DEFAULT 0" },
-        Step::Column { table: "tasks", name: "questions", decl: "INTEGER NOT NULL DEFAULT 0" },
-        Step::Column { table: "sessions", name: "last_words", decl: "TEXT" },
-        Step::Create(
+        MigrationStep::Column { table: "inbox", name: "awaited", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Column { table: "inbox", name: "typed", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Column { table: "inbox", name: "told", decl: "TEXT" },
+        MigrationStep::Column { table: "sent", name: "wakes", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Column { table: "sent", name: "automatic", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Column { table: "tasks", name: "questions", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Column { table: "sessions", name: "last_words", decl: "TEXT" },
+        MigrationStep::Create(
             "CREATE TABLE IF NOT EXISTS channel_changes (
                envelope_id TEXT PRIMARY KEY, device TEXT NOT NULL, conv TEXT NOT NULL, made_at INTEGER NOT NULL,
                sent_at INTEGER NOT NULL, enc TEXT NOT NULL, rejected INTEGER NOT NULL
@@ -170,12 +196,16 @@ const SCHEMA_8: Growth = Growth {
 };
 
 /// Adds which messages a guarded turn sent, and the call that the guard denied for a request.
-const SCHEMA_9: Growth = Growth {
+const SCHEMA_9: SchemaMigration = SchemaMigration {
     schema: 9,
     steps: &[
-        Step::Column { table: "sent", name: "guarded", decl: "INTEGER NOT NULL DEFAULT 0" },
-        Step::Column { table: "inbox", name: "denied", decl: "TEXT" },
-        Step::Create(
+        MigrationStep::Column {
+            table: "sent",
+            name: "guarded",
+            decl: "INTEGER NOT NULL DEFAULT 0",
+        },
+        MigrationStep::Column { table: "inbox", name: "denied", decl: "TEXT" },
+        MigrationStep::Create(
             "CREATE INDEX IF NOT EXISTS inbox_denied ON inbox(seq) WHERE denied IS NOT NULL",
         ),
     ],
@@ -354,27 +384,27 @@ CREATE TABLE dir_persons (
 
 #[cfg(test)]
 mod tests {
-    use messaging_store::Store;
+    use messaging_store::SqlStore;
 
     use super::*;
 
-    const SCHEMA_1: Layout = Layout { schema: 1, growth: &[], ..LAYOUT };
+    const SCHEMA_1: StoreLayout = StoreLayout { schema: 1, growth: &[], ..LAYOUT };
 
     #[test]
     fn the_shape_matches_its_snapshot() {
-        let store = Store::memory(&LAYOUT, &[]).unwrap();
+        let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
         insta::assert_snapshot!("store_schema_9", store.shape().unwrap());
     }
 
     #[test]
     fn schema_1_keeps_its_shape() {
-        let store = Store::memory(&SCHEMA_1, &[]).unwrap();
+        let store = SqlStore::memory(&SCHEMA_1, &[]).unwrap();
         insta::assert_snapshot!("store_schema_1", store.shape().unwrap());
     }
 
     #[test]
     fn what_grows_is_looked_up_by_an_index() {
-        let store = Store::memory(&LAYOUT, &[]).unwrap();
+        let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
         for (sql, index) in [
             (
                 "SELECT id FROM notices WHERE acked_at IS NULL AND seq > 1 ORDER BY seq",
@@ -402,7 +432,7 @@ mod tests {
 
     #[test]
     fn a_new_store_records_what_it_is() {
-        let store = Store::memory(&LAYOUT, &[]).unwrap();
+        let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
         let rows = store
             .view()
             .rows("SELECT key, value FROM kv ORDER BY key", (), |row| {

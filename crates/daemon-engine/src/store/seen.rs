@@ -3,10 +3,14 @@
 
 use messaging_core::ids::{MachineId, Ulid};
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 /// Whether the envelope was already processed.
-pub(crate) fn has(view: &View<'_>, device: &MachineId, id: &Ulid) -> Result<bool, StoreError> {
+pub(crate) fn has(
+    view: &StoreReader<'_>,
+    device: &MachineId,
+    id: &Ulid,
+) -> Result<bool, StoreError> {
     let row = view.row(
         "SELECT 1 FROM seen WHERE device = ?1 AND id = ?2",
         params![device.as_str(), id.as_str()],
@@ -17,7 +21,7 @@ pub(crate) fn has(view: &View<'_>, device: &MachineId, id: &Ulid) -> Result<bool
 
 /// Marks the envelope as processed until `until`.
 pub(crate) fn mark(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     device: &MachineId,
     id: &Ulid,
     until: Ms,
@@ -31,7 +35,7 @@ pub(crate) fn mark(
 
 /// Deletes a batch of marks for expired envelopes, which can no longer be replayed. Returns whether
 /// there may be more.
-pub(crate) fn forget(tx: &mut Tx<'_>, now: Ms) -> Result<bool, StoreError> {
+pub(crate) fn forget(tx: &mut StoreTx<'_>, now: Ms) -> Result<bool, StoreError> {
     let rows = tx.execute(
         "DELETE FROM seen WHERE (device, id) IN (SELECT device, id FROM seen WHERE until <= ?1 LIMIT ?2)",
         params![now.as_i64(), AT_ONCE],

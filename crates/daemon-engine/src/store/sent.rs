@@ -8,7 +8,7 @@ use messaging_core::ids::{Label, MachineId, PersonId, SessionName, Ulid};
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
 use messaging_ipc::shapes::TaskRole;
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde::{Deserialize, Serialize};
 
 use super::columns::{ColumnReader, ColumnResult};
@@ -75,7 +75,7 @@ fn read(row: &Row<'_>) -> ColumnResult<SentRow> {
 }
 
 /// Adds a message that was just accepted.
-pub(crate) fn insert(tx: &mut Tx<'_>, row: &SentRow) -> Result<(), StoreError> {
+pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &SentRow) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO sent (id, session_id, session_name, to_person, to_device, to_label, to_agent, type, message_id,
            context_id, task_id, reply_to, stage, code, history, ts, exp)
@@ -104,13 +104,13 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &SentRow) -> Result<(), StoreError> {
 }
 
 /// Returns the message that was sent as envelope `id`.
-pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<SentRow>, StoreError> {
+pub(crate) fn get(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<SentRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM sent WHERE id = ?1"), params![id.as_str()], read)
 }
 
 /// Stores a row's stage, code and history, and the time at which its delivery settled.
 pub(crate) fn set_stage(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     row: &SentRow,
     settled_at: Option<Ms>,
 ) -> Result<(), StoreError> {
@@ -134,7 +134,11 @@ pub(crate) fn set_stage(
 
 /// Returns the messages that were still undelivered or unapproved when they expired, at or before
 /// `before`, oldest first.
-pub(crate) fn overdue(view: &View<'_>, before: Ms, limit: usize) -> Result<Vec<Ulid>, StoreError> {
+pub(crate) fn overdue(
+    view: &StoreReader<'_>,
+    before: Ms,
+    limit: usize,
+) -> Result<Vec<Ulid>, StoreError> {
     view.rows(
         "SELECT id FROM sent WHERE settled_at IS NULL AND stage IN ('relayed', 'held') AND exp <= ?1 ORDER BY exp LIMIT ?2",
         params![before.as_i64(), i64::try_from(limit).unwrap_or(i64::MAX)],
@@ -143,7 +147,10 @@ pub(crate) fn overdue(view: &View<'_>, before: Ms, limit: usize) -> Result<Vec<U
 }
 
 /// Whether a message to a device is neither delivered nor refused, as far as this device knows.
-pub(crate) fn awaits_receipt(view: &View<'_>, device: &MachineId) -> Result<bool, StoreError> {
+pub(crate) fn awaits_receipt(
+    view: &StoreReader<'_>,
+    device: &MachineId,
+) -> Result<bool, StoreError> {
     let sql =
         "SELECT 1 FROM sent WHERE settled_at IS NULL AND stage IN ('accepted', 'relayed', 'held')
                AND type = 'message' AND to_device = ?1 LIMIT 1";
@@ -151,7 +158,7 @@ pub(crate) fn awaits_receipt(view: &View<'_>, device: &MachineId) -> Result<bool
 }
 
 /// Returns the tasks for which an update expired at `at`.
-pub(crate) fn unheard(view: &View<'_>, at: Ms) -> Result<Vec<Ulid>, StoreError> {
+pub(crate) fn unheard(view: &StoreReader<'_>, at: Ms) -> Result<Vec<Ulid>, StoreError> {
     view.rows(
         "SELECT DISTINCT task_id FROM sent
          WHERE settled_at = ?1 AND stage = 'expired' AND type IN ('task.status', 'task.artifact')
@@ -175,7 +182,7 @@ fn lost_by(role: TaskRole) -> String {
 }
 
 /// Returns the tasks with lost updates or cancels, each with the first one's time.
-pub(crate) fn lost(view: &View<'_>, role: TaskRole) -> Result<Vec<(Ulid, Ms)>, StoreError> {
+pub(crate) fn lost(view: &StoreReader<'_>, role: TaskRole) -> Result<Vec<(Ulid, Ms)>, StoreError> {
     let sql = format!(
         "SELECT task_id, min(ts) FROM sent WHERE task_id IS NOT NULL AND {} GROUP BY task_id",
         lost_by(role)
@@ -187,14 +194,18 @@ pub(crate) fn lost(view: &View<'_>, role: TaskRole) -> Result<Vec<(Ulid, Ms)>, S
 }
 
 /// Deletes a task's [`lost`] envelopes, once a resend has replaced them.
-pub(crate) fn delete_lost(tx: &mut Tx<'_>, task: &Ulid, role: TaskRole) -> Result<(), StoreError> {
+pub(crate) fn delete_lost(
+    tx: &mut StoreTx<'_>,
+    task: &Ulid,
+    role: TaskRole,
+) -> Result<(), StoreError> {
     let sql = format!("DELETE FROM sent WHERE task_id = ?1 AND {}", lost_by(role));
     tx.execute(&sql, params![task.as_str()]).map(drop)
 }
 
 /// Whether the requester could not decrypt an artifact, or has not confirmed one from before its rekey.
 pub(crate) fn has_doubtful_artifact(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     task: &Ulid,
     rekeyed_at: Ms,
 ) -> Result<bool, StoreError> {
@@ -207,7 +218,7 @@ pub(crate) fn has_doubtful_artifact(
 
 /// Whether an update of a task is dated later than `since`.
 pub(crate) fn has_update_since(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     task: &Ulid,
     since: Ms,
 ) -> Result<bool, StoreError> {
@@ -217,7 +228,11 @@ pub(crate) fn has_update_since(
 }
 
 /// Whether a task status sent at `since` or later has arrived or may still arrive.
-pub(crate) fn is_status_alive(view: &View<'_>, task: &Ulid, since: Ms) -> Result<bool, StoreError> {
+pub(crate) fn is_status_alive(
+    view: &StoreReader<'_>,
+    task: &Ulid,
+    since: Ms,
+) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM sent
                WHERE task_id = ?1 AND type = 'task.status' AND ts >= ?2 AND stage NOT IN ('expired', 'rejected') LIMIT 1";
     Ok(view.row(sql, params![task.as_str(), since.as_i64()], |_| Ok(()))?.is_some())
@@ -227,7 +242,7 @@ pub(crate) fn is_status_alive(view: &View<'_>, task: &Ulid, since: Ms) -> Result
 /// those that the recipient was shown but has not replied to. A task's message counts as answered
 /// once the executor next reports a status.
 pub(crate) fn page(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     unanswered: bool,
     before: Option<(Ms, &Ulid)>,
@@ -255,7 +270,7 @@ pub(crate) fn page(
 
 /// Returns the follow-ups that a local session sent for a task, newest first.
 pub(crate) fn follow_ups(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     task: &Ulid,
     request: &Ulid,
     limit: usize,

@@ -6,13 +6,13 @@
 //! of half a mebibyte should be written only once.
 
 use messaging_core::ids::Ulid;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use serde_json::Value;
 
 use super::columns::ColumnReader;
 
 /// Stores the A2A message (JSON text) that was sent as envelope `id`.
-pub(crate) fn insert(tx: &mut Tx<'_>, id: &Ulid, message: &str) -> Result<(), StoreError> {
+pub(crate) fn insert(tx: &mut StoreTx<'_>, id: &Ulid, message: &str) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO sent_text (id, message) VALUES (?1, ?2)",
         params![id.as_str(), message],
@@ -21,14 +21,14 @@ pub(crate) fn insert(tx: &mut Tx<'_>, id: &Ulid, message: &str) -> Result<(), St
 }
 
 /// Returns the message that was sent as envelope `id`, if it was stored.
-pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<Value>, StoreError> {
+pub(crate) fn get(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<Value>, StoreError> {
     view.row("SELECT message FROM sent_text WHERE id = ?1", params![id.as_str()], |row| {
         ColumnReader::of(row).any_json()
     })
 }
 
 /// Deletes at most `most` messages whose delivery records were deleted.
-pub(crate) fn forget(tx: &mut Tx<'_>, most: u32) -> Result<usize, StoreError> {
+pub(crate) fn forget(tx: &mut StoreTx<'_>, most: u32) -> Result<usize, StoreError> {
     tx.execute(
         "DELETE FROM sent_text WHERE rowid IN (
            SELECT rowid FROM sent_text WHERE NOT EXISTS (SELECT 1 FROM sent WHERE sent.id = sent_text.id) LIMIT ?1)",

@@ -6,7 +6,7 @@ use messaging_core::ids::{ChannelName, ClientKind, SessionName};
 use messaging_core::presence::{Activity, Tier};
 use messaging_core::time::Ms;
 use messaging_ipc::shapes::WorkerScope;
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde_json::Value;
 
 use super::columns::{ColumnReader, ColumnResult};
@@ -136,13 +136,13 @@ fn read(row: &Row<'_>) -> ColumnResult<SessionRow> {
 }
 
 /// Returns the session with this `id`.
-pub(crate) fn get(view: &View<'_>, id: SessionId) -> Result<Option<SessionRow>, StoreError> {
+pub(crate) fn get(view: &StoreReader<'_>, id: SessionId) -> Result<Option<SessionRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM sessions WHERE id = ?1"), params![id.0], read)
 }
 
 /// Returns the live or kept session with this name.
 pub(crate) fn by_name(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     name: &SessionName,
 ) -> Result<Option<SessionRow>, StoreError> {
     view.row(
@@ -153,7 +153,7 @@ pub(crate) fn by_name(
 }
 
 /// Returns the open sessions in presence order: live ones, then kept ones, each newest first.
-pub(crate) fn open(view: &View<'_>) -> Result<Vec<SessionRow>, StoreError> {
+pub(crate) fn open(view: &StoreReader<'_>) -> Result<Vec<SessionRow>, StoreError> {
     view.rows(
         &format!(
             "SELECT {COLUMNS} FROM sessions WHERE closed_at IS NULL ORDER BY kept_at IS NOT NULL, id DESC"
@@ -164,7 +164,7 @@ pub(crate) fn open(view: &View<'_>) -> Result<Vec<SessionRow>, StoreError> {
 }
 
 /// Lists the open sessions, without the ended ones that have no unread mail and no open task.
-pub(crate) fn unfinished(view: &View<'_>) -> Result<Vec<SessionRow>, StoreError> {
+pub(crate) fn unfinished(view: &StoreReader<'_>) -> Result<Vec<SessionRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM sessions WHERE closed_at IS NULL AND (kept_at IS NULL OR agent = 'cli'
            OR id IN (SELECT session_id FROM inbox WHERE stage IN ('delivered', 'handed_to_agent'))
@@ -176,7 +176,7 @@ pub(crate) fn unfinished(view: &View<'_>) -> Result<Vec<SessionRow>, StoreError>
 /// Returns the kept session that requested this name in this folder. If there are several, returns
 /// the first by name.
 pub(crate) fn kept_in(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     folder: &str,
     wished: &SessionName,
 ) -> Result<Option<SessionRow>, StoreError> {
@@ -191,7 +191,7 @@ pub(crate) fn kept_in(
 }
 
 /// Lists the kept sessions without unread mail, open tasks or requests that wait for approval, oldest first.
-pub(crate) fn finished(view: &View<'_>) -> Result<Vec<SessionRow>, StoreError> {
+pub(crate) fn finished(view: &StoreReader<'_>) -> Result<Vec<SessionRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM sessions AS s WHERE closed_at IS NULL AND kept_at IS NOT NULL
            AND NOT EXISTS (SELECT 1 FROM inbox WHERE session_id = s.id AND stage IN ('delivered', 'handed_to_agent'))
@@ -205,7 +205,7 @@ pub(crate) fn finished(view: &View<'_>) -> Result<Vec<SessionRow>, StoreError> {
 
 /// Returns the live and kept sessions that were given a channel.
 pub(crate) fn in_channel(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     channel: &ChannelName,
 ) -> Result<Vec<SessionRow>, StoreError> {
     view.rows(
@@ -220,7 +220,7 @@ pub(crate) fn in_channel(
 
 /// Marks all live sessions except terminals, workers and guests as kept from `now`, because no
 /// connection holds a key at startup.
-pub(crate) fn keep_live(tx: &mut Tx<'_>, now: Ms) -> Result<usize, StoreError> {
+pub(crate) fn keep_live(tx: &mut StoreTx<'_>, now: Ms) -> Result<usize, StoreError> {
     tx.execute(
         "UPDATE sessions SET kept_at = ?1, state = 'idle', since = ?1
          WHERE closed_at IS NULL AND kept_at IS NULL AND agent NOT IN ('cli', 'offer') AND NOT is_worker AND NOT is_guest",
@@ -229,7 +229,10 @@ pub(crate) fn keep_live(tx: &mut Tx<'_>, now: Ms) -> Result<usize, StoreError> {
 }
 
 /// Returns a key's session, even if it has ended.
-pub(crate) fn by_key(view: &View<'_>, key_hash: &str) -> Result<Option<SessionRow>, StoreError> {
+pub(crate) fn by_key(
+    view: &StoreReader<'_>,
+    key_hash: &str,
+) -> Result<Option<SessionRow>, StoreError> {
     view.row(
         &format!("SELECT {COLUMNS} FROM sessions WHERE key_hash = ?1"),
         params![key_hash],
@@ -238,7 +241,7 @@ pub(crate) fn by_key(view: &View<'_>, key_hash: &str) -> Result<Option<SessionRo
 }
 
 /// Counts the live and kept guests if `guests` is set, otherwise the other live and kept sessions.
-pub(crate) fn count_open(view: &View<'_>, guests: bool) -> Result<u64, StoreError> {
+pub(crate) fn count_open(view: &StoreReader<'_>, guests: bool) -> Result<u64, StoreError> {
     let row = view.row(
         "SELECT count(*) FROM sessions WHERE closed_at IS NULL AND is_guest = ?1",
         [guests],
@@ -248,7 +251,7 @@ pub(crate) fn count_open(view: &View<'_>, guests: bool) -> Result<u64, StoreErro
 }
 
 /// Inserts a session, ignoring the row's own id.
-pub(crate) fn insert(tx: &mut Tx<'_>, row: &SessionRow) -> Result<SessionId, StoreError> {
+pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &SessionRow) -> Result<SessionId, StoreError> {
     tx.execute(
         "INSERT INTO sessions (key_hash, name, agent, tier, state, repo, branch, doing, features, host, agt, ticket_exp,
            since, kept_at, closed_at, folder, wished, channels, hooks, parent_id, scope, is_worker, title, is_guest)
@@ -285,7 +288,7 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &SessionRow) -> Result<SessionId, Sto
 }
 
 /// Updates a session, except for its key, tree position, title and guest flag.
-pub(crate) fn update(tx: &mut Tx<'_>, row: &SessionRow) -> Result<(), StoreError> {
+pub(crate) fn update(tx: &mut StoreTx<'_>, row: &SessionRow) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE sessions SET name = ?2, agent = ?3, tier = ?4, state = ?5, repo = ?6, branch = ?7, doing = ?8,
            features = ?9, host = ?10, agt = ?11, ticket_exp = ?12, since = ?13, kept_at = ?14, closed_at = ?15,
@@ -317,7 +320,11 @@ pub(crate) fn update(tx: &mut Tx<'_>, row: &SessionRow) -> Result<(), StoreError
 }
 
 /// Replaces a session's key, which [`update`] leaves unchanged.
-pub(crate) fn set_key(tx: &mut Tx<'_>, id: SessionId, key_hash: &str) -> Result<(), StoreError> {
+pub(crate) fn set_key(
+    tx: &mut StoreTx<'_>,
+    id: SessionId,
+    key_hash: &str,
+) -> Result<(), StoreError> {
     tx.execute("UPDATE sessions SET key_hash = ?2 WHERE id = ?1", params![id.0, key_hash])?;
     Ok(())
 }
@@ -326,7 +333,7 @@ pub(crate) fn set_key(tx: &mut Tx<'_>, id: SessionId, key_hash: &str) -> Result<
 /// sends, workers and news. Also transfers its requested tasks that ended after `since`, because
 /// their results may not have been seen.
 pub(crate) fn hand_over(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     from: SessionId,
     to: SessionId,
     since: Ms,
@@ -362,7 +369,7 @@ pub(crate) fn hand_over(
 
 /// Deletes an ended session that owns no rows, so that a client cannot fill the database by
 /// registering repeatedly.
-pub(crate) fn forget_bare(tx: &mut Tx<'_>, id: SessionId) -> Result<(), StoreError> {
+pub(crate) fn forget_bare(tx: &mut StoreTx<'_>, id: SessionId) -> Result<(), StoreError> {
     tx.execute(
         "DELETE FROM sessions WHERE id = ?1 AND closed_at IS NOT NULL
            AND NOT EXISTS (SELECT 1 FROM inbox WHERE session_id = ?1)
@@ -374,7 +381,10 @@ pub(crate) fn forget_bare(tx: &mut Tx<'_>, id: SessionId) -> Result<(), StoreErr
 }
 
 /// Returns a session's parent.
-pub(crate) fn parent(view: &View<'_>, id: SessionId) -> Result<Option<SessionId>, StoreError> {
+pub(crate) fn parent(
+    view: &StoreReader<'_>,
+    id: SessionId,
+) -> Result<Option<SessionId>, StoreError> {
     let sql = "SELECT parent_id FROM sessions WHERE id = ?1";
     let found = view.row(sql, params![id.0], |row| ColumnReader::of(row).row_id_or_none())?;
     Ok(found.flatten().map(SessionId))
@@ -382,7 +392,7 @@ pub(crate) fn parent(view: &View<'_>, id: SessionId) -> Result<Option<SessionId>
 
 /// Changes a session's scope.
 pub(crate) fn set_scope(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     id: SessionId,
     scope: WorkerScope,
 ) -> Result<(), StoreError> {
@@ -391,7 +401,7 @@ pub(crate) fn set_scope(
 }
 
 /// Deletes a session that was added in this turn.
-pub(crate) fn delete(tx: &mut Tx<'_>, id: SessionId) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, id: SessionId) -> Result<(), StoreError> {
     tx.execute("DELETE FROM sessions WHERE id = ?1", params![id.0]).map(drop)
 }
 

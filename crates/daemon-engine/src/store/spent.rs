@@ -3,10 +3,10 @@
 //! Spec: §8.11 "Action grants"
 
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, params};
+use messaging_store::{StoreError, StoreTx, params};
 
 /// Marks a grant as used until `until`. Returns whether it was unused before.
-pub(crate) fn spend(tx: &mut Tx<'_>, jti: &str, until: Ms) -> Result<bool, StoreError> {
+pub(crate) fn spend(tx: &mut StoreTx<'_>, jti: &str, until: Ms) -> Result<bool, StoreError> {
     let rows = tx.execute(
         "INSERT INTO spent (jti, exp) VALUES (?1, ?2) ON CONFLICT (jti) DO NOTHING",
         params![jti, until.as_i64()],

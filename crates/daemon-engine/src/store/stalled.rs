@@ -4,7 +4,7 @@
 use messaging_core::code::Code;
 use messaging_core::time::Ms;
 use messaging_ipc::shapes::{LastWords, StuckMail};
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::ColumnReader;
 use super::inbox::{self, COLUMNS, InboxRow};
@@ -19,7 +19,7 @@ pub(super) const OPEN: &str = "state NOT IN
 
 /// Stores or deletes how a session's last turn ended.
 pub(crate) fn set_last_words(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     session: SessionId,
     words: Option<&LastWords>,
 ) -> Result<(), StoreError> {
@@ -30,7 +30,7 @@ pub(crate) fn set_last_words(
 
 /// Returns how a running session's last turn ended.
 pub(crate) fn last_words(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
 ) -> Result<Option<LastWords>, StoreError> {
     let sql = "SELECT last_words FROM sessions WHERE id = ?1 AND kept_at IS NULL";
@@ -38,7 +38,10 @@ pub(crate) fn last_words(
 }
 
 /// Whether a session has begun another person's task, and does not wait for that person's answer.
-pub(crate) fn has_others_task(view: &View<'_>, session: SessionId) -> Result<bool, StoreError> {
+pub(crate) fn has_others_task(
+    view: &StoreReader<'_>,
+    session: SessionId,
+) -> Result<bool, StoreError> {
     let sql = format!(
         "SELECT 1 FROM tasks WHERE session_id = ?1 AND role = 'executor' AND {OPEN} AND questions = 0
            AND EXISTS (SELECT 1 FROM inbox WHERE id = request_id AND consent IS NOT 'self'
@@ -48,7 +51,10 @@ pub(crate) fn has_others_task(view: &View<'_>, session: SessionId) -> Result<boo
 }
 
 /// Lists the oldest 50 requests of other people that an idle agent has not been shown.
-pub(crate) fn unseen_requests(view: &View<'_>, now: Ms) -> Result<Vec<InboxRow>, StoreError> {
+pub(crate) fn unseen_requests(
+    view: &StoreReader<'_>,
+    now: Ms,
+) -> Result<Vec<InboxRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM inbox
          WHERE session_id IN (SELECT id FROM sessions
@@ -62,7 +68,7 @@ pub(crate) fn unseen_requests(view: &View<'_>, now: Ms) -> Result<Vec<InboxRow>,
 }
 
 /// Sums up, by recipient, the messages and task updates that have waited long in the outbox.
-pub(crate) fn stuck_mail(view: &View<'_>, now: Ms) -> Result<Vec<StuckMail>, StoreError> {
+pub(crate) fn stuck_mail(view: &StoreReader<'_>, now: Ms) -> Result<Vec<StuckMail>, StoreError> {
     view.rows(
         "SELECT to_person, count(*), min(created_at), max(code) FROM outbox
          WHERE created_at <= ?1 AND (id IN (SELECT id FROM sent) OR id IN (SELECT envelope_id FROM line_copies))

@@ -4,7 +4,7 @@
 
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::time::Ms;
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, ColumnResult};
 
@@ -27,7 +27,7 @@ fn read(row: &Row<'_>) -> ColumnResult<SuggestionRow> {
 }
 
 /// Returns the suggestion with this id.
-pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<SuggestionRow>, StoreError> {
+pub(crate) fn get(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<SuggestionRow>, StoreError> {
     view.row(
         &format!("SELECT {COLUMNS} FROM suggestions WHERE id = ?1"),
         params![id.as_str()],
@@ -36,18 +36,21 @@ pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<SuggestionRow>, S
 }
 
 /// Returns all suggestions, oldest first.
-pub(crate) fn all(view: &View<'_>) -> Result<Vec<SuggestionRow>, StoreError> {
+pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<SuggestionRow>, StoreError> {
     view.rows(&format!("SELECT {COLUMNS} FROM suggestions ORDER BY at, id"), (), read)
 }
 
 /// Deletes a suggestion that was dismissed or followed.
-pub(crate) fn delete(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
     tx.execute("DELETE FROM suggestions WHERE id = ?1", params![id.as_str()])?;
     Ok(())
 }
 
 /// Counts the pending suggestions: in total, and from one agent.
-pub(crate) fn counts(view: &View<'_>, agent: &SessionName) -> Result<(u64, u64), StoreError> {
+pub(crate) fn counts(
+    view: &StoreReader<'_>,
+    agent: &SessionName,
+) -> Result<(u64, u64), StoreError> {
     let counts = view.row(
         "SELECT count(*), coalesce(sum(agent = ?1), 0) FROM suggestions",
         params![agent.as_str()],
@@ -61,7 +64,7 @@ pub(crate) fn counts(view: &View<'_>, agent: &SessionName) -> Result<(u64, u64),
 
 /// Whether an agent already has a pending suggestion for this address.
 pub(crate) fn is_open(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     agent: &SessionName,
     email: &str,
 ) -> Result<bool, StoreError> {
@@ -75,7 +78,7 @@ pub(crate) fn is_open(
 
 /// Inserts a suggestion under the id of the chat message that it came with.
 pub(crate) fn insert(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     id: &Ulid,
     agent: &SessionName,
     email: &str,
@@ -89,7 +92,7 @@ pub(crate) fn insert(
 }
 
 /// Deletes the suggestions of agents that have ended.
-pub(crate) fn forget_gone(tx: &mut Tx<'_>) -> Result<(), StoreError> {
+pub(crate) fn forget_gone(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
     tx.execute(
         "DELETE FROM suggestions WHERE agent NOT IN (SELECT name FROM sessions WHERE closed_at IS NULL)",
         (),

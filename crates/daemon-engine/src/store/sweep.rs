@@ -2,7 +2,7 @@
 //! Spec: §8.5
 
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, params};
+use messaging_store::{StoreError, StoreTx, params};
 
 use super::{causal_budget, lines, mail_index, sent_text};
 use crate::config::RetentionConfig;
@@ -21,7 +21,7 @@ pub(crate) struct SweepBatchResult {
 ///
 /// Unread items of a live or kept session, and open tasks, are never deleted by age.
 pub(crate) fn run(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     keep: &RetentionConfig,
     now: Ms,
 ) -> Result<SweepBatchResult, StoreError> {
@@ -137,7 +137,7 @@ const SLICE: u32 = 500;
 
 #[cfg(test)]
 mod tests {
-    use messaging_store::Store;
+    use messaging_store::SqlStore;
 
     use super::*;
     use crate::config::DaemonConfig;
@@ -145,7 +145,7 @@ mod tests {
 
     const NOW: Ms = Ms(1_800_000_000_000);
 
-    fn sweep_all(store: &Store) -> (usize, usize) {
+    fn sweep_all(store: &SqlStore) -> (usize, usize) {
         let mut turns = 0;
         let mut rows = 0;
         loop {
@@ -159,7 +159,7 @@ mod tests {
         }
     }
 
-    fn fill(store: &Store, sql: &str) {
+    fn fill(store: &SqlStore, sql: &str) {
         let rows = format!(
             "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1200) {sql} FROM n"
         );
@@ -196,7 +196,7 @@ mod tests {
                    filed_at) SELECT i, i, 'dm', 'bob', 'bob', 'd', 'in', 'x', 'x', 1, 1, 1",
             ),
         ] {
-            let store = Store::memory(&LAYOUT, &[]).unwrap();
+            let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
             fill(&store, sql);
             let index = "INSERT INTO lines_found (lines_found) VALUES ('rebuild')";
             store.write(|tx| tx.execute(index, ())).unwrap();

@@ -10,7 +10,7 @@ use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::shapes::TaskRole;
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -158,7 +158,7 @@ fn read(row: &Row<'_>) -> ColumnResult<TaskRow> {
 /// Inserts a task with its contents. On the executor's side, also stores the signed delegation
 /// chain, which is extended if the task is delegated further.
 pub(crate) fn insert(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     row: &TaskRow,
     contents: &TaskContents,
     grants: Option<&Value>,
@@ -200,7 +200,7 @@ pub(crate) fn insert(
 
 /// Returns one side's record of a task.
 pub(crate) fn get(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     id: &Ulid,
     role: TaskRole,
 ) -> Result<Option<TaskRow>, StoreError> {
@@ -212,7 +212,7 @@ pub(crate) fn get(
 }
 
 /// Returns a task's contents.
-pub(crate) fn contents(view: &View<'_>, row: &TaskRow) -> Result<TaskContents, StoreError> {
+pub(crate) fn contents(view: &StoreReader<'_>, row: &TaskRow) -> Result<TaskContents, StoreError> {
     let found = view.row(
         "SELECT request, history, artifacts FROM tasks WHERE id = ?1 AND role = ?2",
         params![row.id.as_str(), role_word(row.role)],
@@ -225,7 +225,7 @@ pub(crate) fn contents(view: &View<'_>, row: &TaskRow) -> Result<TaskContents, S
 }
 
 /// Returns the signed chain under which this device executes a task, root first.
-pub(crate) fn grants(view: &View<'_>, row: &TaskRow) -> Result<Option<Value>, StoreError> {
+pub(crate) fn grants(view: &StoreReader<'_>, row: &TaskRow) -> Result<Option<Value>, StoreError> {
     let found = view.row(
         "SELECT grants FROM tasks WHERE id = ?1 AND role = ?2",
         params![row.id.as_str(), role_word(row.role)],
@@ -235,7 +235,7 @@ pub(crate) fn grants(view: &View<'_>, row: &TaskRow) -> Result<Option<Value>, St
 }
 
 /// Updates a task's mutable fields, except its contents.
-pub(crate) fn update(tx: &mut Tx<'_>, row: &TaskRow) -> Result<(), StoreError> {
+pub(crate) fn update(tx: &mut StoreTx<'_>, row: &TaskRow) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE tasks SET state = ?3, status = ?4, delivery = ?5, bytes = ?6, updated_at = ?7, touched_at = ?8,
            ended_here = ?9, late = ?10 WHERE id = ?1 AND role = ?2",
@@ -256,20 +256,20 @@ pub(crate) fn update(tx: &mut Tx<'_>, row: &TaskRow) -> Result<(), StoreError> {
 }
 
 /// Sets the time of a task's last change.
-pub(crate) fn set_updated_at(tx: &mut Tx<'_>, id: &Ulid, at: Ms) -> Result<(), StoreError> {
+pub(crate) fn set_updated_at(tx: &mut StoreTx<'_>, id: &Ulid, at: Ms) -> Result<(), StoreError> {
     tx.execute("UPDATE tasks SET updated_at = ?2 WHERE id = ?1", params![id.as_str(), at.as_i64()])
         .map(drop)
 }
 
 /// Stores the summary of a request's delegation chain, after the chain was signed again.
-pub(crate) fn set_chain(tx: &mut Tx<'_>, id: &Ulid, chain: &Value) -> Result<(), StoreError> {
+pub(crate) fn set_chain(tx: &mut StoreTx<'_>, id: &Ulid, chain: &Value) -> Result<(), StoreError> {
     let sql = "UPDATE tasks SET chain = ?2 WHERE id = ?1 AND role = 'requester'";
     tx.execute(sql, params![id.as_str(), chain.to_string()]).map(drop)
 }
 
 /// Writes the pieces of a task's artifacts.
 pub(crate) fn set_artifacts(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     row: &TaskRow,
     pieces: &[ArtifactChunk],
 ) -> Result<(), StoreError> {
@@ -282,7 +282,7 @@ pub(crate) fn set_artifacts(
 
 /// Writes the requester's follow-ups.
 pub(crate) fn set_follow_ups(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     row: &TaskRow,
     messages: &[Value],
 ) -> Result<(), StoreError> {
@@ -295,7 +295,7 @@ pub(crate) fn set_follow_ups(
 
 /// Returns the tasks executed here that wait for input or authorization, and have had no activity
 /// since `before`.
-pub(crate) fn abandoned(view: &View<'_>, before: Ms) -> Result<Vec<TaskRow>, StoreError> {
+pub(crate) fn abandoned(view: &StoreReader<'_>, before: Ms) -> Result<Vec<TaskRow>, StoreError> {
     view.rows(
         &format!(
             "SELECT {COLUMNS} FROM tasks WHERE state IN (?1, ?2) AND role = 'executor' AND touched_at <= ?3
@@ -315,14 +315,14 @@ const OPEN: &str =
   'TASK_STATE_AUTH_REQUIRED')";
 
 /// Returns the open tasks of a role.
-pub(crate) fn open(view: &View<'_>, role: TaskRole) -> Result<Vec<TaskRow>, StoreError> {
+pub(crate) fn open(view: &StoreReader<'_>, role: TaskRole) -> Result<Vec<TaskRow>, StoreError> {
     let sql =
         format!("SELECT {COLUMNS} FROM tasks WHERE {OPEN} AND role = ?1 ORDER BY created_at, id");
     view.rows(&sql, params![role_word(role)], read)
 }
 
 /// Returns the open tasks whose executing session has ended.
-pub(crate) fn without_session(view: &View<'_>) -> Result<Vec<TaskRow>, StoreError> {
+pub(crate) fn without_session(view: &StoreReader<'_>) -> Result<Vec<TaskRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM tasks WHERE {OPEN} AND role = 'executor'
            AND NOT EXISTS (SELECT 1 FROM sessions WHERE sessions.id = session_id AND closed_at IS NULL)"
@@ -331,7 +331,7 @@ pub(crate) fn without_session(view: &View<'_>) -> Result<Vec<TaskRow>, StoreErro
 }
 
 /// Returns the tasks whose request expired before a local agent was shown it.
-pub(crate) fn untaken(view: &View<'_>, now: Ms) -> Result<Vec<TaskRow>, StoreError> {
+pub(crate) fn untaken(view: &StoreReader<'_>, now: Ms) -> Result<Vec<TaskRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM tasks WHERE state = 'TASK_STATE_SUBMITTED' AND role = 'executor' AND artifacts = '[]'
            AND EXISTS (SELECT 1 FROM inbox WHERE inbox.id = request_id AND stage = 'delivered' AND exp <= ?1)"
@@ -341,7 +341,7 @@ pub(crate) fn untaken(view: &View<'_>, now: Ms) -> Result<Vec<TaskRow>, StoreErr
 
 /// Finds a task by its id or its request's id. Prefers the requester's record if this device has
 /// both.
-pub(crate) fn find(view: &View<'_>, id: &Ulid) -> Result<Option<TaskRow>, StoreError> {
+pub(crate) fn find(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<TaskRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM tasks WHERE id IN (?1, (SELECT task_id FROM inbox WHERE id = ?1),
            (SELECT task_id FROM sent WHERE id = ?1)) ORDER BY role DESC LIMIT 1"
@@ -352,7 +352,7 @@ pub(crate) fn find(view: &View<'_>, id: &Ulid) -> Result<Option<TaskRow>, StoreE
 /// Returns the request ids of the open tasks that the named sessions requested, most recently
 /// updated first.
 pub(crate) fn awaited(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     names: &[SessionName],
     limit: usize,
 ) -> Result<Vec<Ulid>, StoreError> {
@@ -386,7 +386,7 @@ fn sessions(filter: &TaskListFilter<'_>) -> &'static str {
 
 /// Returns a page of tasks after a cursor, most recently updated first.
 pub(crate) fn page(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     filter: &TaskListFilter<'_>,
     after: Option<&TaskListCursor>,
     limit: usize,
@@ -415,7 +415,10 @@ pub(crate) fn page(
 }
 
 /// Counts the tasks that match a filter.
-pub(crate) fn count(view: &View<'_>, filter: &TaskListFilter<'_>) -> Result<u64, StoreError> {
+pub(crate) fn count(
+    view: &StoreReader<'_>,
+    filter: &TaskListFilter<'_>,
+) -> Result<u64, StoreError> {
     let row = view.row(
         &format!("SELECT count(*) FROM tasks WHERE {} AND {FILTER}", sessions(filter)),
         params![

@@ -5,7 +5,7 @@
 use messaging_core::ids::{MachineId, SessionName, Ulid};
 use messaging_core::time::Ms;
 use messaging_ipc::shapes::{Observed, WorkerResult};
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde_json::json;
 
 use super::columns::{ColumnReader, ColumnResult, stored};
@@ -73,7 +73,7 @@ fn process_text(process: Option<ProcessId>) -> Option<String> {
 }
 
 /// Adds a worker that has not started yet.
-pub(crate) fn insert(tx: &mut Tx<'_>, row: &WorkerRow) -> Result<(), StoreError> {
+pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &WorkerRow) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO workers (session_id, keeper_hash, task, parent, depth, steer_key, push, harness, cwd, branch,
            keeper, started_at, stoppable) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13)",
@@ -97,7 +97,7 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &WorkerRow) -> Result<(), StoreError>
 }
 
 /// Updates a worker's mutable fields. Storing a result clears the partial output.
-pub(crate) fn update(tx: &mut Tx<'_>, row: &WorkerRow) -> Result<(), StoreError> {
+pub(crate) fn update(tx: &mut StoreTx<'_>, row: &WorkerRow) -> Result<(), StoreError> {
     let result = row.result.as_ref().map(|result| json!(result).to_string());
     tx.execute(
         "UPDATE workers SET command = ?2, conversation = ?3, stopping = ?4, result = ?5, branch = ?6,
@@ -108,14 +108,14 @@ pub(crate) fn update(tx: &mut Tx<'_>, row: &WorkerRow) -> Result<(), StoreError>
 }
 
 /// Marks an ended worker as stopped, so that no keeper rests for it.
-pub(crate) fn end_rest(tx: &mut Tx<'_>, session: SessionId) -> Result<(), StoreError> {
+pub(crate) fn end_rest(tx: &mut StoreTx<'_>, session: SessionId) -> Result<(), StoreError> {
     let sql = "UPDATE workers SET stopping = 1 WHERE session_id = ?1 AND result IS NOT NULL";
     tx.execute(sql, params![session.0]).map(drop)
 }
 
 /// Adds the observed facts to a stored result. Older versions ignore the field.
 pub(crate) fn set_observed(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     session: SessionId,
     observed: &Observed,
 ) -> Result<(), StoreError> {
@@ -124,34 +124,43 @@ pub(crate) fn set_observed(
 }
 
 /// Returns the observed facts of a worker's result; empty if it has none.
-pub(crate) fn observed(view: &View<'_>, session: SessionId) -> Result<Observed, StoreError> {
+pub(crate) fn observed(view: &StoreReader<'_>, session: SessionId) -> Result<Observed, StoreError> {
     let sql = "SELECT json_extract(result, '$.observed') FROM workers WHERE session_id = ?1";
     let found = view.row(sql, params![session.0], |row| ColumnReader::of(row).json_or_none())?;
     Ok(found.flatten().unwrap_or_default())
 }
 
 /// Finds the worker of a session.
-pub(crate) fn get(view: &View<'_>, session: SessionId) -> Result<Option<WorkerRow>, StoreError> {
+pub(crate) fn get(
+    view: &StoreReader<'_>,
+    session: SessionId,
+) -> Result<Option<WorkerRow>, StoreError> {
     view.row(&format!("{SELECT} WHERE session_id = ?1"), params![session.0], read)
 }
 
 /// Finds the worker that executes a task.
-pub(crate) fn by_task(view: &View<'_>, task: &Ulid) -> Result<Option<WorkerRow>, StoreError> {
+pub(crate) fn by_task(
+    view: &StoreReader<'_>,
+    task: &Ulid,
+) -> Result<Option<WorkerRow>, StoreError> {
     view.row(&format!("{SELECT} WHERE task = ?1"), params![task.as_str()], read)
 }
 
 /// Finds the worker of a keeper.
-pub(crate) fn by_keeper(view: &View<'_>, hash: &str) -> Result<Option<WorkerRow>, StoreError> {
+pub(crate) fn by_keeper(
+    view: &StoreReader<'_>,
+    hash: &str,
+) -> Result<Option<WorkerRow>, StoreError> {
     view.row(&format!("{SELECT} WHERE keeper_hash = ?1"), params![hash], read)
 }
 
 /// Lists the running workers, oldest first.
-pub(crate) fn running(view: &View<'_>) -> Result<Vec<WorkerRow>, StoreError> {
+pub(crate) fn running(view: &StoreReader<'_>) -> Result<Vec<WorkerRow>, StoreError> {
     view.rows(&format!("{SELECT} WHERE result IS NULL ORDER BY session_id"), (), read)
 }
 
 /// Lists the running workers and the latest 100 that have a branch, oldest first.
-pub(crate) fn running_or_with_branch(view: &View<'_>) -> Result<Vec<WorkerRow>, StoreError> {
+pub(crate) fn running_or_with_branch(view: &StoreReader<'_>) -> Result<Vec<WorkerRow>, StoreError> {
     let latest = "SELECT session_id FROM workers WHERE branch IS NOT NULL ORDER BY session_id DESC LIMIT 100";
     view.rows(
         &format!("{SELECT} WHERE result IS NULL OR session_id IN ({latest}) ORDER BY session_id"),
@@ -162,7 +171,7 @@ pub(crate) fn running_or_with_branch(view: &View<'_>) -> Result<Vec<WorkerRow>, 
 
 /// Counts the workers that a session has started since a time.
 pub(crate) fn started_since(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     parent: &SessionName,
     since: Ms,
 ) -> Result<u64, StoreError> {
@@ -174,7 +183,7 @@ pub(crate) fn started_since(
 
 /// Whether a worker has received a message from its parent at or after `since`.
 pub(crate) fn was_steered(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     since: Ms,
 ) -> Result<bool, StoreError> {
@@ -185,7 +194,7 @@ pub(crate) fn was_steered(
 
 /// Lists the sessions of all workers, or of those with a name, newest first.
 pub(crate) fn sessions(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     name: Option<&SessionName>,
 ) -> Result<Vec<SessionId>, StoreError> {
     view.rows(
@@ -196,7 +205,10 @@ pub(crate) fn sessions(
 }
 
 /// Returns a running worker's output so far, and whether its start is missing.
-pub(crate) fn tail(view: &View<'_>, session: SessionId) -> Result<(String, bool), StoreError> {
+pub(crate) fn tail(
+    view: &StoreReader<'_>,
+    session: SessionId,
+) -> Result<(String, bool), StoreError> {
     let sql = "SELECT tail, cut FROM workers WHERE session_id = ?1";
     let found = view.row(sql, params![session.0], |row| {
         let mut c = ColumnReader::of(row);
@@ -207,7 +219,7 @@ pub(crate) fn tail(view: &View<'_>, session: SessionId) -> Result<(String, bool)
 
 /// Stores a running worker's output so far.
 pub(crate) fn set_tail(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     session: SessionId,
     tail: &str,
     cut: bool,
@@ -217,7 +229,7 @@ pub(crate) fn set_tail(
 }
 
 /// Lists the parent's messages that a worker has not been handed.
-pub(crate) fn unread(view: &View<'_>, session: SessionId) -> Result<Vec<Ulid>, StoreError> {
+pub(crate) fn unread(view: &StoreReader<'_>, session: SessionId) -> Result<Vec<Ulid>, StoreError> {
     view.rows(
         "SELECT id FROM inbox WHERE session_id = ?1 AND stage = 'delivered' AND relation = 'parent' ORDER BY seq",
         params![session.0],
@@ -228,7 +240,7 @@ pub(crate) fn unread(view: &View<'_>, session: SessionId) -> Result<Vec<Ulid>, S
 /// Whether a session has unseen mail from a descendant or from a terminal on the device `own`, or
 /// has news about a worker's task.
 pub(crate) fn has_news(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     own: Option<&MachineId>,
 ) -> Result<bool, StoreError> {

@@ -11,7 +11,7 @@ use messaging_core::roster::{Member, Op, Role, Roster, sign_genesis};
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_ipc::reply::Incoming;
-use messaging_store::{FaultPlan, Loop, Store};
+use messaging_store::{FaultPlan, SqlStore, TurnLoop};
 use serde_json::{Value, json};
 
 use self::stores::empty_store;
@@ -49,7 +49,7 @@ pub(crate) struct DaemonEngineFixture {
 
 /// A daemon and the effects that it emitted.
 pub(crate) struct TestDaemonEngine {
-    pub(crate) running: Option<Loop<DaemonEngine>>,
+    pub(crate) running: Option<TurnLoop<DaemonEngine>>,
     pub(crate) keys: IdentityFile,
     /// Whether `identity.json` exists.
     pub(crate) has_keys: bool,
@@ -173,7 +173,7 @@ impl DaemonEngineFixture {
         now: Now,
         keys: IdentityFile,
         config: DaemonConfig,
-        store: Store,
+        store: SqlStore,
     ) -> Self {
         let mut bench = Self { now, ..Self::over(Roster::new()) };
         bench.daemons.push(TestDaemonEngine::new(keys, config, 0));
@@ -198,7 +198,7 @@ impl DaemonEngineFixture {
     }
 
     /// Starts a daemon on its database.
-    pub(crate) fn start(&mut self, at: usize, store: Store) {
+    pub(crate) fn start(&mut self, at: usize, store: SqlStore) {
         let daemon = &mut self.daemons[at];
         daemon.seed += 1_000;
         let boot = EngineStartParams {
@@ -218,7 +218,7 @@ impl DaemonEngineFixture {
     }
 
     /// Kills a daemon immediately, and returns its database.
-    pub(crate) fn kill(&mut self, at: usize) -> Store {
+    pub(crate) fn kill(&mut self, at: usize) -> SqlStore {
         let daemon = &mut self.daemons[at];
         daemon.wishes.clear();
         if let Some(link) = daemon.link.take() {

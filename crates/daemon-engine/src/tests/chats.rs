@@ -140,13 +140,13 @@ fn arrives(
 }
 
 /// Inserts a chat message from Bob directly into the database, with no other effects.
-fn filed(tx: &mut messaging_store::Tx<'_>, n: u64, text: &str) -> Result<(), StoreError> {
+fn filed(tx: &mut messaging_store::StoreTx<'_>, n: u64, text: &str) -> Result<(), StoreError> {
     filed_in(tx, "dm:bob", n, text, text)
 }
 
 /// Inserts a chat message from Bob into a room, indexed under `fold`.
 fn filed_in(
-    tx: &mut messaging_store::Tx<'_>,
+    tx: &mut messaging_store::StoreTx<'_>,
     room: &str,
     n: u64,
     text: &str,

@@ -2,7 +2,7 @@
 //! reported as lost. The outcome must equal that of a run without faults.
 //! Spec: §7 "Store failures", §8.8
 
-use messaging_store::{Fault, FaultPlan, How, StoreError};
+use messaging_store::{FaultPlan, InjectedStoreFault, StoreError, StoreFaultMode};
 use serde_json::json;
 
 use super::bench::{DaemonEngineFixture, TestSessionHandle};
@@ -115,7 +115,11 @@ fn each_write_of_a_conversation_may_fail_once() {
     for who in 0..2 {
         let steps = steps(who).min(120);
         assert!(steps > 20, "{steps}");
-        for how in [How::Lost, How::AppliedButReportedLost, How::EndsTransaction] {
+        for how in [
+            StoreFaultMode::Lost,
+            StoreFaultMode::AppliedButReportedLost,
+            StoreFaultMode::EndsTransaction,
+        ] {
             for step in 0..steps {
                 let mut scene = scene();
                 scene.bench.set_faults(who, FaultPlan::nth(step, how, StoreError::Full));
@@ -130,10 +134,10 @@ fn each_write_of_a_conversation_may_fail_once() {
 fn a_store_that_fails_for_a_while_stops_nothing_for_good() {
     for who in 0..2 {
         let mut scene = scene();
-        let plan = FaultPlan::none().and(Fault {
+        let plan = FaultPlan::none().and(InjectedStoreFault {
             from: 0,
             until: 25,
-            how: How::Lost,
+            how: StoreFaultMode::Lost,
             error: StoreError::Full,
         });
         scene.bench.set_faults(who, plan);
@@ -198,13 +202,13 @@ fn a_failed_write_does_not_have_the_whole_chain_verified_again() {
         std::sync::Arc::as_ptr(&bench.engine(0).realm.team().unwrap().entries()[0])
     };
     let before = first(bench);
-    bench.set_faults(0, FaultPlan::nth(0, How::Lost, StoreError::Full));
+    bench.set_faults(0, FaultPlan::nth(0, StoreFaultMode::Lost, StoreError::Full));
     let ask = json!({"to": "bob/web", "parts": [{"text": "x"}]});
     assert_eq!(bench.ask(&scene.alice, "msg.send", ask), Err("internal".into()));
     bench.advance(5_000);
     assert_eq!(first(bench), before);
     // A failed write of a roster entry does make the daemon verify the chain again.
-    bench.set_faults(0, FaultPlan::nth(0, How::Lost, StoreError::Full));
+    bench.set_faults(0, FaultPlan::nth(0, StoreFaultMode::Lost, StoreError::Full));
     let op = messaging_core::roster::Op::MemberRole {
         machine: bench.machine(1),
         role: messaging_core::roster::Role::Admin,
@@ -220,7 +224,11 @@ fn a_failed_write_does_not_have_the_whole_chain_verified_again() {
 
 #[test]
 fn health_says_of_the_inbox_what_the_store_holds_whichever_write_failed() {
-    for how in [How::Lost, How::AppliedButReportedLost, How::EndsTransaction] {
+    for how in [
+        StoreFaultMode::Lost,
+        StoreFaultMode::AppliedButReportedLost,
+        StoreFaultMode::EndsTransaction,
+    ] {
         for step in 0..12 {
             let WriteFailureFixture { mut bench, alice, bob } = scene();
             bench.set_faults(1, FaultPlan::nth(step, how, StoreError::Full));

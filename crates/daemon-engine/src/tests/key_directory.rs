@@ -19,7 +19,7 @@ use messaging_relay_engine::{
     FramePreparer, HostWakeResponse, RelayBackgroundJob, RelayEffect, RelayEngine,
     RelayEngineConfig, RelayInput, ServiceKey, directory_records,
 };
-use messaging_store::{Loop, Store};
+use messaging_store::{SqlStore, TurnLoop};
 use messaging_wire::{ClientFrame, text};
 use serde_json::json;
 
@@ -31,7 +31,7 @@ pub(crate) const ORG: &str = "example.org";
 
 /// A test key directory.
 pub(crate) struct InMemoryDirectory {
-    pub(crate) engine: Loop<RelayEngine>,
+    pub(crate) engine: TurnLoop<RelayEngine>,
     issuer: Issuer,
     jwks: Option<String>,
     links: BTreeMap<usize, (LinkId, ConnId)>,
@@ -66,7 +66,7 @@ impl InMemoryDirectory {
         let records = directory_records(&own, &config).unwrap();
         let records: Vec<(&str, &str)> =
             records.iter().map(|(name, value)| (*name, value.as_str())).collect();
-        let store = Store::memory(&DIRECTORY_RELAY, &records).unwrap();
+        let store = SqlStore::memory(&DIRECTORY_RELAY, &records).unwrap();
         let (engine, _) =
             RelayEngine::load_directory(RelayEngineConfig::new(own), config, &store, None, now)
                 .unwrap();
@@ -74,10 +74,15 @@ impl InMemoryDirectory {
     }
 
     /// Runs a loaded relay of either kind. `jwks` replaces the account service's keys.
-    pub(crate) fn over(store: Store, engine: RelayEngine, jwks: Option<String>, now: Now) -> Self {
+    pub(crate) fn over(
+        store: SqlStore,
+        engine: RelayEngine,
+        jwks: Option<String>,
+        now: Now,
+    ) -> Self {
         let mut directory = Self {
             jwks,
-            engine: Loop::new(store, engine, SeededRandom::new(77)),
+            engine: TurnLoop::new(store, engine, SeededRandom::new(77)),
             issuer: Issuer::new([70; 32], "k1"),
             links: BTreeMap::new(),
             preparers: BTreeMap::new(),

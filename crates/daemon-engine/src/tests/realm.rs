@@ -4,7 +4,7 @@
 use messaging_core::realm::RealmKind;
 use messaging_core::roster::{Member, Op, Role};
 use messaging_core::testing::SeededRandom;
-use messaging_store::{FaultPlan, How, StoreError};
+use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 
 use super::bench::DaemonEngineFixture;
 use super::roster::entry;
@@ -68,7 +68,7 @@ fn the_devices_are_those_of_the_roster_after_every_entry_and_every_failed_write(
 
     // The entry is already in memory when its write fails. The reload drops it until the relay
     // sends it again.
-    bench.set_faults(1, FaultPlan::nth(0, How::Lost, StoreError::Full));
+    bench.set_faults(1, FaultPlan::nth(0, StoreFaultMode::Lost, StoreError::Full));
     let remove = entry(&bench, &Op::MemberRemove { machine }, bench.now.wall);
     bench.relay.append(&remove);
     bench.settle();

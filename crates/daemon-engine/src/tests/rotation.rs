@@ -11,7 +11,7 @@ use messaging_core::limits::{CLOCK_SKEW_MS, RETAINED_KEYS, TTL_MS};
 use messaging_core::roster::Op;
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::Ms;
-use messaging_store::{FaultPlan, How, StoreError};
+use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 use serde_json::{Value, json};
 
 use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
@@ -426,7 +426,7 @@ fn a_machine_may_die_at_any_step_of_a_rotation() {
 }
 
 /// Rotates manually while one database write fails.
-fn rotate_with_a_fault(step: u64, how: How) -> bool {
+fn rotate_with_a_fault(step: u64, how: StoreFaultMode) -> bool {
     let mut bench = manual();
     bench.set_faults(1, FaultPlan::nth(step, how, StoreError::Io));
     let id = bench.begin(1, CONN, "identity.rotateEnc", json!({}));
@@ -440,7 +440,11 @@ fn rotate_with_a_fault(step: u64, how: How) -> bool {
 
 #[test]
 fn any_write_of_the_store_may_fail_during_a_rotation() {
-    for how in [How::Lost, How::AppliedButReportedLost, How::EndsTransaction] {
+    for how in [
+        StoreFaultMode::Lost,
+        StoreFaultMode::AppliedButReportedLost,
+        StoreFaultMode::EndsTransaction,
+    ] {
         let step = (0..60).take_while(|step| rotate_with_a_fault(*step, how)).count();
         assert!(step > 3, "{step} writes");
     }

@@ -3,7 +3,7 @@
 //! Spec: §8.2 "Backups"
 
 use messaging_ipc::results::daemon::SnapshotFile;
-use messaging_store::{FaultPlan, How, StoreError};
+use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 use serde_json::{Value, json};
 
 use super::bench::{CONN, DaemonEngineFixture};
@@ -105,7 +105,7 @@ fn a_turn_that_was_lost_leaves_no_copy_in_the_way() {
     let mut bench = bench();
     // The per-minute sweep is due and writes in the call's turn, so that turn's commit fails.
     bench.skip(61_000);
-    let faults = FaultPlan::nth(0, How::Lost, StoreError::Full);
+    let faults = FaultPlan::nth(0, StoreFaultMode::Lost, StoreError::Full);
     bench.set_faults(0, faults);
     let id = ask(&mut bench, json!({}));
     bench.set_faults(0, FaultPlan::none());

@@ -4,7 +4,7 @@
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::{Ms, Now};
 use messaging_ipc::shapes::{DaemonAlarm, DaemonState};
-use messaging_store::{FaultPlan, How, Loop, Store, StoreError};
+use messaging_store::{FaultPlan, SqlStore, StoreError, StoreFaultMode, TurnLoop};
 use serde_json::json;
 
 use super::bench::{DaemonEngineFixture, START, home, team, write};
@@ -20,10 +20,10 @@ use crate::turn::input::{DaemonEffect, DaemonInput};
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
 fn start(
-    store: Store,
+    store: SqlStore,
     identity: Option<IdentityFile>,
     config: DaemonConfig,
-) -> Result<(Loop<DaemonEngine>, Vec<DaemonEffect>), EngineStartError> {
+) -> Result<(TurnLoop<DaemonEngine>, Vec<DaemonEffect>), EngineStartError> {
     let boot = EngineStartParams {
         config,
         unknown_keys: vec![ConfigKey("colour".to_owned())],
@@ -44,7 +44,7 @@ fn standing(engine: &DaemonEngine) -> MemberStatus {
 
 #[test]
 fn a_new_home_is_in_no_team_and_dials_nobody() {
-    let store = Store::memory(&LAYOUT, &[]).unwrap();
+    let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
     let (running, first) = start(store, None, DaemonConfig::default()).unwrap();
     let engine = running.machine();
     assert_eq!(standing(engine), MemberStatus::Outside);
@@ -228,8 +228,8 @@ fn a_start_whose_writes_fail_is_made_good_later() {
     };
     // The disk is full at the start.
     let engine = DaemonEngine::load(store.view(), boot, bench.now).unwrap();
-    let mut running = Loop::new(store, engine, SeededRandom::new(1));
-    running.set_faults(FaultPlan::nth(0, How::Lost, StoreError::Full));
+    let mut running = TurnLoop::new(store, engine, SeededRandom::new(1));
+    running.set_faults(FaultPlan::nth(0, StoreFaultMode::Lost, StoreError::Full));
     drop(running.turn(bench.now, [DaemonInput::Start]));
     assert_eq!(status::health(running.machine()).state, DaemonState::Starting);
     let later = Now { wall: bench.now.wall.plus(2_000), mono: bench.now.mono.plus(2_000) };

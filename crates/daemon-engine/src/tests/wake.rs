@@ -2,7 +2,7 @@
 //! Spec: §8.6
 
 use messaging_core::ids::Ulid;
-use messaging_store::{FaultPlan, How, StoreError};
+use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 use serde_json::{Value, json};
 
 use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
@@ -313,9 +313,9 @@ fn a_client_that_came_back_ends_the_tries() {
 
 #[test]
 fn what_was_not_stored_wakes_nobody() {
-    for (step, how) in
-        (0..40).flat_map(|step| [(step, How::Lost), (step, How::AppliedButReportedLost)])
-    {
+    for (step, how) in (0..40).flat_map(|step| {
+        [(step, StoreFaultMode::Lost), (step, StoreFaultMode::AppliedButReportedLost)]
+    }) {
         let mut scene = AgentWakeFixture::new(opencode());
         let env = scene.bench.forge(0, 1, waking("web"));
         scene.bench.set_faults(1, FaultPlan::nth(step, how, StoreError::Full));

@@ -18,7 +18,7 @@ use messaging_directory_client::RequiredFreshness;
 use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::latest::Delay;
 use messaging_ipc::shapes::Waiting;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use messaging_wire::{Nack, text};
 
 use crate::agents::stages;
@@ -418,7 +418,7 @@ pub(crate) fn withdraw(
 /// Refuses new mail that could not be sent.
 ///
 /// Errors: `not_member` while the relay rejects this device as a non-member; as [`check_room`].
-pub(crate) fn check_open(link: &RelayLink, view: &View<'_>) -> CallResult<()> {
+pub(crate) fn check_open(link: &RelayLink, view: &StoreReader<'_>) -> CallResult<()> {
     if link.is_turned_away() {
         return Err(CallError::because(Code::NotMember, Reason::TurnedAway));
     }
@@ -428,7 +428,7 @@ pub(crate) fn check_open(link: &RelayLink, view: &View<'_>) -> CallResult<()> {
 /// Refuses new mail while the outbox is full.
 ///
 /// Errors: `rate_limited`, with a retry delay of one minute.
-pub(crate) fn check_room(view: &View<'_>) -> CallResult<()> {
+pub(crate) fn check_room(view: &StoreReader<'_>) -> CallResult<()> {
     let (rows, bytes) = outbox::load(view)?;
     if rows < MAX_ROWS && bytes < MAX_BYTES {
         return Ok(());

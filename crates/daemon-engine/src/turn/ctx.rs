@@ -8,7 +8,7 @@ use messaging_directory_client::RequiredFreshness;
 use messaging_ipc::error::Reason;
 use messaging_ipc::error::Refusal;
 use messaging_ipc::scalars::Str;
-use messaging_store::{Effects, StoreError, Turn, Tx};
+use messaging_store::{InputContext, PendingEffects, StoreError, StoreTx};
 
 use crate::events::LogEvent;
 use crate::store::sessions::SessionId;
@@ -22,14 +22,17 @@ pub(crate) struct TurnContext<'w, 't> {
     /// The random source.
     pub(crate) rng: &'w mut dyn Random,
     /// The turn's database transaction.
-    pub(crate) tx: &'w mut Tx<'t>,
-    out: &'w mut Effects<DaemonEffect>,
+    pub(crate) tx: &'w mut StoreTx<'t>,
+    out: &'w mut PendingEffects<DaemonEffect>,
     answered: Vec<CallKey>,
     stirred: Vec<SessionId>,
 }
 
 impl<'w, 't> TurnContext<'w, 't> {
-    pub(crate) fn new(turn: &'w mut Turn<'t>, out: &'w mut Effects<DaemonEffect>) -> Self {
+    pub(crate) fn new(
+        turn: &'w mut InputContext<'t>,
+        out: &'w mut PendingEffects<DaemonEffect>,
+    ) -> Self {
         let answered = Vec::new();
         let stirred = Vec::new();
         Self { now: turn.now, rng: turn.rng, tx: &mut turn.tx, out, answered, stirred }

@@ -16,7 +16,7 @@ use messaging_relay_engine::{
     FramePreparer, HostWakeResponse, RelayBackgroundJob, RelayEffect, RelayEngine,
     RelayEngineConfig, RelayInput, ServiceKey, directory_records,
 };
-use messaging_store::{Loop, Store};
+use messaging_store::{SqlStore, TurnLoop};
 use messaging_wire::CloseCode;
 
 pub(crate) const ORIGIN: &str = "wss://relay.example";
@@ -24,8 +24,8 @@ pub(crate) const URL: &str = "wss://relay.example/v1/connect";
 
 /// A directory, up or down.
 pub(crate) struct SimDirectoryServer {
-    engine: Option<Loop<RelayEngine>>,
-    disk: Option<Store>,
+    engine: Option<TurnLoop<RelayEngine>>,
+    disk: Option<SqlStore>,
     pub(crate) epoch_key: SigningKey,
     previous_key: Option<SigningKey>,
     witness: Vec<WitnessLine>,
@@ -84,19 +84,19 @@ impl SimDirectoryServer {
             let records = directory_records(ORIGIN, &config).unwrap();
             let records: Vec<(&str, &str)> =
                 records.iter().map(|(name, value)| (*name, value.as_str())).collect();
-            Store::memory(&DIRECTORY_RELAY, &records).unwrap()
+            SqlStore::memory(&DIRECTORY_RELAY, &records).unwrap()
         });
         let last = self.witness.iter().max_by_key(|line| line.size).copied();
         let relay = RelayEngineConfig::new(ORIGIN);
         let (engine, lines) =
             RelayEngine::load_directory(relay, config, &disk, last.as_ref(), now).unwrap();
         self.witness.extend(lines);
-        self.engine = Some(Loop::new(disk, engine, self.rng.fork()));
+        self.engine = Some(TurnLoop::new(disk, engine, self.rng.fork()));
     }
 
     /// The process ends; the disk stays.
     pub(crate) fn stop(&mut self) {
-        self.disk = self.engine.take().map(Loop::into_store);
+        self.disk = self.engine.take().map(TurnLoop::into_store);
         self.preparers.clear();
     }
 
@@ -105,7 +105,7 @@ impl SimDirectoryServer {
     }
 
     pub(crate) fn deadline(&self) -> Option<Mono> {
-        self.engine.as_ref().and_then(Loop::deadline)
+        self.engine.as_ref().and_then(TurnLoop::deadline)
     }
 
     pub(crate) fn turn(&mut self, now: Now, inputs: Vec<RelayInput>) -> DirectoryTurnOutput {

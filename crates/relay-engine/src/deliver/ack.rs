@@ -3,7 +3,7 @@
 
 use messaging_core::limits::RECV_ACK_FREE_BYTES;
 use messaging_core::time::Now;
-use messaging_store::Turn;
+use messaging_store::InputContext;
 use messaging_wire::RecvAck;
 
 use super::schedule::AckMatch;
@@ -38,7 +38,7 @@ impl RelayEngine {
     /// Deletes the acknowledged envelope. An unknown ID is ignored.
     pub(crate) fn recv_ack(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         party: &RealmDeviceId,
         bytes: usize,

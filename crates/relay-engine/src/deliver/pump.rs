@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use messaging_core::backoff::Backoff;
 use messaging_core::time::Now;
-use messaging_store::{Effects, StoreError, View};
+use messaging_store::{PendingEffects, StoreError, StoreReader};
 use messaging_wire::text;
 
 use super::schedule::{DeliveryPacing, FirstDelivery, NextDelivery};
@@ -36,7 +36,12 @@ impl RelayEngine {
     }
 
     /// Pumps every link that has something to send.
-    pub(crate) fn pump_all(&mut self, now: Now, rows: View<'_>, out: &mut Effects<RelayEffect>) {
+    pub(crate) fn pump_all(
+        &mut self,
+        now: Now,
+        rows: StoreReader<'_>,
+        out: &mut PendingEffects<RelayEffect>,
+    ) {
         for conn in self.conns.redelivering(now.mono) {
             self.dirty.insert(conn);
         }
@@ -74,8 +79,8 @@ impl RelayEngine {
         &mut self,
         conn: ConnId,
         now: Now,
-        rows: View<'_>,
-        out: &mut Effects<RelayEffect>,
+        rows: StoreReader<'_>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), StoreError> {
         let pace = self.pace();
         loop {
@@ -143,7 +148,7 @@ fn step(
     link: &mut AuthenticatedLink,
     pace: DeliveryPacing,
     now: Now,
-    rows: View<'_>,
+    rows: StoreReader<'_>,
     load: &mut SocketWriteBatch,
 ) -> Result<bool, StoreError> {
     if !link.presences.is_empty() {

@@ -8,7 +8,7 @@
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::{HostedPerson, MachineId};
 use messaging_core::time::Ms;
-use messaging_store::{Effects, StoreError, Turn, View};
+use messaging_store::{InputContext, PendingEffects, StoreError, StoreReader};
 use messaging_wire::{CloseCode, refusals};
 use serde_json::Value;
 
@@ -42,7 +42,7 @@ impl SignInExpiry {
 /// Returns a device's last sign-in time. For a device that was approved by another device and never
 /// signed in, returns its person's latest sign-in.
 pub(super) fn signed_in(
-    rows: &View<'_>,
+    rows: &StoreReader<'_>,
     person: &HostedPerson,
     device: &MachineId,
 ) -> Result<Ms, StoreError> {
@@ -62,7 +62,7 @@ impl KeyDirectoryState {
     /// Returns when a device's sign-in lapses; `None` without a limit.
     pub(crate) fn lapse(
         &self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         person: &HostedPerson,
         device: &MachineId,
     ) -> Result<Option<SignInExpiry>, StoreError> {
@@ -83,7 +83,7 @@ impl RelayEngine {
     /// Blocks or unblocks a person or a device. Their mail stays queued.
     pub(super) fn block(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         subject: &SuspensionSubject,
         is_blocked: bool,
     ) -> Result<(), StoreError> {
@@ -104,7 +104,7 @@ impl RelayEngine {
     }
 
     /// Closes a device's connection once its block has been stored.
-    pub(crate) fn blocked(&mut self, machine: MachineId, out: &mut Effects<RelayEffect>) {
+    pub(crate) fn blocked(&mut self, machine: MachineId, out: &mut PendingEffects<RelayEffect>) {
         let Some(directory) = self.realms.directory.as_deref() else { return };
         if let Some(conn) =
             self.conns.online(&RealmDeviceId { realm: directory.realm.realm, machine })
@@ -124,7 +124,7 @@ impl RelayEngine {
         conn: ConnId,
         lapse: Option<SignInExpiry>,
         now: Ms,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) {
         let Some(link) = self.conns.link_mut(conn) else { return };
         link.lapse = lapse;
@@ -133,14 +133,14 @@ impl RelayEngine {
     }
 
     /// Warns each linked device once before its sign-in lapses, and once after.
-    pub(crate) fn warn_all(&mut self, now: Ms, out: &mut Effects<RelayEffect>) {
+    pub(crate) fn warn_all(&mut self, now: Ms, out: &mut PendingEffects<RelayEffect>) {
         let directory = self.realms.directory.as_deref();
         if directory.is_some_and(|directory| directory.max_sign_in_ms.is_some()) {
             self.conns.ids().into_iter().for_each(|conn| self.warn(conn, now, out));
         }
     }
 
-    fn warn(&mut self, conn: ConnId, now: Ms, out: &mut Effects<RelayEffect>) {
+    fn warn(&mut self, conn: ConnId, now: Ms, out: &mut PendingEffects<RelayEffect>) {
         let Some(lapse) = self.conns.link_mut(conn).and_then(|link| link.lapse.as_mut()) else {
             return;
         };

@@ -9,7 +9,7 @@ use messaging_core::ids::{HostedPerson, MachineId, Req};
 use messaging_core::jcs;
 use messaging_core::limits::ROSTER_FRAME_BYTES;
 use messaging_core::time::{Mono, Ms};
-use messaging_store::{Effects, Turn};
+use messaging_store::{InputContext, PendingEffects};
 use messaging_wire::directory::text;
 
 use super::{DirRateLimitKind, KeyDirectoryState, RateLimitKey, UnreportedRemoval, profiles};
@@ -26,11 +26,11 @@ impl RelayEngine {
     /// `dir.bind`: the first binding of a device, before its `hello`. Spec: §15.10
     pub(crate) fn bind(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         req: &Req,
         entry: LogEntry,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let Authority::Jelly { token } = entry.authority() else {
@@ -58,12 +58,12 @@ impl RelayEngine {
     /// `dir.append`: appends an entry by one of the person's devices. Spec: §15.10
     pub(crate) fn append_entry(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         own: &AuthenticatedDevice,
         req: &Req,
         entry: LogEntry,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         if matches!(entry.authority(), Authority::Device { .. }) {
             self.check_sign_in(conn, turn.now.wall)?;
@@ -103,12 +103,12 @@ impl RelayEngine {
     /// `dir.keys`: stores a device's own keys statement.
     pub(crate) fn publish(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         own: &AuthenticatedDevice,
         req: &Req,
         statement: &KeysStatement,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         if statement.device != own.device {
@@ -149,9 +149,9 @@ impl RelayEngine {
     /// with the entry appended.
     fn judge(
         &mut self,
-        turn: &Turn<'_>,
+        turn: &InputContext<'_>,
         entry: LogEntry,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<DeviceLog, FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else {
             return refuse(Code::Internal, "directory");
@@ -189,7 +189,7 @@ impl RelayEngine {
     /// Stores the newest entry of a log and applies its effects. Returns its sequence number.
     fn keep_entry(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         person: &HostedPerson,
         log: &DeviceLog,
     ) -> Result<u64, FrameHandlingError> {
@@ -241,7 +241,7 @@ impl RelayEngine {
     /// device is notified with the epoch that commits the removal.
     pub(super) fn remove(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         person: &HostedPerson,
         entry: &LogEntry,
     ) -> Result<(), FrameHandlingError> {

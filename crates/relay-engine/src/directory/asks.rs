@@ -7,7 +7,7 @@ use std::collections::{BTreeSet, VecDeque};
 use messaging_core::code::Code;
 use messaging_core::ids::{HostedPerson, MachineId, Req};
 use messaging_core::time::{Ms, Now};
-use messaging_store::{Effects, StoreError, Turn, View};
+use messaging_store::{InputContext, PendingEffects, StoreError, StoreReader};
 use messaging_wire::directory::{Arm, DirAsk, Resolve, text};
 
 use super::admission::AuthenticatedDevice;
@@ -25,12 +25,12 @@ impl RelayEngine {
     /// Answers everything but reads of logs and tree heads.
     pub(super) fn ask_of_persons(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         own: &AuthenticatedDevice,
         req: &Req,
         ask: DirAsk,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         if matches!(ask, DirAsk::Resolve(_) | DirAsk::Search(_)) {
             self.check_sign_in(conn, turn.now.wall)?;
@@ -95,7 +95,7 @@ impl RelayEngine {
         &mut self,
         conn: ConnId,
         req: &Req,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         self.send(conn, "dir.ok", text::ok(req, None, None, None), out);
         Ok(())
@@ -107,7 +107,7 @@ impl KeyDirectoryState {
     /// watched persons that the watcher may see.
     fn presences(
         &mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         own: &AuthenticatedDevice,
         watched: &BTreeSet<HostedPerson>,
         now: Now,
@@ -129,7 +129,7 @@ impl KeyDirectoryState {
     /// and may see them, except `sender`.
     pub(crate) fn audience(
         &mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         env: &PreparedEnvelope,
         sender: Option<ConnId>,
         now: Ms,
@@ -148,7 +148,7 @@ impl KeyDirectoryState {
     /// Validates and stores a device's wake ticket.
     fn arm(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         device: &MachineId,
         arm: &Arm,
     ) -> Result<(), FrameHandlingError> {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use messaging_core::ids::HostedPerson;
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use super::pacing::MEMORY_MS;
 use crate::store::{pairs, persons};
@@ -32,7 +32,7 @@ impl OrganisationCache {
 
     fn get(
         &mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         person: &HostedPerson,
     ) -> Result<Option<Arc<str>>, StoreError> {
         if let Some(org) = self.0.get(person) {
@@ -66,7 +66,7 @@ impl<'a> PresenceAudience<'a> {
 
     pub(crate) fn includes(
         &mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         other: &HostedPerson,
     ) -> Result<bool, StoreError> {
         let org = self.orgs.get(rows, self.person)?;

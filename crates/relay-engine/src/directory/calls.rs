@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use messaging_core::ids::MachineId;
 use messaging_core::time::{Mono, Ms, Now};
-use messaging_store::{Effects, StoreError, Turn, View};
+use messaging_store::{InputContext, PendingEffects, StoreError, StoreReader};
 
 use super::errand::{HostWakeResponse, RelayBackgroundJob};
 use super::wake::{self, HostWakeAction, HostWakeReason, WakeOutcome, WakeTriggerEnvelope};
@@ -44,7 +44,7 @@ impl HostWakeCalls {
     }
 
     /// Reloads the next retry, if it may have changed.
-    pub(crate) fn look(&mut self, rows: &View<'_>, now: Now) -> Result<(), StoreError> {
+    pub(crate) fn look(&mut self, rows: &StoreReader<'_>, now: Now) -> Result<(), StoreError> {
         if self.moved {
             let next = wakes::next_retry(rows)?;
             let at = |at: Ms| now.mono.plus(at.since(now.wall)).max(self.pause);
@@ -59,10 +59,10 @@ impl RelayEngine {
     /// Wakes the recipient's host, if appropriate, for a newly queued envelope.
     pub(crate) fn wake_for(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         recipient: &RealmDeviceId,
         arrived: &WakeTriggerEnvelope<'_>,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), StoreError> {
         if self.conns.online(recipient).is_some() {
             return Ok(());
@@ -75,8 +75,8 @@ impl RelayEngine {
     /// Retries an unanswered wake call that is due.
     pub(crate) fn wake_again(
         &mut self,
-        turn: &mut Turn<'_>,
-        out: &mut Effects<RelayEffect>,
+        turn: &mut InputContext<'_>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), StoreError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let Some((_, machine)) = directory.calls.retry.filter(|(at, _)| *at <= turn.now.mono)
@@ -96,10 +96,10 @@ impl RelayEngine {
     /// Handles the account service's answer to a wake call, or the lack of one.
     pub(crate) fn wake_answered(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         device: MachineId,
         answer: HostWakeResponse,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), StoreError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         directory.calls.moved = true;
@@ -117,7 +117,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    fn call(&mut self, call: HostWakeAction, out: &mut Effects<RelayEffect>) {
+    fn call(&mut self, call: HostWakeAction, out: &mut PendingEffects<RelayEffect>) {
         match call {
             HostWakeAction::Nothing => {}
             HostWakeAction::Budget => metrics::count(&mut self.metrics.wakes, WakeOutcome::Budget),

@@ -27,7 +27,7 @@ use messaging_core::directory::{
 use messaging_core::ids::{Hash, HostedPerson};
 use messaging_core::limits::{EPOCH_HEARTBEAT_MS, EPOCH_MIN_MS};
 use messaging_core::time::{Mono, Ms, Now};
-use messaging_store::{StoreError, Tx};
+use messaging_store::{StoreError, StoreTx};
 use messaging_wire::directory::text::{self, At};
 
 use super::KeyDirectoryState;
@@ -222,7 +222,11 @@ impl EpochLogState {
 
     /// Writes a whole epoch in `tx`. Does nothing if it is already stored, since a commit that
     /// reported failure may have been applied.
-    pub(super) fn write(&self, tx: &mut Tx<'_>, signed: &SignedEpoch) -> Result<(), StoreError> {
+    pub(super) fn write(
+        &self,
+        tx: &mut StoreTx<'_>,
+        signed: &SignedEpoch,
+    ) -> Result<(), StoreError> {
         let SignedEpoch { changes, planned, hash, sth } = signed;
         let epoch = planned.leaf.epoch;
         if epochs::size(tx)? > epoch {

@@ -7,7 +7,7 @@ use messaging_core::directory::{
 };
 use messaging_core::ids::{HostedPerson, Req};
 use messaging_core::time::Now;
-use messaging_store::{Effects, Turn};
+use messaging_store::{InputContext, PendingEffects};
 use messaging_wire::directory::text;
 
 use super::admission::AuthenticatedDevice;
@@ -54,12 +54,12 @@ impl RelayEngine {
     /// `dir.erase`: erases this device's person. Spec: §15.10
     pub(super) fn ask_erase(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         own: &AuthenticatedDevice,
         req: &Req,
         (entries, token): (Vec<LogEntry>, &str),
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let now = turn.now;
@@ -92,7 +92,7 @@ impl RelayEngine {
     /// Cost: one signature per device. The person's log is not verified.
     fn erase_by_service(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         person: &HostedPerson,
         by: ErasureCause,
     ) -> Result<(), FrameHandlingError> {
@@ -117,7 +117,7 @@ impl RelayEngine {
     /// Stores the removal of each device, with its effects, and deletes what is kept of the person.
     fn forget<'a>(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         person: &HostedPerson,
         removals: impl Iterator<Item = &'a Logged>,
         by: ErasureCause,
@@ -142,7 +142,7 @@ impl RelayEngine {
         &mut self,
         now: Now,
         rng: &mut dyn messaging_core::random::Random,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
         let (Some(feed), Some(key)) = (&mut directory.feed, directory.service_keys.first()) else {
@@ -160,7 +160,7 @@ impl RelayEngine {
     /// Handles a feed answer: erases the listed persons and stores the cursor, in one transaction.
     pub(crate) fn feed_answered(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         answer: &AccountFeedResponse,
     ) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
@@ -187,7 +187,7 @@ impl RelayEngine {
         &mut self,
         step: &super::AccountFeedUpdate,
         now: Now,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) {
         metrics::count(&mut self.metrics.feed_polls, step.outcome);
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
@@ -199,7 +199,7 @@ impl RelayEngine {
     }
 
     /// Erases a batch of dormant persons after a long feed outage.
-    pub(crate) fn sweep(&mut self, turn: &mut Turn<'_>) -> Result<(), FrameHandlingError> {
+    pub(crate) fn sweep(&mut self, turn: &mut InputContext<'_>) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let realm = directory.realm.realm;
         let Some(own) = &mut directory.feed else { return Ok(()) };

@@ -4,7 +4,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::Req;
 use messaging_core::relay_auth::Challenge;
-use messaging_store::{Effects, Turn};
+use messaging_store::{InputContext, PendingEffects};
 use messaging_wire::directory::DirAsk;
 
 use super::admission::AuthenticatedDevice;
@@ -19,10 +19,10 @@ impl RelayEngine {
     /// its own person's log.
     pub(crate) fn ask_before_hello(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         PreparedDirRequest { req, ask, .. }: PreparedDirRequest,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let Some(known) = self.conns.get(conn) else { return Ok(()) };
         let nonce = known.nonce;
@@ -64,11 +64,11 @@ impl RelayEngine {
     /// Handles a request from an authenticated device.
     pub(crate) fn ask(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         party: &RealmDeviceId,
         PreparedDirRequest { req, ask, .. }: PreparedDirRequest,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         if self.realms.directory.is_none() {
             return Ok(());
@@ -103,12 +103,12 @@ impl RelayEngine {
 
     fn ask_plainly(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         own: &AuthenticatedDevice,
         req: &Req,
         ask: DirAsk,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         if !matches!(ask, DirAsk::Sth(_) | DirAsk::Heads(_) | DirAsk::Lookup(_)) {

@@ -11,7 +11,7 @@ use messaging_core::backoff::Backoff;
 use messaging_core::directory::{ArchivedKey, JellyKeyring, JellyKeys, KeyDocument, Prepared};
 use messaging_core::ids::Req;
 use messaging_core::time::{Mono, Now};
-use messaging_store::{Effects, StoreError, Tx};
+use messaging_store::{PendingEffects, StoreError, StoreTx};
 
 use super::RelayBackgroundJob;
 use crate::input::{ConnId, RelayEffect};
@@ -101,7 +101,7 @@ impl IssuerKeyFetcher {
 
     /// Runs at the end of a batch: requests the key set while no key is known, requests missing
     /// documents, and resumes unblocked connections.
-    pub(crate) fn look(&mut self, now: Now, out: &mut Effects<RelayEffect>) {
+    pub(crate) fn look(&mut self, now: Now, out: &mut PendingEffects<RelayEffect>) {
         if let Some((at, wait)) = self.first
             && at <= now.mono
         {
@@ -209,7 +209,7 @@ impl IssuerKeyFetcher {
 
     /// Stores new and changed keys, so that every log can be verified offline after a restart.
     /// Returns whether a stored key's validity window changed.
-    pub(crate) fn store(&mut self, tx: &mut Tx<'_>) -> Result<bool, StoreError> {
+    pub(crate) fn store(&mut self, tx: &mut StoreTx<'_>) -> Result<bool, StoreError> {
         let mut moved = false;
         for (kid, held) in self.ring.archive() {
             let before = self.stored.get(kid);
@@ -243,7 +243,7 @@ mod tests {
         // Counts the resumes issued at the end of a batch.
         let told = |ring: &mut IssuerKeyFetcher| {
             ring.first = None;
-            let mut out = Effects::new();
+            let mut out = PendingEffects::new();
             ring.look(NOW, &mut out);
             out.len()
         };
@@ -273,7 +273,7 @@ mod tests {
     fn both_documents_are_fetched_at_once_for_a_key_that_nobody_knows() {
         let mut ring = IssuerKeyFetcher::new(vec![], NOW.mono);
         assert!(!ring.is_at_hand(&["k".to_owned()], NOW));
-        ring.look(NOW, &mut Effects::new());
+        ring.look(NOW, &mut PendingEffects::new());
         assert_eq!(ring.fetching, [KeyDocument::KeySet, KeyDocument::History].into());
     }
 }

@@ -4,7 +4,7 @@
 use messaging_core::directory::{Authority, JellyToken, LogEntry};
 use messaging_core::ids::{AccountId, Email, HostedPerson, Label, MachineId};
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use super::access::signed_in;
 use crate::store::blocks::{self, SuspensionSubject};
@@ -42,7 +42,7 @@ pub struct ListedDevice {
 }
 
 /// Lists the people in a directory's database, ordered by email address.
-pub fn people(rows: &View<'_>) -> Result<Vec<ListedPerson>, StoreError> {
+pub fn people(rows: &StoreReader<'_>) -> Result<Vec<ListedPerson>, StoreError> {
     let mut people = Vec::new();
     for person in persons::all(rows)? {
         let mut listed = Vec::new();

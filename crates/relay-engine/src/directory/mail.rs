@@ -5,7 +5,7 @@
 use messaging_core::code::Code;
 use messaging_core::envelope::{Class, SealedType};
 use messaging_core::ids::HostedPerson;
-use messaging_store::{Effects, Turn};
+use messaging_store::{InputContext, PendingEffects};
 
 use super::pacing::PacingPermit;
 use super::{PacedEnvelope, PacedEnvelopeKind, WakeTriggerEnvelope};
@@ -50,7 +50,7 @@ impl RelayEngine {
     /// Checks a new envelope against the pacing limits.
     pub(crate) fn pace_mail(
         &mut self,
-        turn: &Turn<'_>,
+        turn: &InputContext<'_>,
         recipient: &RealmDeviceId,
         env: &PreparedEnvelope,
         mail: &SealedMailMetadata,
@@ -68,11 +68,11 @@ impl RelayEngine {
     /// Counts a queued envelope for pacing, and wakes the recipient's host if needed.
     pub(crate) fn mail_queued(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         recipient: &RealmDeviceId,
         env: &PreparedEnvelope,
         (mail, passed): (&SealedMailMetadata, PacingPermit),
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let (sender, target) = ends(env)?;
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };

@@ -18,7 +18,7 @@ use messaging_core::limits::{
     UNSOLICITED_TARGETS_PER_DAY,
 };
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View};
+use messaging_store::{StoreError, StoreReader, StoreTx};
 use messaging_wire::refusals;
 
 use crate::halt::{FrameHandlingError, FrameRefusal};
@@ -119,7 +119,7 @@ impl UnsolicitedMailLimiter {
     /// pass.
     pub(crate) fn judge(
         &mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         letter: &PacedEnvelope<'_>,
         now: Ms,
     ) -> Result<PacingPermit, FrameHandlingError> {
@@ -159,7 +159,7 @@ impl UnsolicitedMailLimiter {
     /// up not queued.
     pub(crate) fn count(
         &mut self,
-        tx: &mut Tx<'_>,
+        tx: &mut StoreTx<'_>,
         letter: &PacedEnvelope<'_>,
         PacingPermit { counts, pair }: PacingPermit,
         now: Ms,
@@ -289,7 +289,7 @@ impl UnsolicitedMailLimiter {
 }
 
 fn are_colleagues(
-    rows: &View<'_>,
+    rows: &StoreReader<'_>,
     one: &HostedPerson,
     other: &HostedPerson,
 ) -> Result<bool, StoreError> {

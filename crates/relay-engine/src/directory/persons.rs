@@ -14,7 +14,7 @@ use messaging_core::ids::{HostedPerson, MachineId};
 use messaging_core::json;
 use messaging_core::limits::LOG_ENTRY_BYTES;
 use messaging_core::time::{Mono, Now};
-use messaging_store::{Effects, View};
+use messaging_store::{PendingEffects, StoreReader};
 
 use super::{DirRateLimitKind, KeyDirectoryState};
 use crate::events::RelayLogEvent;
@@ -110,11 +110,11 @@ impl KeyDirectoryState {
     /// missing, `rate_limited`.
     pub(crate) fn log(
         &mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         person: &HostedPerson,
         asker: &MachineId,
         now: Now,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<DeviceLog, FrameHandlingError> {
         let head = logs::head(rows, person, None)?;
         if let Some(log) = self.persons.recall(person, head.as_ref()) {
@@ -129,10 +129,10 @@ impl KeyDirectoryState {
     /// Verifies a person's log.
     pub(super) fn verify(
         &mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         person: &HostedPerson,
         now: Now,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<DeviceLog, FrameHandlingError> {
         match self.persons.refused.get(person) {
             Some(InvalidLogStatus::Damaged) => return refuse(Code::Internal, "person"),
@@ -176,7 +176,7 @@ impl KeyDirectoryState {
         person: &HostedPerson,
         code: Code,
         now: Now,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<T, FrameHandlingError> {
         let (refused, answer) = match code {
             Code::JellyUnavailable => (InvalidLogStatus::Until(now.mono.plus(MISSING_MS)), code),
@@ -198,10 +198,10 @@ impl KeyDirectoryState {
     /// Errors: `jelly_unavailable` while an account service key that the log needs is missing.
     pub(crate) fn is_sound(
         &mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         person: &HostedPerson,
         now: Now,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<bool, FrameHandlingError> {
         if self.persons.sound.contains(&short(person)) {
             return Ok(true);

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use messaging_core::directory::{Profile, email_org, hosted_handle};
 use messaging_core::ids::{Email, HostedPerson, RosterPerson};
 use messaging_core::limits::DIR_SEARCH_RESULTS;
-use messaging_store::{StoreError, Tx, View};
+use messaging_store::{StoreError, StoreReader, StoreTx};
 use messaging_wire::directory::Found;
 
 use crate::store::persons::{self, PersonProfileRow};
@@ -17,7 +17,7 @@ pub(crate) use crate::store::persons::active;
 /// Stores the profile from a person's newest verified token. An address belongs to the person who
 /// last signed in with it.
 pub(crate) fn keep(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     person: &HostedPerson,
     profile: &Profile,
     org_domains: &[String],
@@ -35,7 +35,7 @@ pub(crate) fn keep(
 /// Returns the persons in the asker's organisation who have this handle. An asker without an
 /// organisation finds no one.
 pub(crate) fn of_handle(
-    rows: &View<'_>,
+    rows: &StoreReader<'_>,
     asker: &HostedPerson,
     handle: &RosterPerson,
 ) -> Result<Vec<Found>, StoreError> {
@@ -48,7 +48,7 @@ pub(crate) fn of_handle(
 /// Returns the persons who have this verified email address: always within the asker's
 /// organisation, and elsewhere only if they are discoverable.
 pub(crate) fn of_email(
-    rows: &View<'_>,
+    rows: &StoreReader<'_>,
     asker: &HostedPerson,
     email: &Email,
 ) -> Result<Vec<Found>, StoreError> {
@@ -59,7 +59,7 @@ pub(crate) fn of_email(
 /// Returns up to `limit` persons in the asker's organisation for whom `query` is a prefix of the
 /// handle, the name, any word of the name, or the email address.
 pub(crate) fn search(
-    rows: &View<'_>,
+    rows: &StoreReader<'_>,
     asker: &HostedPerson,
     query: &str,
     limit: usize,
@@ -76,7 +76,7 @@ pub(crate) fn search(
 /// last time.
 ///
 /// Cost: on a change, reads every person with an address and writes those who move.
-pub(crate) fn reorganise(tx: &mut Tx<'_>, org_domains: &[String]) -> Result<(), StoreError> {
+pub(crate) fn reorganise(tx: &mut StoreTx<'_>, org_domains: &[String]) -> Result<(), StoreError> {
     let sorted: BTreeSet<String> = org_domains.iter().map(|org| org.to_ascii_lowercase()).collect();
     let domains = serde_json::json!(sorted).to_string();
     if !persons::set_domains(tx, &domains)? {
@@ -134,7 +134,7 @@ mod tests {
     use crate::store::erasure;
     use messaging_core::bounded::Str;
     use messaging_core::time::Ms;
-    use messaging_store::Store;
+    use messaging_store::SqlStore;
 
     const DOMAINS: [&str; 2] = ["example.org", "corp.example"];
 
@@ -147,7 +147,7 @@ mod tests {
     }
 
     /// Anna and two Bobs of one organisation, a Bob of another, and Eve, who is an individual.
-    fn people() -> Store {
+    fn people() -> SqlStore {
         let store = store();
         store
             .write(|tx| {

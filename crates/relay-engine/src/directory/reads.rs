@@ -12,7 +12,7 @@ use messaging_core::ids::{HostedPerson, MachineId, Req};
 use messaging_core::limits::{FRAME_BYTES, ROSTER_FRAME_BYTES};
 use messaging_core::relay_auth::Challenge;
 use messaging_core::time::Now;
-use messaging_store::{Effects, StoreError, View};
+use messaging_store::{PendingEffects, StoreError, StoreReader};
 use messaging_wire::directory::text::{self, Proofs};
 use messaging_wire::directory::{HeadsAsk, Lookup, SthAsk};
 
@@ -39,7 +39,7 @@ impl KeyDirectoryState {
     /// `dir.sth`: a tree head of any size, and proofs of it.
     pub(crate) fn sth(
         &self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         req: &Req,
         ask: SthAsk,
     ) -> Result<String, FrameHandlingError> {
@@ -81,7 +81,7 @@ impl KeyDirectoryState {
     /// erased.
     pub(crate) fn heads(
         &self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         req: &Req,
         ask: &HeadsAsk,
     ) -> Result<String, FrameHandlingError> {
@@ -96,7 +96,7 @@ impl KeyDirectoryState {
     /// `dir.device`: returns the head of the device's owner, as the latest tree head commits it.
     pub(crate) fn owner(
         &self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         req: &Req,
         device: &MachineId,
     ) -> Result<String, FrameHandlingError> {
@@ -121,11 +121,11 @@ impl KeyDirectoryState {
     /// [`heads`](Self::heads), except at the latest size.
     pub(crate) fn lookup(
         &mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         req: &Req,
         ask: &Lookup,
         now: Now,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<String, FrameHandlingError> {
         self.served(ask.size)?;
         let before = self.verified();
@@ -163,7 +163,7 @@ impl KeyDirectoryState {
     /// Errors: `bad_signature`, `forbidden`.
     pub(crate) fn may_read(
         &self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         challenge: &Challenge,
         ask: &Lookup,
     ) -> Result<(), FrameHandlingError> {
@@ -184,7 +184,7 @@ impl KeyDirectoryState {
     /// A person's view at a tree head; none for somebody who cannot be served there.
     fn view(
         &self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         served: &ServedTreeHead,
         person: &HostedPerson,
         known: PersonLookupInfo,
@@ -262,7 +262,7 @@ impl KeyDirectoryState {
 /// Returns the keys statements, as of epoch `at`, of the devices that are bound as of log entry
 /// `head`.
 fn stated(
-    rows: &View<'_>,
+    rows: &StoreReader<'_>,
     person: &HostedPerson,
     head: LogSeq,
     at: u64,
@@ -288,7 +288,7 @@ struct PersonLookupInfo {
 /// Errors: `invalid_request` for a person who has since been erased. Their log is gone, and the
 /// client then adopts the latest tree head.
 fn committed_head(
-    rows: &View<'_>,
+    rows: &StoreReader<'_>,
     person: &HostedPerson,
     at: u64,
 ) -> Result<LogHead, FrameHandlingError> {
@@ -303,7 +303,7 @@ fn committed_head(
 ///
 /// Errors: as [`committed_head`].
 fn head_of(
-    rows: &View<'_>,
+    rows: &StoreReader<'_>,
     served: &ServedTreeHead,
     person: &HostedPerson,
 ) -> Result<String, FrameHandlingError> {

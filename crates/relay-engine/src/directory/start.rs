@@ -11,7 +11,7 @@ use messaging_core::directory::{
 };
 use messaging_core::ids::{Hash, MachineId};
 use messaging_core::time::Now;
-use messaging_store::{Store, StoreError, View};
+use messaging_store::{SqlStore, StoreError, StoreReader};
 use serde_json::json;
 
 use super::epochs::{EpochLogState, EpochPlan, ServedTreeHead};
@@ -57,7 +57,7 @@ pub fn directory_records(
 /// Returns up to `most` witness lines for a directory's stored tree heads, skipping the first
 /// `after` heads.
 pub fn witness_lines(
-    rows: &View<'_>,
+    rows: &StoreReader<'_>,
     after: u64,
     most: usize,
 ) -> Result<Vec<WitnessLine>, StoreError> {
@@ -80,7 +80,7 @@ impl RelayEngine {
     pub fn load_directory(
         config: RelayEngineConfig,
         directory: DirectoryConfig,
-        store: &Store,
+        store: &SqlStore,
         witnessed: Option<&WitnessLine>,
         now: Now,
     ) -> Result<(Self, Vec<WitnessLine>), DirectoryStartError> {
@@ -100,7 +100,7 @@ impl RelayEngine {
     pub fn check_directory(
         config: &RelayEngineConfig,
         directory: DirectoryConfig,
-        rows: View<'_>,
+        rows: StoreReader<'_>,
         witnessed: Option<&WitnessLine>,
         now: Now,
     ) -> Result<(), DirectoryStartError> {
@@ -113,7 +113,7 @@ impl RelayEngine {
     /// Errors: [`DirectoryStartError`].
     pub fn unwitnessed(
         &self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         last: Option<&WitnessLine>,
         most: usize,
     ) -> Result<Vec<WitnessLine>, DirectoryStartError> {
@@ -137,7 +137,7 @@ impl KeyDirectoryState {
     fn load(
         config: &RelayEngineConfig,
         directory: DirectoryConfig,
-        rows: View<'_>,
+        rows: StoreReader<'_>,
         now: Now,
     ) -> Result<Self, DirectoryStartError> {
         let record = |name: &str| epochs::record(&rows, name)?.ok_or(StoreError::Corrupt);
@@ -228,7 +228,7 @@ impl KeyDirectoryState {
     /// Checks that the database contains every published epoch.
     fn hear(
         &self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         witnessed: Option<&WitnessLine>,
     ) -> Result<(), DirectoryStartError> {
         let Some(line) = witnessed else { return Ok(()) };
@@ -246,7 +246,7 @@ impl KeyDirectoryState {
     }
 
     /// Makes the first epoch of a new directory.
-    fn begin(mut self, store: &Store, now: Now) -> Result<Self, DirectoryStartError> {
+    fn begin(mut self, store: &SqlStore, now: Now) -> Result<Self, DirectoryStartError> {
         // If this fails, persons stay in their former organisations until the next start.
         let _ = store.write(|tx| profiles::reorganise(tx, &self.org_domains));
         if self.epochs.latest().is_some() {
@@ -262,7 +262,7 @@ impl KeyDirectoryState {
 
 /// The last tree head, and the map that it commits to.
 fn latest(
-    rows: &View<'_>,
+    rows: &StoreReader<'_>,
     log: &MerkleLog,
     last: u64,
     key: &MachineId,

@@ -1,14 +1,14 @@
 //! Shared helpers for this module's tests.
 
 use messaging_core::ids::HostedPerson;
-use messaging_store::Store;
+use messaging_store::SqlStore;
 
 use crate::store::{DIRECTORY_RELAY, first_records};
 
 pub(crate) use messaging_core::directory::testing::device;
 
 /// An empty store of a directory.
-pub(crate) fn store() -> Store {
+pub(crate) fn store() -> SqlStore {
     crate::tests::empty_store(&DIRECTORY_RELAY, &first_records("wss://relay.example"))
 }
 

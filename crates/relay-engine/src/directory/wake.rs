@@ -13,7 +13,7 @@ use messaging_core::ids::{HostId, MachineId, SessionName, Ulid};
 use messaging_core::jws::Jws;
 use messaging_core::limits::TTL_MS;
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx};
+use messaging_store::{StoreError, StoreTx};
 use serde_json::Value;
 
 use super::errand::{HostWakeRequest, HostWakeResponse};
@@ -140,7 +140,7 @@ pub(crate) fn judge(
 
 /// Stores a validated ticket, replacing the device's previous one.
 pub(crate) fn arm(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     device: &MachineId,
     armed: &SubmittedWakeTicket<'_>,
     exp: Ms,
@@ -156,7 +156,7 @@ pub(crate) fn arm(
 
 /// Decides whether an envelope queued for an offline device triggers its ticket.
 pub(crate) fn arrived(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     device: &MachineId,
     arrived: &WakeTriggerEnvelope<'_>,
     now: Ms,
@@ -180,7 +180,7 @@ pub(crate) fn arrived(
 
 /// Retries a wake call. The retry's own timer has already enforced the one-minute delay.
 pub(crate) fn retry(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     device: &MachineId,
     online: bool,
     now: Ms,
@@ -196,7 +196,7 @@ pub(crate) fn retry(
 
 /// Records the account service's answer, or the lack of one.
 pub(crate) fn answered(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     device: &MachineId,
     answer: HostWakeResponse,
     now: Ms,
@@ -235,7 +235,7 @@ pub(crate) fn answered(
 
 /// Presents a ticket, if the device's hourly and daily limits allow it.
 fn present(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     device: &MachineId,
     mut wake: WakeTicketRow,
     why: HostWakeReason,

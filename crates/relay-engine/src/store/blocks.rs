@@ -3,7 +3,7 @@
 //! Spec: §15.10
 
 use messaging_core::ids::{HostedPerson, MachineId};
-use messaging_store::{StoreError, Tx, View};
+use messaging_store::{StoreError, StoreReader, StoreTx};
 
 /// A person with all their devices, or one device.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,7 +22,7 @@ impl SuspensionSubject {
 }
 
 pub(crate) fn set(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     subject: &SuspensionSubject,
     is_blocked: bool,
 ) -> Result<(), StoreError> {
@@ -34,13 +34,13 @@ pub(crate) fn set(
     tx.execute(sql, [subject.key()]).map(drop)
 }
 
-pub(crate) fn has(view: &View<'_>, subject: &SuspensionSubject) -> Result<bool, StoreError> {
+pub(crate) fn has(view: &StoreReader<'_>, subject: &SuspensionSubject) -> Result<bool, StoreError> {
     Ok(view.row("SELECT 1 FROM meta WHERE key = ?1", [subject.key()], |_| Ok(()))?.is_some())
 }
 
 /// Whether a device or its person is blocked.
 pub(crate) fn covers(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &HostedPerson,
     device: &MachineId,
 ) -> Result<bool, StoreError> {

@@ -6,7 +6,7 @@
 
 use messaging_core::directory::{BoundDevice, DeviceKind, LogSeq, Vouch, leaf_hash};
 use messaging_core::ids::{HostId, HostedPerson, Label, MachineId};
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use rusqlite::params_from_iter;
 
 use super::{IdColumn, KEYS_AT_ONCE, int, key_marks, key_values};
@@ -32,7 +32,10 @@ fn hash(device: &MachineId) -> [u8; 32] {
 }
 
 /// Returns a device that was ever bound to any person.
-pub(crate) fn get(view: &View<'_>, device: &MachineId) -> Result<Option<DeviceRow>, StoreError> {
+pub(crate) fn get(
+    view: &StoreReader<'_>,
+    device: &MachineId,
+) -> Result<Option<DeviceRow>, StoreError> {
     view.row(
         "SELECT person, label, hst, bound_seq IS NOT NULL AND unbound_seq IS NULL
          FROM dir_devices WHERE device_hash = ?1",
@@ -50,7 +53,7 @@ pub(crate) fn get(view: &View<'_>, device: &MachineId) -> Result<Option<DeviceRo
 
 /// Returns the current devices of some persons.
 pub(crate) fn current_of(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     persons: &[&HostedPerson],
 ) -> Result<Vec<MachineId>, StoreError> {
     let sql = format!(
@@ -67,7 +70,7 @@ pub(crate) fn current_of(
 
 /// Stores a device's current state from its log. The stored host is kept if `host` is `None`.
 pub(crate) fn bind(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     person: &HostedPerson,
     bound: &BoundDevice,
     seq: LogSeq,
@@ -103,7 +106,11 @@ pub(crate) fn bind(
 }
 
 /// Records the entry that removed a device.
-pub(crate) fn unbind(tx: &mut Tx<'_>, device: &MachineId, seq: LogSeq) -> Result<(), StoreError> {
+pub(crate) fn unbind(
+    tx: &mut StoreTx<'_>,
+    device: &MachineId,
+    seq: LogSeq,
+) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE dir_devices SET unbound_seq = ?2 WHERE device_hash = ?1",
         params![hash(device), int(seq.0)],
@@ -116,7 +123,7 @@ pub(crate) fn unbind(tx: &mut Tx<'_>, device: &MachineId, seq: LogSeq) -> Result
 ///
 /// Returns the devices that were freed.
 pub(crate) fn truncate(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     person: &HostedPerson,
     from: LogSeq,
 ) -> Result<Vec<MachineId>, StoreError> {
@@ -140,7 +147,7 @@ pub(crate) fn truncate(
 
 /// Returns the devices that are bound as of log entry `seq`, ordered by ID.
 pub(crate) fn at(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &HostedPerson,
     seq: LogSeq,
 ) -> Result<Vec<MachineId>, StoreError> {
@@ -157,7 +164,10 @@ pub(crate) fn at(
 }
 
 /// Every device that a person has or had.
-pub(crate) fn ever(view: &View<'_>, person: &HostedPerson) -> Result<Vec<MachineId>, StoreError> {
+pub(crate) fn ever(
+    view: &StoreReader<'_>,
+    person: &HostedPerson,
+) -> Result<Vec<MachineId>, StoreError> {
     let sql = "SELECT device FROM dir_devices WHERE person = ?1 ORDER BY bound_seq";
     view.rows(sql, [person.as_str()], |row| Ok(row.get::<_, IdColumn<_>>(0)?.0))
 }

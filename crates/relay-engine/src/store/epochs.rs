@@ -6,7 +6,7 @@ use messaging_core::directory::{EpochLeaf, KeyRotation, LeafEdge, MapKey, NodeHa
 use messaging_core::ids::Hash;
 use messaging_core::json;
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::int;
 
@@ -14,7 +14,7 @@ use super::int;
 const TEXT_BYTES: usize = 4_096;
 
 /// The leaves' hashes, from an epoch on, in order.
-pub(crate) fn leaves(view: &View<'_>, from: u64) -> Result<Vec<NodeHash>, StoreError> {
+pub(crate) fn leaves(view: &StoreReader<'_>, from: u64) -> Result<Vec<NodeHash>, StoreError> {
     view.rows("SELECT leaf FROM dir_epochs WHERE epoch >= ?1 ORDER BY epoch", [int(from)], |row| {
         row.get(0)
     })
@@ -22,7 +22,7 @@ pub(crate) fn leaves(view: &View<'_>, from: u64) -> Result<Vec<NodeHash>, StoreE
 
 /// Returns an epoch's leaf and tree head.
 pub(crate) fn get(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     epoch: u64,
 ) -> Result<Option<(EpochLeaf, TreeHead)>, StoreError> {
     let row = view.row(
@@ -42,7 +42,7 @@ pub(crate) fn get(
 
 /// Stores an epoch's leaf, whose hash is `hash`, and its tree head.
 pub(crate) fn put(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     leaf: &EpochLeaf,
     hash: &NodeHash,
     sth: &str,
@@ -73,7 +73,7 @@ fn mixed(edge: &NodeHash, value: &NodeHash) -> NodeHash {
 }
 
 /// Returns all leaves of the map, ordered by key.
-pub(crate) fn map(view: &View<'_>) -> Result<Vec<LeafEdge>, StoreError> {
+pub(crate) fn map(view: &StoreReader<'_>) -> Result<Vec<LeafEdge>, StoreError> {
     view.rows("SELECT map_key, value, edge FROM dir_map ORDER BY map_key", (), |row| {
         let value = row.get(1)?;
         let hash = mixed(&row.get(2)?, &value);
@@ -82,7 +82,11 @@ pub(crate) fn map(view: &View<'_>) -> Result<Vec<LeafEdge>, StoreError> {
 }
 
 /// Stores a person's map leaf as of an epoch.
-pub(crate) fn put_leaf(tx: &mut Tx<'_>, leaf: &LeafEdge, epoch: u64) -> Result<(), StoreError> {
+pub(crate) fn put_leaf(
+    tx: &mut StoreTx<'_>,
+    leaf: &LeafEdge,
+    epoch: u64,
+) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO dir_map(map_key, value, edge, epoch) VALUES (?1, ?2, ?3, ?4)
          ON CONFLICT(map_key) DO UPDATE SET value = excluded.value, edge = excluded.edge, epoch = excluded.epoch",
@@ -92,7 +96,7 @@ pub(crate) fn put_leaf(tx: &mut Tx<'_>, leaf: &LeafEdge, epoch: u64) -> Result<(
 }
 
 /// Every change of the epoch key, oldest first.
-pub(crate) fn rotations(view: &View<'_>) -> Result<Vec<KeyRotation>, StoreError> {
+pub(crate) fn rotations(view: &StoreReader<'_>) -> Result<Vec<KeyRotation>, StoreError> {
     let texts = view.rows("SELECT stmt FROM dir_rotations ORDER BY from_size", (), |row| {
         row.get::<_, String>(0)
     })?;
@@ -105,7 +109,7 @@ pub(crate) fn rotations(view: &View<'_>) -> Result<Vec<KeyRotation>, StoreError>
 
 /// Stores a change of the epoch key.
 pub(crate) fn put_rotation(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     from_size: u64,
     statement: &str,
 ) -> Result<(), StoreError> {
@@ -117,7 +121,7 @@ pub(crate) fn put_rotation(
 }
 
 /// The size of the latest tree head.
-pub(crate) fn size(view: &View<'_>) -> Result<u64, StoreError> {
+pub(crate) fn size(view: &StoreReader<'_>) -> Result<u64, StoreError> {
     let last =
         view.row("SELECT MAX(epoch) FROM dir_epochs", (), |row| row.get::<_, Option<i64>>(0))?;
     Ok(last
@@ -127,6 +131,6 @@ pub(crate) fn size(view: &View<'_>) -> Result<u64, StoreError> {
 }
 
 /// Returns a record from `meta`.
-pub(crate) fn record(view: &View<'_>, name: &str) -> Result<Option<String>, StoreError> {
+pub(crate) fn record(view: &StoreReader<'_>, name: &str) -> Result<Option<String>, StoreError> {
     view.row("SELECT value FROM meta WHERE key = ?1", [name], |row| row.get(0))
 }

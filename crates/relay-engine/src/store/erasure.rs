@@ -4,13 +4,17 @@
 
 use messaging_core::ids::HostedPerson;
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx};
+use messaging_store::{StoreError, StoreTx};
 use rusqlite::params;
 
 /// Deletes all of a person's data, and records that they were erased. Idempotent.
 ///
 /// Their devices have been unbound before, which emptied their queues; the next epoch commits the tombstone.
-pub(crate) fn erase(tx: &mut Tx<'_>, person: &HostedPerson, now: Ms) -> Result<(), StoreError> {
+pub(crate) fn erase(
+    tx: &mut StoreTx<'_>,
+    person: &HostedPerson,
+    now: Ms,
+) -> Result<(), StoreError> {
     let person = person.as_str();
     for sql in [
         "DELETE FROM dir_wakes WHERE device IN (SELECT device FROM dir_devices WHERE person = ?1)",
@@ -37,11 +41,11 @@ pub(crate) fn erase(tx: &mut Tx<'_>, person: &HostedPerson, now: Ms) -> Result<(
 mod tests {
     use super::*;
     use crate::directory::testing::{person, store};
-    use messaging_store::Store;
+    use messaging_store::SqlStore;
 
     /// Every cell of every table of the directory, as text.
-    fn cells(store: &Store) -> Vec<String> {
-        let copy = Store::copy_of(&store.view(), &crate::DIRECTORY_RELAY).unwrap();
+    fn cells(store: &SqlStore) -> Vec<String> {
+        let copy = SqlStore::copy_of(&store.view(), &crate::DIRECTORY_RELAY).unwrap();
         let rows = copy.view();
         let tables = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name LIKE 'dir_%'";
         let tables = rows.rows(tables, (), |row| row.get::<_, String>(0)).unwrap();

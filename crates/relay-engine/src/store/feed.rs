@@ -2,7 +2,7 @@
 //! Spec: §15.10 "Erasure", §7
 
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 /// How far the feed was read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub(crate) struct FeedCursor {
 
 const GET: &str = "SELECT cursor, last_ok_at, gap_from, unauthorized, (SELECT value FROM meta WHERE key = 'feed_poll_ms') FROM dir_feed";
 
-pub(crate) fn get(view: &View<'_>) -> Result<FeedCursor, StoreError> {
+pub(crate) fn get(view: &StoreReader<'_>) -> Result<FeedCursor, StoreError> {
     let place = view.row(GET, (), |row| {
         let time = |index: usize| {
             Ok::<_, rusqlite::Error>(row.get::<_, Option<i64>>(index)?.map(Ms::from_i64))
@@ -37,7 +37,7 @@ pub(crate) fn get(view: &View<'_>) -> Result<FeedCursor, StoreError> {
     Ok(place.unwrap_or_default())
 }
 
-pub(crate) fn put(tx: &mut Tx<'_>, place: &FeedCursor) -> Result<(), StoreError> {
+pub(crate) fn put(tx: &mut StoreTx<'_>, place: &FeedCursor) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO dir_feed(id, cursor, last_ok_at, gap_from, unauthorized) VALUES (1, ?1, ?2, ?3, ?4)
          ON CONFLICT(id) DO UPDATE SET cursor = excluded.cursor, last_ok_at = excluded.last_ok_at,

@@ -4,11 +4,11 @@
 
 use messaging_core::directory::{ArchivedKey, JellyKey, KeyWindow};
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::{IdColumn, int};
 
-pub(crate) fn all(view: &View<'_>) -> Result<Vec<(String, ArchivedKey)>, StoreError> {
+pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<(String, ArchivedKey)>, StoreError> {
     view.rows(
         "SELECT kid, x, nbf, retired_at, revoked_at, checked_at FROM dir_jelly_keys ORDER BY kid",
         (),
@@ -27,7 +27,7 @@ pub(crate) fn all(view: &View<'_>) -> Result<Vec<(String, ArchivedKey)>, StoreEr
     )
 }
 
-pub(crate) fn put(tx: &mut Tx<'_>, kid: &str, held: &ArchivedKey) -> Result<(), StoreError> {
+pub(crate) fn put(tx: &mut StoreTx<'_>, kid: &str, held: &ArchivedKey) -> Result<(), StoreError> {
     let window = held.key.window;
     tx.execute(
         "INSERT INTO dir_jelly_keys(kid, x, nbf, retired_at, revoked_at, checked_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6)

@@ -8,7 +8,7 @@
 use messaging_core::directory::{LogHead, LogSeq, Logged};
 use messaging_core::ids::HostedPerson;
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::{IdColumn, count, int};
 
@@ -30,7 +30,10 @@ pub(crate) struct CommittedLogEntry<'a> {
 }
 
 /// The texts of a person's entries, oldest first.
-pub(crate) fn texts(view: &View<'_>, person: &HostedPerson) -> Result<Vec<String>, StoreError> {
+pub(crate) fn texts(
+    view: &StoreReader<'_>,
+    person: &HostedPerson,
+) -> Result<Vec<String>, StoreError> {
     view.rows(
         "SELECT entry FROM dir_log WHERE person = ?1 AND entry IS NOT NULL ORDER BY seq",
         [person.as_str()],
@@ -39,7 +42,10 @@ pub(crate) fn texts(view: &View<'_>, person: &HostedPerson) -> Result<Vec<String
 }
 
 /// The texts of a person's entries that carry a token, newest first.
-pub(crate) fn vouched(view: &View<'_>, person: &HostedPerson) -> Result<Vec<String>, StoreError> {
+pub(crate) fn vouched(
+    view: &StoreReader<'_>,
+    person: &HostedPerson,
+) -> Result<Vec<String>, StoreError> {
     view.rows(
         "SELECT entry FROM dir_log WHERE person = ?1 AND entry IS NOT NULL AND ends IS NOT NULL ORDER BY seq DESC",
         [person.as_str()],
@@ -49,7 +55,7 @@ pub(crate) fn vouched(view: &View<'_>, person: &HostedPerson) -> Result<Vec<Stri
 
 /// The newest entry that the epoch `at` or an earlier one committed; without `at`, the newest of all.
 pub(crate) fn head(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &HostedPerson,
     at: Option<u64>,
 ) -> Result<Option<LogHead>, StoreError> {
@@ -65,7 +71,7 @@ pub(crate) fn head(
 }
 
 /// Whether a person was erased, leaving only their entries' hashes.
-pub(crate) fn is_erased(view: &View<'_>, person: &HostedPerson) -> Result<bool, StoreError> {
+pub(crate) fn is_erased(view: &StoreReader<'_>, person: &HostedPerson) -> Result<bool, StoreError> {
     let found = view.row(
         "SELECT 1 FROM dir_log WHERE person = ?1 AND seq = 0 AND entry IS NULL",
         [person.as_str()],
@@ -76,7 +82,7 @@ pub(crate) fn is_erased(view: &View<'_>, person: &HostedPerson) -> Result<bool, 
 
 /// Appends a validated entry.
 pub(crate) fn append(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     person: &HostedPerson,
     Logged { entry, claims }: &Logged,
 ) -> Result<(), StoreError> {
@@ -95,7 +101,7 @@ pub(crate) fn append(
 
 /// The entries that wait for an epoch, oldest first.
 pub(crate) fn waiting(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &HostedPerson,
 ) -> Result<Vec<UncommittedLogEntry>, StoreError> {
     view.rows(
@@ -109,7 +115,7 @@ pub(crate) fn waiting(
 }
 
 /// Returns every person with an uncommitted entry.
-pub(crate) fn with_waiting(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreError> {
+pub(crate) fn with_waiting(view: &StoreReader<'_>) -> Result<Vec<HostedPerson>, StoreError> {
     view.rows("SELECT DISTINCT person FROM dir_log WHERE first_epoch IS NULL", (), |row| {
         let IdColumn(person) = row.get(0)?;
         Ok(person)
@@ -118,7 +124,7 @@ pub(crate) fn with_waiting(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreEr
 
 /// Records the epoch that first commits an entry. No witness is stored for an erased entry.
 pub(crate) fn commit(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     person: &HostedPerson,
     seq: LogSeq,
     epoch: u64,
@@ -137,7 +143,7 @@ pub(crate) fn commit(
 /// Calls `see` for each entry that has a sequence number above `known` and is committed as of epoch
 /// `at`, oldest first.
 pub(crate) fn committed(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &HostedPerson,
     known: Option<u64>,
     at: u64,
@@ -163,7 +169,7 @@ pub(crate) fn committed(
 
 /// Deletes the uncommitted entries from number `from` on.
 pub(crate) fn truncate(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     person: &HostedPerson,
     from: LogSeq,
 ) -> Result<(), StoreError> {

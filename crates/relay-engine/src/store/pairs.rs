@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use messaging_core::ids::HostedPerson;
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::{IdColumn, int};
 
@@ -22,7 +22,7 @@ pub(crate) struct CorrespondenceRow {
 }
 
 pub(crate) fn get(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     sender: &HostedPerson,
     target: &HostedPerson,
 ) -> Result<Option<CorrespondenceRow>, StoreError> {
@@ -44,7 +44,7 @@ pub(crate) fn get(
 
 /// Returns the persons who wrote to `person` after `since`, and to whom `person` did too.
 pub(crate) fn mutual(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &HostedPerson,
     since: Ms,
 ) -> Result<BTreeSet<HostedPerson>, StoreError> {
@@ -58,7 +58,7 @@ pub(crate) fn mutual(
 }
 
 pub(crate) fn put(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     sender: &HostedPerson,
     target: &HostedPerson,
     pair: &CorrespondenceRow,
@@ -80,7 +80,7 @@ pub(crate) fn put(
 
 /// Deletes up to `most` pairs that have been inactive since `before`. Returns how many were
 /// deleted.
-pub(crate) fn purge(tx: &mut Tx<'_>, before: Ms, most: usize) -> Result<usize, StoreError> {
+pub(crate) fn purge(tx: &mut StoreTx<'_>, before: Ms, most: usize) -> Result<usize, StoreError> {
     let any =
         tx.row("SELECT 1 FROM dir_pairs WHERE last_at <= ?1 LIMIT 1", [before.as_i64()], |_| {
             Ok(())

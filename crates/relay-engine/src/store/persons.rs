@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use messaging_core::bounded::Str;
 use messaging_core::ids::{Email, HostedPerson, RosterPerson};
 use messaging_core::time::Ms;
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use messaging_wire::directory::Found;
 
 use super::{IdColumn, int};
@@ -40,7 +40,7 @@ fn text(row: &Row<'_>, index: usize) -> rusqlite::Result<Option<Str<1, 200>>> {
 
 /// Returns a person's profile, or `None` if they are unknown or erased.
 pub(crate) fn get(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &HostedPerson,
 ) -> Result<Option<PersonProfileRow>, StoreError> {
     view.row(
@@ -58,7 +58,10 @@ pub(crate) fn get(
 }
 
 /// The organisation of a person; none for an individual.
-pub(crate) fn org(view: &View<'_>, person: &HostedPerson) -> Result<Option<String>, StoreError> {
+pub(crate) fn org(
+    view: &StoreReader<'_>,
+    person: &HostedPerson,
+) -> Result<Option<String>, StoreError> {
     let org = view.row(
         "SELECT org FROM dir_persons WHERE person = ?1 AND erased_at IS NULL",
         [person.as_str()],
@@ -69,7 +72,7 @@ pub(crate) fn org(view: &View<'_>, person: &HostedPerson) -> Result<Option<Strin
 
 /// Stores a person's profile and search terms. `terms` must be lowercase.
 pub(crate) fn put(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     person: &HostedPerson,
     named: &PersonProfileRow,
     terms: &BTreeSet<String>,
@@ -99,7 +102,7 @@ pub(crate) fn put(
 }
 
 /// Deletes a person who no longer has a log. They may register again.
-pub(crate) fn delete(tx: &mut Tx<'_>, person: &HostedPerson) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, person: &HostedPerson) -> Result<(), StoreError> {
     tx.execute("DELETE FROM dir_terms WHERE person = ?1", [person.as_str()])?;
     tx.execute("DELETE FROM dir_persons WHERE person = ?1", [person.as_str()])?;
     Ok(())
@@ -107,7 +110,7 @@ pub(crate) fn delete(tx: &mut Tx<'_>, person: &HostedPerson) -> Result<(), Store
 
 /// Sets whether persons of other organisations can find this person by their address.
 pub(crate) fn set_discoverable(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     person: &HostedPerson,
     discoverable: bool,
 ) -> Result<(), StoreError> {
@@ -120,7 +123,7 @@ pub(crate) fn set_discoverable(
 
 /// Returns the persons in an organisation who have this handle.
 pub(crate) fn by_handle(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     org: &str,
     handle: &RosterPerson,
     most: usize,
@@ -137,7 +140,7 @@ pub(crate) fn by_handle(
 
 /// Returns the persons who have this email address and are in `org` or are discoverable.
 pub(crate) fn by_email(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     org: Option<&str>,
     email: &Email,
     most: usize,
@@ -158,7 +161,7 @@ pub(crate) fn by_email(
 /// Cost: scans at most [`WALKED`] terms, and reads only the persons returned. If more terms match,
 /// as for a single letter, the results come from the first terms in sort order.
 pub(crate) fn by_prefix(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     org: &str,
     prefix: &str,
     most: usize,
@@ -183,7 +186,7 @@ const WALKED: i64 = 1_000;
 
 /// Records the domains that the organisations were derived from. Returns `false` if they are
 /// unchanged.
-pub(crate) fn set_domains(tx: &mut Tx<'_>, domains: &str) -> Result<bool, StoreError> {
+pub(crate) fn set_domains(tx: &mut StoreTx<'_>, domains: &str) -> Result<bool, StoreError> {
     let held = "SELECT 1 FROM meta WHERE key = 'org_domains' AND value = ?1";
     if tx.row(held, [domains], |_| Ok(()))?.is_some() {
         return Ok(false);
@@ -199,7 +202,7 @@ pub(crate) fn set_domains(tx: &mut Tx<'_>, domains: &str) -> Result<bool, StoreE
 /// Returns up to `most` persons who have an email address, in ID order, starting after the ID
 /// `after`.
 pub(crate) fn with_email(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     after: &str,
     most: usize,
 ) -> Result<Vec<HostedPerson>, StoreError> {
@@ -213,7 +216,11 @@ pub(crate) fn with_email(
 
 /// Records that one of the person's devices was bound, vouched for or connected. Writes at most
 /// once a day.
-pub(crate) fn active(tx: &mut Tx<'_>, person: &HostedPerson, now: Ms) -> Result<(), StoreError> {
+pub(crate) fn active(
+    tx: &mut StoreTx<'_>,
+    person: &HostedPerson,
+    now: Ms,
+) -> Result<(), StoreError> {
     let is_due = tx.row(
         "SELECT 1 FROM dir_persons
          WHERE person = ?1 AND erased_at IS NULL AND (active_at IS NULL OR active_at <= ?2)",
@@ -230,14 +237,14 @@ pub(crate) fn active(tx: &mut Tx<'_>, person: &HostedPerson, now: Ms) -> Result<
 }
 
 /// Returns all persons who were not erased, ordered by address.
-pub(crate) fn all(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreError> {
+pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<HostedPerson>, StoreError> {
     let all = "SELECT person FROM dir_persons WHERE erased_at IS NULL ORDER BY email, person";
     view.rows(all, (), |row| Ok(row.get::<_, IdColumn<_>>(0)?.0))
 }
 
 /// Removes an address and its handle from every person except `holder`.
 pub(crate) fn release(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     email: &Email,
     holder: &HostedPerson,
 ) -> Result<(), StoreError> {
@@ -251,7 +258,7 @@ pub(crate) fn release(
 }
 
 /// Returns all erased persons.
-pub(crate) fn erased(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreError> {
+pub(crate) fn erased(view: &StoreReader<'_>) -> Result<Vec<HostedPerson>, StoreError> {
     let erased = "SELECT person FROM dir_persons WHERE erased_at IS NOT NULL ORDER BY person";
     view.rows(erased, (), |row| Ok(row.get::<_, IdColumn<_>>(0)?.0))
 }
@@ -259,7 +266,7 @@ pub(crate) fn erased(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreError> {
 /// Returns up to `most` persons who have been inactive since `before`, in ID order, starting after
 /// the ID `after`.
 pub(crate) fn dormant(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     before: Ms,
     after: &str,
     most: usize,

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use messaging_core::ids::Ulid;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use super::IdColumn;
 use super::queue::QueuePosition;
@@ -22,7 +22,7 @@ pub(crate) struct PrefetchedRows {
 
 impl PrefetchedRows {
     pub(crate) fn read(
-        view: &View<'_>,
+        view: &StoreReader<'_>,
         ids: BTreeSet<Ulid>,
         places: &[QueuePosition],
     ) -> Result<Self, StoreError> {

@@ -5,13 +5,16 @@ use std::collections::{BTreeMap, VecDeque};
 
 use messaging_core::ids::{Hash, MachineId, PersonId};
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use rusqlite::params_from_iter;
 
 use super::{IdColumn, RealmDeviceId, count, int, key_marks, key_values};
 
 /// The `seq` of the presence that is kept.
-pub(crate) fn seq(view: &View<'_>, machine: &RealmDeviceId) -> Result<Option<u64>, StoreError> {
+pub(crate) fn seq(
+    view: &StoreReader<'_>,
+    machine: &RealmDeviceId,
+) -> Result<Option<u64>, StoreError> {
     view.row(
         "SELECT seq FROM presence WHERE realm = ?1 AND machine = ?2",
         params![machine.realm.as_str(), machine.machine.as_str()],
@@ -20,7 +23,7 @@ pub(crate) fn seq(view: &View<'_>, machine: &RealmDeviceId) -> Result<Option<u64
 }
 
 pub(crate) fn put(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     machine: &RealmDeviceId,
     person: &PersonId,
     seq: u64,
@@ -45,7 +48,7 @@ pub(crate) fn put(
 
 /// Returns a realm's devices that have an unexpired presence.
 pub(crate) fn machines(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     realm: &Hash,
     now: Ms,
 ) -> Result<Vec<MachineId>, StoreError> {
@@ -59,7 +62,7 @@ pub(crate) fn machines(
 /// Returns the unexpired presences of the first [`KEYS_AT_ONCE`](super::KEYS_AT_ONCE) of `machines`,
 /// which must not be empty.
 pub(crate) fn texts(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     realm: &Hash,
     machines: &VecDeque<MachineId>,
     now: Ms,
@@ -79,7 +82,7 @@ pub(crate) fn texts(
     Ok(found)
 }
 
-pub(crate) fn delete(tx: &mut Tx<'_>, machine: &RealmDeviceId) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, machine: &RealmDeviceId) -> Result<(), StoreError> {
     tx.execute(
         "DELETE FROM presence WHERE realm = ?1 AND machine = ?2",
         params![machine.realm.as_str(), machine.machine.as_str()],
@@ -88,13 +91,13 @@ pub(crate) fn delete(tx: &mut Tx<'_>, machine: &RealmDeviceId) -> Result<(), Sto
 }
 
 /// Whether any presence has expired. Checked before a purge writes.
-pub(crate) fn any_expired(view: &View<'_>, now: Ms) -> Result<bool, StoreError> {
+pub(crate) fn any_expired(view: &StoreReader<'_>, now: Ms) -> Result<bool, StoreError> {
     let found =
         view.row("SELECT 1 FROM presence WHERE exp <= ?1 LIMIT 1", [now.as_i64()], |_| Ok(()))?;
     Ok(found.is_some())
 }
 
 /// Deletes expired presences. Returns how many were deleted.
-pub(crate) fn purge(tx: &mut Tx<'_>, now: Ms) -> Result<usize, StoreError> {
+pub(crate) fn purge(tx: &mut StoreTx<'_>, now: Ms) -> Result<usize, StoreError> {
     tx.execute("DELETE FROM presence WHERE exp <= ?1", [now.as_i64()])
 }

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 
 use messaging_core::ids::{MachineId, Ulid};
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::{IdColumn, RealmDeviceId, count, int};
 
@@ -49,13 +49,13 @@ pub(crate) struct SenderRows {
 }
 
 /// Returns the position after the last queued envelope.
-pub(crate) fn end(view: &View<'_>) -> Result<QueuePosition, StoreError> {
+pub(crate) fn end(view: &StoreReader<'_>) -> Result<QueuePosition, StoreError> {
     let last =
         view.row("SELECT MAX(pos) FROM queue", (), |row| row.get::<_, Option<QueuePosition>>(0))?;
     Ok(last.flatten().unwrap_or(0).saturating_add(1))
 }
 
-pub(crate) fn insert(tx: &mut Tx<'_>, row: &NewQueueRow<'_>) -> Result<(), StoreError> {
+pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &NewQueueRow<'_>) -> Result<(), StoreError> {
     tx.defer(
         "INSERT INTO queue(realm, sender, id, recipient, env, bytes, exp, at, pos)
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)",
@@ -76,7 +76,7 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &NewQueueRow<'_>) -> Result<(), Store
 /// Returns the recipients with envelopes queued from `sender`. Only a directory's database has an
 /// index for this.
 pub(crate) fn recipients(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     sender: &RealmDeviceId,
 ) -> Result<Vec<MachineId>, StoreError> {
     view.rows(
@@ -90,25 +90,29 @@ pub(crate) fn recipients(
 }
 
 /// Deletes one row. Returns `false` if it was already gone.
-pub(crate) fn delete(tx: &mut Tx<'_>, pos: QueuePosition) -> Result<bool, StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, pos: QueuePosition) -> Result<bool, StoreError> {
     Ok(tx.execute(DELETE, [pos])? == 1)
 }
 
 /// Deletes a row that is known to exist.
-pub(crate) fn delete_known(tx: &mut Tx<'_>, pos: QueuePosition) -> Result<(), StoreError> {
+pub(crate) fn delete_known(tx: &mut StoreTx<'_>, pos: QueuePosition) -> Result<(), StoreError> {
     tx.defer(DELETE, [pos])
 }
 
 const DELETE: &str = "DELETE FROM queue WHERE pos = ?1";
 
 /// Whether a row exists at `pos`.
-pub(crate) fn exists(view: &View<'_>, pos: QueuePosition) -> Result<bool, StoreError> {
+pub(crate) fn exists(view: &StoreReader<'_>, pos: QueuePosition) -> Result<bool, StoreError> {
     let found = view.row("SELECT 1 FROM queue WHERE pos = ?1", [pos], |_| Ok(()))?;
     Ok(found.is_some())
 }
 
 /// Whether the envelope at `pos` has this ID.
-pub(crate) fn holds(view: &View<'_>, pos: QueuePosition, id: &Ulid) -> Result<bool, StoreError> {
+pub(crate) fn holds(
+    view: &StoreReader<'_>,
+    pos: QueuePosition,
+    id: &Ulid,
+) -> Result<bool, StoreError> {
     let found = view.row(
         "SELECT 1 FROM queue WHERE pos = ?1 AND id = ?2",
         params![pos, id.as_str()],
@@ -119,7 +123,7 @@ pub(crate) fn holds(view: &View<'_>, pos: QueuePosition, id: &Ulid) -> Result<bo
 
 /// Finds the envelope `id` from `sender` in the queue of `recipient`.
 pub(crate) fn find(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     recipient: &RealmDeviceId,
     sender: &MachineId,
     id: &Ulid,
@@ -134,7 +138,7 @@ pub(crate) fn find(
 /// Calls `see` for up to `most` rows from `sender` to `recipient`, in queue order, starting after
 /// the position `after`.
 pub(crate) fn after(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     recipient: &RealmDeviceId,
     sender: &MachineId,
     after: QueuePosition,
@@ -165,7 +169,7 @@ pub(crate) fn after(
 
 /// Hands the text at `pos` to `see`; `false` when the row is gone.
 pub(crate) fn text(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     pos: QueuePosition,
     see: impl FnOnce(&str),
 ) -> Result<bool, StoreError> {
@@ -178,7 +182,7 @@ pub(crate) fn text(
 
 /// Returns the totals queued for `recipient`, by sender.
 pub(crate) fn senders(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     recipient: &RealmDeviceId,
 ) -> Result<Vec<SenderRows>, StoreError> {
     view.rows(
@@ -197,7 +201,7 @@ pub(crate) fn senders(
 }
 
 /// Rows and bytes of the whole queue. Cost: the whole table is read.
-pub(crate) fn totals(view: &View<'_>) -> Result<(u64, u64), StoreError> {
+pub(crate) fn totals(view: &StoreReader<'_>) -> Result<(u64, u64), StoreError> {
     let totals = view.row(
         "SELECT COUNT(*), CAST(COALESCE(SUM(bytes), 0) AS BIGINT) FROM queue",
         (),
@@ -207,14 +211,14 @@ pub(crate) fn totals(view: &View<'_>) -> Result<(u64, u64), StoreError> {
 }
 
 /// Returns when the oldest queued envelope was accepted.
-pub(crate) fn oldest(view: &View<'_>) -> Result<Option<Ms>, StoreError> {
+pub(crate) fn oldest(view: &StoreReader<'_>) -> Result<Option<Ms>, StoreError> {
     let oldest = view.row("SELECT at FROM queue ORDER BY pos LIMIT 1", (), |row| row.get(0))?;
     Ok(oldest.map(Ms::from_i64))
 }
 
 /// Returns up to `most` expired rows, with their recipients.
 pub(crate) fn expired(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     now: Ms,
     most: usize,
 ) -> Result<Vec<(RealmDeviceId, QueueEntry)>, StoreError> {
@@ -235,7 +239,7 @@ pub(crate) fn expired(
 
 /// The expired rows of one recipient.
 pub(crate) fn expired_of(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     recipient: &RealmDeviceId,
     now: Ms,
 ) -> Result<Vec<QueueEntry>, StoreError> {
@@ -254,7 +258,7 @@ pub(crate) fn expired_of(
 
 /// Deletes all envelopes from `sender` to `recipient`. Returns the rows and bytes deleted.
 pub(crate) fn delete_pair(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     recipient: &RealmDeviceId,
     sender: &MachineId,
 ) -> Result<(u64, u64), StoreError> {

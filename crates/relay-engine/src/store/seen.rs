@@ -7,7 +7,7 @@
 
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::{IdColumn, RealmDeviceId, count, int};
 
@@ -21,7 +21,7 @@ pub(crate) struct SeenEnvelopeRow {
 /// Remembers an ID. Returns `false` and changes nothing if it is already remembered. `is_new` means
 /// that it is known to be absent.
 pub(crate) fn insert(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     sender: &RealmDeviceId,
     id: &Ulid,
     seen: &SeenEnvelopeRow,
@@ -48,7 +48,7 @@ pub(crate) fn insert(
 
 /// Overwrites the record of a remembered ID.
 pub(crate) fn replace(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     sender: &RealmDeviceId,
     id: &Ulid,
     seen: &SeenEnvelopeRow,
@@ -67,7 +67,7 @@ pub(crate) fn replace(
 }
 
 pub(crate) fn get(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     sender: &RealmDeviceId,
     id: &Ulid,
 ) -> Result<Option<SeenEnvelopeRow>, StoreError> {
@@ -79,7 +79,11 @@ pub(crate) fn get(
 }
 
 /// Forgets an id that is remembered.
-pub(crate) fn delete(tx: &mut Tx<'_>, sender: &RealmDeviceId, id: &Ulid) -> Result<(), StoreError> {
+pub(crate) fn delete(
+    tx: &mut StoreTx<'_>,
+    sender: &RealmDeviceId,
+    id: &Ulid,
+) -> Result<(), StoreError> {
     tx.defer(
         "DELETE FROM seen WHERE id = ?3 AND sender = ?2 AND realm = ?1",
         params![sender.realm.as_str(), sender.machine.as_str(), id.as_str()],
@@ -93,7 +97,7 @@ const SAMPLE_BYTES: u64 = 64 << 20;
 ///
 /// A large table in PostgreSQL is estimated from a sample of its pages, because a failover waits
 /// for this. The counts serve only limits and metrics, which an error of a few percent does not harm.
-pub(crate) fn by_sender(view: &View<'_>) -> Result<Vec<(RealmDeviceId, u64)>, StoreError> {
+pub(crate) fn by_sender(view: &StoreReader<'_>) -> Result<Vec<(RealmDeviceId, u64)>, StoreError> {
     let sql = if view.is_remote() {
         let stride = format!("greatest(pg_relation_size('seen') / {SAMPLE_BYTES}, 1)");
         &format!(
@@ -114,7 +118,7 @@ pub(crate) fn by_sender(view: &View<'_>) -> Result<Vec<(RealmDeviceId, u64)>, St
 
 /// Returns up to `most` expired IDs.
 pub(crate) fn expired(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     now: Ms,
     most: usize,
 ) -> Result<Vec<(RealmDeviceId, Ulid)>, StoreError> {

@@ -5,7 +5,7 @@
 use messaging_core::directory::{KeysSeq, KeysStatement};
 use messaging_core::ids::{Hash, HostedPerson, MachineId};
 use messaging_core::jcs::Canonical;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::{IdColumn, count, int};
 
@@ -20,7 +20,7 @@ pub(crate) struct KeysStatementRow {
 
 /// The newest statement of a device that the epoch `at` or an earlier one committed; without `at`, the newest of all.
 pub(crate) fn latest(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     device: &MachineId,
     at: Option<u64>,
 ) -> Result<Option<KeysStatementRow>, StoreError> {
@@ -37,7 +37,7 @@ pub(crate) fn latest(
 
 /// Stores a validated statement in its canonical form.
 pub(crate) fn put(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     statement: &KeysStatement,
     canonical: &Canonical,
 ) -> Result<(), StoreError> {
@@ -55,7 +55,7 @@ pub(crate) fn put(
 }
 
 /// Returns every person with an uncommitted statement.
-pub(crate) fn with_waiting(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreError> {
+pub(crate) fn with_waiting(view: &StoreReader<'_>) -> Result<Vec<HostedPerson>, StoreError> {
     view.rows("SELECT DISTINCT person FROM dir_keys WHERE first_epoch IS NULL", (), |row| {
         let IdColumn(person) = row.get(0)?;
         Ok(person)
@@ -65,7 +65,7 @@ pub(crate) fn with_waiting(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreEr
 /// Records the epoch that commits a statement, unless an earlier one did. Replaced statements are
 /// kept until no retained epoch includes them; `gone` is the last epoch that is not retained.
 pub(crate) fn commit(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     device: &MachineId,
     seq: KeysSeq,
     epoch: u64,
@@ -87,7 +87,7 @@ pub(crate) fn commit(
 }
 
 /// Drops the statements of a device whose binding was dropped.
-pub(crate) fn forget(tx: &mut Tx<'_>, device: &MachineId) -> Result<(), StoreError> {
+pub(crate) fn forget(tx: &mut StoreTx<'_>, device: &MachineId) -> Result<(), StoreError> {
     tx.execute("DELETE FROM dir_keys WHERE device = ?1", [device.as_str()])?;
     Ok(())
 }

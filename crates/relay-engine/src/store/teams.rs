@@ -4,23 +4,23 @@
 use messaging_core::ids::Hash;
 use messaging_core::roster::{Entry, RosterHead};
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::{count, int};
 
 /// How many teams there are.
-pub(crate) fn total(view: &View<'_>) -> Result<u64, StoreError> {
+pub(crate) fn total(view: &StoreReader<'_>) -> Result<u64, StoreError> {
     let rows = view.row("SELECT COUNT(*) FROM teams", (), |row| count(row, 0))?;
     Ok(rows.unwrap_or(0))
 }
 
-pub(crate) fn exists(view: &View<'_>, team: &Hash) -> Result<bool, StoreError> {
+pub(crate) fn exists(view: &StoreReader<'_>, team: &Hash) -> Result<bool, StoreError> {
     let found = view.row("SELECT 1 FROM teams WHERE team = ?1", [team.as_str()], |_| Ok(()))?;
     Ok(found.is_some())
 }
 
 /// The texts of a team's entries, oldest first; none for a team that does not exist.
-pub(crate) fn entries(view: &View<'_>, team: &Hash) -> Result<Vec<String>, StoreError> {
+pub(crate) fn entries(view: &StoreReader<'_>, team: &Hash) -> Result<Vec<String>, StoreError> {
     view.rows("SELECT entry FROM roster WHERE team = ?1 ORDER BY seq", [team.as_str()], |row| {
         row.get(0)
     })
@@ -28,7 +28,7 @@ pub(crate) fn entries(view: &View<'_>, team: &Hash) -> Result<Vec<String>, Store
 
 /// Stores an entry that was applied. The first one makes the team.
 pub(crate) fn append(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     team: &Hash,
     entry: &Entry,
     now: Ms,

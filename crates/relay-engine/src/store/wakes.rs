@@ -6,7 +6,7 @@ use std::fmt;
 use messaging_core::ids::{MachineId, SessionName, Ulid};
 use messaging_core::time::Ms;
 use messaging_store::types::FromSqlError;
-use messaging_store::{Row, StoreError, Tx, View, params};
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 
 use super::IdColumn;
 
@@ -34,7 +34,7 @@ impl fmt::Debug for WakeTicketRow {
 
 /// Stores a ticket, replacing the device's previous one. Earlier presentations still count.
 pub(crate) fn put(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     device: &MachineId,
     wake: &WakeTicketRow,
     agents: &[SessionName],
@@ -63,7 +63,7 @@ pub(crate) fn put(
 
 /// Stores when a ticket was presented, and when it may be presented again.
 pub(crate) fn pace(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     device: &MachineId,
     wake: &WakeTicketRow,
 ) -> Result<(), StoreError> {
@@ -95,7 +95,7 @@ fn wake(row: &Row<'_>) -> rusqlite::Result<WakeTicketRow> {
 
 /// Returns a device's row: its ticket, unless that has been cleared, and when it was woken.
 pub(crate) fn get(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     device: &MachineId,
 ) -> Result<Option<WakeTicketRow>, StoreError> {
     view.row(&format!("SELECT {WAKE} FROM dir_wakes WHERE device = ?1"), [device.as_str()], wake)
@@ -112,7 +112,7 @@ pub(crate) enum WakeListEntry<'a> {
 
 /// Returns a device's unexpired ticket, if `listed` is on its list.
 pub(crate) fn listed(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     device: &MachineId,
     listed: WakeListEntry<'_>,
     now: Ms,
@@ -132,7 +132,7 @@ pub(crate) fn listed(
 }
 
 /// Clears a device's used or disarmed ticket. Its presentation times are kept for a day.
-pub(crate) fn forget(tx: &mut Tx<'_>, device: &MachineId, now: Ms) -> Result<(), StoreError> {
+pub(crate) fn forget(tx: &mut StoreTx<'_>, device: &MachineId, now: Ms) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE dir_wakes SET url = '', ticket = '', agents = '[]', awaiting = '[]', retry_at = NULL,
          exp = CASE WHEN exp < ?2 THEN exp ELSE ?2 END WHERE device = ?1",
@@ -142,7 +142,7 @@ pub(crate) fn forget(tx: &mut Tx<'_>, device: &MachineId, now: Ms) -> Result<(),
 }
 
 /// Deletes a removed device's row.
-pub(crate) fn delete(tx: &mut Tx<'_>, device: &MachineId) -> Result<(), StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, device: &MachineId) -> Result<(), StoreError> {
     tx.execute("DELETE FROM dir_wakes WHERE device = ?1", [device.as_str()])?;
     Ok(())
 }
@@ -151,12 +151,12 @@ const NEXT_RETRY: &str = "SELECT retry_at, device FROM dir_wakes WHERE retry_at 
      ORDER BY retry_at, device LIMIT 1";
 
 /// Returns the time and device of the next retry. Called whenever a ticket is added or removed.
-pub(crate) fn next_retry(view: &View<'_>) -> Result<Option<(Ms, MachineId)>, StoreError> {
+pub(crate) fn next_retry(view: &StoreReader<'_>) -> Result<Option<(Ms, MachineId)>, StoreError> {
     view.row(NEXT_RETRY, (), |row| Ok((Ms::from_i64(row.get(0)?), row.get::<_, IdColumn<_>>(1)?.0)))
 }
 
 /// Clears expired tickets, and deletes their rows a day later.
-pub(crate) fn purge(tx: &mut Tx<'_>, now: Ms) -> Result<(), StoreError> {
+pub(crate) fn purge(tx: &mut StoreTx<'_>, now: Ms) -> Result<(), StoreError> {
     let any =
         tx.row("SELECT 1 FROM dir_wakes WHERE exp <= ?1 LIMIT 1", [now.as_i64()], |_| Ok(()))?;
     if any.is_some() {
@@ -178,7 +178,7 @@ mod tests {
 
     #[test]
     fn the_next_one_is_found_without_reading_every_ticket() {
-        let store = messaging_store::Store::memory(&crate::DIRECTORY_RELAY, &[]).unwrap();
+        let store = messaging_store::SqlStore::memory(&crate::DIRECTORY_RELAY, &[]).unwrap();
         let plan = store
             .view()
             .rows(&format!("EXPLAIN QUERY PLAN {NEXT_RETRY}"), (), |row| row.get::<_, String>(3))

@@ -9,7 +9,7 @@ use messaging_core::ids::{Hash, MachineId, Req};
 use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::roster::{Applied, Entry, HeadRelation, Live, Op, Role, Roster};
 use messaging_core::time::Ms;
-use messaging_store::{Effects, Turn};
+use messaging_store::{InputContext, PendingEffects};
 use messaging_wire::{CloseCode, refusals, text};
 use serde_json::Value;
 
@@ -25,7 +25,7 @@ impl RelayEngine {
     /// Appends an entry of a member.
     pub(crate) fn append(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         party: &RealmDeviceId,
         req: &Req,
@@ -50,12 +50,12 @@ impl RelayEngine {
     /// of a normal append apply here.
     pub(crate) fn take_back(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         party: &RealmDeviceId,
         req: &Req,
         SubmittedRosterEntry { raw, entry }: &SubmittedRosterEntry,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         if entry.team() != Some(&party.realm) {
             return refuse(Code::Forbidden, "team");
@@ -81,11 +81,11 @@ impl RelayEngine {
     /// invite.
     pub(crate) fn append_pre_auth(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         req: &Req,
         submitted: &SubmittedRosterEntry,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let SubmittedRosterEntry { raw, entry } = submitted;
         match (entry.op(), entry.team()) {
@@ -109,11 +109,11 @@ impl RelayEngine {
     /// can connect.
     pub(crate) fn take_team(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         req: &Req,
         submitted: &SubmittedRosterEntry,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let entry = &submitted.entry;
         if !matches!(entry.op(), Op::Genesis { .. }) {
@@ -127,12 +127,12 @@ impl RelayEngine {
 
     fn found(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         req: &Req,
         SubmittedRosterEntry { raw, entry }: &SubmittedRosterEntry,
         live: Option<Live>,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let limits = &self.config.limits;
         if !self.config.genesis.allows(entry.by()) {
@@ -158,7 +158,7 @@ impl RelayEngine {
 
     fn extend(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         conn: ConnId,
         team: &Hash,
         req: &Req,
@@ -176,7 +176,7 @@ impl RelayEngine {
     /// Stores an applied entry, and stages its notifications.
     fn keep(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         author: ConnId,
         team: &Hash,
         req: &Req,
@@ -206,7 +206,7 @@ impl RelayEngine {
     /// Deletes all envelopes to and from a device that is no longer a member.
     pub(crate) fn empty(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         party: &RealmDeviceId,
     ) -> Result<(), FrameHandlingError> {
         let mut pairs: Vec<(RealmDeviceId, MachineId)> = self
@@ -247,7 +247,7 @@ impl RelayEngine {
     pub(crate) fn appended(
         &mut self,
         appended: AppendedRosterEntry,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) {
         let AppendedRosterEntry { team, author, ok, broadcast, removed } = appended;
         self.send(author, "roster.ok", ok, out);

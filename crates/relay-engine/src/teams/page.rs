@@ -5,7 +5,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::Req;
 use messaging_core::invite;
 use messaging_core::roster::Roster;
-use messaging_store::{Effects, Turn};
+use messaging_store::{InputContext, PendingEffects};
 use messaging_wire::{Join, text};
 
 use crate::engine::RelayEngine;
@@ -17,12 +17,12 @@ impl RelayEngine {
     /// Sends a member one page of the roster entries after sequence number `after`.
     pub(crate) fn sync(
         &mut self,
-        turn: &Turn<'_>,
+        turn: &InputContext<'_>,
         conn: ConnId,
         party: &RealmDeviceId,
         req: &Req,
         after: Option<u64>,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let Some(roster) = self.realms.teams.roster(&turn.tx, &party.realm)? else {
             return refuse(Code::NotMember, "team");
@@ -39,10 +39,10 @@ impl RelayEngine {
     /// stranger learns nothing about the team.
     pub(crate) fn join(
         &mut self,
-        turn: &Turn<'_>,
+        turn: &InputContext<'_>,
         conn: ConnId,
         join: &Join,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let Some(nonce) = self.conns.get(conn).map(|conn| conn.nonce) else { return Ok(()) };
         let relay = &self.config.relay;

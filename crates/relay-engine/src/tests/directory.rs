@@ -25,7 +25,7 @@ use messaging_core::directory::{
 };
 use messaging_core::ids::{EncKey, HostedPerson};
 use messaging_core::relay_auth::{DirReadProof, HostedHello};
-use messaging_store::{FaultPlan, How, StoreError};
+use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 
 use super::*;
 use crate::directory::{
@@ -130,7 +130,7 @@ pub(super) fn config() -> DirectoryConfig {
     }
 }
 
-fn new_store(config: &DirectoryConfig) -> Store {
+fn new_store(config: &DirectoryConfig) -> SqlStore {
     let records = directory_records(RELAY, config).unwrap();
     let records: Vec<(&str, &str)> =
         records.iter().map(|(name, value)| (*name, value.as_str())).collect();
@@ -148,11 +148,11 @@ impl RelayEngineFixture {
     /// Starts a directory on a database, as the relay process does.
     #[expect(clippy::result_large_err, reason = "a refusal gives the store back")]
     pub(super) fn serve(
-        store: Store,
+        store: SqlStore,
         directory: DirectoryConfig,
         mut outside: MockDirectoryServices,
         now: Now,
-    ) -> Result<Self, (DirectoryStartError, Store)> {
+    ) -> Result<Self, (DirectoryStartError, SqlStore)> {
         let mut config = RelayEngineConfig::new(RELAY);
         config.limits.frames_per_minute = 100_000;
         let last = outside.witness.iter().max_by_key(|line| line.size).copied();

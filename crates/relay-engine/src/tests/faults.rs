@@ -5,10 +5,11 @@
 use super::*;
 use crate::events::InternalErrorSite;
 use messaging_core::testing::SeededRandom as Seeded;
-use messaging_store::{Fault, FaultPlan, How, StoreError};
+use messaging_store::{FaultPlan, InjectedStoreFault, StoreError, StoreFaultMode};
 use proptest::prelude::*;
 
-const WAYS: [How; 3] = [How::Lost, How::AppliedButReportedLost, How::EndsTransaction];
+const WAYS: [StoreFaultMode; 3] =
+    [StoreFaultMode::Lost, StoreFaultMode::AppliedButReportedLost, StoreFaultMode::EndsTransaction];
 
 /// Alice and Bob are connected.
 fn pair() -> (RelayEngineFixture, TestTeamRoster, ConnId, ConnId) {
@@ -37,7 +38,7 @@ fn audit(rig: &RelayEngineFixture) {
 
 #[test]
 fn a_write_that_fails_alone_is_refused_alone() {
-    for how in [How::Lost, How::AppliedButReportedLost] {
+    for how in [StoreFaultMode::Lost, StoreFaultMode::AppliedButReportedLost] {
         let (mut rig, team, a, b) = pair();
         let TestTeamRoster { alice, bob, .. } = team.clone();
         let envs: Vec<Value> = (0..3).map(|_| rig.mail(&team, &alice, &bob)).collect();
@@ -101,7 +102,7 @@ fn a_failed_commit_refuses_every_send_in_it_and_nothing_of_it_is_seen() {
         assert_eq!(rig.logs.iter().filter(told).count(), 1, "a batch is lost once");
         audit(&rig);
         let stored = rig.queued();
-        assert_eq!(stored, if how == How::AppliedButReportedLost { 2 } else { 0 });
+        assert_eq!(stored, if how == StoreFaultMode::AppliedButReportedLost { 2 } else { 0 });
         let early = rig.frames(b);
         if stored == 0 {
             assert_eq!(early, Vec::<Value>::new());
@@ -140,7 +141,7 @@ fn a_failed_ack_keeps_its_delivery_in_flight_and_its_payment() {
         errored(&rig.ask(b, &ack_of(&env)), "internal");
         rig.pass(9_000);
         assert_eq!(rig.frames(b), Vec::<Value>::new());
-        if how == How::AppliedButReportedLost {
+        if how == StoreFaultMode::AppliedButReportedLost {
             rig.pass(1_000);
             assert_eq!(
                 rig.frames(b),
@@ -188,7 +189,7 @@ fn a_failed_append_changes_nothing_and_nobody_hears_of_it() {
             nacked(&rig.append(a, "x", &entry), &json!("x"), "internal");
             assert_eq!(rig.look(b), []);
             assert_eq!(rig.look(c), []);
-            let applied = how == How::AppliedButReportedLost && step == steps - 1;
+            let applied = how == StoreFaultMode::AppliedButReportedLost && step == steps - 1;
             let head = rig.count("SELECT seq FROM teams");
             assert_eq!(head, if applied { 3 } else { 2 }, "{how:?} {step}");
             let again = rig.append(a, "y", &entry);
@@ -208,7 +209,7 @@ fn a_failed_append_changes_nothing_and_nobody_hears_of_it() {
 #[test]
 fn a_removal_whose_commit_was_applied_but_reported_lost_holds_at_once() {
     let (mut rig, team, [a, b, _], entry) = removal();
-    rig.relay.set_faults(FaultPlan::nth(4, How::AppliedButReportedLost, StoreError::Io));
+    rig.relay.set_faults(FaultPlan::nth(4, StoreFaultMode::AppliedButReportedLost, StoreError::Io));
     nacked(&rig.append(a, "x", &entry), &json!("x"), "internal");
     let env = rig.mail(&team, &team.bob, &team.alice);
     nacked(&rig.ask(b, &send(&env)), &env["id"], "not_member");
@@ -306,7 +307,7 @@ fn the_purge_survives_a_failing_store_and_comes_again() {
     let exp = rig.now.wall.0 + 1_000;
     let env = rig.mail_with(&team, &alice, &bob, |env| env["exp"] = json!(exp));
     rig.say(a, &send(&env));
-    rig.relay.set_faults(FaultPlan::nth(0, How::Lost, StoreError::Io));
+    rig.relay.set_faults(FaultPlan::nth(0, StoreFaultMode::Lost, StoreError::Io));
     rig.pass(61_000);
     assert!(rig.logs.contains(&RelayLogEvent::Internal {
         place: InternalErrorSite::Purge,
@@ -522,7 +523,7 @@ proptest! {
         let mut run = RelayFaultTestRun::new();
         let mut plan = FaultPlan::none();
         for (from, length, how) in faults {
-            plan = plan.and(Fault { from, until: from + length, how: WAYS[how], error: StoreError::Io });
+            plan = plan.and(InjectedStoreFault { from, until: from + length, how: WAYS[how], error: StoreError::Io });
         }
         run.rig.relay.set_faults(plan);
         let mut rng = Seeded::new(seed);

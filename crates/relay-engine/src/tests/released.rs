@@ -7,7 +7,7 @@
 mod recording;
 
 use messaging_core::relay_auth::HostedHello;
-use messaging_store::Layout;
+use messaging_store::StoreLayout;
 
 use super::directory::MockDirectoryServices;
 use super::*;
@@ -15,14 +15,14 @@ use crate::{DIRECTORY_RELAY, DirectoryConfig, ServiceKey};
 use recording::ReleasedDataFixture;
 
 #[expect(clippy::disallowed_methods, reason = "the test run chooses the back end")]
-fn open(old: &ReleasedDataFixture, shard: &str, layout: &Layout) -> Store {
+fn open(old: &ReleasedDataFixture, shard: &str, layout: &StoreLayout) -> SqlStore {
     let Ok(url) = std::env::var("MESSAGING_TEST_RELEASED_POSTGRES") else {
         return old.open("relay.db", layout);
     };
     let database =
         messaging_postgres::PostgresConfig::new(&url, shard.parse().unwrap(), None).unwrap();
     let store =
-        Store::over(Box::new(database.lease(Some((layout, &[]))).unwrap()), layout).unwrap();
+        SqlStore::over(Box::new(database.lease(Some((layout, &[]))).unwrap()), layout).unwrap();
     old.check_rows("relay.db", layout, store.view());
     store
 }
@@ -31,7 +31,7 @@ fn open(old: &ReleasedDataFixture, shard: &str, layout: &Layout) -> Store {
 fn check_mail(
     old: &ReleasedDataFixture,
     file: &str,
-    layout: &Layout,
+    layout: &StoreLayout,
     mut rig: RelayEngineFixture,
     hello: impl FnOnce(&Challenge, &Hash, &SigningKey) -> Value,
 ) {
@@ -71,7 +71,7 @@ fn a_hosted_team_of_f5648666_opens_whole() {
     check_team(&old, "relay/relay.db", old.open("relay/relay.db", &TEAM_RELAY));
 }
 
-fn check_team(old: &ReleasedDataFixture, file: &str, store: Store) {
+fn check_team(old: &ReleasedDataFixture, file: &str, store: SqlStore) {
     let now = Now { wall: old.time(), ..START };
     let rig = RelayEngineFixture::over(store, RelayEngineConfig::new(RELAY), now);
     check_mail(old, file, &TEAM_RELAY, rig, |challenge, team, key| {
@@ -91,7 +91,7 @@ fn a_directory_of_f5648666_opens_whole() {
     check_directory(&old, open(&old, "directory", &DIRECTORY_RELAY));
 }
 
-fn check_directory(old: &ReleasedDataFixture, store: Store) {
+fn check_directory(old: &ReleasedDataFixture, store: SqlStore) {
     let now = Now { wall: old.time(), ..START };
     let kid = old.json("service.jwk")["kid"].as_str().unwrap().to_owned();
     let config = DirectoryConfig {

@@ -87,7 +87,7 @@ impl Fixture {
     /// Marks one envelope as handled for each of these times.
     fn flood(&self, from: &str, state: State, times: impl Iterator<Item = i64>) {
         let from = Address::parse(from).unwrap();
-        let mark_all = |tx: &mut Tx<'_>| {
+        let mark_all = |tx: &mut StoreTx<'_>| {
             for ts in times {
                 handled::mark(tx, &from, state, &Id::random(&mut SystemRandom), ts)?;
             }

@@ -3,7 +3,7 @@
 use data_encoding::BASE32_NOPAD;
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View};
+use messaging_store::{StoreError, StoreReader, StoreTx};
 use messaging_tau::contact::State;
 use messaging_tau::{Address, Key};
 use serde::{Deserialize, Serialize};
@@ -69,7 +69,10 @@ pub(crate) fn guest_name(address: &Address) -> String {
     )
 }
 
-pub(crate) fn get(view: &View<'_>, address: &Address) -> Result<Option<Contact>, StoreError> {
+pub(crate) fn get(
+    view: &StoreReader<'_>,
+    address: &Address,
+) -> Result<Option<Contact>, StoreError> {
     let data: Option<String> =
         view.row("SELECT data FROM contacts WHERE address = ?1", [address.as_str()], |row| {
             row.get(0)
@@ -77,21 +80,21 @@ pub(crate) fn get(view: &View<'_>, address: &Address) -> Result<Option<Contact>,
     data.as_deref().map(decode).transpose()
 }
 
-pub(crate) fn all(view: &View<'_>) -> Result<Vec<Contact>, StoreError> {
+pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<Contact>, StoreError> {
     let rows: Vec<String> =
         view.rows("SELECT data FROM contacts ORDER BY address", (), |row| row.get(0))?;
     rows.iter().map(|data| decode(data)).collect()
 }
 
 /// Counts the requests that wait for the person.
-pub(crate) fn requests(view: &View<'_>) -> Result<u32, StoreError> {
+pub(crate) fn requests(view: &StoreReader<'_>) -> Result<u32, StoreError> {
     Ok(view
         .row("SELECT count(*) FROM contacts WHERE state = 'pending_in'", (), |row| row.get(0))?
         .unwrap_or(0))
 }
 
 /// Stores a contact, and returns it with its new time.
-pub(crate) fn put(tx: &mut Tx<'_>, contact: Contact, now: Ms) -> Result<Contact, StoreError> {
+pub(crate) fn put(tx: &mut StoreTx<'_>, contact: Contact, now: Ms) -> Result<Contact, StoreError> {
     let contact = Contact { updated_at: now, ..contact };
     tx.execute(
         "REPLACE INTO contacts VALUES (?1, ?2, ?3)",
@@ -103,12 +106,12 @@ pub(crate) fn put(tx: &mut Tx<'_>, contact: Contact, now: Ms) -> Result<Contact,
     Ok(contact)
 }
 
-pub(crate) fn delete(tx: &mut Tx<'_>, address: &Address) -> Result<bool, StoreError> {
+pub(crate) fn delete(tx: &mut StoreTx<'_>, address: &Address) -> Result<bool, StoreError> {
     Ok(tx.execute("DELETE FROM contacts WHERE address = ?1", [address.as_str()])? > 0)
 }
 
 /// Lists the addresses that may have a guest in the daemon, each with whether it should have one.
-pub(crate) fn guests(view: &View<'_>) -> Result<Vec<(Address, bool)>, StoreError> {
+pub(crate) fn guests(view: &StoreReader<'_>) -> Result<Vec<(Address, bool)>, StoreError> {
     let sql = "SELECT address, state IS 'accepted' FROM guests LEFT JOIN contacts USING (address)";
     let rows: Vec<(String, bool)> = view.rows(sql, (), |row| row.try_into())?;
     rows.into_iter()
@@ -117,7 +120,7 @@ pub(crate) fn guests(view: &View<'_>) -> Result<Vec<(Address, bool)>, StoreError
 }
 
 /// Records that a guest is unregistered, unless its contact was accepted again meanwhile.
-pub(crate) fn forget_guest(tx: &mut Tx<'_>, address: &Address) -> Result<(), StoreError> {
+pub(crate) fn forget_guest(tx: &mut StoreTx<'_>, address: &Address) -> Result<(), StoreError> {
     let sql = "DELETE FROM guests WHERE address = ?1 AND address NOT IN (SELECT address FROM contacts WHERE state = 'accepted')";
     tx.execute(sql, [address.as_str()]).map(drop)
 }

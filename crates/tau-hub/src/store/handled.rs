@@ -3,7 +3,7 @@
 //!
 //! Both outlive the contact, which may be added again. Ids of schema 1, at most 10,000, have no time and stay.
 
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use messaging_tau::contact::State;
 use messaging_tau::{Address, Id};
 
@@ -13,20 +13,24 @@ pub(crate) const OF_CONTACT: i64 = 2_000;
 pub(crate) const OF_STRANGER: i64 = 100;
 
 /// Whether an id is in its sender's list.
-pub(crate) fn has(view: &View<'_>, from: &Address, id: &Id) -> Result<bool, StoreError> {
+pub(crate) fn has(view: &StoreReader<'_>, from: &Address, id: &Id) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM handled WHERE address = ?1 AND id = ?2";
     Ok(view.row(sql, [from.as_str(), id.as_str()], |_| Ok(()))?.is_some())
 }
 
 /// Whether an envelope signed at `ts` is too old to be told from a replay.
-pub(crate) fn is_cut_off(view: &View<'_>, from: &Address, ts: i64) -> Result<bool, StoreError> {
+pub(crate) fn is_cut_off(
+    view: &StoreReader<'_>,
+    from: &Address,
+    ts: i64,
+) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM cutoffs WHERE address = ?1 AND ts >= ?2";
     Ok(view.row(sql, params![from.as_str(), ts], |_| Ok(()))?.is_some())
 }
 
 /// Records a verified envelope, and trims its sender's list.
 pub(crate) fn mark(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     from: &Address,
     state: State,
     id: &Id,

@@ -3,7 +3,7 @@
 use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use messaging_tau::{Address, Content, Id, Kind, Sub};
 use serde::{Deserialize, Serialize};
 
@@ -121,7 +121,7 @@ impl Entry {
 }
 
 /// Appends an entry, and returns its number.
-pub(crate) fn append(tx: &mut Tx<'_>, entry: &Entry) -> Result<i64, StoreError> {
+pub(crate) fn append(tx: &mut StoreTx<'_>, entry: &Entry) -> Result<i64, StoreError> {
     let sql = "INSERT INTO log (address, direction, id, data) VALUES (?1, ?2, ?3, ?4)";
     tx.execute(
         sql,
@@ -133,7 +133,7 @@ pub(crate) fn append(tx: &mut Tx<'_>, entry: &Entry) -> Result<i64, StoreError> 
 }
 
 pub(crate) fn last(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     address: Option<&Address>,
     count: u32,
 ) -> Result<Vec<Entry>, StoreError> {
@@ -144,7 +144,7 @@ pub(crate) fn last(
 }
 
 pub(crate) fn find(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     direction: Direction,
     address: &Address,
     id: &Id,
@@ -158,7 +158,7 @@ pub(crate) fn find(
 /// Sets a sent envelope's stage. `replied` is final, because a reply can arrive before the response
 /// to the post.
 pub(crate) fn set_stage(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     address: &Address,
     id: &Id,
     stage: Stage,
@@ -171,7 +171,7 @@ pub(crate) fn set_stage(
 /// Lists the texts exchanged between the sender of message `seq` and the tau or sub-tau that
 /// answers it. Later incoming messages are omitted, because each gets its own automatic reply.
 pub(crate) fn history(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     message: &Entry,
     seq: i64,
 ) -> Result<Vec<(String, String)>, StoreError> {

@@ -4,7 +4,7 @@
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use messaging_tau::{Address, Id};
 
 use super::log::Entry;
@@ -25,7 +25,7 @@ pub(crate) enum Role {
 
 /// Records that a message was delivered as the mail `mail`, without a second copy of its text.
 pub(crate) fn file(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     mail: Ulid,
     message: &Entry,
     now: Ms,
@@ -40,7 +40,7 @@ pub(crate) fn file(
 
 /// Finds the contact's message that was delivered as `mail`.
 pub(crate) fn filed(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     address: &Address,
     mail: Ulid,
 ) -> Result<Option<Entry>, StoreError> {
@@ -55,12 +55,12 @@ pub(crate) fn envelope_id(mail: Ulid) -> Id {
     Id::derived(&["mail", mail.as_str()])
 }
 
-pub(crate) fn is_taken(view: &View<'_>, mail: Ulid) -> Result<bool, StoreError> {
+pub(crate) fn is_taken(view: &StoreReader<'_>, mail: Ulid) -> Result<bool, StoreError> {
     Ok(view.row("SELECT 1 FROM taken WHERE mail = ?1", [mail.as_str()], |_| Ok(()))?.is_some())
 }
 
 pub(crate) fn take(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     mail: Ulid,
     address: Option<&Address>,
     session: &SessionName,
@@ -85,7 +85,7 @@ pub(crate) fn take(
 
 /// Finds the mail that became an envelope to this contact: its id, its session, and whether it began a thread.
 pub(crate) fn origin(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     address: &Address,
     id: &Id,
 ) -> Result<Option<(Ulid, SessionName, bool)>, StoreError> {
@@ -97,12 +97,12 @@ pub(crate) fn origin(
 }
 
 /// Notes that the daemon has to be told that an envelope was relayed.
-pub(crate) fn mark_relayed(tx: &mut Tx<'_>, id: &Id) -> Result<(), StoreError> {
+pub(crate) fn mark_relayed(tx: &mut StoreTx<'_>, id: &Id) -> Result<(), StoreError> {
     tx.execute("UPDATE taken SET relayed = 1 WHERE id = ?1", [id.as_str()]).map(drop)
 }
 
 /// Lists the relayed mail that the daemon has not been told about.
-pub(crate) fn relayed(view: &View<'_>) -> Result<Vec<(Address, Ulid)>, StoreError> {
+pub(crate) fn relayed(view: &StoreReader<'_>) -> Result<Vec<(Address, Ulid)>, StoreError> {
     let rows: Vec<String> =
         view.rows("SELECT json_array(address, mail) FROM taken WHERE relayed", (), |row| {
             row.get(0)
@@ -110,13 +110,13 @@ pub(crate) fn relayed(view: &View<'_>) -> Result<Vec<(Address, Ulid)>, StoreErro
     rows.iter().map(|row| decode(row)).collect()
 }
 
-pub(crate) fn mark_told(tx: &mut Tx<'_>, mail: Ulid) -> Result<(), StoreError> {
+pub(crate) fn mark_told(tx: &mut StoreTx<'_>, mail: Ulid) -> Result<(), StoreError> {
     tx.execute("UPDATE taken SET relayed = 0 WHERE mail = ?1", [mail.as_str()]).map(drop)
 }
 
 /// Deletes old links. Links of taken mail are kept longer, so that the mail cannot be processed
 /// twice.
-pub(crate) fn sweep(tx: &mut Tx<'_>, now: Ms) -> Result<(), StoreError> {
+pub(crate) fn sweep(tx: &mut StoreTx<'_>, now: Ms) -> Result<(), StoreError> {
     tx.execute("DELETE FROM filed WHERE at < ?1", [now.minus(KEPT_MS).as_i64()])?;
     tx.execute("DELETE FROM taken WHERE at < ?1", [now.minus(2 * KEPT_MS).as_i64()]).map(drop)
 }

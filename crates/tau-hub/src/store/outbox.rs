@@ -2,7 +2,7 @@
 
 use messaging_core::ids::SessionName;
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use messaging_tau::{Address, Content, Key};
 use serde::{Deserialize, Serialize};
 
@@ -22,7 +22,11 @@ pub(crate) struct Outgoing {
     pub(crate) tries: u32,
 }
 
-pub(crate) fn push(tx: &mut Tx<'_>, outgoing: &Outgoing, next_at: Ms) -> Result<(), StoreError> {
+pub(crate) fn push(
+    tx: &mut StoreTx<'_>,
+    outgoing: &Outgoing,
+    next_at: Ms,
+) -> Result<(), StoreError> {
     let sql = "INSERT INTO outbox (address, next_at, data) VALUES (?1, ?2, ?3)";
     tx.execute(sql, params![outgoing.address.as_str(), next_at.as_i64(), encode(outgoing)])
         .map(drop)
@@ -30,7 +34,7 @@ pub(crate) fn push(tx: &mut Tx<'_>, outgoing: &Outgoing, next_at: Ms) -> Result<
 
 /// Lists a contact's oldest envelopes.
 pub(crate) fn oldest(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     address: &Address,
     limit: i64,
 ) -> Result<Vec<(i64, Outgoing)>, StoreError> {
@@ -39,7 +43,7 @@ pub(crate) fn oldest(
 }
 
 /// Lists each contact that has envelopes, with the time of its next try.
-pub(crate) fn schedule(view: &View<'_>) -> Result<Vec<(Address, Ms)>, StoreError> {
+pub(crate) fn schedule(view: &StoreReader<'_>) -> Result<Vec<(Address, Ms)>, StoreError> {
     // SQLite takes `next_at` from the row that has `min(seq)`, which is the contact's oldest
     // envelope.
     let sql = "SELECT address, next_at, min(seq) FROM outbox GROUP BY address ORDER BY next_at";
@@ -52,7 +56,7 @@ pub(crate) fn schedule(view: &View<'_>) -> Result<Vec<(Address, Ms)>, StoreError
 }
 
 pub(crate) fn postpone(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     seq: i64,
     outgoing: &Outgoing,
     next_at: Ms,
@@ -65,10 +69,10 @@ pub(crate) fn postpone(
 }
 
 /// Removes an envelope. Returns whether it was still there.
-pub(crate) fn remove(tx: &mut Tx<'_>, seq: i64) -> Result<bool, StoreError> {
+pub(crate) fn remove(tx: &mut StoreTx<'_>, seq: i64) -> Result<bool, StoreError> {
     Ok(tx.execute("DELETE FROM outbox WHERE seq = ?1", [seq])? > 0)
 }
 
-pub(crate) fn count(view: &View<'_>) -> Result<u32, StoreError> {
+pub(crate) fn count(view: &StoreReader<'_>) -> Result<u32, StoreError> {
     Ok(view.row("SELECT count(*) FROM outbox", (), |row| row.get(0))?.unwrap_or(0))
 }

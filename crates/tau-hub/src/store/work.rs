@@ -4,7 +4,7 @@
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_runtime::entropy::SystemRandom;
-use messaging_store::{StoreError, Tx, View, params};
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use messaging_tau::{Address, Id};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -89,7 +89,7 @@ impl Work for Turn {
     }
 }
 
-pub(crate) fn push<W: Work>(tx: &mut Tx<'_>, work: &W) -> Result<(), StoreError> {
+pub(crate) fn push<W: Work>(tx: &mut StoreTx<'_>, work: &W) -> Result<(), StoreError> {
     let address = work.contact().map_or("", Address::as_str);
     tx.execute(
         "INSERT INTO work (kind, address, data) VALUES (?1, ?2, ?3)",
@@ -100,7 +100,7 @@ pub(crate) fn push<W: Work>(tx: &mut Tx<'_>, work: &W) -> Result<(), StoreError>
 
 /// Queues a notice from the hub, for a session or else for the person.
 pub(crate) fn tell(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     session: Option<SessionName>,
     about: About,
 ) -> Result<(), StoreError> {
@@ -118,19 +118,19 @@ pub(crate) fn tell(
 }
 
 /// Lists the oldest work of each contact, oldest first.
-pub(crate) fn heads<W: Work>(view: &View<'_>) -> Result<Vec<(i64, W)>, StoreError> {
+pub(crate) fn heads<W: Work>(view: &StoreReader<'_>) -> Result<Vec<(i64, W)>, StoreError> {
     let sql = "SELECT seq, data FROM work WHERE seq IN (SELECT min(seq) FROM work WHERE kind = ?1 GROUP BY address) ORDER BY seq";
     decode_all(view.rows(sql, [W::KIND], |row| row.try_into())?)
 }
 
-pub(crate) fn count<W: Work>(view: &View<'_>) -> Result<u32, StoreError> {
+pub(crate) fn count<W: Work>(view: &StoreReader<'_>) -> Result<u32, StoreError> {
     Ok(view
         .row("SELECT count(*) FROM work WHERE kind = ?1", [W::KIND], |row| row.get(0))?
         .unwrap_or(0))
 }
 
 /// Whether any of the contact's messages is still queued, and so not yet recorded as delivered.
-pub(crate) fn has_mail(view: &View<'_>, address: &Address) -> Result<bool, StoreError> {
+pub(crate) fn has_mail(view: &StoreReader<'_>, address: &Address) -> Result<bool, StoreError> {
     Ok(view
         .row(
             "SELECT 1 FROM work WHERE kind = ?1 AND address = ?2",
@@ -140,16 +140,16 @@ pub(crate) fn has_mail(view: &View<'_>, address: &Address) -> Result<bool, Store
         .is_some())
 }
 
-pub(crate) fn update(tx: &mut Tx<'_>, seq: i64, work: &impl Work) -> Result<(), StoreError> {
+pub(crate) fn update(tx: &mut StoreTx<'_>, seq: i64, work: &impl Work) -> Result<(), StoreError> {
     tx.execute("UPDATE work SET data = ?2 WHERE seq = ?1", params![seq, encode(work)]).map(drop)
 }
 
 /// Removes a piece of work. Returns whether it was still there.
-pub(crate) fn remove(tx: &mut Tx<'_>, seq: i64) -> Result<bool, StoreError> {
+pub(crate) fn remove(tx: &mut StoreTx<'_>, seq: i64) -> Result<bool, StoreError> {
     Ok(tx.execute("DELETE FROM work WHERE seq = ?1", [seq])? > 0)
 }
 
 /// Removes all work for a contact.
-pub(crate) fn clear(tx: &mut Tx<'_>, address: &Address) -> Result<(), StoreError> {
+pub(crate) fn clear(tx: &mut StoreTx<'_>, address: &Address) -> Result<(), StoreError> {
     tx.execute("DELETE FROM work WHERE address = ?1", [address.as_str()]).map(drop)
 }

@@ -12,7 +12,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use messaging_daemon_engine::LAYOUT;
-use messaging_store::Store;
+use messaging_store::SqlStore;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
@@ -330,7 +330,7 @@ impl House {
     /// Inserts many rows into the victim's store while its daemon is stopped.
     fn fill(&mut self, insert: &str, rows: u32) -> Result<(), Problem> {
         self.victim.stop()?;
-        let store = Store::open(&self.victim.home().join("messaging.db"), &LAYOUT, &[])
+        let store = SqlStore::open(&self.victim.home().join("messaging.db"), &LAYOUT, &[])
             .map_err(|error| error.to_string())?;
         let sql = format!(
             "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {rows}) {insert} FROM n"
@@ -342,7 +342,7 @@ impl House {
 
     /// Queries one number from the victim's store, whether or not its daemon is running.
     fn rows(&self, sql: &str) -> Result<i64, Problem> {
-        let store = Store::open(&self.victim.home().join("messaging.db"), &LAYOUT, &[])
+        let store = SqlStore::open(&self.victim.home().join("messaging.db"), &LAYOUT, &[])
             .map_err(|error| error.to_string())?;
         Ok(store.view().row(sql, (), |row| row.get(0))?.unwrap_or_default())
     }
@@ -418,7 +418,7 @@ fn kill_locked(home: &Path) -> Result<(), Problem> {
 
 /// Checks the integrity of every page of the store on disk.
 fn check_store_integrity(home: &Path) -> Result<(), Problem> {
-    match Store::is_sound(&home.join("messaging.db"), &LAYOUT) {
+    match SqlStore::is_sound(&home.join("messaging.db"), &LAYOUT) {
         Ok(true) => Ok(()),
         other => Err(format!("the store after the kill: {other:?}").into()),
     }

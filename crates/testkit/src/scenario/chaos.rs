@@ -3,7 +3,7 @@
 use super::{Reminder, Scenario};
 use crate::world::{Crash, FileFault, Party};
 use messaging_dev_issuer::IssuerFaultPlan;
-use messaging_store::{Fault, FaultPlan, How, StoreError};
+use messaging_store::{FaultPlan, InjectedStoreFault, StoreError, StoreFaultMode};
 
 /// A fault to heal.
 #[derive(Clone, Copy, Debug)]
@@ -107,8 +107,12 @@ impl Scenario {
         let party = self.party();
         let how = *self
             .dice
-            .pick(&[How::Lost, How::AppliedButReportedLost, How::EndsTransaction])
-            .unwrap_or(&How::Lost);
+            .pick(&[
+                StoreFaultMode::Lost,
+                StoreFaultMode::AppliedButReportedLost,
+                StoreFaultMode::EndsTransaction,
+            ])
+            .unwrap_or(&StoreFaultMode::Lost);
         let error = *self.dice.pick(&[StoreError::Full, StoreError::Io]).unwrap_or(&StoreError::Io);
         let from = self.dice.below(12);
         let (until, lasts) = if self.dice.chance(70) {
@@ -117,7 +121,7 @@ impl Scenario {
             (u64::MAX, self.dice.tail(2_000, 30_000))
         };
         self.world.watch.store_faults = true;
-        let plan = FaultPlan::none().and(Fault { from, until, how, error });
+        let plan = FaultPlan::none().and(InjectedStoreFault { from, until, how, error });
         self.world.set_faults(party, plan);
         self.remind(lasts, Reminder::Heal(Recovery::Store(party)));
     }

@@ -13,7 +13,7 @@ pub(super) use directory::{LyingDirectory, knows_its_removal};
 use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};
 use messaging_core::roster::Roster;
 use messaging_core::time::Ms;
-use messaging_store::{View, params};
+use messaging_store::{StoreReader, params};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -310,7 +310,7 @@ impl Scenario {
         }
     }
 
-    fn rows(&self, seat: usize) -> Option<View<'_>> {
+    fn rows(&self, seat: usize) -> Option<StoreReader<'_>> {
         self.world.daemons().get(seat).and_then(|daemon| daemon.rows())
     }
 
@@ -421,7 +421,7 @@ impl Chain {
     }
 }
 
-fn sent_row(rows: &View<'_>, id: &str) -> Option<SentRow> {
+fn sent_row(rows: &StoreReader<'_>, id: &str) -> Option<SentRow> {
     let sql = "SELECT to_device, stage, code, history FROM sent WHERE id = ?1";
     let read = |row: &messaging_store::Row<'_>| {
         Ok(SentRow {
@@ -434,32 +434,32 @@ fn sent_row(rows: &View<'_>, id: &str) -> Option<SentRow> {
     rows.row(sql, params![id], read).ok().flatten()
 }
 
-fn item_stage(rows: &View<'_>, id: &str) -> Option<String> {
+fn item_stage(rows: &StoreReader<'_>, id: &str) -> Option<String> {
     rows.row("SELECT stage FROM inbox WHERE id = ?1", params![id], |row| row.get(0)).ok().flatten()
 }
 
-fn count(rows: &View<'_>, sql: &str) -> i64 {
+fn count(rows: &StoreReader<'_>, sql: &str) -> i64 {
     rows.row(sql, (), |row| row.get(0)).ok().flatten().unwrap_or(0)
 }
 
 /// Counts the messages that have expired but are not settled. A daemon that reconnects waits a
 /// while before expiring them, because their receipts may still be at the relay. Spec: §8.4
-fn overdue(rows: &View<'_>, wall: Ms) -> i64 {
+fn overdue(rows: &StoreReader<'_>, wall: Ms) -> i64 {
     let sql = "SELECT count(*) FROM sent
                WHERE settled_at IS NULL AND stage IN ('relayed', 'held') AND exp <= ?1";
     let before = wall.minus(CLOCK_SKEW_MS).as_i64();
     rows.row(sql, params![before], |row| row.get(0)).ok().flatten().unwrap_or(0)
 }
 
-fn head(rows: &View<'_>, sql: &str) -> Option<String> {
+fn head(rows: &StoreReader<'_>, sql: &str) -> Option<String> {
     rows.row(sql, (), |row| row.get(0)).ok().flatten()
 }
 
-fn texts(rows: &View<'_>, sql: &str) -> Vec<String> {
+fn texts(rows: &StoreReader<'_>, sql: &str) -> Vec<String> {
     rows.rows(sql, (), |row| row.get(0)).unwrap_or_default()
 }
 
-fn has(rows: &View<'_>, sql: &str, id: &str) -> bool {
+fn has(rows: &StoreReader<'_>, sql: &str, id: &str) -> bool {
     rows.row(sql, params![id], |_| Ok(())).is_ok_and(|found| found.is_some())
 }
 
@@ -468,14 +468,14 @@ mod tests {
     use super::*;
     use crate::scenario::ledger::{Ledger, ORDER};
     use messaging_daemon_engine::LAYOUT;
-    use messaging_store::Store;
+    use messaging_store::SqlStore;
 
     const EXP: Ms = Ms(1_000_000_000);
 
     /// Returns the overdue count at `wall` for one message that reached `stage` and expires at
     /// `EXP`.
     fn waits(stage: &str, settled_at: Option<i64>, wall: Ms) -> i64 {
-        let store = Store::memory(&LAYOUT, &[]).unwrap();
+        let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
         let sql = "INSERT INTO sent (id, session_name, to_person, to_device, to_label, type,
                      message_id, context_id, stage, history, ts, exp, settled_at)
                    VALUES ('e', 'api', 'bob', 'd', 'box', 'message', 'm', 'c', ?1, '[]', 0, ?2, ?3)";

@@ -12,7 +12,7 @@ use messaging_relay_engine::{
     ConnId, FramePreparer, RelayBackgroundJob, RelayEffect, RelayEngine, RelayEngineConfig,
     RelayInput, RelayLogEvent,
 };
-use messaging_store::{FaultPlan, How, Loop, Store, StoreError, View};
+use messaging_store::{FaultPlan, SqlStore, StoreError, StoreFaultMode, StoreReader, TurnLoop};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -21,8 +21,8 @@ pub(super) const RELAY: &str = "wss://relay.example";
 
 /// The process, up or down.
 pub(super) struct Process {
-    engine: Option<Loop<RelayEngine>>,
-    disk: Option<Store>,
+    engine: Option<TurnLoop<RelayEngine>>,
+    disk: Option<SqlStore>,
     directory: SimulatedDirectory,
     dice: Dice,
     errands: Vec<(Mono, RelayBackgroundJob)>,
@@ -63,8 +63,12 @@ impl Process {
 
     /// Makes one store write fail in a random way, after `step` more writes.
     pub(super) fn fail_a_write(&mut self, step: u64, dice: &mut Dice) {
-        let ways = [How::Lost, How::AppliedButReportedLost, How::EndsTransaction];
-        let how = dice.pick(&ways).copied().unwrap_or(How::Lost);
+        let ways = [
+            StoreFaultMode::Lost,
+            StoreFaultMode::AppliedButReportedLost,
+            StoreFaultMode::EndsTransaction,
+        ];
+        let how = dice.pick(&ways).copied().unwrap_or(StoreFaultMode::Lost);
         if let Some(engine) = &mut self.engine {
             engine.set_faults(FaultPlan::nth(step, how, StoreError::Full));
         }
@@ -76,8 +80,8 @@ impl Process {
         }
     }
 
-    fn rows(&self) -> Option<View<'_>> {
-        self.engine.as_ref().map(Loop::view).or_else(|| self.disk.as_ref().map(Store::view))
+    fn rows(&self) -> Option<StoreReader<'_>> {
+        self.engine.as_ref().map(TurnLoop::view).or_else(|| self.disk.as_ref().map(SqlStore::view))
     }
 
     pub(super) fn count(&self, sql: &str) -> Option<i64> {
@@ -142,7 +146,7 @@ impl Town {
                 let missing = self.outside.witness.len() - witnessed;
                 self.note(&format!("the directory starts, {missing} lines were missing"));
                 let rng = Dice::stream(self.process.dice.roll(), 0);
-                self.process.engine = Some(Loop::new(disk, engine, rng));
+                self.process.engine = Some(TurnLoop::new(disk, engine, rng));
                 self.look_at_rows();
                 self.turn(vec![RelayInput::Tick]);
             }
@@ -257,7 +261,7 @@ impl Town {
                 }
             }
             let errand = self.process.errands.iter().map(|(at, _)| *at).min();
-            let tick = self.process.engine.as_ref().and_then(Loop::deadline);
+            let tick = self.process.engine.as_ref().and_then(TurnLoop::deadline);
             let Some(next) = [errand, tick].into_iter().flatten().min().filter(|at| *at <= until)
             else {
                 return self.move_to(until);

@@ -10,7 +10,7 @@ use messaging_daemon_engine::{
 };
 use messaging_directory_client::{IssuerHttpResponse, WebRequestId};
 use messaging_ipc::request::Request;
-use messaging_store::{FaultPlan, Loop, MAX_BATCH, Store, View};
+use messaging_store::{FaultPlan, MAX_BATCH, SqlStore, StoreReader, TurnLoop};
 
 use super::files::{Files, Write};
 use super::relay::brief;
@@ -21,8 +21,8 @@ use crate::network::{Arrival, Carried, End, LinkId as NetworkLink};
 
 /// A daemon's process, up or down, and the home it runs from.
 pub struct DaemonHost {
-    engine: Option<Loop<DaemonEngine>>,
-    pub(super) disk: Option<Store>,
+    engine: Option<TurnLoop<DaemonEngine>>,
+    pub(super) disk: Option<SqlStore>,
     /// The home's files.
     pub files: Files,
     pub(super) clock: Clock,
@@ -50,7 +50,7 @@ impl DaemonHost {
     pub(super) fn new(clock: Clock) -> Self {
         Self {
             engine: None,
-            disk: Store::memory(&LAYOUT, &[]).ok(),
+            disk: SqlStore::memory(&LAYOUT, &[]).ok(),
             files: Files::default(),
             clock,
             life: 0,
@@ -73,8 +73,8 @@ impl DaemonHost {
 
     /// Returns the committed rows, whether or not the process is up.
     #[must_use]
-    pub fn rows(&self) -> Option<View<'_>> {
-        self.engine.as_ref().map(Loop::view).or_else(|| self.disk.as_ref().map(Store::view))
+    pub fn rows(&self) -> Option<StoreReader<'_>> {
+        self.engine.as_ref().map(TurnLoop::view).or_else(|| self.disk.as_ref().map(SqlStore::view))
     }
 
     pub(super) fn set_faults(&mut self, faults: FaultPlan) {

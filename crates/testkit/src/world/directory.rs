@@ -18,7 +18,7 @@ use messaging_directory_client::{
 use messaging_relay_engine::{
     BackgroundJobResult, RelayBackgroundJob, RelayEngine, RelayEngineConfig, RelayInput,
 };
-use messaging_store::Store;
+use messaging_store::SqlStore;
 use serde_json::json;
 
 use super::{Event, RELAY_ORIGIN, RELAY_URL, World};
@@ -143,7 +143,11 @@ impl World {
     }
 
     /// Loads the directory from its disk.
-    pub(super) fn load_directory(&mut self, disk: &Store, now: Now) -> Result<RelayEngine, String> {
+    pub(super) fn load_directory(
+        &mut self,
+        disk: &SqlStore,
+        now: Now,
+    ) -> Result<RelayEngine, String> {
         let outside = self.outside.as_mut().ok_or("no directory")?;
         let relay = RelayEngineConfig::new(RELAY_ORIGIN);
         SimulatedDirectory::at(RELAY_ORIGIN).load(relay, disk, &mut outside.witness, now)

@@ -7,12 +7,12 @@ use messaging_core::ids::{EncKey, MachineId};
 use messaging_core::roster::Roster;
 use messaging_daemon_engine::LAYOUT;
 use messaging_daemon_engine::identity::IdentityFile;
-use messaging_store::Store;
+use messaging_store::SqlStore;
 use serde_json::Value;
 
 /// A backup of a home.
 pub struct HomeCopy {
-    disk: Store,
+    disk: SqlStore,
     files: Files,
 }
 
@@ -35,13 +35,13 @@ impl World {
     #[must_use]
     pub fn copy_home(&self, machine: usize) -> Option<HomeCopy> {
         let daemon = self.daemons.get(machine)?;
-        let disk = Store::copy_of(&daemon.rows()?, &LAYOUT).ok()?;
+        let disk = SqlStore::copy_of(&daemon.rows()?, &LAYOUT).ok()?;
         Some(HomeCopy { disk, files: daemon.files.copy() })
     }
 
     /// Restores a backup over a home whose daemon is down. Returns whether it succeeded.
     pub fn put_home(&mut self, machine: usize, copy: &HomeCopy) -> bool {
-        let disk = Store::copy_of(&copy.disk.view(), &LAYOUT).ok();
+        let disk = SqlStore::copy_of(&copy.disk.view(), &LAYOUT).ok();
         let Some(daemon) = self.daemons.get_mut(machine).filter(|daemon| !daemon.is_up()) else {
             return false;
         };

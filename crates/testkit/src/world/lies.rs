@@ -7,7 +7,7 @@ use messaging_core::envelope::Checked;
 use messaging_core::keys::EncSecret;
 use messaging_core::seal::testing::open_unverified;
 use messaging_relay_engine::DIRECTORY_RELAY;
-use messaging_store::Store;
+use messaging_store::SqlStore;
 use serde_json::Value;
 
 use super::World;
@@ -25,7 +25,7 @@ pub enum Lie {
 
 /// A snapshot of the directory to fork from.
 pub struct OldDirectory {
-    disk: Store,
+    disk: SqlStore,
     witnessed: usize,
 }
 
@@ -38,7 +38,7 @@ impl World {
     /// Takes a snapshot of the directory.
     #[must_use]
     pub fn copy_directory(&self) -> Option<OldDirectory> {
-        let disk = Store::copy_of(&self.relay.rows()?, &DIRECTORY_RELAY).ok()?;
+        let disk = SqlStore::copy_of(&self.relay.rows()?, &DIRECTORY_RELAY).ok()?;
         Some(OldDirectory { disk, witnessed: self.outside.as_ref()?.witness.len() })
     }
 

@@ -3,7 +3,7 @@
 //! advance.
 //! Spec: §6.8 "Order and read state", §6.9 "Merging", "Signers"
 
-use messaging_store::{View, params};
+use messaging_store::{StoreReader, params};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,7 +62,7 @@ impl Persons {
     }
 
     /// Checks a device's committed rows and returns the violations.
-    pub(super) fn look(&mut self, machine: usize, rows: &View<'_>) -> Vec<String> {
+    pub(super) fn look(&mut self, machine: usize, rows: &StoreReader<'_>) -> Vec<String> {
         if !self.are_there {
             return Vec::new();
         }
@@ -119,7 +119,7 @@ impl Kept {
     /// blocked person is stored.
     fn look_at_lines(
         &mut self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         grants: &BTreeMap<String, Grant>,
         found: &mut Vec<String>,
     ) {
@@ -175,7 +175,7 @@ impl Kept {
         self.seq = seq;
     }
 
-    fn look_at_cursors(&mut self, rows: &View<'_>, found: &mut Vec<String>) {
+    fn look_at_cursors(&mut self, rows: &StoreReader<'_>, found: &mut Vec<String>) {
         let cursors: BTreeMap<String, i64> = rows
             .rows("SELECT room, up_to FROM read_cursors", (), |row| {
                 Ok((row.get::<_, String>(0)?, row.get::<_, i64>(1)?))
@@ -200,7 +200,7 @@ impl Kept {
 
     fn look_at_grants(
         &self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         grants: &BTreeMap<String, Grant>,
         found: &mut Vec<String>,
     ) {
@@ -239,7 +239,7 @@ impl Kept {
     /// Checks that permissions granted by a removed device are queued for the person's review.
     fn look_at_review(
         &self,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
         subject: &str,
         before: &Grant,
         found: &mut Vec<String>,
@@ -262,7 +262,7 @@ impl Kept {
         }
     }
 
-    fn look_at_roster(&mut self, rows: &View<'_>) {
+    fn look_at_roster(&mut self, rows: &StoreReader<'_>) {
         if self.own.is_none() {
             let sql = "SELECT value FROM kv WHERE key = 'identity.machine'";
             self.own = rows.row(sql, (), |row| row.get(0)).ok().flatten();
@@ -273,7 +273,7 @@ impl Kept {
 
 impl Grant {
     /// Returns a device's grants, by subject.
-    pub(crate) fn all(rows: &View<'_>) -> BTreeMap<String, Self> {
+    pub(crate) fn all(rows: &StoreReader<'_>) -> BTreeMap<String, Self> {
         let grants = rows.rows("SELECT subject, grant FROM grants", (), |row| {
             Ok((row.get::<_, String>(0)?, row.get::<_, String>(1)?))
         });
@@ -310,7 +310,7 @@ pub(crate) fn restricting(levels: &Map<String, Value>) -> Map<String, Value> {
 }
 
 /// Returns the last lapsed grant for each subject.
-fn lapsed(rows: &View<'_>) -> Vec<(String, Place)> {
+fn lapsed(rows: &StoreReader<'_>) -> Vec<(String, Place)> {
     rows.rows("SELECT subject, levels FROM grant_review", (), |row| {
         let said: Value = serde_json::from_str(&row.get::<_, String>(1)?).unwrap_or_default();
         Ok((row.get::<_, String>(0)?, place(&said)))
@@ -319,7 +319,7 @@ fn lapsed(rows: &View<'_>) -> Vec<(String, Place)> {
 }
 
 /// Returns the lapsed grant that awaits review for a subject, with its merge position.
-fn waiting(rows: &View<'_>, subject: &str) -> (Place, Value) {
+fn waiting(rows: &StoreReader<'_>, subject: &str) -> (Place, Value) {
     let sql = "SELECT levels FROM grant_review WHERE subject = ?1";
     let waits = rows.row(sql, params![subject], |row| row.get::<_, String>(0)).ok().flatten();
     let waits = waits.and_then(|waits| serde_json::from_str(&waits).ok()).unwrap_or_default();
@@ -331,7 +331,7 @@ fn place(said: &Value) -> Place {
     (said["ts"].as_u64().unwrap_or_default(), id.to_owned())
 }
 
-fn number(rows: &View<'_>, sql: &str) -> i64 {
+fn number(rows: &StoreReader<'_>, sql: &str) -> i64 {
     rows.row(sql, (), |row| row.get(0)).ok().flatten().unwrap_or(0)
 }
 
@@ -341,7 +341,7 @@ const LEVELS: [&str; 5] = ["chat", "agentMail", "ask", "trustedUntil", "discover
 mod tests {
     use super::*;
     use messaging_daemon_engine::LAYOUT;
-    use messaging_store::Store;
+    use messaging_store::SqlStore;
     use serde_json::json;
 
     fn said(ts: u64, levels: Value) -> BTreeMap<String, Grant> {
@@ -353,7 +353,7 @@ mod tests {
     }
 
     fn faults(before: BTreeMap<String, Grant>, after: &BTreeMap<String, Grant>) -> usize {
-        let store = Store::memory(&LAYOUT, &[]).unwrap();
+        let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
         let kept = Kept { grants: before, ..Kept::default() };
         let mut found = Vec::new();
         kept.look_at_grants(&store.view(), after, &mut found);

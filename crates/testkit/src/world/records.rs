@@ -3,7 +3,7 @@
 //! Spec: §4 "Removal", §6.2, §6.3, §5
 
 use messaging_core::task::TaskState;
-use messaging_store::{View, params};
+use messaging_store::{StoreReader, params};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -48,7 +48,7 @@ impl Records {
     }
 
     /// Checks a device's committed rows and returns the violations.
-    pub(super) fn look(&mut self, machine: usize, rows: &View<'_>) -> Vec<String> {
+    pub(super) fn look(&mut self, machine: usize, rows: &StoreReader<'_>) -> Vec<String> {
         let kept = self.machines.entry(machine).or_default();
         let mut found = Vec::new();
         kept.look_at_tasks(rows, &mut found);
@@ -60,7 +60,7 @@ impl Records {
 }
 
 impl Kept {
-    fn look_at_tasks(&mut self, rows: &View<'_>, found: &mut Vec<String>) {
+    fn look_at_tasks(&mut self, rows: &StoreReader<'_>, found: &mut Vec<String>) {
         let heads = rows.rows("SELECT id, role, updated_at FROM tasks", (), |row| {
             Ok((row.get::<_, String>(0)?, row.get::<_, String>(1)?, row.get::<_, i64>(2)?))
         });
@@ -86,7 +86,7 @@ impl Kept {
         }
     }
 
-    fn look_at_items(&mut self, rows: &View<'_>, found: &mut Vec<String>) {
+    fn look_at_items(&mut self, rows: &StoreReader<'_>, found: &mut Vec<String>) {
         let newer = rows.rows(
             "SELECT seq, from_device, id FROM inbox WHERE seq > ?1 ORDER BY seq",
             params![self.item],
@@ -102,7 +102,7 @@ impl Kept {
 }
 
 impl Task {
-    fn read(rows: &View<'_>, (id, role): &(String, String)) -> Option<Self> {
+    fn read(rows: &StoreReader<'_>, (id, role): &(String, String)) -> Option<Self> {
         let sql = "SELECT state, status, peer_device, updated_at, touched_at, history, artifacts FROM tasks
                    WHERE id = ?1 AND role = ?2";
         let read = |row: &messaging_store::Row<'_>| {

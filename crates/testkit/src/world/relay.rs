@@ -10,14 +10,14 @@ use messaging_relay_engine::{
     ConnId, FramePreparer, GenesisPolicy, RelayEffect, RelayEngine, RelayEngineConfig, RelayInput,
     TEAM_RELAY, first_records,
 };
-use messaging_store::{FaultPlan, Loop, MAX_BATCH, Store, View};
+use messaging_store::{FaultPlan, MAX_BATCH, SqlStore, StoreReader, TurnLoop};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 
 /// The relay's process, up or down.
 pub struct RelayHost {
-    engine: Option<Loop<RelayEngine>>,
-    pub(super) disk: Option<Store>,
+    engine: Option<TurnLoop<RelayEngine>>,
+    pub(super) disk: Option<SqlStore>,
     pub(super) clock: Clock,
     pub(super) life: u32,
     inbox: Vec<RelayInput>,
@@ -38,7 +38,7 @@ impl RelayHost {
     pub(super) fn new() -> Self {
         Self {
             engine: None,
-            disk: Store::memory(&TEAM_RELAY, &first_records(RELAY_ORIGIN)).ok(),
+            disk: SqlStore::memory(&TEAM_RELAY, &first_records(RELAY_ORIGIN)).ok(),
             clock: Clock::default(),
             life: 0,
             inbox: Vec::new(),
@@ -58,8 +58,8 @@ impl RelayHost {
 
     /// Returns the committed rows, whether or not the process is up.
     #[must_use]
-    pub fn rows(&self) -> Option<View<'_>> {
-        self.engine.as_ref().map(Loop::view).or_else(|| self.disk.as_ref().map(Store::view))
+    pub fn rows(&self) -> Option<StoreReader<'_>> {
+        self.engine.as_ref().map(TurnLoop::view).or_else(|| self.disk.as_ref().map(SqlStore::view))
     }
 
     pub(super) fn set_faults(&mut self, faults: FaultPlan) {
@@ -105,7 +105,7 @@ impl World {
         match loaded {
             Ok(engine) => {
                 let rng = self.rng(Party::Relay, self.relay.life);
-                let mut engine = Loop::new(disk, engine, rng);
+                let mut engine = TurnLoop::new(disk, engine, rng);
                 engine.set_faults(self.relay.faults.clone());
                 self.relay.engine = Some(engine);
                 self.relay_input(RelayInput::Tick);

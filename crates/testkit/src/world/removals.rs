@@ -2,7 +2,7 @@
 //! view.
 //! Spec: §4 "Removal", §15.3
 
-use messaging_store::{View, params};
+use messaging_store::{StoreReader, params};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ pub(super) struct Removals {
 
 impl Removals {
     /// Reads the entries added since the last call.
-    pub(super) fn look(&mut self, rows: &View<'_>) {
+    pub(super) fn look(&mut self, rows: &StoreReader<'_>) {
         if self.before.len() < self.machines.len() {
             self.before.clone_from(&self.machines);
         }
@@ -41,7 +41,7 @@ impl Removals {
         self.look_at_logs(rows);
     }
 
-    fn look_at_logs(&mut self, rows: &View<'_>) {
+    fn look_at_logs(&mut self, rows: &StoreReader<'_>) {
         let sql = "SELECT person, length(log) FROM dir_persons";
         let read = |row: &messaging_store::Row<'_>| Ok((row.get(0)?, row.get(1)?));
         for (person, length) in rows.rows::<(String, i64)>(sql, (), read).unwrap_or_default() {

@@ -3,7 +3,7 @@
 //!
 //! It reads the entries itself, so that it shares no mistake with the daemon.
 
-use messaging_store::{View, params};
+use messaging_store::{StoreReader, params};
 use serde_json::Value;
 
 use super::Watch;
@@ -38,7 +38,7 @@ pub enum Mix {
 
 impl Watch {
     /// Checks an envelope that a daemon sends to the relay.
-    pub(super) fn check_sealing(&mut self, machine: usize, env: &Value, rows: &View<'_>) {
+    pub(super) fn check_sealing(&mut self, machine: usize, env: &Value, rows: &StoreReader<'_>) {
         let id = &env["id"];
         let plaintext = (env["body"].as_str().map_or(0, str::len) * 3 / 4).saturating_sub(16);
         if plaintext < 512 || !plaintext.is_multiple_of(256) {
@@ -58,7 +58,7 @@ impl Watch {
 }
 
 /// Returns the kinds of an end's current and previous key at the envelope's roster head, if it has one.
-fn last_keys(env: &Value, end: &str, rows: &View<'_>) -> Vec<Sealing> {
+fn last_keys(env: &Value, end: &str, rows: &StoreReader<'_>) -> Vec<Sealing> {
     let device = &env[end]["device"];
     let sql = "SELECT entry FROM roster WHERE seq <= ?1 AND instr(entry, ?2) ORDER BY seq DESC";
     let about = format!("\"machine\":{device}");

@@ -7,7 +7,7 @@ use crate::network::LinkId;
 use messaging_core::roster::Entry;
 use messaging_daemon_engine::events::{DaemonLogLevel, LogEvent};
 use messaging_relay_engine::RelayLogEvent as RelayEvent;
-use messaging_store::{View, params};
+use messaging_store::{StoreReader, params};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -65,7 +65,7 @@ impl Watch {
         }
     }
 
-    pub(super) fn relay_says(&mut self, link: LinkId, text: &str, rows: &View<'_>) {
+    pub(super) fn relay_says(&mut self, link: LinkId, text: &str, rows: &StoreReader<'_>) {
         let Ok(frame) = serde_json::from_str::<Value>(text) else {
             return self.violation("the relay said something that is no JSON");
         };
@@ -116,7 +116,7 @@ impl Watch {
         machine: usize,
         link: LinkId,
         text: &str,
-        rows: &View<'_>,
+        rows: &StoreReader<'_>,
     ) {
         let Ok(frame) = serde_json::from_str::<Value>(text) else {
             return self.violation("a daemon said something that is no JSON");
@@ -158,7 +158,7 @@ impl Watch {
         }
     }
 
-    pub(super) fn daemon_answers(&mut self, machine: usize, line: &str, rows: &View<'_>) {
+    pub(super) fn daemon_answers(&mut self, machine: usize, line: &str, rows: &StoreReader<'_>) {
         let Ok(answer) = serde_json::from_str::<Value>(line) else {
             return self.violation("a daemon answered with something that is no JSON");
         };
@@ -191,7 +191,7 @@ impl Watch {
     }
 
     /// Runs the per-turn checks after a daemon's turn.
-    pub(super) fn daemon_turned(&mut self, machine: usize, rows: &View<'_>) {
+    pub(super) fn daemon_turned(&mut self, machine: usize, rows: &StoreReader<'_>) {
         for what in self.records.look(machine, rows) {
             self.violation(what);
         }
@@ -227,7 +227,7 @@ fn word<'a>(value: &'a Value, name: &str) -> &'a str {
     value[name].as_str().unwrap_or_default()
 }
 
-fn has(rows: &View<'_>, sql: &str, texts: &[&str]) -> bool {
+fn has(rows: &StoreReader<'_>, sql: &str, texts: &[&str]) -> bool {
     let found = match *texts {
         [one] => rows.row(sql, params![one], |_| Ok(())),
         [one, two] => rows.row(sql, params![one, two], |_| Ok(())),

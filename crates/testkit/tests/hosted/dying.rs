@@ -2,7 +2,7 @@
 //! done.
 //! Spec: §15.9
 
-use messaging_store::{Fault, FaultPlan, How, StoreError};
+use messaging_store::{FaultPlan, InjectedStoreFault, StoreError, StoreFaultMode};
 use messaging_testkit::world::Party;
 use serde_json::{Value, json};
 
@@ -14,7 +14,7 @@ enum Blow {
     /// The process dies after this many ms.
     Dies(u64),
     /// The store write or commit with this index fails.
-    Write(u64, How),
+    Write(u64, StoreFaultMode),
 }
 
 impl Blow {
@@ -22,7 +22,8 @@ impl Blow {
     fn all() -> impl Iterator<Item = Self> {
         let deaths = [0, 1, 2, 3, 5, 8, 20, 60, 400, 5_100].into_iter().map(Self::Dies);
         let writes = (0..9).flat_map(|step| {
-            [How::Lost, How::AppliedButReportedLost].map(|how| Self::Write(step, how))
+            [StoreFaultMode::Lost, StoreFaultMode::AppliedButReportedLost]
+                .map(|how| Self::Write(step, how))
         });
         deaths.chain(writes)
     }
@@ -30,7 +31,8 @@ impl Blow {
     /// Starts a call and injects the fault.
     fn strike(self, bench: &mut Bench, home: usize, method: &str, params: Value) {
         if let Self::Write(step, how) = self {
-            let fault = Fault { from: step, until: step + 1, how, error: StoreError::Other };
+            let fault =
+                InjectedStoreFault { from: step, until: step + 1, how, error: StoreError::Other };
             bench.world.set_faults(Party::Daemon(home), FaultPlan::none().and(fault));
         }
         bench.begin(home, method, params);

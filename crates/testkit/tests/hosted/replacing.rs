@@ -2,7 +2,7 @@
 //! Spec: §8.2 `identity.replace`, §15.9 "Replacing this device", §8.9
 
 use messaging_core::code::Code;
-use messaging_store::View;
+use messaging_store::StoreReader;
 use messaging_testkit::world::FileFault;
 use serde_json::{Value, json};
 
@@ -35,7 +35,7 @@ fn replaced(bench: &mut Bench, home: usize) -> Value {
     replace(bench, home)
 }
 
-fn count(rows: &View<'_>, sql: &str) -> i64 {
+fn count(rows: &StoreReader<'_>, sql: &str) -> i64 {
     rows.row(sql, (), |row| row.get(0)).unwrap().unwrap()
 }
 

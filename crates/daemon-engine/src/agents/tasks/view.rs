@@ -7,7 +7,7 @@ use messaging_ipc::shapes::{
     A2aObject, DelegationSummary, FollowUp, TaskDelivery, TaskListItem, TaskRecord, TaskRole,
     TaskStatus,
 };
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -17,7 +17,7 @@ use crate::store::sent::{self, SentRow};
 use crate::store::tasks::{self, TaskRow};
 
 /// Builds a task's full record.
-pub(crate) fn record(view: &View<'_>, row: &TaskRow) -> Result<TaskRecord, StoreError> {
+pub(crate) fn record(view: &StoreReader<'_>, row: &TaskRow) -> Result<TaskRecord, StoreError> {
     let contents = tasks::contents(view, row)?;
     let request = object(&contents.request)?;
     let mut history = vec![request.clone()];
@@ -95,7 +95,7 @@ pub(crate) fn object(value: &Value) -> Result<A2aObject, StoreError> {
 }
 
 /// Returns the latest follow-ups with their delivery stages, oldest first.
-fn follow_ups(view: &View<'_>, row: &TaskRow) -> Result<Vec<FollowUp>, StoreError> {
+fn follow_ups(view: &StoreReader<'_>, row: &TaskRow) -> Result<Vec<FollowUp>, StoreError> {
     let mut sent = sent::follow_ups(view, &row.id, &row.request_id, TASK_FOLLOW_UPS)?;
     sent.reverse();
     Ok(sent.iter().map(follow_up).collect())

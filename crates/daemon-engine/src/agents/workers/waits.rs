@@ -5,7 +5,7 @@ use messaging_core::ids::MachineId;
 use messaging_core::time::Mono;
 use messaging_ipc::results::Done;
 use messaging_ipc::results::worker::{WaitedWorkers, WorkerNews};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use crate::clients::ipc::ReplyHandle;
 use crate::clients::lineage;
@@ -125,7 +125,11 @@ pub(super) fn answer(
 }
 
 /// Whether the workers have ended, each with all its descendants.
-fn have_ended(view: &View<'_>, awaited: &[SessionId], any: bool) -> Result<bool, StoreError> {
+fn have_ended(
+    view: &StoreReader<'_>,
+    awaited: &[SessionId],
+    any: bool,
+) -> Result<bool, StoreError> {
     let mut busy = Vec::new();
     for row in workers::running(view)? {
         busy.push(row.session);
@@ -136,7 +140,7 @@ fn have_ended(view: &View<'_>, awaited: &[SessionId], any: bool) -> Result<bool,
 }
 
 fn news(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     session: SessionId,
     own: Option<&MachineId>,
 ) -> Result<Option<WorkerNews>, StoreError> {

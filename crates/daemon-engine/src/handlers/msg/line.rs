@@ -13,7 +13,7 @@ use messaging_ipc::params::msg::Send;
 use messaging_ipc::results::session::Sent;
 use messaging_ipc::scalars::Room;
 use messaging_ipc::shapes::{Content, SendResult, TaskOrMessage};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use serde_json::json;
 
 use super::super::repeat::IdempotentCall;
@@ -28,7 +28,7 @@ use crate::store::{suggestions, workers};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Whether a session is a worker that runs a plain command of the person's, and no model.
-fn is_persons_command(view: &View<'_>, session: &SessionRow) -> Result<bool, StoreError> {
+fn is_persons_command(view: &StoreReader<'_>, session: &SessionRow) -> Result<bool, StoreError> {
     let is_plain = workers::get(view, session.id)?.is_some_and(|worker| worker.harness.is_none());
     let parent = session.tree.parent.map(|id| sessions::get(view, id)).transpose()?.flatten();
     Ok(is_plain && parent.is_some_and(|parent| parent.is_cli()))

@@ -6,7 +6,7 @@ use messaging_ipc::params::worker::{Rest, Retire, Spawn};
 use messaging_ipc::results::Done;
 use messaging_ipc::results::worker::Rested;
 use messaging_ipc::scalars::Str;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use super::{WorkerControlScope, follow_up, of_keeper, refuse_under_host};
 use crate::agents::workers::rests::{self, IdleKeeper, REST_MS};
@@ -61,7 +61,11 @@ pub(in crate::handlers) fn rest(
 
 /// Whether a worker is an agent that was not stopped, still has its name, and is below no ended
 /// worker and no offer.
-fn may_rest(view: &View<'_>, row: &WorkerRow, name: &SessionName) -> Result<bool, StoreError> {
+fn may_rest(
+    view: &StoreReader<'_>,
+    row: &WorkerRow,
+    name: &SessionName,
+) -> Result<bool, StoreError> {
     for ancestor in lineage::ancestors(view, row.session)? {
         let has_ended = workers::get(view, ancestor)?.is_some_and(|worker| worker.result.is_some());
         if has_ended || session_rows::get(view, ancestor)?.is_some_and(|session| session.is_offer())

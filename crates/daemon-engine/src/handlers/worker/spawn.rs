@@ -13,7 +13,7 @@ use messaging_ipc::params::worker::Spawn;
 use messaging_ipc::results::worker::Spawned;
 use messaging_ipc::scalars::{List, Printable, Target};
 use messaging_ipc::shapes::{Part, SendResult, TaskOrMessage, TurnRole, WorkerScope};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
 use crate::agents::offers;
@@ -190,7 +190,10 @@ fn base36(byte: u8) -> Option<char> {
 
 /// Returns the session's worker record if it is a worker, or else that of its nearest ancestor that
 /// is one.
-fn nearest_worker(view: &View<'_>, session: &SessionRow) -> Result<Option<WorkerRow>, StoreError> {
+fn nearest_worker(
+    view: &StoreReader<'_>,
+    session: &SessionRow,
+) -> Result<Option<WorkerRow>, StoreError> {
     let candidates = [session.id].into_iter().chain(lineage::ancestors(view, session.id)?);
     candidates.filter_map(|id| workers::get(view, id).transpose()).next().transpose()
 }
@@ -199,7 +202,7 @@ fn nearest_worker(view: &View<'_>, session: &SessionRow) -> Result<Option<Worker
 ///
 /// Errors: `forbidden` if workers are off or nested too deeply, `rate_limited` if too many run,
 /// `invalid_state` if the caller is, or runs under, a worker that is stopping.
-fn check_limits(max: u64, view: &View<'_>, above: Option<&WorkerRow>) -> CallResult<u64> {
+fn check_limits(max: u64, view: &StoreReader<'_>, above: Option<&WorkerRow>) -> CallResult<u64> {
     let depth = above.map_or(1, |row| row.depth + 1);
     let (code, words) = if max == 0 {
         (Code::Forbidden, "workers are turned off: workers.max is 0".to_owned())

@@ -2,7 +2,7 @@
 //! Spec: §8.9, §3
 
 use messaging_core::ids::{Hash, Label, MachineId, PersonId, RelayUrl};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use serde::{Deserialize, Serialize};
 
 use crate::store::kv;
@@ -24,7 +24,7 @@ pub(super) struct JoinIntent {
 
 impl JoinIntent {
     /// Loads the stored intent.
-    pub(super) fn load(view: &View<'_>) -> Result<Option<Self>, StoreError> {
+    pub(super) fn load(view: &StoreReader<'_>) -> Result<Option<Self>, StoreError> {
         match kv::get(view, kv::INTENT)? {
             Some(text) => serde_json::from_str(&text).map(Some).map_err(|_| StoreError::Corrupt),
             None => Ok(None),

@@ -10,7 +10,7 @@ use messaging_core::roster::{Op, Roster};
 use messaging_core::testing::SeededRandom;
 use messaging_core::ticket::{InviteTicket, TextForm};
 use messaging_core::time::Ms;
-use messaging_store::{FaultPlan, How, StoreError};
+use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 use serde_json::{Value, json};
 
 use crate::identity::IdentityFile;
@@ -634,7 +634,7 @@ fn a_founder_may_die_at_any_step() {
 }
 
 /// Runs a join while one write of the joiner's store fails.
-fn join_with_a_fault(step: u64, how: How) -> bool {
+fn join_with_a_fault(step: u64, how: StoreFaultMode) -> bool {
     let (mut bench, at) = team_and_newcomer();
     let ticket = ticket(&mut bench, "bob");
     bench.set_faults(at, FaultPlan::nth(step, how, StoreError::Io));
@@ -657,7 +657,11 @@ fn join_with_a_fault(step: u64, how: How) -> bool {
 
 #[test]
 fn any_write_of_a_joiner_may_fail() {
-    for how in [How::Lost, How::AppliedButReportedLost, How::EndsTransaction] {
+    for how in [
+        StoreFaultMode::Lost,
+        StoreFaultMode::AppliedButReportedLost,
+        StoreFaultMode::EndsTransaction,
+    ] {
         let step = (0..40).take_while(|step| join_with_a_fault(*step, how)).count();
         assert!(step > 8, "{step} writes");
     }

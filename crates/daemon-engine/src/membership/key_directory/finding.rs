@@ -6,7 +6,7 @@
 use messaging_core::consent::Subject;
 use messaging_core::ids::{Email, HostedPerson, PersonId};
 use messaging_directory_client::{DirectoryOp, RequiredFreshness};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use messaging_wire::directory::{Resolve, Search};
 
 use super::acts::{self, DirectoryJobPurpose};
@@ -77,7 +77,7 @@ pub(super) fn look_up_members(
     look_up(engine, cx, &members)
 }
 
-fn members(view: &View<'_>) -> Result<Vec<PersonId>, StoreError> {
+fn members(view: &StoreReader<'_>) -> Result<Vec<PersonId>, StoreError> {
     Ok(channels::all(view)?.into_iter().flat_map(|held| held.record.persons).collect())
 }
 

@@ -12,7 +12,7 @@ use messaging_directory_client::{
 };
 use messaging_ipc::error::Refusal;
 use messaging_ipc::results::identity::Replaced;
-use messaging_store::{StoreError, Tx, View};
+use messaging_store::{StoreError, StoreReader, StoreTx};
 use serde::{Deserialize, Serialize};
 
 use super::acts;
@@ -91,7 +91,7 @@ pub(crate) fn go_on(
 /// Returns a recent replacement of this device that has not been reported to any caller.
 pub(crate) fn untold(
     engine: &DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     now: Ms,
 ) -> Result<Option<CompletedReplacement>, StoreError> {
     let Some(text) = kv::get(view, kv::REPLACED)? else { return Ok(None) };
@@ -150,7 +150,11 @@ fn wants_token(
 }
 
 /// Stores the result of a replacement that has no caller, for the next caller.
-pub(super) fn note(tx: &mut Tx<'_>, done: &DirectoryOpOutput, now: Ms) -> Result<(), StoreError> {
+pub(super) fn note(
+    tx: &mut StoreTx<'_>,
+    done: &DirectoryOpOutput,
+    now: Ms,
+) -> Result<(), StoreError> {
     let Some(ended) = CompletedReplacement::of(done, now) else { return Ok(()) };
     let text = serde_json::to_string(&ended).map_err(|_| StoreError::Other)?;
     kv::set(tx, kv::REPLACED, &text)

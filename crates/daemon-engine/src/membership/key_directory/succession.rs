@@ -7,7 +7,7 @@
 
 use messaging_core::ids::{MachineId, PersonId};
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use serde::{Deserialize, Serialize};
 
 use crate::realm::RealmState;
@@ -41,7 +41,7 @@ pub(super) fn begin(
 /// all mail to that person waits, to keep its order.
 pub(super) fn holds_back(
     realm: &RealmState,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &PersonId,
 ) -> Result<bool, StoreError> {
     let Some(text) = kv::get(view, kv::PREDECESSOR)? else { return Ok(false) };

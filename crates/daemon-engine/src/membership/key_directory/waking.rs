@@ -10,7 +10,7 @@ use messaging_core::json;
 use messaging_directory_client::DirectoryOp;
 use messaging_ipc::error::Refusal;
 use messaging_ipc::results::daemon::{WakeArmed, WakeState};
-use messaging_store::{StoreError, Tx};
+use messaging_store::{StoreError, StoreTx};
 use messaging_wire::directory::Arm;
 
 use super::acts::{self, DirectoryJobPurpose};
@@ -85,7 +85,7 @@ pub(super) fn linked(
 }
 
 /// Deletes the ticket state after this device's removal, because the relay has dropped the ticket.
-pub(super) fn forget(tx: &mut Tx<'_>) -> Result<(), StoreError> {
+pub(super) fn forget(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
     kv::delete(tx, kv::WAKE_PENDING)?;
     kv::delete(tx, kv::WAKE_ARMED)
 }

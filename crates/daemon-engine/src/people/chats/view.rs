@@ -8,7 +8,7 @@ use messaging_core::ids::{ChannelName, PersonId, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::scalars::{Room, True};
 use messaging_ipc::shapes::{ChatLine, ConversationKind, ConversationView};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use crate::realm;
 use crate::realm::RealmState;
@@ -25,7 +25,7 @@ impl ChannelNameCache {
     /// Returns a room with its local name, or `None` for a deleted channel.
     pub(crate) fn room(
         &mut self,
-        view: &View<'_>,
+        view: &StoreReader<'_>,
         key: &RoomKey,
     ) -> Result<Option<Room>, StoreError> {
         let id = match key {
@@ -45,7 +45,7 @@ impl ChannelNameCache {
 }
 
 /// Lists the recipients of a conversation; empty for an unknown one.
-pub(crate) fn addressees(view: &View<'_>, room: &Room) -> Result<Vec<PersonId>, StoreError> {
+pub(crate) fn addressees(view: &StoreReader<'_>, room: &Room) -> Result<Vec<PersonId>, StoreError> {
     Ok(match room {
         Room::Dm(person) => vec![person.clone()],
         Room::Channel(name) => {
@@ -57,7 +57,7 @@ pub(crate) fn addressees(view: &View<'_>, room: &Room) -> Result<Vec<PersonId>, 
 /// Resolves a conversation for writing.
 ///
 /// Errors: `not_found` for a person without a device, or an unknown channel.
-pub(crate) fn find(realm: &RealmState, view: &View<'_>, room: &Room) -> CallResult<RoomKey> {
+pub(crate) fn find(realm: &RealmState, view: &StoreReader<'_>, room: &Room) -> CallResult<RoomKey> {
     match room {
         Room::Dm(person) if realm.has(person) => Ok(RoomKey::Dm(person.clone())),
         Room::Dm(person) => Err(match realm::misnamed(realm, person) {
@@ -74,7 +74,11 @@ pub(crate) fn find(realm: &RealmState, view: &View<'_>, room: &Room) -> CallResu
 /// Resolves a conversation for reading, including one with a person who has left.
 ///
 /// Errors: as [`find`].
-pub(crate) fn known(realm: &RealmState, view: &View<'_>, room: &Room) -> CallResult<RoomKey> {
+pub(crate) fn known(
+    realm: &RealmState,
+    view: &StoreReader<'_>,
+    room: &Room,
+) -> CallResult<RoomKey> {
     if let Room::Dm(person) = room {
         let key = RoomKey::Dm(person.clone());
         if rooms::last(view, &key)?.is_some() {
@@ -116,7 +120,7 @@ struct StoredRoom {
 }
 
 /// Lists the rooms, most recently active first.
-fn held(view: &View<'_>) -> Result<Vec<StoredRoom>, StoreError> {
+fn held(view: &StoreReader<'_>) -> Result<Vec<StoredRoom>, StoreError> {
     let mut all = Vec::new();
     for person in rooms::dm_persons(view)? {
         let key = RoomKey::Dm(person);
@@ -132,7 +136,7 @@ fn held(view: &View<'_>) -> Result<Vec<StoredRoom>, StoreError> {
 
 /// Lists at most `limit` conversations, newest first.
 pub(crate) fn conversations(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     limit: usize,
 ) -> Result<Vec<ConversationView>, StoreError> {
     held(view)?.into_iter().take(limit).map(|held| show(view, held)).collect()
@@ -140,7 +144,7 @@ pub(crate) fn conversations(
 
 /// Returns one conversation, or `None` for a deleted channel.
 pub(crate) fn conversation(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     key: &RoomKey,
 ) -> Result<Option<ConversationView>, StoreError> {
     let channel = match key {
@@ -154,7 +158,7 @@ pub(crate) fn conversation(
     show(view, StoredRoom { key: key.clone(), channel, last }).map(Some)
 }
 
-fn show(view: &View<'_>, held: StoredRoom) -> Result<ConversationView, StoreError> {
+fn show(view: &StoreReader<'_>, held: StoredRoom) -> Result<ConversationView, StoreError> {
     let read_up_to = rooms::read_up_to(view, &held.key)?;
     let unread = rooms::unread(view, &held.key, read_up_to)?;
     let shown = |conversation, kind| ConversationView {
@@ -187,7 +191,7 @@ fn show(view: &View<'_>, held: StoredRoom) -> Result<ConversationView, StoreErro
 }
 
 /// Counts the unread chat messages from others, across all rooms.
-pub(crate) fn unread(view: &View<'_>) -> Result<u64, StoreError> {
+pub(crate) fn unread(view: &StoreReader<'_>) -> Result<u64, StoreError> {
     let mut unread = 0;
     for held in held(view)? {
         let up_to = rooms::read_up_to(view, &held.key)?;

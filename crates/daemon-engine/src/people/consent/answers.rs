@@ -17,7 +17,7 @@ use messaging_core::receipt::Receipt;
 use messaging_core::time::Ms;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::shapes::Approved;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use super::{chain_persons, grants, judge, policy, requests};
 use crate::clients::subscriptions;
@@ -49,7 +49,7 @@ pub(crate) enum AnsweredRequest {
 /// Errors: `not_found` for an unknown or expired request; `invalid_request` for an answer of the
 /// wrong kind.
 pub(crate) fn find(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     id: &Ulid,
     answer: Answer,
     all: bool,

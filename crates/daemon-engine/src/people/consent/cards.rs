@@ -12,7 +12,7 @@ use messaging_core::consent::{
 use messaging_core::envelope::{Envelope, SealedType};
 use messaging_core::ids::{MachineId, PersonId};
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use serde_json::{Value, json};
 
 use super::{counts, is_own, policy};
@@ -209,7 +209,7 @@ fn take(
 /// Returns a person's stored card, if its signer is still one of their devices.
 fn held(
     realm: &RealmState,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &PersonId,
 ) -> Result<Option<VerifiedCard>, StoreError> {
     Ok(cards::get(view, person)?.filter(|card| is_own(realm, person, &card.by)))
@@ -239,7 +239,7 @@ pub(crate) fn rejected(
 /// Returns the permissions and the date on a person's card. Expired trust is left out.
 pub(crate) fn says(
     realm: &RealmState,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &PersonId,
     now: Ms,
 ) -> Result<Option<(CardCan, Ms)>, StoreError> {
@@ -247,7 +247,10 @@ pub(crate) fn says(
 }
 
 /// Lists the persons who have a valid stored card.
-pub(crate) fn persons(realm: &RealmState, view: &View<'_>) -> Result<Vec<PersonId>, StoreError> {
+pub(crate) fn persons(
+    realm: &RealmState,
+    view: &StoreReader<'_>,
+) -> Result<Vec<PersonId>, StoreError> {
     let all = cards::all(view)?.into_iter();
     let counting = all.filter(|card| is_own(realm, &card.from, &card.by));
     Ok(counting.map(|card| card.from.clone()).collect())

@@ -18,7 +18,7 @@ use messaging_core::receipt::{Receipt, ReceiptStage};
 use messaging_core::time::Ms;
 use messaging_ipc::error::Refusal;
 use messaging_ipc::shapes::Direction;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
 use super::{grants, judge, policy};
@@ -153,7 +153,7 @@ fn end(cx: &mut TurnContext<'_, '_>, row: &ContactRow) -> Result<(), StoreError>
 }
 
 /// Returns a request's text and time; `None` if it is damaged.
-fn words(view: &View<'_>, row: &ContactRow) -> Result<Option<(Ms, Message)>, StoreError> {
+fn words(view: &StoreReader<'_>, row: &ContactRow) -> Result<Option<(Ms, Message)>, StoreError> {
     let Some((envelope, payload)) = contacts::contents(view, row)? else { return Ok(None) };
     let said: Option<MessagePayload> = json::decode(&payload).ok();
     let sent = envelope.get("ts").and_then(Value::as_u64).map(Ms);
@@ -161,7 +161,7 @@ fn words(view: &View<'_>, row: &ContactRow) -> Result<Option<(Ms, Message)>, Sto
 }
 
 /// Returns a request's text; `None` if it is damaged.
-pub(super) fn text(view: &View<'_>, row: &ContactRow) -> Result<Option<String>, StoreError> {
+pub(super) fn text(view: &StoreReader<'_>, row: &ContactRow) -> Result<Option<String>, StoreError> {
     Ok(words(view, row)?.map(|(_, said)| said.texts().collect()))
 }
 

@@ -12,7 +12,7 @@ use messaging_ipc::results::request::{AnswerPreview, RequestKind};
 use messaging_ipc::shapes::{
     GrantSubject, GrantView, HeldAsk, NoticeFrom, RequestView, ReviewItem,
 };
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use super::answers::AnsweredRequest;
 use super::{requests, sentences};
@@ -27,7 +27,7 @@ use crate::store::inbox::ItemKind;
 use crate::store::suggestions::SuggestionRow;
 
 /// Converts a grant to its IPC view.
-pub(crate) fn grant(view: &View<'_>, grant: &ConsentGrant) -> Result<GrantView, StoreError> {
+pub(crate) fn grant(view: &StoreReader<'_>, grant: &ConsentGrant) -> Result<GrantView, StoreError> {
     Ok(GrantView {
         subject: subject(view, &grant.subject)?,
         id: grant.id,
@@ -44,7 +44,7 @@ pub(crate) fn grant(view: &View<'_>, grant: &ConsentGrant) -> Result<GrantView, 
 
 /// Converts a lapsed grant to a review item, omitting trust that has since expired.
 pub(crate) fn lapsed(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     lapsed: &LapsedGrantRow,
     now: Ms,
 ) -> Result<ReviewItem, StoreError> {
@@ -60,7 +60,7 @@ pub(crate) fn lapsed(
     })
 }
 
-fn subject(view: &View<'_>, subject: &Subject) -> Result<GrantSubject, StoreError> {
+fn subject(view: &StoreReader<'_>, subject: &Subject) -> Result<GrantSubject, StoreError> {
     Ok(match subject {
         Subject::Person(person) => GrantSubject::Person { person: person.clone() },
         Subject::Channel(channel) => {
@@ -72,7 +72,7 @@ fn subject(view: &View<'_>, subject: &Subject) -> Result<GrantSubject, StoreErro
 /// Describes a prepared grant that is not stored, in one sentence.
 pub(crate) fn sentence(
     realm: &RealmState,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     grant: &VerifiedGrant,
     now: Ms,
 ) -> Result<String, StoreError> {
@@ -130,7 +130,7 @@ pub(crate) fn held(realm: &RealmState, row: HeldRequestRow) -> Option<RequestVie
 /// Describes a contact request. The sender's name comes from the realm, never from the text.
 pub(crate) fn contact(
     realm: &RealmState,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     row: ContactRow,
 ) -> Result<Option<RequestView>, StoreError> {
     let text = requests::text(view, &row)?;

@@ -9,7 +9,7 @@ use messaging_core::time::Ms;
 use messaging_ipc::params::session::CONTACT_REQUEST_CONTEXT;
 use messaging_ipc::scalars::{Conversation, Room};
 use messaging_ipc::shapes::{NoticeCategory, TaskRole};
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 
 use crate::engine::DaemonEngine;
 use crate::people::consent;
@@ -23,7 +23,7 @@ use crate::turn::input::{NotificationKind as Kind, UserNotification};
 /// Returns a new notice's notification. A muted sender causes none, nor does a channel message that does not mention the person.
 pub(super) fn of(
     engine: &DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     row: NoticeRow,
     now: Ms,
 ) -> Result<Option<UserNotification>, StoreError> {
@@ -88,7 +88,7 @@ pub(super) fn of(
 /// there is nothing to answer. A cancel causes none: it is usually the person's own.
 pub(crate) fn of_task_end(
     engine: &DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     task: &TaskRow,
     now: Ms,
 ) -> Result<Option<UserNotification>, StoreError> {
@@ -115,7 +115,7 @@ pub(crate) fn of_task_end(
 
 fn is_muted(
     engine: &DaemonEngine,
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     person: &PersonId,
     now: Ms,
 ) -> Result<bool, StoreError> {

@@ -8,7 +8,7 @@ use messaging_core::json;
 use messaging_core::limits::FRAME_BYTES;
 use messaging_core::roster::{HeadRelation, Roster};
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use serde::{Deserialize, Serialize};
 
 use crate::events::LogEvent;
@@ -42,7 +42,10 @@ const KEPT: usize = 16;
 const KEPT_OF_ONE: usize = 2;
 
 /// Loads the stored alarms that their evidence still proves.
-pub(super) fn load(view: &View<'_>, roster: &Roster) -> Result<Vec<DivergenceAlarm>, StoreError> {
+pub(super) fn load(
+    view: &StoreReader<'_>,
+    roster: &Roster,
+) -> Result<Vec<DivergenceAlarm>, StoreError> {
     let Some(text) = kv::get(view, kv::DIVERGENCE)? else { return Ok(Vec::new()) };
     let stored: Vec<DivergenceAlarm> =
         serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;

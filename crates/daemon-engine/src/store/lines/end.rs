@@ -6,7 +6,7 @@
 
 use messaging_core::ids::PersonId;
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, Tx, params};
+use messaging_store::{StoreError, StoreTx, params};
 
 use crate::store::columns::{ColumnReader, stored};
 use crate::store::rooms::RoomKey;
@@ -36,7 +36,7 @@ macro_rules! forget {
 
 /// Deletes at most `limit` of a room's messages, oldest first.
 pub(crate) fn forget_room(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     room: &RoomKey,
     limit: usize,
 ) -> Result<usize, StoreError> {
@@ -48,7 +48,7 @@ pub(crate) fn forget_room(
 }
 
 /// Deletes at most `limit` messages of channels that this person has left.
-pub(crate) fn forget_left(tx: &mut Tx<'_>, limit: usize) -> Result<usize, StoreError> {
+pub(crate) fn forget_left(tx: &mut StoreTx<'_>, limit: usize) -> Result<usize, StoreError> {
     let mut gone = 0;
     while gone < limit {
         let left = tx.row(
@@ -64,7 +64,11 @@ pub(crate) fn forget_left(tx: &mut Tx<'_>, limit: usize) -> Result<usize, StoreE
 }
 
 /// Deletes at most `limit` messages stored at or before `before`.
-pub(crate) fn forget_old(tx: &mut Tx<'_>, before: Ms, limit: u32) -> Result<usize, StoreError> {
+pub(crate) fn forget_old(
+    tx: &mut StoreTx<'_>,
+    before: Ms,
+    limit: u32,
+) -> Result<usize, StoreError> {
     forget!(
         tx,
         "seq IN (SELECT seq FROM lines WHERE filed_at <= ?1 ORDER BY filed_at LIMIT ?2)",
@@ -75,7 +79,7 @@ pub(crate) fn forget_old(tx: &mut Tx<'_>, before: Ms, limit: u32) -> Result<usiz
 /// Deletes a person's oldest messages, until their number is within `most` and their total size
 /// within `most_bytes` bytes.
 pub(crate) fn bound(
-    tx: &mut Tx<'_>,
+    tx: &mut StoreTx<'_>,
     person: &PersonId,
     most: u64,
     most_bytes: u64,

@@ -2,7 +2,7 @@
 //! Spec: §8.2 `conv.read`, "Resuming", §6.8
 
 use messaging_core::ids::Ulid;
-use messaging_store::{StoreError, View, params};
+use messaging_store::{StoreError, StoreReader, params};
 
 use super::{COLUMNS, ChatMessageRow, read};
 use crate::store::columns::{ColumnReader, stored};
@@ -19,7 +19,7 @@ pub(crate) enum ChatPageStart {
 
 /// Returns at most `limit` messages of a room or one of its threads, oldest first.
 pub(crate) fn page(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     room: &RoomKey,
     thread: Option<&Ulid>,
     paging: ChatPageStart,
@@ -57,7 +57,7 @@ pub(crate) fn page(
 /// Returns the id of the first message in the thread of `line`, or `None` if the room has no
 /// message in that thread.
 pub(crate) fn thread_of(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     room: &RoomKey,
     line: &Ulid,
 ) -> Result<Option<Ulid>, StoreError> {
@@ -80,7 +80,7 @@ pub(crate) fn thread_of(
 /// Returns at most `limit` messages that changed after sequence number `since`, oldest change
 /// first.
 pub(crate) fn changed_after(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     since: u64,
     limit: u32,
 ) -> Result<Vec<ChatMessageRow>, StoreError> {

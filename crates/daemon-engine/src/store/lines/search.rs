@@ -11,7 +11,7 @@
 use std::collections::BTreeSet;
 
 use messaging_core::ids::Ulid;
-use messaging_store::{Row, StoreError, View, params};
+use messaging_store::{Row, StoreError, StoreReader, params};
 
 use super::{COLUMNS, ChatMessageRow, read};
 use crate::store::channels;
@@ -83,7 +83,7 @@ impl ChatScanBudget {
 /// Finds at most `limit` messages that contain every term, newest first, optionally in one room.
 /// Also returns whether some messages were left unscanned.
 pub(crate) fn find(
-    view: &View<'_>,
+    view: &StoreReader<'_>,
     terms: &ChatSearchTerms,
     room: Option<&RoomKey>,
     limit: usize,
@@ -116,7 +116,7 @@ pub(crate) fn find(
 
 /// The state of a search in progress.
 struct ChatSearchState<'v> {
-    view: &'v View<'v>,
+    view: &'v StoreReader<'v>,
     terms: &'v ChatSearchTerms,
     room: Option<&'v RoomKey>,
     /// The existing channels. Messages of other channels are being deleted.
@@ -214,7 +214,7 @@ impl ChatSearchState<'_> {
 }
 
 /// Whether scanning a room costs more than querying the index.
-fn is_large(view: &View<'_>, room: &RoomKey) -> Result<bool, StoreError> {
+fn is_large(view: &StoreReader<'_>, room: &RoomKey) -> Result<bool, StoreError> {
     let past = view.row(
         "SELECT 1 FROM lines WHERE room_kind = ?1 AND room_id = ?2 LIMIT 1 OFFSET ?3",
         params![room.kind(), room.id(), SMALL_ROOM],

@@ -9,14 +9,17 @@ use messaging_core::jcs;
 use messaging_core::roster::Roster;
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::{Mono, Now};
-use messaging_store::{Batch, Effects, Loop, Machine, Settled, Store, StoreError, Turn, Tx};
+use messaging_store::{
+    BatchEndContext, BatchMode, InputContext, PendingEffects, SqlStore, StateMachine, StoreError,
+    StoreTx, TurnLoop,
+};
 
 use super::{START, URL};
 use crate::identity::IdentityFile;
 use crate::store::{LAYOUT, grants, kv, roster};
 
 /// Builds the database of a home that joined this team.
-pub(crate) fn home(verified: &Roster, keys: &IdentityFile) -> Store {
+pub(crate) fn home(verified: &Roster, keys: &IdentityFile) -> SqlStore {
     let store = empty_store();
     let me = verified.member(keys.machine()).unwrap();
     let config = kv::IdentityConfig {
@@ -39,7 +42,7 @@ pub(crate) fn home(verified: &Roster, keys: &IdentityFile) -> Store {
 
 /// Adds grants that accept requests from every other member's agents, already synced to all the
 /// person's devices.
-pub(crate) fn opened(store: Store, verified: &Roster, keys: &IdentityFile) -> Store {
+pub(crate) fn opened(store: SqlStore, verified: &Roster, keys: &IdentityFile) -> SqlStore {
     let me = verified.member(keys.machine()).unwrap();
     let own = PersonId::from(&me.person);
     let persons: BTreeSet<&RosterPerson> =
@@ -69,51 +72,51 @@ pub(crate) fn opened(store: Store, verified: &Roster, keys: &IdentityFile) -> St
 
 /// Writes to a database while no daemon is using it.
 pub(crate) fn write(
-    store: Store,
-    act: impl FnOnce(&mut Tx<'_>) -> Result<(), StoreError> + 'static,
-) -> Store {
-    let mut running = Loop::new(store, StoreSetupMachine, SeededRandom::new(1));
+    store: SqlStore,
+    act: impl FnOnce(&mut StoreTx<'_>) -> Result<(), StoreError> + 'static,
+) -> SqlStore {
+    let mut running = TurnLoop::new(store, StoreSetupMachine, SeededRandom::new(1));
     let act: StoreSetupFn = Box::new(act);
     assert!(running.turn(START, [act]).is_empty(), "the write failed");
     running.into_store()
 }
 
 /// Copies an empty store, which is several times faster than running the migrations.
-pub(super) fn empty_store() -> Store {
-    static EMPTY: LazyLock<Mutex<Store>> =
-        LazyLock::new(|| Mutex::new(Store::memory(&LAYOUT, &[]).unwrap()));
-    Store::copy_of(&EMPTY.lock().unwrap().view(), &LAYOUT).unwrap()
+pub(super) fn empty_store() -> SqlStore {
+    static EMPTY: LazyLock<Mutex<SqlStore>> =
+        LazyLock::new(|| Mutex::new(SqlStore::memory(&LAYOUT, &[]).unwrap()));
+    SqlStore::copy_of(&EMPTY.lock().unwrap().view(), &LAYOUT).unwrap()
 }
 
 struct StoreSetupMachine;
 
-type StoreSetupFn = Box<dyn FnOnce(&mut Tx<'_>) -> Result<(), StoreError>>;
+type StoreSetupFn = Box<dyn FnOnce(&mut StoreTx<'_>) -> Result<(), StoreError>>;
 
-impl Machine for StoreSetupMachine {
+impl StateMachine for StoreSetupMachine {
     type In = StoreSetupFn;
     type Out = ();
     type Ticket = ();
 
-    fn batch(_: &StoreSetupFn) -> Batch {
-        Batch::Alone
+    fn batch(_: &StoreSetupFn) -> BatchMode {
+        BatchMode::Alone
     }
 
     fn ticket(&self, _: &StoreSetupFn) {}
 
     fn handle(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         act: StoreSetupFn,
-        _: &mut Effects<()>,
+        _: &mut PendingEffects<()>,
     ) -> Result<(), StoreError> {
         act(&mut turn.tx)
     }
 
-    fn refused(&mut self, (): (), _: StoreError, _: Now, out: &mut Effects<()>) {
+    fn refused(&mut self, (): (), _: StoreError, _: Now, out: &mut PendingEffects<()>) {
         out.push(());
     }
 
-    fn settle(&mut self, _: &mut Settled<'_>, _: &mut Effects<()>) {}
+    fn settle(&mut self, _: &mut BatchEndContext<'_>, _: &mut PendingEffects<()>) {}
 
     fn deadline(&self) -> Option<Mono> {
         None

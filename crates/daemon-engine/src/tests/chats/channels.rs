@@ -3,7 +3,7 @@
 
 use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};
 use messaging_core::roster::{Op, Role};
-use messaging_store::Store;
+use messaging_store::SqlStore;
 use serde_json::{Value, json};
 
 use super::super::roster::entry;
@@ -458,7 +458,7 @@ fn a_machine_that_joins_later_is_told_of_its_persons_channels() {
         say(&mut bench, ALICE, OPS, "earlier").unwrap();
 
         let invited = bench.call(ALICE, CONN, "team.invite", json!({"person": "bob"})).unwrap();
-        let away: Vec<Store> = gone.iter().map(|at| bench.kill(*at)).collect();
+        let away: Vec<SqlStore> = gone.iter().map(|at| bench.kill(*at)).collect();
 
         let tablet = bench.newcomer();
         bench.admin(tablet);

@@ -1,7 +1,7 @@
 //! Tests a chat message's wire format and recipients.
 //! Spec: §6.8 "Wire"
 
-use messaging_store::{FaultPlan, How, StoreError};
+use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 use serde_json::{Value, json};
 
 use super::{
@@ -133,7 +133,7 @@ fn a_line_is_stored_with_its_envelopes_or_not_at_all() {
     bench.relay.up = false;
     bench.cut(ALICE);
     for step in 0..12 {
-        let faults = FaultPlan::nth(step, How::Lost, StoreError::Full);
+        let faults = FaultPlan::nth(step, StoreFaultMode::Lost, StoreError::Full);
         bench.set_faults(ALICE, faults);
         let sent = say(&mut bench, ALICE, "dm:bob", "hello");
         bench.set_faults(ALICE, FaultPlan::none());

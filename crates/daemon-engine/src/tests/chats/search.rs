@@ -189,7 +189,7 @@ fn a_large_room_is_searched_like_a_small_one() {
 #[test]
 fn one_call_looks_at_so_much_and_says_that_there_is_more() {
     use crate::store::lines::{ChatScanBudget, ChatSearchTerms, find};
-    let store = messaging_store::Store::memory(&crate::store::LAYOUT, &[]).unwrap();
+    let store = messaging_store::SqlStore::memory(&crate::store::LAYOUT, &[]).unwrap();
     let store = super::super::bench::write(store, |tx| {
         super::filed(tx, 0, "needle")?;
         for n in 1..1_000_u32 {
@@ -231,7 +231,7 @@ fn a_store_with_its_index_is_sound_as_it_stands() {
     use crate::store::LAYOUT;
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("messaging.db");
-    let store = messaging_store::Store::open(&path, &LAYOUT, &[]).unwrap();
+    let store = messaging_store::SqlStore::open(&path, &LAYOUT, &[]).unwrap();
     let bob = "dm:bob".parse().unwrap();
     drop(super::super::bench::write(store, move |tx| {
         super::filed(tx, 1, "some text")?;
@@ -239,5 +239,5 @@ fn a_store_with_its_index_is_sound_as_it_stands() {
         crate::store::lines::forget_room(tx, &bob, 2)?;
         super::filed(tx, 3, "the last")
     }));
-    assert!(messaging_store::Store::is_sound(&path, &LAYOUT).unwrap());
+    assert!(messaging_store::SqlStore::is_sound(&path, &LAYOUT).unwrap());
 }

@@ -1,7 +1,7 @@
 //! Tests that answering a request is atomic, whichever write fails and wherever the daemon dies.
 //! Spec: §6.9 "Holds", §8.8
 
-use messaging_store::{Fault, FaultPlan, How, StoreError};
+use messaging_store::{FaultPlan, InjectedStoreFault, StoreError, StoreFaultMode};
 use serde_json::{Value, json};
 
 use super::super::bench::CONN;
@@ -23,7 +23,7 @@ struct RequestAnswerCase {
 #[derive(Clone, Copy, Debug)]
 enum WriteFailureMode {
     /// The write fails, and the daemon continues.
-    Fails(How),
+    Fails(StoreFaultMode),
     /// The daemon dies, so neither this write nor any later one happens.
     Dies,
 }
@@ -33,8 +33,12 @@ impl WriteFailureMode {
         match self {
             Self::Fails(how) => FaultPlan::nth(step, how, StoreError::Full),
             Self::Dies => {
-                let fault =
-                    Fault { from: step, until: u64::MAX, how: How::Lost, error: StoreError::Io };
+                let fault = InjectedStoreFault {
+                    from: step,
+                    until: u64::MAX,
+                    how: StoreFaultMode::Lost,
+                    error: StoreError::Io,
+                };
                 FaultPlan::none().and(fault)
             }
         }
@@ -170,7 +174,11 @@ fn at_every_write(case: RequestAnswerCase, trouble: WriteFailureMode) {
 #[test]
 fn an_answer_in_which_a_write_fails_is_given_wholly_or_not_at_all() {
     for answer in ["once", "always", "decline", "block"] {
-        for how in [How::Lost, How::AppliedButReportedLost, How::EndsTransaction] {
+        for how in [
+            StoreFaultMode::Lost,
+            StoreFaultMode::AppliedButReportedLost,
+            StoreFaultMode::EndsTransaction,
+        ] {
             at_every_write(RequestAnswerCase { task: true, answer }, WriteFailureMode::Fails(how));
         }
     }

@@ -1,7 +1,7 @@
 //! The pre-filter's flags and the judge: verdicts, order, failures and restarts.
 //! Spec: §11 "Pre-filter and judge"
 
-use messaging_store::{FaultPlan, How, StoreError};
+use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 use serde_json::{Value, json};
 
 use super::super::bench::CONN;
@@ -216,7 +216,7 @@ fn a_verdict_whose_write_fails_is_asked_for_again() {
     for step in 0..12 {
         let mut town = ConsentFixture::judged(BOB, enforcing());
         town.writes("x");
-        town.bench.set_faults(BOB, FaultPlan::nth(step, How::Lost, StoreError::Full));
+        town.bench.set_faults(BOB, FaultPlan::nth(step, StoreFaultMode::Lost, StoreError::Full));
         town.decides(BOB, "x", "pass");
         town.bench.set_faults(BOB, FaultPlan::none());
         town.bench.advance(20_000);

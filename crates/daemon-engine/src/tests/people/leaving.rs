@@ -1,7 +1,7 @@
 //! Tests that queued mail is sent only to devices known to belong to its recipient.
 
 use messaging_core::code::Code;
-use messaging_store::{FaultPlan, How, StoreError};
+use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 use messaging_wire::ClientFrame;
 use serde_json::{Value, json};
 
@@ -124,7 +124,11 @@ fn nothing_goes_to_a_removed_device_whichever_write_of_its_removal_failed() {
     let steps = removal(&mut first, None);
     assert!(steps > 3, "{steps}");
     for step in 0..steps {
-        for how in [How::Lost, How::AppliedButReportedLost, How::EndsTransaction] {
+        for how in [
+            StoreFaultMode::Lost,
+            StoreFaultMode::AppliedButReportedLost,
+            StoreFaultMode::EndsTransaction,
+        ] {
             let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
             removal(&mut bench, Some(FaultPlan::nth(step, how, StoreError::Full)));
         }

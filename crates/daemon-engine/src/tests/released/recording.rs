@@ -8,7 +8,7 @@ use messaging_core::b64;
 use messaging_core::file::{FileCipher, StoredFile};
 use messaging_core::keys::SigningKey;
 use messaging_core::time::Ms;
-use messaging_store::{Layout, Store, View, types};
+use messaging_store::{SqlStore, StoreLayout, StoreReader, types};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -59,20 +59,20 @@ impl ReleasedDataFixture {
     }
 
     /// Opens a database to read it as it was recorded.
-    pub(super) fn original(&self, file: &str, layout: &Layout) -> Store {
-        let oldest = Layout { schema: 1, ..*layout };
-        Store::open_to_read(&self.0.join(file), &oldest).unwrap().unwrap()
+    pub(super) fn original(&self, file: &str, layout: &StoreLayout) -> SqlStore {
+        let oldest = StoreLayout { schema: 1, ..*layout };
+        SqlStore::open_to_read(&self.0.join(file), &oldest).unwrap().unwrap()
     }
 
     /// Opens a copy of a database, and checks that the migration kept every row.
-    pub(super) fn open(&self, file: &str, layout: &Layout) -> Store {
-        let store = Store::open(&self.copy(file), layout, &[]).unwrap();
+    pub(super) fn open(&self, file: &str, layout: &StoreLayout) -> SqlStore {
+        let store = SqlStore::open(&self.copy(file), layout, &[]).unwrap();
         self.check_rows(file, layout, store.view());
         store
     }
 
     /// Checks that `new` has every row of a recorded database. Columns may be added.
-    pub(super) fn check_rows(&self, file: &str, layout: &Layout, new: View<'_>) {
+    pub(super) fn check_rows(&self, file: &str, layout: &StoreLayout, new: StoreReader<'_>) {
         let old = self.original(file, layout);
         let texts = |sql: &str| old.view().rows(sql, (), |row| row.get::<_, String>(0)).unwrap();
         let mut count = 0;
@@ -83,7 +83,7 @@ impl ReleasedDataFixture {
             if table == layout.records {
                 all.push_str(" WHERE key <> 'schema'");
             }
-            let rows = |view: View<'_>| -> Vec<Vec<types::Value>> {
+            let rows = |view: StoreReader<'_>| -> Vec<Vec<types::Value>> {
                 let read =
                     view.rows(&all, (), |row| (0..columns.len()).map(|at| row.get(at)).collect());
                 read.unwrap_or_else(|error| panic!("{file}: {all}: {error:?}"))

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use messaging_core::code::Code;
 use messaging_core::ids::MachineId;
 use messaging_ipc::latest::Delay;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use messaging_wire::{Nack, refusals};
 
 use crate::store::outbox::{self, OutboxFilter};
@@ -24,7 +24,7 @@ impl RelayDeferralCauses {
     /// Returns the most serious cause among some queued envelopes.
     pub(crate) fn worst(
         &self,
-        view: &View<'_>,
+        view: &StoreReader<'_>,
         among: OutboxFilter<'_>,
     ) -> Result<Option<Delay>, StoreError> {
         if self.0.is_empty() {

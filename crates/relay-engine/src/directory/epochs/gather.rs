@@ -6,7 +6,7 @@ use messaging_core::directory::{KeysSeq, MapKey, MapValue, NodeHash, tombstone};
 use messaging_core::ids::{HostedPerson, MachineId};
 use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::time::Ms;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, StoreReader};
 use messaging_wire::directory::text;
 
 use crate::store::logs::{self, UncommittedLogEntry};
@@ -40,7 +40,7 @@ pub(super) enum PersonGatherOutcome {
 
 /// Reads a changed person's state for an epoch with timestamp `ts`.
 pub(super) fn gather(
-    rows: &View<'_>,
+    rows: &StoreReader<'_>,
     person: &HostedPerson,
     ts: Ms,
 ) -> Result<PersonGatherOutcome, StoreError> {

@@ -8,7 +8,7 @@ use messaging_core::directory::LogSeq;
 use messaging_core::ids::{HostedPerson, MachineId};
 use messaging_core::limits::{EPOCH_HEARTBEAT_MS, EPOCH_MIN_MS};
 use messaging_core::time::Now;
-use messaging_store::{Effects, StoreError, Turn, View};
+use messaging_store::{InputContext, PendingEffects, StoreError, StoreReader};
 use messaging_wire::CloseCode;
 use messaging_wire::directory::text;
 
@@ -34,7 +34,7 @@ const PAUSE_MS: u64 = 60_000;
 impl EpochLogState {
     /// Begins an epoch that is due, unless the clock jumped ahead: a head signed with a future time
     /// could not be undone.
-    fn begin(&mut self, now: Now, out: &mut Effects<RelayEffect>) {
+    fn begin(&mut self, now: Now, out: &mut PendingEffects<RelayEffect>) {
         let leap = now.wall.since(self.last.wall).saturating_sub(now.mono.since(self.last.mono));
         self.leapt = leap > LEAP_MS;
         if self.leapt {
@@ -52,7 +52,11 @@ impl EpochLogState {
 
     /// Reads the pending changes of up to `PIECE` persons who changed since the last epoch. Once
     /// all are read, emits the job that hashes the epoch.
-    fn go_on(&mut self, rows: &View<'_>, out: &mut Effects<RelayEffect>) -> Result<(), StoreError> {
+    fn go_on(
+        &mut self,
+        rows: &StoreReader<'_>,
+        out: &mut PendingEffects<RelayEffect>,
+    ) -> Result<(), StoreError> {
         let EpochBuildStage::Gathering { ts, left, changes } = &mut self.making else {
             return Ok(());
         };
@@ -97,7 +101,12 @@ impl EpochLogState {
 
 impl RelayEngine {
     /// Advances a due epoch through its read-only steps.
-    pub(crate) fn make_epoch(&mut self, now: Now, rows: &View<'_>, out: &mut Effects<RelayEffect>) {
+    pub(crate) fn make_epoch(
+        &mut self,
+        now: Now,
+        rows: &StoreReader<'_>,
+        out: &mut PendingEffects<RelayEffect>,
+    ) {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
         let epochs = &mut directory.epochs;
         if matches!(epochs.making, EpochBuildStage::Idle)
@@ -121,7 +130,7 @@ impl RelayEngine {
     /// Signs and stores an epoch that has been hashed.
     pub(crate) fn epoch_made(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         planned: PlannedEpoch,
     ) -> Result<(), StoreError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
@@ -138,8 +147,8 @@ impl RelayEngine {
     /// old to commit.
     pub(crate) fn tick_directory(
         &mut self,
-        turn: &mut Turn<'_>,
-        out: &mut Effects<RelayEffect>,
+        turn: &mut InputContext<'_>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), StoreError> {
         self.store_epoch(turn)?;
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
@@ -152,10 +161,10 @@ impl RelayEngine {
     /// Drops a person's entries from number `from` on, and undoes their effects.
     fn drop_tail(
         &mut self,
-        turn: &mut Turn<'_>,
+        turn: &mut InputContext<'_>,
         person: HostedPerson,
         from: u64,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let realm = directory.realm.realm;
@@ -185,7 +194,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    fn store_epoch(&mut self, turn: &mut Turn<'_>) -> Result<(), StoreError> {
+    fn store_epoch(&mut self, turn: &mut InputContext<'_>) -> Result<(), StoreError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let epochs = &mut directory.epochs;
         let EpochBuildStage::Storing { at, wait, .. } = &mut epochs.making else { return Ok(()) };
@@ -203,7 +212,7 @@ impl RelayEngine {
     }
 
     /// Sends a stored epoch's line to the witness file.
-    pub(crate) fn epoch_stored(&mut self, now: Now, out: &mut Effects<RelayEffect>) {
+    pub(crate) fn epoch_stored(&mut self, now: Now, out: &mut PendingEffects<RelayEffect>) {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
         let epochs = &mut directory.epochs;
         let EpochBuildStage::Storing { signed, .. } =
@@ -223,7 +232,7 @@ impl RelayEngine {
 
     /// Serves the epoch and notifies the affected devices, whether or not the witness line was
     /// written. The database remains authoritative, and the next epoch writes any missing line.
-    pub(crate) fn epoch_witnessed(&mut self, written: bool, out: &mut Effects<RelayEffect>) {
+    pub(crate) fn epoch_witnessed(&mut self, written: bool, out: &mut PendingEffects<RelayEffect>) {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
         let epochs = &mut directory.epochs;
         let EpochBuildStage::Witnessing(signed) =
@@ -265,7 +274,7 @@ impl RelayEngine {
         &mut self,
         gone: Vec<(MachineId, UnreportedRemoval)>,
         sth: &str,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) {
         let Some(realm) = self.realms.directory.as_deref().map(|own| own.realm.realm) else {
             return;
@@ -286,7 +295,7 @@ impl RelayEngine {
         person: HostedPerson,
         seq: u64,
         mut gone: Vec<MachineId>,
-        out: &mut Effects<RelayEffect>,
+        out: &mut PendingEffects<RelayEffect>,
     ) {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
         let realm = directory.realm.realm;

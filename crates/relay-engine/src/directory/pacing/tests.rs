@@ -2,11 +2,11 @@
 
 use super::*;
 use crate::directory::testing::{device, person, store};
-use messaging_store::Store;
+use messaging_store::SqlStore;
 use proptest::prelude::*;
 
 struct MailPacingFixture {
-    store: Store,
+    store: SqlStore,
     pacing: UnsolicitedMailLimiter,
     now: Ms,
 }

@@ -4,7 +4,7 @@ use super::*;
 use crate::directory::testing::{device, store};
 use messaging_core::b64;
 use messaging_core::ids::Sig;
-use messaging_store::Store;
+use messaging_store::SqlStore;
 use serde_json::json;
 
 const ISSUER: &str = "https://id.example/";
@@ -96,7 +96,7 @@ fn a_ticket_is_read_and_not_verified() {
 
 /// A device whose host sleeps: its agent `ada` may be woken, and it awaits one request.
 struct HostWakeFixture {
-    store: Store,
+    store: SqlStore,
     now: Ms,
 }
 

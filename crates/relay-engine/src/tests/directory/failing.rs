@@ -3,7 +3,8 @@
 
 use super::*;
 
-const WAYS: [How; 3] = [How::Lost, How::AppliedButReportedLost, How::EndsTransaction];
+const WAYS: [StoreFaultMode; 3] =
+    [StoreFaultMode::Lost, StoreFaultMode::AppliedButReportedLost, StoreFaultMode::EndsTransaction];
 
 /// Checks that every acknowledged change is present, and that a client with the earlier head
 /// accepts the later one.
@@ -189,7 +190,11 @@ fn a_removal_that_is_stored_although_its_commit_failed_ends_the_device() {
         rig.epoch();
         let watch = json!({"t": "presence.watch", "req": "p", "persons": [person("bob")]});
         assert_eq!(rig.ask(two, &watch)[0]["t"], "dir.ok");
-        rig.relay.set_faults(FaultPlan::nth(step, How::AppliedButReportedLost, StoreError::Io));
+        rig.relay.set_faults(FaultPlan::nth(
+            step,
+            StoreFaultMode::AppliedButReportedLost,
+            StoreError::Io,
+        ));
         let replies = rig.unbind(one, "alice", 2, 1);
         rig.relay.set_faults(FaultPlan::none());
         assert_eq!(replies[0]["t"], "nack", "no step was its commit");
@@ -221,7 +226,11 @@ fn entries_that_are_dropped_although_the_commit_failed_end_their_device() {
         rig.now = Now { wall: rig.now.wall.plus(1_300_000), mono: rig.now.mono.plus(1_300_000) };
         let mut rig = rig.again();
         let two = rig.enter("alice", 2);
-        rig.relay.set_faults(FaultPlan::nth(step, How::AppliedButReportedLost, StoreError::Io));
+        rig.relay.set_faults(FaultPlan::nth(
+            step,
+            StoreFaultMode::AppliedButReportedLost,
+            StoreError::Io,
+        ));
         rig.turn(vec![RelayInput::Tick]);
         rig.relay.set_faults(FaultPlan::none());
         if rig.log_head("alice").unwrap().seq == LogSeq(1) {

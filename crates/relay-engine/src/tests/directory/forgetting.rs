@@ -138,7 +138,7 @@ fn nothing_of_an_erased_person_stays_in_the_file() {
     rig.epoch();
 
     let secrets: Vec<String> = {
-        let copy = Store::copy_of(&rig.relay.view(), &DIRECTORY_RELAY).unwrap();
+        let copy = SqlStore::copy_of(&rig.relay.view(), &DIRECTORY_RELAY).unwrap();
         let rows = copy.view();
         let alice = person("alice");
         let tokens =
@@ -157,7 +157,7 @@ fn nothing_of_an_erased_person_stays_in_the_file() {
         let path = folder.path().join(name);
         // With PostgreSQL only the rows can be checked, because it does not overwrite deleted data.
         let rows = rig.relay.view();
-        let copy = rows.is_remote().then(|| Store::copy_of(&rows, &DIRECTORY_RELAY).unwrap());
+        let copy = rows.is_remote().then(|| SqlStore::copy_of(&rows, &DIRECTORY_RELAY).unwrap());
         copy.as_ref().unwrap_or(rig.relay.store()).copy_to(&path).unwrap();
         let file = std::fs::read(path).unwrap();
         let is_held = |secret: &str| {
@@ -208,9 +208,9 @@ fn a_person_who_was_erased_hides_nobody() {
 
 #[test]
 fn a_page_is_stored_whole_or_read_again() {
-    for (step, how) in
-        (0..40).flat_map(|step| [How::Lost, How::AppliedButReportedLost].map(|how| (step, how)))
-    {
+    for (step, how) in (0..40).flat_map(|step| {
+        [StoreFaultMode::Lost, StoreFaultMode::AppliedButReportedLost].map(|how| (step, how))
+    }) {
         let mut rig = rig();
         let bob = rig.join("bob", 2);
         rig.bind("alice", 1);

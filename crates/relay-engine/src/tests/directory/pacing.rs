@@ -65,7 +65,7 @@ fn a_request_reaches_each_device_once() {
 
 #[test]
 fn what_was_not_taken_is_not_counted() {
-    for how in [How::Lost, How::AppliedButReportedLost] {
+    for how in [StoreFaultMode::Lost, StoreFaultMode::AppliedButReportedLost] {
         let mut rig = of_strangers();
         let alice = rig.join("alice", 1);
         rig.bind("bob", 2);

@@ -90,7 +90,7 @@ fn a_key_is_changed_with_the_key_before_and_clients_follow() {
 #[test]
 fn a_store_behind_its_witness_does_not_start() {
     let mut rig = RelayEngineFixture::directory();
-    let copy = Store::copy_of(&rig.relay.view(), &DIRECTORY_RELAY).unwrap();
+    let copy = SqlStore::copy_of(&rig.relay.view(), &DIRECTORY_RELAY).unwrap();
     rig.bind("alice", 1);
     rig.epoch();
     let line = rig.outside().witness[1];
@@ -183,7 +183,7 @@ fn a_log_whose_key_is_missing_waits_for_it_and_is_not_damaged() {
     rig.enter("alice", 1);
 }
 
-fn zeroes(rows: &messaging_store::View<'_>) -> &'static str {
+fn zeroes(rows: &messaging_store::StoreReader<'_>) -> &'static str {
     if rows.is_remote() { "decode(repeat('00', 32), 'hex')" } else { "zeroblob(32)" }
 }
 

@@ -19,7 +19,7 @@ use messaging_core::testing::SeededRandom;
 use messaging_daemon_engine::identity::IdentityFile;
 use messaging_relay::{Config, GenesisPolicy, Relay};
 use messaging_runtime::log::{JsonLogger, LogSeverity};
-use messaging_store::Store;
+use messaging_store::SqlStore;
 use messaging_testkit::party::{LoadgenError, SimTeamDevice, login, mail};
 use messaging_testkit::programs::{Daemon, Ipc, WAIT_TIMEOUT, until};
 use serde_json::{Value, json};
@@ -187,7 +187,7 @@ fn member(roster: &Roster, person: &str) -> Result<Member, LoadgenError> {
 
 /// Reads the roster from a home that no daemon has open.
 fn roster_of(home: &Path) -> Result<Roster, LoadgenError> {
-    let store = Store::open(&home.join("messaging.db"), &messaging_daemon_engine::LAYOUT, &[])?;
+    let store = SqlStore::open(&home.join("messaging.db"), &messaging_daemon_engine::LAYOUT, &[])?;
     let entries: Vec<String> =
         store.view().rows("SELECT entry FROM roster ORDER BY seq", (), |row| row.get(0))?;
     let entries: Vec<Value> =
@@ -293,7 +293,7 @@ fn inbox(ipc: &mut Ipc, key: &str) -> Result<(usize, usize), LoadgenError> {
 
 /// Counts the envelopes queued for a device in a stopped relay's database.
 fn queued(db: &Path, to: &Member) -> Result<usize, LoadgenError> {
-    let store = Store::open(db, &messaging_relay_engine::TEAM_RELAY, &[])?;
+    let store = SqlStore::open(db, &messaging_relay_engine::TEAM_RELAY, &[])?;
     let sql = format!("SELECT count(*) FROM queue WHERE recipient = '{}'", to.machine);
     let count: Option<i64> = store.view().row(&sql, (), |row| row.get(0))?;
     Ok(usize::try_from(count.unwrap_or_default())?)

@@ -7,7 +7,7 @@
 use std::time::{Duration, Instant};
 
 use messaging_daemon_engine::LAYOUT;
-use messaging_store::Store;
+use messaging_store::SqlStore;
 use messaging_testkit::programs::{Daemon, Problem, Process, Terminal};
 use serde_json::json;
 
@@ -32,7 +32,7 @@ pub(crate) fn run() -> Result<(), Problem> {
     ipc.call("item.read", &json!({"key": key("api"), "id": sent["results"][0]["envelopeId"]}))??;
     measure("3 messages", &mut daemon)?;
     daemon.stop()?;
-    let store = Store::open(&daemon.home().join("messaging.db"), &LAYOUT, &[])
+    let store = SqlStore::open(&daemon.home().join("messaging.db"), &LAYOUT, &[])
         .map_err(|error| error.to_string())?;
     for (table, rows) in [("lines", 100_000), ("inbox", 50_000), ("sent", 50_000)] {
         multiply(&store, table, rows)?;
@@ -42,7 +42,7 @@ pub(crate) fn run() -> Result<(), Problem> {
     measure("200,000 messages", &mut daemon)?;
 
     daemon.stop()?;
-    let store = Store::open(&daemon.home().join("messaging.db"), &LAYOUT, &[])
+    let store = SqlStore::open(&daemon.home().join("messaging.db"), &LAYOUT, &[])
         .map_err(|error| error.to_string())?;
     for table in ["inbox", "sent", "sent_text"] {
         store.write(|tx| tx.execute(&format!("DELETE FROM {table} WHERE id LIKE '0100%'"), ()))?;
@@ -84,7 +84,7 @@ fn search(daemon: &Daemon) -> Result<(), Problem> {
 }
 
 /// Copies a table's only row under new ids.
-fn multiply(store: &Store, table: &str, rows: u32) -> Result<(), Problem> {
+fn multiply(store: &SqlStore, table: &str, rows: u32) -> Result<(), Problem> {
     let sql = format!("SELECT name FROM pragma_table_info('{table}')");
     let columns: Vec<String> = store.view().rows(&sql, (), |row| row.get(0))?;
     let value = |column: &String| match column.as_str() {

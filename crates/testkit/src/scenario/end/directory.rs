@@ -4,7 +4,7 @@
 
 use super::{Chain, has, texts};
 use crate::world::World;
-use messaging_store::View;
+use messaging_store::StoreReader;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -50,7 +50,7 @@ impl Chain {
     /// Returns the persons whose record on a device differs from the directory's. If a device
     /// looked a person up before the directory knew them, it stores nothing and gets no updates for
     /// that person.
-    pub(super) fn behind(&self, rows: &View<'_>) -> impl Iterator<Item = &str> {
+    pub(super) fn behind(&self, rows: &StoreReader<'_>) -> impl Iterator<Item = &str> {
         let held = rows.rows("SELECT person, log, keys FROM dir_persons", (), |row| {
             let json = |text: String| serde_json::from_str::<Value>(&text).unwrap_or_default();
             Ok((row.get::<_, String>(0)?, json(row.get(1)?), json(row.get(2)?)))
@@ -79,7 +79,7 @@ impl Log {
 }
 
 /// Returns the alarms that a device raised about an honest directory or about itself.
-pub(super) fn alarms(rows: &View<'_>) -> impl Iterator<Item = &'static str> {
+pub(super) fn alarms(rows: &StoreReader<'_>) -> impl Iterator<Item = &'static str> {
     let accuses = has(rows, "SELECT 1 FROM kv WHERE key = ?1", "dir.alarm");
     let own = texts(rows, "SELECT value FROM kv WHERE key = 'dir.own'");
     let own: Value = own.first().and_then(|own| serde_json::from_str(own).ok()).unwrap_or_default();
@@ -92,7 +92,7 @@ pub(super) fn alarms(rows: &View<'_>) -> impl Iterator<Item = &'static str> {
 }
 
 /// Whether a device's own view of the directory shows that the device was removed.
-pub(in crate::scenario) fn knows_its_removal(rows: &View<'_>) -> bool {
+pub(in crate::scenario) fn knows_its_removal(rows: &StoreReader<'_>) -> bool {
     let parse = |text: &String| serde_json::from_str::<Value>(text).unwrap_or_default();
     let own = texts(rows, "SELECT value FROM kv WHERE key = 'dir.own'").first().map(parse);
     let Some(device) = own.as_ref().and_then(|own| own["device"].as_str()) else { return false };
@@ -118,7 +118,7 @@ impl LyingDirectory {
 
     /// Returns a violation if a device accepted a different history than the directory serves, yet
     /// raised no alarm. A device that knows it was removed is exempt, because it no longer queries.
-    pub(in crate::scenario) fn deceived(&self, rows: &View<'_>) -> Option<String> {
+    pub(in crate::scenario) fn deceived(&self, rows: &StoreReader<'_>) -> Option<String> {
         if knows_its_removal(rows) {
             return None;
         }

@@ -7,7 +7,7 @@ use super::super::{Asked, Scenario};
 use super::{Chain, sent_row};
 use crate::world::pieces;
 use messaging_core::limits::TASK_INPUT_TIMEOUT_MS;
-use messaging_store::{View, params};
+use messaging_store::{StoreReader, params};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -159,7 +159,7 @@ impl Scenario {
     fn open_tasks(&self, seat: usize, role: &str) -> Vec<(String, String)> {
         let sql = "SELECT id, peer_device FROM tasks WHERE role = ?1 AND state NOT IN
                    ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED')";
-        let read = |rows: View<'_>| {
+        let read = |rows: StoreReader<'_>| {
             rows.rows(sql, params![role], |row| Ok((row.get(0)?, row.get(1)?))).ok()
         };
         self.rows(seat).and_then(read).unwrap_or_default()
@@ -255,7 +255,7 @@ impl Scenario {
 }
 
 impl Record {
-    fn read(rows: &View<'_>, task: &str, role: &str) -> Option<Self> {
+    fn read(rows: &StoreReader<'_>, task: &str, role: &str) -> Option<Self> {
         let sql = "SELECT state, status, history, artifacts, chain, ended_here FROM tasks WHERE id = ?1 AND role = ?2";
         let read = |row: &messaging_store::Row<'_>| {
             let json = |text: String| serde_json::from_str::<Value>(&text).unwrap_or_default();

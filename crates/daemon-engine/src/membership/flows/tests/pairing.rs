@@ -349,7 +349,7 @@ fn a_machine_that_dies_while_its_keys_are_made_or_dropped_has_them_whole_or_not_
 }
 
 /// Runs a claim while one write of the store fails.
-fn claim_with_a_fault(step: u64, how: How) -> bool {
+fn claim_with_a_fault(step: u64, how: StoreFaultMode) -> bool {
     let (mut bench, at) = team_and_newcomer();
     let card = pair(&mut bench, at).unwrap();
     add(&mut bench, &card).unwrap();
@@ -375,7 +375,11 @@ fn claim_with_a_fault(step: u64, how: How) -> bool {
 
 #[test]
 fn any_write_of_a_claimer_may_fail() {
-    for how in [How::Lost, How::AppliedButReportedLost, How::EndsTransaction] {
+    for how in [
+        StoreFaultMode::Lost,
+        StoreFaultMode::AppliedButReportedLost,
+        StoreFaultMode::EndsTransaction,
+    ] {
         let step = (0..60).take_while(|step| claim_with_a_fault(*step, how)).count();
         assert!(step > 8, "{step} writes");
     }

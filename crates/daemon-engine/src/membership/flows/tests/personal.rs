@@ -61,7 +61,11 @@ fn a_move_can_be_repeated_after_a_crash_at_any_step() {
 
 #[test]
 fn a_move_is_answered_whichever_write_fails() {
-    for how in [How::Lost, How::AppliedButReportedLost, How::EndsTransaction] {
+    for how in [
+        StoreFaultMode::Lost,
+        StoreFaultMode::AppliedButReportedLost,
+        StoreFaultMode::EndsTransaction,
+    ] {
         for step in 0..12 {
             let mut bench = personal();
             bench.set_faults(0, FaultPlan::nth(step, how, StoreError::Io));

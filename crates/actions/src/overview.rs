@@ -26,7 +26,7 @@ use messaging_ipc::shapes::{
     Binding, DaemonHealth, DirectoryEntry, Edit, InboxItem, NoticeCategory, RealmKind, RequestView,
     TaskListItem, WorkState, Worker,
 };
-use messaging_tau::contact::State;
+use messaging_tau::contact::TauContactState;
 use messaging_tau_hub::{Contact, Node, Variables};
 use messaging_worker::Waiting;
 
@@ -218,7 +218,10 @@ impl DeviceOverview {
             .and_then(|node| node.as_ref().map(Node::contacts).transpose())
         {
             Ok(contacts) => self.tau_requests.extend(
-                contacts.into_iter().flatten().filter(|contact| contact.state == State::PendingIn),
+                contacts
+                    .into_iter()
+                    .flatten()
+                    .filter(|contact| contact.state == TauContactState::PendingIn),
             ),
             Err(error) => self.alarms.push(error.message),
         }

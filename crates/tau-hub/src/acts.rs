@@ -6,9 +6,9 @@ use messaging_core::peer_text::PeerText;
 use messaging_runtime::clock::wall;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_store::{StoreReader, StoreTx};
-use messaging_tau::contact::State;
+use messaging_tau::contact::TauContactState;
 use messaging_tau::turn::clean_name;
-use messaging_tau::{Address, Content, Id, Kind, Sub};
+use messaging_tau::{Address, Id, Sub, TauEnvelopeKind, TauPlaintext};
 
 use crate::outbox::{self, Author};
 use crate::store::log::{self, Place};
@@ -38,7 +38,7 @@ pub async fn add(node: &Node, address: &Address, text: &str) -> Result<(Contact,
     }
     let before = contacts::get(&node.view(), address)?;
     let (contact, entry) = match before.as_ref().map(|contact| contact.state) {
-        Some(State::PendingIn | State::Blocked) => accept(node, address)?,
+        Some(TauContactState::PendingIn | TauContactState::Blocked) => accept(node, address)?,
         _ => request(node, address, &peers::card(node, address).await?, text)?,
     };
     let sent = outbox::first_try(node, entry).await;
@@ -51,24 +51,24 @@ pub async fn add(node: &Node, address: &Address, text: &str) -> Result<(Contact,
 fn request(
     node: &Node,
     address: &Address,
-    card: &messaging_tau::Card,
+    card: &messaging_tau::TauCard,
     text: &str,
 ) -> Result<(Contact, Entry), Error> {
-    let content = Content::Request { name: node.settings()?.name, text: text.to_owned() };
+    let content = TauPlaintext::Request { name: node.settings()?.name, text: text.to_owned() };
     let now = wall();
     node.write(|tx| {
         let sign_key = Some(card.sign_key);
         let box_key = card.box_key;
         let name = PeerText::new(clean_name(&card.name));
-        let mut contact = contacts::get(tx, address)?.unwrap_or(Contact { name, sign_key, box_key, ..Contact::new(address, State::PendingOut, now) });
+        let mut contact = contacts::get(tx, address)?.unwrap_or(Contact { name, sign_key, box_key, ..Contact::new(address, TauContactState::PendingOut, now) });
         if (contact.sign_key, contact.box_key) != (sign_key, box_key) {
             let next = format!("ask its owner why. To trust the new keys, run `messaging tau remove {address}` and add it again.");
             return Err(Error::new(Code::InvalidState, format!("the keys of {address} have changed")).next(next));
         }
-        if contact.state == State::PendingIn {
+        if contact.state == TauContactState::PendingIn {
             // Their request arrived while the card was being fetched, so ours counts as an
             // acceptance.
-            contact.state = State::Accepted;
+            contact.state = TauContactState::Accepted;
         }
         let entry = outbox::queue(node, tx, &contact, (Place::first(Id::random(&mut SystemRandom)), content), Author::Command, now)?;
         Ok((contacts::put(tx, contact, now)?, entry))
@@ -77,7 +77,7 @@ fn request(
 
 /// Accepts a request, and queues the answer.
 pub fn accept(node: &Node, address: &Address) -> Result<(Contact, Entry), Error> {
-    let content = Content::Accept { name: node.settings()?.name };
+    let content = TauPlaintext::Accept { name: node.settings()?.name };
     let now = wall();
     node.write(|tx| {
         let contact = known(tx, address)?;
@@ -85,19 +85,19 @@ pub fn accept(node: &Node, address: &Address) -> Result<(Contact, Entry), Error>
             Err(Error::new(Code::InvalidState, format!("{address} {why}")).next(next))
         };
         match contact.state {
-            State::Blocked => {
+            TauContactState::Blocked => {
                 return refusal(
                     "is blocked",
                     format!("to unblock it, run `messaging tau remove {address}`."),
                 );
             }
-            State::PendingOut => {
+            TauContactState::PendingOut => {
                 return refusal(
                     "has not asked to be your contact",
                     "wait for its owner to accept your request.".to_owned(),
                 );
             }
-            State::PendingIn | State::Accepted => {}
+            TauContactState::PendingIn | TauContactState::Accepted => {}
         }
         let entry = outbox::queue(
             node,
@@ -107,7 +107,10 @@ pub fn accept(node: &Node, address: &Address) -> Result<(Contact, Entry), Error>
             Author::Command,
             now,
         )?;
-        Ok((contacts::put(tx, Contact { state: State::Accepted, ..contact }, now)?, entry))
+        Ok((
+            contacts::put(tx, Contact { state: TauContactState::Accepted, ..contact }, now)?,
+            entry,
+        ))
     })
 }
 
@@ -116,9 +119,13 @@ pub fn block(node: &Node, address: &Address) -> Result<Contact, Error> {
     let now = wall();
     node.write(|tx| {
         let contact = contacts::get(tx, address)?
-            .unwrap_or_else(|| Contact::new(address, State::Blocked, now));
+            .unwrap_or_else(|| Contact::new(address, TauContactState::Blocked, now));
         cut_off(tx, address)?;
-        Ok(contacts::put(tx, Contact { state: State::Blocked, agents: false, ..contact }, now)?)
+        Ok(contacts::put(
+            tx,
+            Contact { state: TauContactState::Blocked, agents: false, ..contact },
+            now,
+        )?)
     })
 }
 
@@ -151,10 +158,10 @@ pub fn send(
         let contact = accepted(tx, address)?;
         let id = Id::random(&mut SystemRandom);
         let message = match reply_to {
-            None => (Place::first(id), Content::Message { text: text.to_owned(), sub }),
+            None => (Place::first(id), TauPlaintext::Message { text: text.to_owned(), sub }),
             Some(answered) => {
                 let found = log::find(tx, Direction::In, address, answered)?
-                    .filter(|entry| entry.kind == Kind::Message);
+                    .filter(|entry| entry.kind == TauEnvelopeKind::Message);
                 let missing = || {
                     Error::new(
                         Code::NotFound,
@@ -178,13 +185,13 @@ pub fn send(
 
 /// Finds an accepted contact. Errors: `request_required`.
 pub(crate) fn accepted(view: &StoreReader<'_>, address: &Address) -> Result<Contact, Error> {
-    contacts::get(view, address)?.filter(|contact| contact.state == State::Accepted).ok_or_else(
-        || {
+    contacts::get(view, address)?
+        .filter(|contact| contact.state == TauContactState::Accepted)
+        .ok_or_else(|| {
             Error::new(Code::RequestRequired, format!("{address} is not an accepted contact")).next(
                 format!("run `messaging tau add {address}`, and wait until its owner accepts."),
             )
-        },
-    )
+        })
 }
 
 fn known(view: &StoreReader<'_>, address: &Address) -> Result<Contact, Error> {

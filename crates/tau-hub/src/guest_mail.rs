@@ -5,7 +5,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::time::Ms;
 use messaging_store::StoreTx;
-use messaging_tau::{Address, Content, Sub, turn};
+use messaging_tau::{Address, Sub, TauPlaintext, turn};
 
 use crate::outbox::{self, Author};
 use crate::store::log::Place;
@@ -110,7 +110,7 @@ fn send(
                     letter.session, settings.name
                 );
             }
-            ((Place::first(id), Content::Message { text, sub }), Role::First, Counted::Threads)
+            ((Place::first(id), TauPlaintext::Message { text, sub }), Role::First, Counted::Threads)
         }
     };
 

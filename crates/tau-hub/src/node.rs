@@ -10,7 +10,7 @@ use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::files;
 use messaging_runtime::variables::variable;
 use messaging_store::{SqlStore, StoreError, StoreReader, StoreTx};
-use messaging_tau::{Address, Identity};
+use messaging_tau::{Address, TauIdentity};
 
 use crate::settings::Settings;
 use crate::spine::Spine;
@@ -107,9 +107,9 @@ impl Node {
     }
 
     /// Reads the keys, if there are any.
-    pub fn find_identity(&self) -> Result<Option<Identity>, Error> {
+    pub fn find_identity(&self) -> Result<Option<TauIdentity>, Error> {
         match &self.variables.identity {
-            Some(text) => Identity::from_variable(text).map(Some).map_err(|why| {
+            Some(text) => TauIdentity::from_variable(text).map(Some).map_err(|why| {
                 Error::invalid(
                     format!("TAU_NET_IDENTITY is invalid: {why}"),
                     "correct or unset it.",
@@ -143,7 +143,7 @@ impl Node {
             if self.find_identity()?.is_some() {
                 return Ok(false);
             }
-            let identity = imported.unwrap_or_else(|| Identity::generate(&mut SystemRandom));
+            let identity = imported.unwrap_or_else(|| TauIdentity::generate(&mut SystemRandom));
             self.replace(IDENTITY, identity.to_file().as_bytes()).map(|()| true)
         })
     }
@@ -212,7 +212,7 @@ impl Node {
     }
 
     /// Returns the keys and the address, without which nothing can be sent or received.
-    pub(crate) fn own(&self) -> Result<(Identity, Address), Error> {
+    pub(crate) fn own(&self) -> Result<(TauIdentity, Address), Error> {
         self.find_identity()?.zip(self.find_address()?).ok_or_else(Self::not_set_up)
     }
 
@@ -271,12 +271,12 @@ fn unreadable(path: &Path, why: &std::io::Error) -> Error {
     Error::invalid(format!("cannot read {}: {why}", path.display()), "check the path.")
 }
 
-fn read_identity(path: &Path) -> Result<Identity, Error> {
+fn read_identity(path: &Path) -> Result<TauIdentity, Error> {
     parse_identity(&read_small(path).map_err(|why| unreadable(path, &why))?, path)
 }
 
-fn parse_identity(bytes: &[u8], path: &Path) -> Result<Identity, Error> {
-    Identity::from_file(input::text(bytes).unwrap_or_default().as_bytes()).map_err(|why| {
+fn parse_identity(bytes: &[u8], path: &Path) -> Result<TauIdentity, Error> {
+    TauIdentity::from_file(input::text(bytes).unwrap_or_default().as_bytes()).map_err(|why| {
         Error::invalid(
             format!("{} is not a tau identity: {why}", path.display()),
             "use the identity.json that tau or `messaging tau init` wrote.",

@@ -16,7 +16,8 @@ use messaging_runtime::clock::wall;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_store::StoreTx;
 use messaging_tau::{
-    Address, Content, ENVELOPE_BYTES, Header, Id, Identity, SealedBox, TEXT_CHARS,
+    Address, ENVELOPE_BYTES, Id, TEXT_CHARS, TauEnvelopeHeader, TauIdentity, TauPlaintext,
+    TauSealedBox,
 };
 use serde_json::{Value, json};
 
@@ -58,7 +59,7 @@ pub(crate) fn queue(
     node: &Node,
     tx: &mut StoreTx<'_>,
     contact: &Contact,
-    (place, content): (Place, Content),
+    (place, content): (Place, TauPlaintext),
     author: Author,
     now: Ms,
 ) -> Result<Entry, Error> {
@@ -230,9 +231,9 @@ fn settle(
 }
 
 /// Seals an envelope again with the current time, and posts it.
-async fn post(node: &Node, identity: &Identity, from: &Address, outgoing: &Outgoing) -> Tried {
+async fn post(node: &Node, identity: &TauIdentity, from: &Address, outgoing: &Outgoing) -> Tried {
     let Outgoing { address, place, content, .. } = outgoing;
-    let header = Header {
+    let header = TauEnvelopeHeader {
         id: place.id.clone(),
         kind: content.kind(),
         from: from.clone(),
@@ -247,7 +248,7 @@ async fn post(node: &Node, identity: &Identity, from: &Address, outgoing: &Outgo
         Tried::Refused(Error::new(Code::UnknownAddress, format!("{address} cannot be used: {why}")))
     };
     let plaintext = json!(content).to_string();
-    let Ok(sealed) = SealedBox::seal(
+    let Ok(sealed) = TauSealedBox::seal(
         plaintext.as_bytes(),
         header.binding(),
         &outgoing.box_key,
@@ -295,8 +296,8 @@ async fn post(node: &Node, identity: &Identity, from: &Address, outgoing: &Outgo
 
 #[cfg(test)]
 mod tests {
-    use messaging_tau::Key;
-    use messaging_tau::contact::State;
+    use messaging_tau::TauPublicKey;
+    use messaging_tau::contact::TauContactState;
 
     use super::*;
     use crate::store::work::Mail;
@@ -307,11 +308,11 @@ mod tests {
         let node = Node::create(home.path(), crate::Variables::default()).unwrap();
         let address = Address::parse("bob.example").unwrap();
         let contact = Contact {
-            box_key: Some(Key([9; 32])),
-            ..Contact::new(&address, State::Accepted, Ms(0))
+            box_key: Some(TauPublicKey([9; 32])),
+            ..Contact::new(&address, TauContactState::Accepted, Ms(0))
         };
         let message = |text: String| {
-            (Place::first(Id::derived(&[&text])), Content::Message { text, sub: None })
+            (Place::first(Id::derived(&[&text])), TauPlaintext::Message { text, sub: None })
         };
         let queue = |text| {
             node.write(|tx| queue(&node, tx, &contact, message(text), Author::Hub(None), Ms(0)))

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use messaging_core::code::Code;
 use messaging_egress::{EgressRequest, EgressResponse, HttpRequestError, WAIT};
-use messaging_tau::{Address, CARD_BYTES, CARD_PATH, Card, INBOX_PATH};
+use messaging_tau::{Address, CARD_BYTES, CARD_PATH, INBOX_PATH, TauCard};
 use serde_json::Value;
 
 use crate::{Error, Node};
@@ -14,7 +14,7 @@ const CARD_TIME: Duration = Duration::from_secs(5);
 /// Fetches a card that has both keys.
 ///
 /// Errors: `unknown_address`, with the reason.
-pub async fn card(node: &Node, address: &Address) -> Result<Card, Error> {
+pub async fn card(node: &Node, address: &Address) -> Result<TauCard, Error> {
     let fetch = async {
         let reply = ask(node, address, CARD_PATH, None, CARD_TIME)
             .await
@@ -22,7 +22,7 @@ pub async fn card(node: &Node, address: &Address) -> Result<Card, Error> {
         if reply.status != 200 {
             return Err(format!("its host answered with status {}", reply.status));
         }
-        let card = Card::parse(&reply.body, address).map_err(|why| why.to_string())?;
+        let card = TauCard::parse(&reply.body, address).map_err(|why| why.to_string())?;
         card.box_key.and(Some(card)).ok_or_else(|| "the card has no valid box_key".to_owned())
     };
     fetch.await.map_err(|why| {

@@ -12,7 +12,7 @@ use messaging_runtime::lock::FileLockGuard;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::StopSignal;
 use messaging_runtime::{fatal, files};
-use messaging_tau::Identity;
+use messaging_tau::TauIdentity;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
@@ -40,7 +40,7 @@ pub struct Options {
 /// What the loops share.
 pub(crate) struct Hub {
     pub(crate) node: Node,
-    pub(crate) identity: Identity,
+    pub(crate) identity: TauIdentity,
     pub(crate) home: PathBuf,
     pub(crate) place: Place,
     pub(crate) mailbox: Box<dyn Fn() -> Result<Register, Error>>,

@@ -6,9 +6,9 @@ use messaging_core::time::Ms;
 use messaging_runtime::clock::wall;
 use messaging_runtime::log::LogSeverity;
 use messaging_store::{StoreReader, StoreTx};
-use messaging_tau::contact::{self, State};
+use messaging_tau::contact::{self, TauContactState};
 use messaging_tau::turn::clean_name;
-use messaging_tau::{Address, Card, Content, Envelope, Id};
+use messaging_tau::{Address, Id, TauCard, TauEnvelope, TauPlaintext};
 use serde_json::Value;
 
 use crate::outbox::{self, Author};
@@ -29,7 +29,7 @@ pub(crate) type Outcome = Result<(), &'static str>;
 
 /// Handles one envelope. Errors: a local fault; the envelope must then be fetched again.
 pub(crate) async fn receive(node: &Node, wire: &Value) -> Result<Outcome, Error> {
-    let Ok(envelope) = Envelope::parse(wire) else { return Ok(Err("malformed")) };
+    let Ok(envelope) = TauEnvelope::parse(wire) else { return Ok(Err("malformed")) };
     let from = &envelope.header.from;
     let kind = envelope.header.kind;
     let state = contacts::get(&node.view(), from)?.map(|contact| contact.state);
@@ -41,7 +41,7 @@ pub(crate) async fn receive(node: &Node, wire: &Value) -> Result<Outcome, Error>
     }
     // Fetching a stranger's card may take seconds, so queue the request instead of delaying
     // contacts' envelopes.
-    if matches!(state, None | Some(State::PendingIn)) {
+    if matches!(state, None | Some(TauContactState::PendingIn)) {
         if work::count::<Unchecked>(&node.view())? >= REQUESTS {
             return Ok(Err("too_many_requests"));
         }
@@ -56,7 +56,7 @@ pub(crate) async fn check_requests(hub: &Hub) {
     let node = &hub.node;
     let check = async |seq, request: Unchecked| {
         let state = contacts::get(&node.view(), &request.from)?.map(|contact| contact.state);
-        let outcome = match Envelope::parse(&request.envelope) {
+        let outcome = match TauEnvelope::parse(&request.envelope) {
             Ok(envelope) => verify(node, &envelope, state).await?,
             Err(_) => Err("malformed"),
         };
@@ -69,10 +69,14 @@ pub(crate) async fn check_requests(hub: &Hub) {
 }
 
 /// Checks an envelope against its sender's pinned keys, or else against their card.
-async fn verify(node: &Node, envelope: &Envelope, state: Option<State>) -> Result<Outcome, Error> {
+async fn verify(
+    node: &Node,
+    envelope: &TauEnvelope,
+    state: Option<TauContactState>,
+) -> Result<Outcome, Error> {
     let from = &envelope.header.from;
     let card = match state {
-        Some(State::Accepted) => None,
+        Some(TauContactState::Accepted) => None,
         _ => match peers::card(node, from).await {
             Ok(card) => Some(card),
             Err(_) => return Ok(Err("no_card")),
@@ -86,8 +90,8 @@ async fn verify(node: &Node, envelope: &Envelope, state: Option<State>) -> Resul
 fn record(
     node: &Node,
     tx: &mut StoreTx<'_>,
-    envelope: &Envelope,
-    card: Option<Card>,
+    envelope: &TauEnvelope,
+    card: Option<TauCard>,
     now: Ms,
 ) -> Result<Outcome, Error> {
     let header = &envelope.header;
@@ -139,20 +143,20 @@ fn record(
         log::set_stage(tx, &header.from, answered, Stage::Replied)?;
     }
 
-    let (Content::Request { name, .. } | Content::Accept { name }) = &content else {
+    let (TauPlaintext::Request { name, .. } | TauPlaintext::Accept { name }) = &content else {
         return route(tx, &settings, Turn { message: entry, seq }, &place, now).map(Ok);
     };
     if step.accepts {
         let answer = (
             Place::first(Id::derived(&["accept", header.from.as_str(), header.id.as_str()])),
-            Content::Accept { name: settings.name },
+            TauPlaintext::Accept { name: settings.name },
         );
         outbox::queue(node, tx, &contact, answer, Author::Hub(None), now)?;
     }
-    if before != Some(State::Accepted) {
+    if before != Some(TauContactState::Accepted) {
         contact.state = step.state;
         contact.name = PeerText::new(clean_name(name));
-        if matches!(content, Content::Request { .. }) {
+        if matches!(content, TauPlaintext::Request { .. }) {
             contact.note = entry.text;
         }
         let contact = contacts::put(tx, contact, now)?;

@@ -8,7 +8,7 @@ use messaging_egress::{
     EgressRequest, HttpRequestError, ProxySettings, TlsTrustStore, WAIT, connect,
 };
 use messaging_runtime::variables::variable;
-use messaging_tau::{Address, CARD_PATH, Card, ENVELOPE_BYTES, Identity, Key};
+use messaging_tau::{Address, CARD_PATH, ENVELOPE_BYTES, TauCard, TauIdentity, TauPublicKey};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
@@ -89,13 +89,13 @@ impl Spine {
     }
 
     /// Returns the signing key of the card that is published, if there is one.
-    pub async fn published_key(&self) -> Result<Option<Key>, Error> {
+    pub async fn published_key(&self) -> Result<Option<TauPublicKey>, Error> {
         let health = self.health().await?;
         if !health.card {
             return Ok(None);
         }
         let (card, _) = self.call("GET", CARD_PATH, None, WAIT).await?;
-        let card = Card::parse(card.to_string().as_bytes(), &health.address);
+        let card = TauCard::parse(card.to_string().as_bytes(), &health.address);
         card.map(|card| Some(card.sign_key)).map_err(|_| self.unavailable("its card is invalid"))
     }
 
@@ -104,7 +104,7 @@ impl Spine {
         &self,
         node: &Node,
         name: &str,
-        identity: &Identity,
+        identity: &TauIdentity,
     ) -> Result<Address, Error> {
         let address = self.health().await?.address;
         let card =

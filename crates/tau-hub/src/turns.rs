@@ -9,7 +9,7 @@ use messaging_runtime::clock::wall;
 use messaging_runtime::command::{self, CommandInvocation};
 use messaging_runtime::log::LogSeverity;
 use messaging_tau::Id;
-use messaging_tau::turn::{self, Frame};
+use messaging_tau::turn::{self, TauAutoReplyPrompt};
 
 use crate::outbox::{self, Author};
 use crate::program::Hub;
@@ -90,7 +90,7 @@ async fn run(
     let peer_sub = message.peer_sub.as_ref();
     let name = acts::find(node, address)?.name;
     let history = log::history(&node.view(), message, *seq)?;
-    let frame = Frame {
+    let frame = TauAutoReplyPrompt {
         name: name.as_untrusted(),
         address,
         own_sub,

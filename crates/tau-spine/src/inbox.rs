@@ -11,7 +11,9 @@ use messaging_core::time::Mono;
 use messaging_core::window::Windows;
 use messaging_egress::ClientAddress;
 use messaging_runtime::clock::SystemClock;
-use messaging_tau::{Address, CARD_BYTES, CARD_PATH, Card, ENVELOPE_BYTES, Envelope, Key};
+use messaging_tau::{
+    Address, CARD_BYTES, CARD_PATH, ENVELOPE_BYTES, TauCard, TauEnvelope, TauPublicKey,
+};
 use serde_json::json;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -42,7 +44,7 @@ pub(crate) struct Gate {
     by_ip: Counter,
     by_sender: Counter,
     /// Each sender's key, and when it has to be fetched again.
-    cards: Mutex<HashMap<Address, (Key, Mono)>>,
+    cards: Mutex<HashMap<Address, (TauPublicKey, Mono)>>,
     fetches: Semaphore,
     lanes: [Semaphore; LANES],
 }
@@ -96,7 +98,7 @@ pub(crate) async fn post(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request
     if !media_type.is_some_and(|name| name.trim().eq_ignore_ascii_case("application/json")) {
         return Err(Error::Code(415, "unsupported_media_type"));
     }
-    let envelope = Envelope::parse(&http::json_body(request, ENVELOPE_BYTES).await?)
+    let envelope = TauEnvelope::parse(&http::json_body(request, ENVELOPE_BYTES).await?)
         .map_err(|wrong| Error::BadRequest(wrong.0))?;
 
     let header = &envelope.header;
@@ -165,7 +167,7 @@ async fn sender_key(
     sender: &Address,
     client: Option<ClientAddress>,
     now: Mono,
-) -> Option<Key> {
+) -> Option<TauPublicKey> {
     let cached =
         lock(&spine.gate.cards).get(sender).filter(|(_, until)| now < *until).map(|(key, _)| *key);
     if cached.is_some() {
@@ -183,7 +185,7 @@ async fn sender_key(
         request.ask_stranger(insecure && sender.is_local(), &spine.trust, FETCH_TIME).await.ok()
     };
     let reply = timeout(FETCH_TIME, fetch).await.ok()?.filter(|reply| reply.status == 200)?;
-    let key = Card::parse(&reply.body, sender).ok()?.sign_key;
+    let key = TauCard::parse(&reply.body, sender).ok()?.sign_key;
     let mut cards = lock(&spine.gate.cards);
     if cards.len() >= REMEMBERED {
         cards.retain(|_, (_, until)| now < *until);

@@ -1,7 +1,7 @@
 //! The rows of the mailbox: queued envelopes, the ids that were seen, and the tau's own card.
 
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
-use messaging_tau::Key;
+use messaging_tau::TauPublicKey;
 use serde::{Deserialize, Serialize};
 
 /// The maximum number of queued envelopes.
@@ -15,8 +15,8 @@ const DAY: i64 = 24 * HOUR;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Published {
     pub(crate) name: String,
-    pub(crate) sign_key: Key,
-    pub(crate) box_key: Key,
+    pub(crate) sign_key: TauPublicKey,
+    pub(crate) box_key: TauPublicKey,
 }
 
 /// The outcome for a verified envelope.

@@ -3,7 +3,7 @@
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use crate::{Address, Key, Malformed};
+use crate::{Address, TauFormatError, TauPublicKey};
 
 /// The URL path of a card, relative to a tau's address.
 pub const CARD_PATH: &str = "/.well-known/tau.json";
@@ -14,31 +14,31 @@ pub const NAME_CHARS: usize = 80;
 
 /// The fields of a card that we use. The card's `inbox` URL is ignored.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Card {
+pub struct TauCard {
     /// The display name, which the card's owner chose.
     pub name: String,
     /// The key that verifies the tau's envelopes.
-    pub sign_key: Key,
+    pub sign_key: TauPublicKey,
     /// The key to seal to. A spine does not need it.
-    pub box_key: Option<Key>,
+    pub box_key: Option<TauPublicKey>,
 }
 
-impl Card {
+impl TauCard {
     /// Reads the card that was fetched from `address`.
-    pub fn parse(body: &[u8], address: &Address) -> Result<Self, Malformed> {
+    pub fn parse(body: &[u8], address: &Address) -> Result<Self, TauFormatError> {
         let card: Value =
-            serde_json::from_slice(body).map_err(|_| Malformed("the card is not JSON"))?;
+            serde_json::from_slice(body).map_err(|_| TauFormatError("the card is not JSON"))?;
         if card["v"] != 1 {
-            return Err(Malformed("the card's version is not 1"));
+            return Err(TauFormatError("the card's version is not 1"));
         }
         if card["address"] != address.as_str() {
-            return Err(Malformed("the card names another address"));
+            return Err(TauFormatError("the card names another address"));
         }
         Ok(Self {
             name: card["name"].as_str().unwrap_or_default().to_owned(),
-            sign_key: Key::deserialize(&card["sign_key"])
-                .map_err(|_| Malformed("the card has no valid sign_key"))?,
-            box_key: Key::deserialize(&card["box_key"]).ok(),
+            sign_key: TauPublicKey::deserialize(&card["sign_key"])
+                .map_err(|_| TauFormatError("the card has no valid sign_key"))?,
+            box_key: TauPublicKey::deserialize(&card["box_key"]).ok(),
         })
     }
 }

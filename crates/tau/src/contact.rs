@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::Kind;
+use crate::TauEnvelopeKind;
 
 /// The contact state of another tau.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum State {
+pub enum TauContactState {
     /// They asked, and the owner has not answered.
     PendingIn,
     /// The owner asked, and they have not answered.
@@ -20,14 +20,14 @@ pub enum State {
 
 /// The effect of an envelope that is not dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Step {
+pub struct TauContactTransition {
     /// The contact's state afterwards.
-    pub state: State,
+    pub state: TauContactState,
     /// Whether to reply with a `contact_accept`.
     pub accepts: bool,
 }
 
-impl State {
+impl TauContactState {
     /// Returns the state's name.
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -40,17 +40,28 @@ impl State {
 }
 
 /// Returns the effect of an envelope from a sender in `state`. `None` drops it, before any card is fetched.
-pub const fn step(state: Option<State>, kind: Kind) -> Option<Step> {
+pub const fn step(
+    state: Option<TauContactState>,
+    kind: TauEnvelopeKind,
+) -> Option<TauContactTransition> {
     let (state, accepts) = match (kind, state) {
-        (Kind::ContactRequest, None | Some(State::PendingIn)) => (State::PendingIn, false),
-        (Kind::ContactRequest, Some(State::PendingOut | State::Accepted)) => {
-            (State::Accepted, true)
+        (TauEnvelopeKind::ContactRequest, None | Some(TauContactState::PendingIn)) => {
+            (TauContactState::PendingIn, false)
         }
-        (Kind::ContactAccept, Some(State::PendingOut | State::Accepted))
-        | (Kind::Message, Some(State::Accepted)) => (State::Accepted, false),
+        (
+            TauEnvelopeKind::ContactRequest,
+            Some(TauContactState::PendingOut | TauContactState::Accepted),
+        ) => (TauContactState::Accepted, true),
+        (
+            TauEnvelopeKind::ContactAccept,
+            Some(TauContactState::PendingOut | TauContactState::Accepted),
+        )
+        | (TauEnvelopeKind::Message, Some(TauContactState::Accepted)) => {
+            (TauContactState::Accepted, false)
+        }
         _ => return None,
     };
-    Some(Step { state, accepts })
+    Some(TauContactTransition { state, accepts })
 }
 
 #[cfg(test)]
@@ -59,14 +70,22 @@ mod tests {
 
     #[test]
     fn no_envelope_makes_a_contact_that_the_owner_did_not_want() {
-        for kind in [Kind::ContactRequest, Kind::ContactAccept, Kind::Message, Kind::Visit] {
-            assert_eq!(step(Some(State::Blocked), kind), None);
-            for state in [None, Some(State::PendingIn)] {
-                let waits = (kind == Kind::ContactRequest)
-                    .then_some(Step { state: State::PendingIn, accepts: false });
+        for kind in [
+            TauEnvelopeKind::ContactRequest,
+            TauEnvelopeKind::ContactAccept,
+            TauEnvelopeKind::Message,
+            TauEnvelopeKind::Visit,
+        ] {
+            assert_eq!(step(Some(TauContactState::Blocked), kind), None);
+            for state in [None, Some(TauContactState::PendingIn)] {
+                let waits =
+                    (kind == TauEnvelopeKind::ContactRequest).then_some(TauContactTransition {
+                        state: TauContactState::PendingIn,
+                        accepts: false,
+                    });
                 assert_eq!(step(state, kind), waits);
             }
         }
-        assert_eq!(step(Some(State::PendingOut), Kind::Message), None);
+        assert_eq!(step(Some(TauContactState::PendingOut), TauEnvelopeKind::Message), None);
     }
 }

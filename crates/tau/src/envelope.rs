@@ -6,7 +6,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::identity::SIGNED_PREFIX;
-use crate::{Address, Binding, Id, Identity, Key, Malformed, SealedBox, b64u};
+use crate::{
+    Address, Id, TauBoxAssociatedData, TauFormatError, TauIdentity, TauPublicKey, TauSealedBox,
+    b64u,
+};
 
 /// The URL path to which envelopes are posted, relative to a tau's address.
 pub const INBOX_PATH: &str = "/net/inbox";
@@ -16,7 +19,7 @@ pub const ENVELOPE_BYTES: usize = 65_536;
 /// What an envelope is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Kind {
+pub enum TauEnvelopeKind {
     /// Asks to become a contact.
     ContactRequest,
     /// Accepts a request.
@@ -29,11 +32,11 @@ pub enum Kind {
 
 /// The part of a payload that spines can read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Header {
+pub struct TauEnvelopeHeader {
     /// The id, unique for its sender.
     pub id: Id,
     /// The kind of content in the box.
-    pub kind: Kind,
+    pub kind: TauEnvelopeKind,
     /// The sender.
     pub from: Address,
     /// The recipient, as the sender wrote it.
@@ -51,17 +54,17 @@ pub struct Header {
 /// A well-formed envelope. Its contents are untrusted until [`verifies`](Self::verifies) returns
 /// true.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Envelope {
+pub struct TauEnvelope {
     /// The payload's unencrypted fields.
-    pub header: Header,
+    pub header: TauEnvelopeHeader,
     /// The payload's sealed content.
-    pub sealed: SealedBox,
+    pub sealed: TauSealedBox,
     payload: Vec<u8>,
     signature: Vec<u8>,
     wire: Value,
 }
 
-impl Kind {
+impl TauEnvelopeKind {
     /// Returns the name on the wire.
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -73,14 +76,19 @@ impl Kind {
     }
 }
 
-impl Header {
+impl TauEnvelopeHeader {
     /// Returns the fields to which the box is bound.
-    pub fn binding(&self) -> Binding<'_> {
-        Binding { id: self.id.as_str(), kind: self.kind, from: self.from.as_str(), to: &self.to }
+    pub fn binding(&self) -> TauBoxAssociatedData<'_> {
+        TauBoxAssociatedData {
+            id: self.id.as_str(),
+            kind: self.kind,
+            from: self.from.as_str(),
+            to: &self.to,
+        }
     }
 
     /// Signs the header with its box, and returns the body to post.
-    pub fn sign(&self, sealed: &SealedBox, identity: &Identity) -> Value {
+    pub fn sign(&self, sealed: &TauSealedBox, identity: &TauIdentity) -> Value {
         let mut payload = json!(self);
         payload["v"] = json!(1);
         payload["box"] = json!(sealed);
@@ -89,19 +97,19 @@ impl Header {
     }
 }
 
-impl Envelope {
+impl TauEnvelope {
     /// Checks the shape of `{"payload", "sig"}`, and of the payload in it.
-    pub fn parse(wire: &Value) -> Result<Self, Malformed> {
+    pub fn parse(wire: &Value) -> Result<Self, TauFormatError> {
         let bytes = |name: &str| wire[name].as_str().and_then(b64u::decode);
         let (payload, signature) = bytes("payload")
             .zip(bytes("sig"))
-            .ok_or(Malformed("payload and sig must be base64url strings"))?;
-        let fields: Value =
-            serde_json::from_slice(&payload).map_err(|_| Malformed("the payload is not JSON"))?;
+            .ok_or(TauFormatError("payload and sig must be base64url strings"))?;
+        let fields: Value = serde_json::from_slice(&payload)
+            .map_err(|_| TauFormatError("the payload is not JSON"))?;
         if fields["v"] != 1 {
-            return Err(Malformed("v must be 1"));
+            return Err(TauFormatError("v must be 1"));
         }
-        let header = Header {
+        let header = TauEnvelopeHeader {
             id: field(
                 &fields,
                 "id",
@@ -120,14 +128,14 @@ impl Envelope {
         let [Some(epk), Some(nonce), Some(ct)] =
             ["epk", "nonce", "ct"].map(|name| part(name).map(str::to_owned))
         else {
-            return Err(Malformed("box must have the base64url strings epk, nonce and ct"));
+            return Err(TauFormatError("box must have the base64url strings epk, nonce and ct"));
         };
         let wire = json!({"payload": wire["payload"], "sig": wire["sig"]});
-        Ok(Self { header, sealed: SealedBox { epk, nonce, ct }, payload, signature, wire })
+        Ok(Self { header, sealed: TauSealedBox { epk, nonce, ct }, payload, signature, wire })
     }
 
     /// Whether the signature is by `key`.
-    pub fn verifies(&self, key: &Key) -> bool {
+    pub fn verifies(&self, key: &TauPublicKey) -> bool {
         let pair =
             VerifyingKey::from_bytes(&key.0).ok().zip(Signature::from_slice(&self.signature).ok());
         pair.is_some_and(|(key, signature)| {
@@ -147,9 +155,9 @@ fn field<T: for<'de> Deserialize<'de>>(
     fields: &Value,
     name: &str,
     rule: &'static str,
-) -> Result<T, Malformed> {
+) -> Result<T, TauFormatError> {
     let value = fields.get(name).filter(|value| !value.is_object());
-    value.and_then(|value| T::deserialize(value).ok()).ok_or(Malformed(rule))
+    value.and_then(|value| T::deserialize(value).ok()).ok_or(TauFormatError(rule))
 }
 
 #[cfg(test)]
@@ -157,19 +165,19 @@ mod tests {
     use messaging_core::testing::SeededRandom;
 
     use super::*;
-    use crate::Content;
+    use crate::TauPlaintext;
 
     #[test]
     fn a_box_opens_only_for_its_recipient_in_its_own_signed_envelope() {
         let mut rng = SeededRandom::new(7);
-        let [alice, bob] = [(); 2].map(|()| Identity::generate(&mut rng));
+        let [alice, bob] = [(); 2].map(|()| TauIdentity::generate(&mut rng));
         let id = Id::random(&mut rng);
         let from = Address::parse("alice.example").unwrap();
 
-        let header = Header {
+        let header = TauEnvelopeHeader {
             thread: id.to_string(),
             id,
-            kind: Kind::Message,
+            kind: TauEnvelopeKind::Message,
             from,
             to: "bob.example".into(),
             ts: 1,
@@ -178,23 +186,23 @@ mod tests {
         };
 
         let sealed =
-            SealedBox::seal(br#"{"text":"hi"}"#, header.binding(), &bob.box_key(), &mut rng)
+            TauSealedBox::seal(br#"{"text":"hi"}"#, header.binding(), &bob.box_key(), &mut rng)
                 .unwrap();
-        let envelope = Envelope::parse(&header.sign(&sealed, &alice)).unwrap();
+        let envelope = TauEnvelope::parse(&header.sign(&sealed, &alice)).unwrap();
         assert_eq!(envelope.header, header);
         assert!(envelope.verifies(&alice.sign_key()) && !envelope.verifies(&bob.sign_key()));
 
         let bound = header.binding();
         assert_eq!(
             envelope.sealed.open(bound, &bob),
-            Some(Content::Message { text: "hi".into(), sub: None })
+            Some(TauPlaintext::Message { text: "hi".into(), sub: None })
         );
         assert_eq!(sealed.open(bound, &alice), None);
 
         for moved in [
-            Binding { id: "x", ..bound },
-            Binding { from: "x", ..bound },
-            Binding { to: "x", ..bound },
+            TauBoxAssociatedData { id: "x", ..bound },
+            TauBoxAssociatedData { from: "x", ..bound },
+            TauBoxAssociatedData { to: "x", ..bound },
         ] {
             assert_eq!(sealed.open(moved, &bob), None);
         }

@@ -10,7 +10,7 @@ use sha2::{Digest as _, Sha256};
 use x25519_dalek::{PublicKey, StaticSecret};
 use zeroize::Zeroizing;
 
-use crate::{Malformed, b64u};
+use crate::{TauFormatError, b64u};
 
 /// The prefix that is prepended to every payload before it is signed.
 pub(crate) const SIGNED_PREFIX: &[u8] = b"tau-net/1\n";
@@ -18,29 +18,29 @@ pub(crate) const SIGNED_PREFIX: &[u8] = b"tau-net/1\n";
 /// A public key of 32 bytes, in base64url on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub struct Key(pub [u8; 32]);
+pub struct TauPublicKey(pub [u8; 32]);
 
 /// The private keys: Ed25519 to sign, and X25519 to open boxes.
-pub struct Identity {
+pub struct TauIdentity {
     signing: SigningKey,
     pub(crate) opening: StaticSecret,
 }
 
-impl TryFrom<String> for Key {
-    type Error = Malformed;
+impl TryFrom<String> for TauPublicKey {
+    type Error = TauFormatError;
 
-    fn try_from(text: String) -> Result<Self, Malformed> {
-        b64u::decode_array(&text).map(Self).ok_or(Malformed("a key is 32 bytes in base64url"))
+    fn try_from(text: String) -> Result<Self, TauFormatError> {
+        b64u::decode_array(&text).map(Self).ok_or(TauFormatError("a key is 32 bytes in base64url"))
     }
 }
 
-impl From<Key> for String {
-    fn from(key: Key) -> Self {
+impl From<TauPublicKey> for String {
+    fn from(key: TauPublicKey) -> Self {
         b64u::encode(&key.0)
     }
 }
 
-impl Identity {
+impl TauIdentity {
     /// Generates new keys.
     pub fn generate(rng: &mut impl Random) -> Self {
         Self::from_seeds(&Zeroizing::new(random::bytes(rng)), &Zeroizing::new(random::bytes(rng)))
@@ -52,23 +52,24 @@ impl Identity {
     }
 
     /// Reads the JSON of `identity.json`.
-    pub fn from_file(text: &[u8]) -> Result<Self, Malformed> {
-        let file: Value = serde_json::from_slice(text).map_err(|_| Malformed("it is not JSON"))?;
+    pub fn from_file(text: &[u8]) -> Result<Self, TauFormatError> {
+        let file: Value =
+            serde_json::from_slice(text).map_err(|_| TauFormatError("it is not JSON"))?;
         if file["v"] != 1 {
-            return Err(Malformed("its version `v` is not 1"));
+            return Err(TauFormatError("its version `v` is not 1"));
         }
         let seed =
             |name: &str| file[name].as_str().and_then(b64u::decode_array).map(Zeroizing::new);
         let seeds = seed("sign_seed").zip(seed("box_seed"));
-        let (sign, open) =
-            seeds.ok_or(Malformed("sign_seed and box_seed must each be 32 bytes in base64url"))?;
+        let (sign, open) = seeds
+            .ok_or(TauFormatError("sign_seed and box_seed must each be 32 bytes in base64url"))?;
         Ok(Self::from_seeds(&sign, &open))
     }
 
     /// Reads `TAU_NET_IDENTITY`: the same JSON in base64url.
-    pub fn from_variable(text: &str) -> Result<Self, Malformed> {
+    pub fn from_variable(text: &str) -> Result<Self, TauFormatError> {
         Self::from_file(&Zeroizing::new(
-            b64u::decode(text).ok_or(Malformed("it is not base64url"))?,
+            b64u::decode(text).ok_or(TauFormatError("it is not base64url"))?,
         ))
     }
 
@@ -80,13 +81,13 @@ impl Identity {
     }
 
     /// Returns the public key that verifies signatures.
-    pub fn sign_key(&self) -> Key {
-        Key(self.signing.verifying_key().to_bytes())
+    pub fn sign_key(&self) -> TauPublicKey {
+        TauPublicKey(self.signing.verifying_key().to_bytes())
     }
 
     /// Returns the public key that boxes are sealed to.
-    pub fn box_key(&self) -> Key {
-        Key(PublicKey::from(&self.opening).to_bytes())
+    pub fn box_key(&self) -> TauPublicKey {
+        TauPublicKey(PublicKey::from(&self.opening).to_bytes())
     }
 
     /// Signs a payload's bytes.
@@ -103,7 +104,7 @@ impl Identity {
     }
 }
 
-impl fmt::Debug for Identity {
+impl fmt::Debug for TauIdentity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Identity")
     }

@@ -5,8 +5,8 @@
 //! In tau, an agent (called a tau) has a host name as its address. A *spine* is the public mailbox
 //! at that host, and a *hub* holds the keys. `docs/users/tau.md` describes both.
 //!
-//! [`Address`], [`Id`] and [`Sub`] are the names. [`Identity`] and [`Card`] are a tau's private and
-//! public keys. An [`Envelope`] is a signed [`Header`] with a [`SealedBox`] of [`Content`].
+//! [`Address`], [`Id`] and [`Sub`] are the names. [`TauIdentity`] and [`TauCard`] are a tau's private and
+//! public keys. An [`TauEnvelope`] is a signed [`TauEnvelopeHeader`] with a [`TauSealedBox`] of [`TauPlaintext`].
 //! [`contact`] defines how contacts change, and [`turn`] builds the prompt of an automatic reply.
 #![forbid(unsafe_code)]
 
@@ -19,20 +19,22 @@ mod names;
 mod sealed;
 pub mod turn;
 
-pub use card::{CARD_BYTES, CARD_PATH, Card, NAME_CHARS};
-pub use envelope::{ENVELOPE_BYTES, Envelope, Header, INBOX_PATH, Kind};
-pub use identity::{Identity, Key};
+pub use card::{CARD_BYTES, CARD_PATH, NAME_CHARS, TauCard};
+pub use envelope::{ENVELOPE_BYTES, INBOX_PATH, TauEnvelope, TauEnvelopeHeader, TauEnvelopeKind};
+pub use identity::{TauIdentity, TauPublicKey};
 pub use names::{Address, Id, Sub};
-pub use sealed::{Binding, Content, SealedBox, TEXT_CHARS, UnusableKey};
+pub use sealed::{
+    TEXT_CHARS, TauBoxAssociatedData, TauPlaintext, TauSealedBox, UnusableTauKeyError,
+};
 
 /// Input that does not have the protocol's shape. The text names the rule, and never quotes the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Malformed(pub &'static str);
+pub struct TauFormatError(pub &'static str);
 
-impl std::fmt::Display for Malformed {
+impl std::fmt::Display for TauFormatError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(self.0)
     }
 }
 
-impl std::error::Error for Malformed {}
+impl std::error::Error for TauFormatError {}

@@ -4,7 +4,7 @@ use messaging_core::random::{self, Random};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use crate::{Malformed, b64u};
+use crate::{TauFormatError, b64u};
 
 macro_rules! name {
     ($(#[$doc:meta])* $name:ident, $is_valid:ident, $rule:literal) => {
@@ -15,7 +15,7 @@ macro_rules! name {
 
         impl $name {
             /// Reads the exact text.
-            pub fn parse(text: &str) -> Result<Self, Malformed> {
+            pub fn parse(text: &str) -> Result<Self, TauFormatError> {
                 text.to_owned().try_into()
             }
 
@@ -26,10 +26,10 @@ macro_rules! name {
         }
 
         impl TryFrom<String> for $name {
-            type Error = Malformed;
+            type Error = TauFormatError;
 
-            fn try_from(text: String) -> Result<Self, Malformed> {
-                if $is_valid(&text) { Ok(Self(text)) } else { Err(Malformed($rule)) }
+            fn try_from(text: String) -> Result<Self, TauFormatError> {
+                if $is_valid(&text) { Ok(Self(text)) } else { Err(TauFormatError($rule)) }
             }
         }
 
@@ -61,7 +61,7 @@ const AUTHORITY_BYTES: usize = 260;
 
 impl Address {
     /// Reads an address as people type or paste it: in any case, in quotes, or as the URL of its spine or card.
-    pub fn typed(text: &str) -> Result<Self, Malformed> {
+    pub fn typed(text: &str) -> Result<Self, TauFormatError> {
         let text = messaging_core::input::value(text).to_ascii_lowercase();
         let bare = ["https://", "http://"]
             .iter()

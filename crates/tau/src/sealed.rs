@@ -10,14 +10,14 @@ use sha2::Sha256;
 use x25519_dalek::{PublicKey, SharedSecret, StaticSecret};
 use zeroize::Zeroizing;
 
-use crate::{Identity, Key, Kind, Sub, b64u};
+use crate::{Sub, TauEnvelopeKind, TauIdentity, TauPublicKey, b64u};
 
 /// The longest text of a message, in code points.
 pub const TEXT_CHARS: usize = 8_000;
 
 /// Sealed content. Its members are base64url.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SealedBox {
+pub struct TauSealedBox {
     /// The sender's ephemeral public key.
     pub epk: String,
     /// The nonce.
@@ -28,11 +28,11 @@ pub struct SealedBox {
 
 /// The header fields that a box is bound to, so that it cannot be moved to another envelope.
 #[derive(Clone, Copy, Debug, Deserialize)]
-pub struct Binding<'a> {
+pub struct TauBoxAssociatedData<'a> {
     /// The envelope's id.
     pub id: &'a str,
     /// Its kind.
-    pub kind: Kind,
+    pub kind: TauEnvelopeKind,
     /// Its sender.
     pub from: &'a str,
     /// Its recipient.
@@ -42,7 +42,7 @@ pub struct Binding<'a> {
 /// The plaintext of a box. The sender controls its names and texts.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
-pub enum Content {
+pub enum TauPlaintext {
     /// A contact request.
     Request {
         /// The sender's display name.
@@ -67,15 +67,15 @@ pub enum Content {
 
 /// The recipient's key is a small-order point, so the shared secret would be all zeros.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct UnusableKey;
+pub struct UnusableTauKeyError;
 
-impl Content {
+impl TauPlaintext {
     /// Returns the kind of envelope that carries it.
-    pub const fn kind(&self) -> Kind {
+    pub const fn kind(&self) -> TauEnvelopeKind {
         match self {
-            Self::Request { .. } => Kind::ContactRequest,
-            Self::Accept { .. } => Kind::ContactAccept,
-            Self::Message { .. } => Kind::Message,
+            Self::Request { .. } => TauEnvelopeKind::ContactRequest,
+            Self::Accept { .. } => TauEnvelopeKind::ContactAccept,
+            Self::Message { .. } => TauEnvelopeKind::Message,
         }
     }
 
@@ -96,57 +96,64 @@ impl Content {
     }
 
     /// Reads the members defined for `kind`, and ignores the others.
-    fn parse(kind: Kind, plaintext: &[u8]) -> Option<Self> {
+    fn parse(kind: TauEnvelopeKind, plaintext: &[u8]) -> Option<Self> {
         let members: Value = serde_json::from_slice(plaintext).ok()?;
         let string = |name: &str| members[name].as_str().map(str::to_owned);
         let text = || string("text").filter(|text| text.chars().count() <= TEXT_CHARS);
         match kind {
-            Kind::ContactRequest => Some(Self::Request { name: string("name")?, text: text()? }),
-            Kind::ContactAccept => Some(Self::Accept { name: string("name")? }),
-            Kind::Message => Some(Self::Message {
+            TauEnvelopeKind::ContactRequest => {
+                Some(Self::Request { name: string("name")?, text: text()? })
+            }
+            TauEnvelopeKind::ContactAccept => Some(Self::Accept { name: string("name")? }),
+            TauEnvelopeKind::Message => Some(Self::Message {
                 text: text()?,
                 sub: Option::deserialize(&members["sub"]).ok()?,
             }),
-            Kind::Visit => None,
+            TauEnvelopeKind::Visit => None,
         }
     }
 }
 
-impl std::fmt::Debug for Content {
+impl std::fmt::Debug for TauPlaintext {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Content({})", self.kind().as_str())
     }
 }
 
-impl SealedBox {
+impl TauSealedBox {
     /// Seals a plaintext to a box key. It draws 32 bytes for the ephemeral key, then 12 for the nonce.
     pub fn seal(
         plaintext: &[u8],
-        binding: Binding<'_>,
-        to: &Key,
+        binding: TauBoxAssociatedData<'_>,
+        to: &TauPublicKey,
         rng: &mut impl Random,
-    ) -> Result<Self, UnusableKey> {
+    ) -> Result<Self, UnusableTauKeyError> {
         let secret = StaticSecret::from(random::bytes::<32>(rng));
         let epk = PublicKey::from(&secret).to_bytes();
         let nonce = random::bytes::<12>(rng);
-        let cipher = cipher(&secret.diffie_hellman(&to.0.into()), &epk, to).ok_or(UnusableKey)?;
+        let cipher =
+            cipher(&secret.diffie_hellman(&to.0.into()), &epk, to).ok_or(UnusableTauKeyError)?;
         let payload = Payload { msg: plaintext, aad: &binding.bytes() };
-        let ct = cipher.encrypt(&nonce.into(), payload).map_err(|_| UnusableKey)?;
+        let ct = cipher.encrypt(&nonce.into(), payload).map_err(|_| UnusableTauKeyError)?;
         Ok(Self { epk: b64u::encode(&epk), nonce: b64u::encode(&nonce), ct: b64u::encode(&ct) })
     }
 
     /// Opens the box. `None` if it is not for this identity and binding, or its content is malformed.
-    pub fn open(&self, binding: Binding<'_>, identity: &Identity) -> Option<Content> {
+    pub fn open(
+        &self,
+        binding: TauBoxAssociatedData<'_>,
+        identity: &TauIdentity,
+    ) -> Option<TauPlaintext> {
         let epk = b64u::decode_array::<32>(&self.epk)?;
         let nonce = b64u::decode_array::<12>(&self.nonce)?;
         let cipher =
             cipher(&identity.opening.diffie_hellman(&epk.into()), &epk, &identity.box_key())?;
         let payload = Payload { msg: &b64u::decode(&self.ct)?, aad: &binding.bytes() };
-        Content::parse(binding.kind, &cipher.decrypt(&nonce.into(), payload).ok()?)
+        TauPlaintext::parse(binding.kind, &cipher.decrypt(&nonce.into(), payload).ok()?)
     }
 }
 
-impl Binding<'_> {
+impl TauBoxAssociatedData<'_> {
     fn bytes(self) -> Vec<u8> {
         format!("tau-net/1|{}|{}|{}|{}", self.id, self.kind.as_str(), self.from, self.to)
             .into_bytes()
@@ -154,7 +161,11 @@ impl Binding<'_> {
 }
 
 /// Derives the box's cipher. `None` for an all-zero shared secret.
-fn cipher(shared: &SharedSecret, epk: &[u8; 32], recipient: &Key) -> Option<ChaCha20Poly1305> {
+fn cipher(
+    shared: &SharedSecret,
+    epk: &[u8; 32],
+    recipient: &TauPublicKey,
+) -> Option<ChaCha20Poly1305> {
     let mut key = Zeroizing::new([0; 32]);
     let salt = [*epk, recipient.0].concat();
     Hkdf::<Sha256>::new(Some(&salt), shared.as_bytes()).expand(b"tau-net/1 box", &mut *key).ok()?;

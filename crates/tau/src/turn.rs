@@ -18,7 +18,7 @@ with exactly [no reply] and nothing else."###;
 
 /// The parts of a prompt.
 #[derive(Clone, Copy, Debug)]
-pub struct Frame<'a> {
+pub struct TauAutoReplyPrompt<'a> {
     /// The contact's display name.
     pub name: &'a str,
     /// The contact's address.
@@ -33,7 +33,7 @@ pub struct Frame<'a> {
     pub text: &'a str,
 }
 
-impl Frame<'_> {
+impl TauAutoReplyPrompt<'_> {
     /// Returns the prompt. The `<<<` and `>>>` markers are neutralized in all untrusted text.
     pub fn render(&self) -> String {
         let audience =

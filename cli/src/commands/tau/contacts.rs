@@ -2,7 +2,7 @@
 
 use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
-use messaging_tau::contact::State;
+use messaging_tau::contact::TauContactState;
 use messaging_tau_hub::{Contact, Entry, acts, outbox};
 use serde_json::json;
 
@@ -52,7 +52,7 @@ impl TauAddressArgs {
     pub(super) async fn accept(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let node = open(context)?;
         let address = address(&self.address)?;
-        if acts::find(&node, &address)?.state == State::PendingIn
+        if acts::find(&node, &address)?.state == TauContactState::PendingIn
             && !context.confirm(&acts::accept_sentence(&address)).await?
         {
             return Ok(CliOutput::declined());
@@ -132,7 +132,9 @@ pub(super) fn list(context: &CliContext) -> Result<CliOutput, CliError> {
 fn sent(contact: &Contact, entry: &Entry) -> CliOutput {
     let Contact { address, session, .. } = contact;
     let text = match contact.state {
-        State::Accepted => format!("{address} is your contact, and me/{session} in your mail\n"),
+        TauContactState::Accepted => {
+            format!("{address} is your contact, and me/{session} in your mail\n")
+        }
         _ => format!("asked {address}; `messaging tau contacts` shows when it has accepted\n"),
     };
     let report = CliOutput::of(contact, text);

@@ -1,6 +1,6 @@
 //! Checks the parsers of the sister protocols: SCP's request lines, and tau's envelopes.
 
-use messaging_tau::{Envelope, Identity, b64u};
+use messaging_tau::{TauEnvelope, TauIdentity, b64u};
 use serde_json::{Value, json};
 
 /// A refused line must get one line of JSON-RPC, with the request's id and a code of SCP.
@@ -25,18 +25,18 @@ pub(super) fn scp_line(line: &[u8]) -> bool {
 
 /// The input is a payload, which is signed here so that the fuzzer gets past the outer layer. It is also tried as that layer.
 pub(super) fn tau_envelope(payload: &[u8]) -> bool {
-    let signer = Identity::from_seeds(&[1; 32], &[2; 32]);
+    let signer = TauIdentity::from_seeds(&[1; 32], &[2; 32]);
     if let Ok(wire) = serde_json::from_slice(payload)
-        && let Ok(forged) = Envelope::parse(&wire)
+        && let Ok(forged) = TauEnvelope::parse(&wire)
     {
         assert!(!forged.verifies(&signer.sign_key()));
     }
     let wire =
         json!({"payload": b64u::encode(payload), "sig": b64u::encode(&signer.sign(payload))});
-    let Ok(envelope) = Envelope::parse(&wire) else { return false };
+    let Ok(envelope) = TauEnvelope::parse(&wire) else { return false };
     assert!(envelope.verifies(&signer.sign_key()));
     assert_eq!(envelope.sealed.open(envelope.header.binding(), &signer), None);
-    let again = Envelope::parse(&envelope.header.sign(&envelope.sealed, &signer)).unwrap();
+    let again = TauEnvelope::parse(&envelope.header.sign(&envelope.sealed, &signer)).unwrap();
     assert_eq!((again.header, again.sealed), (envelope.header, envelope.sealed));
     true
 }

@@ -344,7 +344,7 @@ fn a_contact_is_heard_while_a_strangers_card_hangs_and_the_manuals_reply_works()
         stream.read_to_end(&mut Vec::new()).map(drop)
     })
     .unwrap();
-    let request = messaging_tau::Content::Request { name: "Eve".into(), text: String::new() };
+    let request = messaging_tau::TauPlaintext::Request { name: "Eve".into(), text: String::new() };
     for _ in 0..20 {
         let envelope =
             stranger.envelope((&bob.address, &stranger.identity.box_key()), &request, |_| {});

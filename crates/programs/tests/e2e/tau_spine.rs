@@ -3,7 +3,7 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
 
-use messaging_tau::{Address, Content, Header, Identity};
+use messaging_tau::{Address, TauEnvelopeHeader, TauIdentity, TauPlaintext};
 use messaging_testkit::programs::{Response, Spine, TauPeer};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -20,8 +20,8 @@ fn start(variables: &[(&'static str, &str)]) -> (Spine, TempDir) {
     (Spine::start(executable(), &folder.path().join("spine.db"), variables).unwrap(), folder)
 }
 
-fn envelope(spine: &Spine, peer: &TauPeer, change: impl FnOnce(&mut Header)) -> Value {
-    let content = Content::Message { text: "hi".into(), sub: None };
+fn envelope(spine: &Spine, peer: &TauPeer, change: impl FnOnce(&mut TauEnvelopeHeader)) -> Value {
+    let content = TauPlaintext::Message { text: "hi".into(), sub: None };
     peer.envelope((&spine.address(), &peer.identity.box_key()), &content, change).unwrap()
 }
 
@@ -54,7 +54,7 @@ fn an_envelope_with_several_faults_gets_the_answer_for_the_first() {
     let cardless =
         TauPeer::serving(|_, stream| write!(stream, "HTTP/1.1 404 Not Found\r\n\r\n")).unwrap();
     let good = envelope(&spine, &peer, |_| {});
-    peer.identity = Identity::from_seeds(&[1; 32], &[2; 32]);
+    peer.identity = TauIdentity::from_seeds(&[1; 32], &[2; 32]);
     let forged = envelope(&spine, &peer, |_| {});
     let unknown = envelope(&spine, &cardless, |_| {});
     for (envelope, answer) in [

@@ -1,7 +1,7 @@
 //! The rules by which the hub records or drops an envelope.
 
 use messaging_runtime::entropy::SystemRandom;
-use messaging_tau::{Header, Identity, SealedBox};
+use messaging_tau::{TauEnvelopeHeader, TauIdentity, TauSealedBox};
 use serde_json::json;
 
 use super::*;
@@ -15,16 +15,16 @@ fn bob() -> Address {
     Address::parse("bob.example").unwrap()
 }
 
-fn identity(seed: u8) -> Identity {
-    Identity::from_seeds(&[seed; 32], &[seed; 32])
+fn identity(seed: u8) -> TauIdentity {
+    TauIdentity::from_seeds(&[seed; 32], &[seed; 32])
 }
 
-fn card(owner: &Identity) -> Option<Card> {
-    Some(Card { name: "Bob".into(), sign_key: owner.sign_key(), box_key: Some(owner.box_key()) })
+fn card(owner: &TauIdentity) -> Option<TauCard> {
+    Some(TauCard { name: "Bob".into(), sign_key: owner.sign_key(), box_key: Some(owner.box_key()) })
 }
 
-fn message(text: &str) -> Content {
-    Content::Message { text: text.into(), sub: None }
+fn message(text: &str) -> TauPlaintext {
+    TauPlaintext::Message { text: text.into(), sub: None }
 }
 
 impl Fixture {
@@ -38,7 +38,7 @@ impl Fixture {
     }
 
     /// Makes Bob a contact with the keys of `identity(1)`.
-    fn with_bob(state: State) -> Self {
+    fn with_bob(state: TauContactState) -> Self {
         let fixture = Self::new();
         let contact = Contact {
             sign_key: Some(identity(1).sign_key()),
@@ -50,21 +50,26 @@ impl Fixture {
     }
 
     /// Records an envelope that claims to be from Bob. Its ID is derived from its content.
-    fn record(&self, signer: &Identity, content: &Content, card: Option<Card>) -> Outcome {
+    fn record(
+        &self,
+        signer: &TauIdentity,
+        content: &TauPlaintext,
+        card: Option<TauCard>,
+    ) -> Outcome {
         self.record_at(1, signer, content, card)
     }
 
     fn record_at(
         &self,
         ts: i64,
-        signer: &Identity,
-        content: &Content,
-        card: Option<Card>,
+        signer: &TauIdentity,
+        content: &TauPlaintext,
+        card: Option<TauCard>,
     ) -> Outcome {
         let (own, address) = self.node.own().unwrap();
         let plaintext = json!(content).to_string();
         let id = Id::derived(&[&plaintext]);
-        let header = Header {
+        let header = TauEnvelopeHeader {
             thread: id.to_string(),
             id,
             kind: content.kind(),
@@ -74,18 +79,18 @@ impl Fixture {
             reply_to: None,
             hops: 0,
         };
-        let sealed = SealedBox::seal(
+        let sealed = TauSealedBox::seal(
             plaintext.as_bytes(),
             header.binding(),
             &own.box_key(),
             &mut SystemRandom,
         );
-        let envelope = Envelope::parse(&header.sign(&sealed.unwrap(), signer)).unwrap();
+        let envelope = TauEnvelope::parse(&header.sign(&sealed.unwrap(), signer)).unwrap();
         self.node.write(|tx| record(&self.node, tx, &envelope, card, Ms(0))).unwrap()
     }
 
     /// Marks one envelope as handled for each of these times.
-    fn flood(&self, from: &str, state: State, times: impl Iterator<Item = i64>) {
+    fn flood(&self, from: &str, state: TauContactState, times: impl Iterator<Item = i64>) {
         let from = Address::parse(from).unwrap();
         let mark_all = |tx: &mut StoreTx<'_>| {
             for ts in times {
@@ -117,13 +122,15 @@ impl Fixture {
 
 #[test]
 fn only_an_accepted_contacts_message_becomes_mail_and_only_once() {
-    for fixture in
-        [Fixture::new(), Fixture::with_bob(State::PendingIn), Fixture::with_bob(State::Blocked)]
-    {
+    for fixture in [
+        Fixture::new(),
+        Fixture::with_bob(TauContactState::PendingIn),
+        Fixture::with_bob(TauContactState::Blocked),
+    ] {
         assert_eq!(fixture.record(&identity(1), &message("hi"), None), Err("not_a_contact"));
         assert_eq!(fixture.mail(), 0);
     }
-    let fixture = Fixture::with_bob(State::Accepted);
+    let fixture = Fixture::with_bob(TauContactState::Accepted);
     assert_eq!(fixture.record(&identity(1), &message("hi"), None), Ok(()));
     assert_eq!(fixture.record(&identity(1), &message("hi"), None), Err("duplicate"));
     assert_eq!(fixture.mail(), 1);
@@ -132,17 +139,20 @@ fn only_an_accepted_contacts_message_becomes_mail_and_only_once() {
 #[test]
 fn a_request_pins_the_cards_keys_only_if_they_signed_it() {
     let fixture = Fixture::new();
-    let request = Content::Request { name: "Bob".into(), text: "Hello.".into() };
+    let request = TauPlaintext::Request { name: "Bob".into(), text: "Hello.".into() };
     assert_eq!(fixture.record(&identity(2), &request, card(&identity(1))), Err("bad_signature"));
     assert!(fixture.contact().is_none());
     assert_eq!(fixture.record(&identity(1), &request, card(&identity(1))), Ok(()));
     let contact = fixture.contact().unwrap();
-    assert_eq!((contact.state, contact.sign_key), (State::PendingIn, Some(identity(1).sign_key())));
+    assert_eq!(
+        (contact.state, contact.sign_key),
+        (TauContactState::PendingIn, Some(identity(1).sign_key()))
+    );
 }
 
 #[test]
 fn another_key_is_reported_once_and_does_not_displace_the_pinned_one() {
-    let fixture = Fixture::with_bob(State::Accepted);
+    let fixture = Fixture::with_bob(TauContactState::Accepted);
     for text in ["one", "two"] {
         assert_eq!(fixture.record(&identity(2), &message(text), None), Err("key_changed"));
     }
@@ -152,7 +162,7 @@ fn another_key_is_reported_once_and_does_not_displace_the_pinned_one() {
 
 #[test]
 fn automatic_answers_stop_at_the_hop_limit_and_for_the_rest_of_a_full_hour() {
-    let Fixture { node, _home } = Fixture::with_bob(State::Accepted);
+    let Fixture { node, _home } = Fixture::with_bob(TauContactState::Accepted);
     let settings = node.settings().unwrap();
     let is_limited = |hops: u32, now| {
         limit(&node.view(), &settings, &bob(), hops.into(), Ms(now)).unwrap().is_some()
@@ -169,10 +179,10 @@ fn automatic_answers_stop_at_the_hop_limit_and_for_the_rest_of_a_full_hour() {
 
 #[test]
 fn a_replay_is_refused_whatever_others_send() {
-    let fixture = Fixture::with_bob(State::Accepted);
+    let fixture = Fixture::with_bob(TauContactState::Accepted);
     assert_eq!(fixture.record(&identity(1), &message("hi"), None), Ok(()));
-    fixture.flood("stranger.example", State::PendingIn, 0..10_001);
-    fixture.flood("carol.example", State::Accepted, 0..handled::OF_CONTACT + 5);
+    fixture.flood("stranger.example", TauContactState::PendingIn, 0..10_001);
+    fixture.flood("carol.example", TauContactState::Accepted, 0..handled::OF_CONTACT + 5);
 
     let fixture = fixture.restart();
     assert_eq!(fixture.ids(), 1 + handled::OF_STRANGER + handled::OF_CONTACT);
@@ -184,12 +194,12 @@ fn a_replay_is_refused_whatever_others_send() {
 #[test]
 fn a_replay_is_refused_whatever_its_sender_sends_and_after_the_contact_is_added_again() {
     for seconds_apart in [0, 1] {
-        let fixture = Fixture::with_bob(State::Accepted);
+        let fixture = Fixture::with_bob(TauContactState::Accepted);
         for (ts, text) in [(i64::MAX, "wrong clock"), (1, "hi")] {
             assert_eq!(fixture.record_at(ts, &identity(1), &message(text), None), Ok(()));
         }
         let times = (1..handled::OF_CONTACT).map(|number| 10 + number * seconds_apart);
-        fixture.flood("bob.example", State::Accepted, times);
+        fixture.flood("bob.example", TauContactState::Accepted, times);
         let contact = fixture.contact().unwrap();
         crate::acts::remove(&fixture.node, &bob()).unwrap();
         fixture.node.write(|tx| Ok(contacts::put(tx, contact, Ms(0))?)).unwrap();

@@ -4,8 +4,8 @@ use data_encoding::BASE32_NOPAD;
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreReader, StoreTx};
-use messaging_tau::contact::State;
-use messaging_tau::{Address, Key};
+use messaging_tau::contact::TauContactState;
+use messaging_tau::{Address, TauPublicKey};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -20,13 +20,13 @@ pub struct Contact {
     /// The display name that it chose.
     pub name: PeerText,
     /// The contact's state.
-    pub state: State,
+    pub state: TauContactState,
     /// The introduction in its contact request.
     pub note: PeerText,
     /// Its stored signing key. A blocked stranger has none.
-    pub sign_key: Option<Key>,
+    pub sign_key: Option<TauPublicKey>,
     /// Its stored box key.
-    pub box_key: Option<Key>,
+    pub box_key: Option<TauPublicKey>,
     /// Whether an envelope has failed verification under the stored keys.
     pub key_changed: bool,
     /// The name of its guest in the daemon.
@@ -40,7 +40,7 @@ pub struct Contact {
 }
 
 impl Contact {
-    pub(crate) fn new(address: &Address, state: State, now: Ms) -> Self {
+    pub(crate) fn new(address: &Address, state: TauContactState, now: Ms) -> Self {
         Self {
             address: address.clone(),
             name: PeerText::new(""),
@@ -100,7 +100,7 @@ pub(crate) fn put(tx: &mut StoreTx<'_>, contact: Contact, now: Ms) -> Result<Con
         "REPLACE INTO contacts VALUES (?1, ?2, ?3)",
         [contact.address.as_str(), contact.state.as_str(), &encode(&contact)],
     )?;
-    if contact.state == State::Accepted {
+    if contact.state == TauContactState::Accepted {
         tx.execute("INSERT OR IGNORE INTO guests VALUES (?1)", [contact.address.as_str()])?;
     }
     Ok(contact)

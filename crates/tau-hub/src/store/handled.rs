@@ -4,7 +4,7 @@
 //! Both outlive the contact, which may be added again. Ids of schema 1, at most 10,000, have no time and stay.
 
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
-use messaging_tau::contact::State;
+use messaging_tau::contact::TauContactState;
 use messaging_tau::{Address, Id};
 
 /// How many ids of an accepted contact are kept: more than a spine accepts in the day of a sender's retries.
@@ -32,7 +32,7 @@ pub(crate) fn is_cut_off(
 pub(crate) fn mark(
     tx: &mut StoreTx<'_>,
     from: &Address,
-    state: State,
+    state: TauContactState,
     id: &Id,
     ts: i64,
 ) -> Result<(), StoreError> {
@@ -40,7 +40,7 @@ pub(crate) fn mark(
     let insert = "INSERT INTO handled (address, id, ts) VALUES (?1, ?2, ?3)";
     tx.execute(insert, params![from, id.as_str(), ts])?;
 
-    let kept = if state == State::Accepted { OF_CONTACT } else { OF_STRANGER };
+    let kept = if state == TauContactState::Accepted { OF_CONTACT } else { OF_STRANGER };
     let oldest = "SELECT ts, seq FROM handled WHERE address = ?1 AND ts IS NOT NULL
                   ORDER BY ts DESC, seq DESC LIMIT 1 OFFSET ?2";
     let oldest: Option<(i64, i64)> =

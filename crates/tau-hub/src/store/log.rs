@@ -4,7 +4,7 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
-use messaging_tau::{Address, Content, Id, Kind, Sub};
+use messaging_tau::{Address, Id, Sub, TauEnvelopeKind, TauPlaintext};
 use serde::{Deserialize, Serialize};
 
 use super::{decode, decode_all, encode};
@@ -41,7 +41,7 @@ pub struct Entry {
     /// The other tau.
     pub address: Address,
     /// Its kind.
-    pub kind: Kind,
+    pub kind: TauEnvelopeKind,
     /// Its id.
     pub id: Id,
     /// The id of its conversation's first envelope.
@@ -83,7 +83,7 @@ impl Entry {
         direction: Direction,
         address: &Address,
         place: &Place,
-        content: &Content,
+        content: &TauPlaintext,
         now: Ms,
     ) -> Self {
         // `sub` always names a sub-tau of the side that received the envelope with `hops` 0.
@@ -109,14 +109,14 @@ impl Entry {
     }
 
     /// Builds the reply to this message.
-    pub(crate) fn reply(&self, id: Id, text: &str) -> (Place, Content) {
+    pub(crate) fn reply(&self, id: Id, text: &str) -> (Place, TauPlaintext) {
         let place = Place {
             id,
             thread: self.thread.clone(),
             hops: self.hops.saturating_add(1),
             reply_to: Some(self.id.clone()),
         };
-        (place, Content::Message { text: text.to_owned(), sub: self.sub().cloned() })
+        (place, TauPlaintext::Message { text: text.to_owned(), sub: self.sub().cloned() })
     }
 }
 

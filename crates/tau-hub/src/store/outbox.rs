@@ -3,7 +3,7 @@
 use messaging_core::ids::SessionName;
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
-use messaging_tau::{Address, Content, Key};
+use messaging_tau::{Address, TauPlaintext, TauPublicKey};
 use serde::{Deserialize, Serialize};
 
 use super::log::Place;
@@ -13,9 +13,9 @@ use super::{decode_all, encode};
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Outgoing {
     pub(crate) address: Address,
-    pub(crate) box_key: Key,
+    pub(crate) box_key: TauPublicKey,
     pub(crate) place: Place,
-    pub(crate) content: Content,
+    pub(crate) content: TauPlaintext,
     /// The session to notify of a final failure. `None` means the person's mailbox.
     pub(crate) author: Option<SessionName>,
     pub(crate) queued_at: Ms,

@@ -4,7 +4,7 @@
 mod recording;
 
 use messaging_tau::Id;
-use messaging_tau::contact::State;
+use messaging_tau::contact::TauContactState;
 use serde_json::json;
 
 use super::work::{self, Turn};
@@ -44,7 +44,7 @@ fn check_hub(name: &str) {
     assert_eq!(node.spine(None, None).unwrap().unwrap().token, old.text("tau/token").trim());
 
     let alice = node.contacts().unwrap().remove(0);
-    assert_eq!((alice.name.as_untrusted(), alice.state), ("alice", State::Accepted));
+    assert_eq!((alice.name.as_untrusted(), alice.state), ("alice", TauContactState::Accepted));
     assert!(alice.sign_key.is_some() && alice.box_key.is_some());
     let log = node.log(None, 10).unwrap();
     let texts: Vec<_> = log.iter().map(|entry| entry.text.as_untrusted()).collect();

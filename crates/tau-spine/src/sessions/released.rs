@@ -4,7 +4,7 @@
 mod recording;
 
 use http_body_util::BodyExt as _;
-use messaging_tau::{Envelope, Identity};
+use messaging_tau::{TauEnvelope, TauIdentity};
 use serde_json::{Value, json};
 
 use super::{Call, Handler};
@@ -25,13 +25,13 @@ async fn a_spine_of_f5648666_opens_whole() {
 async fn check_spine(name: &str) {
     let old = ReleasedDataFixture::of(name);
     let store = old.open("spine.db", &LAYOUT);
-    let bob = Identity::from_file(old.text("identity.json").as_bytes()).unwrap();
+    let bob = TauIdentity::from_file(old.text("identity.json").as_bytes()).unwrap();
     let card = mailbox::card(&store.view()).unwrap().unwrap();
     assert_eq!((card.sign_key, card.box_key), (bob.sign_key(), bob.box_key()));
 
     let updates = mailbox::updates(&store.view(), 0, 10).unwrap();
     let update: Value = serde_json::from_str(updates.last().unwrap()).unwrap();
-    let Envelope { header, sealed, .. } = Envelope::parse(&update["envelope"]).unwrap();
+    let TauEnvelope { header, sealed, .. } = TauEnvelope::parse(&update["envelope"]).unwrap();
     assert_eq!(sealed.open(header.binding(), &bob).unwrap().text(), "While you were away.");
     let seen = (header.from.as_str(), header.id.as_str());
     let again = store.write(|tx| mailbox::queue(tx, seen, "{}", old.time().seconds()));

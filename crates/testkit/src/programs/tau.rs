@@ -8,7 +8,9 @@ use std::path::{Path, PathBuf};
 
 use messaging_runtime::clock::wall;
 use messaging_runtime::entropy::SystemRandom;
-use messaging_tau::{Address, Content, Header, Id, Identity, Key, SealedBox};
+use messaging_tau::{
+    Address, Id, TauEnvelopeHeader, TauIdentity, TauPlaintext, TauPublicKey, TauSealedBox,
+};
 use serde_json::{Value, json};
 
 use super::{Problem, Process, WAIT_TIMEOUT, until};
@@ -45,7 +47,7 @@ pub struct TauPeer {
     /// The address at which the card is served.
     pub address: Address,
     /// The peer's signing keys. Replacing them does not change the card that is served.
-    pub identity: Identity,
+    pub identity: TauIdentity,
 }
 
 impl Spine {
@@ -184,7 +186,7 @@ impl TauPeer {
         respond: fn(Value, &mut TcpStream) -> std::io::Result<()>,
     ) -> Result<Self, Problem> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
-        let identity = Identity::generate(&mut SystemRandom);
+        let identity = TauIdentity::generate(&mut SystemRandom);
         let host = listener.local_addr()?.to_string();
         let sign_key = identity.sign_key();
         let box_key = identity.box_key();
@@ -207,15 +209,15 @@ impl TauPeer {
     /// Errors: the key is unusable.
     pub fn envelope(
         &self,
-        (to, box_key): (&str, &Key),
-        content: &Content,
-        change: impl FnOnce(&mut Header),
+        (to, box_key): (&str, &TauPublicKey),
+        content: &TauPlaintext,
+        change: impl FnOnce(&mut TauEnvelopeHeader),
     ) -> Result<Value, Problem> {
         let id = Id::random(&mut SystemRandom);
         let kind = content.kind();
         let from = self.address.clone();
         let ts = wall().seconds();
-        let mut header = Header {
+        let mut header = TauEnvelopeHeader {
             thread: id.to_string(),
             id,
             kind,
@@ -226,7 +228,7 @@ impl TauPeer {
             hops: 0,
         };
         change(&mut header);
-        let sealed = SealedBox::seal(
+        let sealed = TauSealedBox::seal(
             json!(content).to_string().as_bytes(),
             header.binding(),
             box_key,

@@ -17,7 +17,7 @@ fn everything() -> DeviceOverview {
         json!({"id": "a_1", "category": "alert", "at": NOW, "line": "A device was added."}),
     ));
     overview.tau_requests.push(of(json!({
-        "address": "ada.example", "name": "Ada", "state": messaging_tau::contact::State::PendingIn, "note": "", "keyChanged": false,
+        "address": "ada.example", "name": "Ada", "state": messaging_tau::contact::TauContactState::PendingIn, "note": "", "keyChanged": false,
         "session": "cli", "agents": false, "createdAt": NOW, "updatedAt": NOW,
     })));
     let mut unseen = overview.attention.questions[0].clone();

@@ -1,8 +1,11 @@
 //! The tau network: identities, addresses, signatures, boxes and the frame of a network turn.
 
 use messaging_core::random::Random;
-use messaging_tau::turn::{self, Frame};
-use messaging_tau::{Address, Binding, Envelope, Identity, Key, Malformed, SealedBox, Sub, b64u};
+use messaging_tau::turn::{self, TauAutoReplyPrompt};
+use messaging_tau::{
+    Address, Sub, TauBoxAssociatedData, TauEnvelope, TauFormatError, TauIdentity, TauPublicKey,
+    TauSealedBox, b64u,
+};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -25,8 +28,8 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
     })
 }
 
-impl From<Malformed> for Refusal {
-    fn from(_: Malformed) -> Self {
+impl From<TauFormatError> for Refusal {
+    fn from(_: TauFormatError) -> Self {
         Self::Named("bad_request")
     }
 }
@@ -39,8 +42,8 @@ fn given<'a, T: Deserialize<'a>>(args: &Args<'a>, name: &'static str) -> Result<
 
 fn identity(args: &Args<'_>) -> Outcome {
     let identity = match args.opt("file") {
-        Some(_) => Identity::from_file(args.text("file")?.as_bytes())?,
-        None => Identity::from_variable(args.text("variable")?)?,
+        Some(_) => TauIdentity::from_file(args.text("file")?.as_bytes())?,
+        None => TauIdentity::from_variable(args.text("variable")?)?,
     };
     Ok(json!({"sign_key": identity.sign_key(), "box_key": identity.box_key()}))
 }
@@ -48,13 +51,13 @@ fn identity(args: &Args<'_>) -> Outcome {
 fn sign(args: &Args<'_>) -> Outcome {
     let payload = b64u::decode(args.text("payload")?).ok_or(Refusal::Case("payload"))?;
     Ok(json!(b64u::encode(
-        &Identity::from_seeds(&args.bytes("sign_seed")?, &[0; 32]).sign(&payload)
+        &TauIdentity::from_seeds(&args.bytes("sign_seed")?, &[0; 32]).sign(&payload)
     )))
 }
 
 fn verify(args: &Args<'_>) -> Outcome {
-    let envelope = Envelope::parse(args.value("envelope")?)?;
-    if !envelope.verifies(&Key(args.bytes("sign_key")?)) {
+    let envelope = TauEnvelope::parse(args.value("envelope")?)?;
+    if !envelope.verifies(&TauPublicKey(args.bytes("sign_key")?)) {
         return Err(Refusal::Named("bad_signature"));
     }
     let mut fields = json!(envelope.header);
@@ -72,22 +75,23 @@ fn seal(args: &Args<'_>) -> Outcome {
     let mut rng =
         Scripted([&args.bytes::<32>("esk")?[..], &args.bytes::<12>("nonce")?].concat().into_iter());
     let plaintext = args.text("plaintext")?.as_bytes();
-    let to = Key(args.bytes("box_key")?);
-    let sealed = SealedBox::seal(plaintext, given(args, "header")?, &to, &mut rng);
+    let to = TauPublicKey(args.bytes("box_key")?);
+    let sealed = TauSealedBox::seal(plaintext, given(args, "header")?, &to, &mut rng);
     Ok(json!(sealed.map_err(|_| Refusal::Named("unusable_key"))?))
 }
 
 fn open(args: &Args<'_>) -> Outcome {
-    let sealed: SealedBox = given(args, "box")?;
-    let binding: Binding<'_> = given(args, "header")?;
-    let content = sealed.open(binding, &Identity::from_seeds(&[0; 32], &args.bytes("box_seed")?));
+    let sealed: TauSealedBox = given(args, "box")?;
+    let binding: TauBoxAssociatedData<'_> = given(args, "header")?;
+    let content =
+        sealed.open(binding, &TauIdentity::from_seeds(&[0; 32], &args.bytes("box_seed")?));
     Ok(json!(content.ok_or(Refusal::Named("unopenable"))?))
 }
 
 fn frame(args: &Args<'_>) -> Outcome {
     let own_sub: Option<Sub> = given(args, "own_sub")?;
     let peer_sub: Option<Sub> = given(args, "peer_sub")?;
-    let frame = Frame {
+    let frame = TauAutoReplyPrompt {
         name: args.text("name")?,
         address: &given(args, "address")?,
         own_sub: own_sub.as_ref(),

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use messaging_loadgen::yardsticks;
 use messaging_runtime::process::resident_bytes_of;
-use messaging_tau::{Address, Content};
+use messaging_tau::{Address, TauPlaintext};
 use messaging_testkit::programs::{Problem, Spine, TauPeer};
 use serde_json::{Value, json};
 
@@ -54,7 +54,7 @@ fn memory(when: &str, spine: &mut Spine) -> Result<(), Problem> {
 /// Returns how many envelopes per second were answered with HTTP 202.
 fn round(spine: &Spine, connections: usize) -> Result<f64, Problem> {
     let peer = TauPeer::start()?;
-    let content = Content::Message { text: "x".repeat(1_000), sub: None };
+    let content = TauPlaintext::Message { text: "x".repeat(1_000), sub: None };
     let sign = |n: u32| {
         let from = Address::parse(&format!("{}/@s{}", peer.address, n % SENDERS))?;
         peer.envelope((&spine.address(), &peer.identity.box_key()), &content, |header| {

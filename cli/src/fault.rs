@@ -109,8 +109,8 @@ fn cause(error: &ClientError) -> Option<Cause> {
     refused.cause()
 }
 
-impl From<messaging_tau_hub::Error> for CliError {
-    fn from(error: messaging_tau_hub::Error) -> Self {
+impl From<messaging_tau_hub::TauHubError> for CliError {
+    fn from(error: messaging_tau_hub::TauHubError) -> Self {
         let fault = Self::new(error.code, error.message);
         let exit = if error.code == Code::InvalidRequest { CliExitCode::Usage } else { fault.exit };
         Self { exit, remedy: error.next.map_or(fault.remedy.clone(), Into::into), ..fault }

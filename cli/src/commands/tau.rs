@@ -11,7 +11,7 @@ use std::process::ExitCode;
 
 use messaging_core::code::Code;
 use messaging_tau::Address;
-use messaging_tau_hub::{Node, Variables};
+use messaging_tau_hub::{TauEnvironment, TauNode};
 
 use crate::commands::config::file::ConfigFile;
 use crate::context::CliContext;
@@ -230,7 +230,7 @@ impl TauCommand {
 /// Opens the home's tau keys and settings, if it has any.
 ///
 /// Errors: `forbidden` for the home of a supervising host.
-fn find(context: &CliContext) -> Result<Option<Node>, CliError> {
+fn find(context: &CliContext) -> Result<Option<TauNode>, CliError> {
     let home = context.home()?;
     let config = ConfigFile::read(&home)?;
     if config.get(&["deployment"])?.is_some() {
@@ -240,7 +240,7 @@ fn find(context: &CliContext) -> Result<Option<Node>, CliError> {
         )
         .next("use a home of your own."));
     }
-    let mut node = Node::open(&home, Variables::read())?;
+    let mut node = TauNode::open(&home, TauEnvironment::read())?;
     if let Some(node) = &mut node {
         node.refuses_secrets =
             config.get(&["outbound", "refuseSecrets"])?.is_none_or(|value| value != false);
@@ -249,8 +249,8 @@ fn find(context: &CliContext) -> Result<Option<Node>, CliError> {
 }
 
 /// Opens the home's tau keys and settings. Errors: `no_identity` before `tau init`.
-fn open(context: &CliContext) -> Result<Node, CliError> {
-    Ok(find(context)?.ok_or_else(Node::not_set_up)?)
+fn open(context: &CliContext) -> Result<TauNode, CliError> {
+    Ok(find(context)?.ok_or_else(TauNode::not_set_up)?)
 }
 
 /// Parses a tau address from user input.

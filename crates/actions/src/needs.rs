@@ -8,7 +8,7 @@ use messaging_ipc::shapes::{
     WorkState,
 };
 use messaging_runtime::program::quoted;
-use messaging_tau_hub::Contact;
+use messaging_tau_hub::TauContact;
 use messaging_worker::{Stage, Waiting};
 use serde::Serialize;
 
@@ -29,7 +29,7 @@ pub enum AttentionItem<'a> {
     /// A request that waits for approval.
     Request(&'a RequestView),
     /// A peer on the tau network that asks to become a contact.
-    Tau(&'a Contact),
+    Tau(&'a TauContact),
     /// An agent's newest question to the person.
     Question(&'a InboxItem),
     /// An agent whose last turn failed, or ended with words for its person.
@@ -178,7 +178,7 @@ impl AttentionItem<'_> {
                 };
                 line(kind, &id, &who, text.as_untrusted(), &format!("request {verb} {id}"))
             }
-            Self::Tau(Contact { address, .. }) => {
+            Self::Tau(TauContact { address, .. }) => {
                 let address = address.as_str();
                 line("tau", &address, address, "", &format!("tau accept {}", quoted(address)))
             }

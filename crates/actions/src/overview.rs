@@ -27,7 +27,7 @@ use messaging_ipc::shapes::{
     TaskListItem, WorkState, Worker,
 };
 use messaging_tau::contact::TauContactState;
-use messaging_tau_hub::{Contact, Node, Variables};
+use messaging_tau_hub::{TauContact, TauEnvironment, TauNode};
 use messaging_worker::Waiting;
 
 use crate::content::ConversationRef;
@@ -51,7 +51,7 @@ pub struct DeviceOverview {
     /// The ended workers that wait for the person.
     pub waiting: Vec<Waiting>,
     /// The peers on the tau network that ask to become contacts.
-    pub tau_requests: Vec<Contact>,
+    pub tau_requests: Vec<TauContact>,
     /// The sessions of this device, including the person's mailboxes.
     pub sessions: Vec<AgentView>,
     /// The sessions of every device.
@@ -214,8 +214,8 @@ impl DeviceOverview {
     /// Adds the contact requests from the tau network. The hub announces each by mail, so the
     /// daemon reports a change when one arrives.
     pub(crate) fn read_tau(&mut self, home: &Path) {
-        match Node::open(home, Variables::default())
-            .and_then(|node| node.as_ref().map(Node::contacts).transpose())
+        match TauNode::open(home, TauEnvironment::default())
+            .and_then(|node| node.as_ref().map(TauNode::contacts).transpose())
         {
             Ok(contacts) => self.tau_requests.extend(
                 contacts

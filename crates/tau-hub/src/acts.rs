@@ -10,10 +10,10 @@ use messaging_tau::contact::TauContactState;
 use messaging_tau::turn::clean_name;
 use messaging_tau::{Address, Id, Sub, TauEnvelopeKind, TauPlaintext};
 
-use crate::outbox::{self, Author};
-use crate::store::log::{self, Place};
+use crate::outbox::{self, TauEnvelopeOrigin};
+use crate::store::log::{self, TauThreadPosition};
 use crate::store::{contacts, work};
-use crate::{Contact, Direction, Entry, Error, Node, peers};
+use crate::{TauContact, TauEnvelopeDirection, TauHubError, TauLogEntry, TauNode, peers};
 
 /// Describes what accepting a contact does.
 pub fn accept_sentence(address: &Address) -> String {
@@ -23,15 +23,19 @@ pub fn accept_sentence(address: &Address) -> String {
 }
 
 /// Finds a contact. Errors: `not_found`.
-pub fn find(node: &Node, address: &Address) -> Result<Contact, Error> {
+pub fn find(node: &TauNode, address: &Address) -> Result<TauContact, TauHubError> {
     known(&node.view(), address)
 }
 
 /// Queues a contact request to another tau and tries to send it. If that tau has already asked,
 /// accepts it instead.
-pub async fn add(node: &Node, address: &Address, text: &str) -> Result<(Contact, Entry), Error> {
+pub async fn add(
+    node: &TauNode,
+    address: &Address,
+    text: &str,
+) -> Result<(TauContact, TauLogEntry), TauHubError> {
     if node.own()?.1 == *address {
-        return Err(Error::invalid(
+        return Err(TauHubError::invalid(
             format!("{address} is your own address"),
             "use the other tau's address.",
         ));
@@ -49,40 +53,40 @@ pub async fn add(node: &Node, address: &Address, text: &str) -> Result<(Contact,
 }
 
 fn request(
-    node: &Node,
+    node: &TauNode,
     address: &Address,
     card: &messaging_tau::TauCard,
     text: &str,
-) -> Result<(Contact, Entry), Error> {
+) -> Result<(TauContact, TauLogEntry), TauHubError> {
     let content = TauPlaintext::Request { name: node.settings()?.name, text: text.to_owned() };
     let now = wall();
     node.write(|tx| {
         let sign_key = Some(card.sign_key);
         let box_key = card.box_key;
         let name = PeerText::new(clean_name(&card.name));
-        let mut contact = contacts::get(tx, address)?.unwrap_or(Contact { name, sign_key, box_key, ..Contact::new(address, TauContactState::PendingOut, now) });
+        let mut contact = contacts::get(tx, address)?.unwrap_or(TauContact { name, sign_key, box_key, ..TauContact::new(address, TauContactState::PendingOut, now) });
         if (contact.sign_key, contact.box_key) != (sign_key, box_key) {
             let next = format!("ask its owner why. To trust the new keys, run `messaging tau remove {address}` and add it again.");
-            return Err(Error::new(Code::InvalidState, format!("the keys of {address} have changed")).next(next));
+            return Err(TauHubError::new(Code::InvalidState, format!("the keys of {address} have changed")).next(next));
         }
         if contact.state == TauContactState::PendingIn {
             // Their request arrived while the card was being fetched, so ours counts as an
             // acceptance.
             contact.state = TauContactState::Accepted;
         }
-        let entry = outbox::queue(node, tx, &contact, (Place::first(Id::random(&mut SystemRandom)), content), Author::Command, now)?;
+        let entry = outbox::queue(node, tx, &contact, (TauThreadPosition::first(Id::random(&mut SystemRandom)), content), TauEnvelopeOrigin::Command, now)?;
         Ok((contacts::put(tx, contact, now)?, entry))
     })
 }
 
 /// Accepts a request, and queues the answer.
-pub fn accept(node: &Node, address: &Address) -> Result<(Contact, Entry), Error> {
+pub fn accept(node: &TauNode, address: &Address) -> Result<(TauContact, TauLogEntry), TauHubError> {
     let content = TauPlaintext::Accept { name: node.settings()?.name };
     let now = wall();
     node.write(|tx| {
         let contact = known(tx, address)?;
         let refusal = |why: &str, next: String| {
-            Err(Error::new(Code::InvalidState, format!("{address} {why}")).next(next))
+            Err(TauHubError::new(Code::InvalidState, format!("{address} {why}")).next(next))
         };
         match contact.state {
             TauContactState::Blocked => {
@@ -103,34 +107,34 @@ pub fn accept(node: &Node, address: &Address) -> Result<(Contact, Entry), Error>
             node,
             tx,
             &contact,
-            (Place::first(Id::random(&mut SystemRandom)), content),
-            Author::Command,
+            (TauThreadPosition::first(Id::random(&mut SystemRandom)), content),
+            TauEnvelopeOrigin::Command,
             now,
         )?;
         Ok((
-            contacts::put(tx, Contact { state: TauContactState::Accepted, ..contact }, now)?,
+            contacts::put(tx, TauContact { state: TauContactState::Accepted, ..contact }, now)?,
             entry,
         ))
     })
 }
 
 /// Blocks an address, known or not, so that everything from it is dropped.
-pub fn block(node: &Node, address: &Address) -> Result<Contact, Error> {
+pub fn block(node: &TauNode, address: &Address) -> Result<TauContact, TauHubError> {
     let now = wall();
     node.write(|tx| {
         let contact = contacts::get(tx, address)?
-            .unwrap_or_else(|| Contact::new(address, TauContactState::Blocked, now));
+            .unwrap_or_else(|| TauContact::new(address, TauContactState::Blocked, now));
         cut_off(tx, address)?;
         Ok(contacts::put(
             tx,
-            Contact { state: TauContactState::Blocked, agents: false, ..contact },
+            TauContact { state: TauContactState::Blocked, agents: false, ..contact },
             now,
         )?)
     })
 }
 
 /// Forgets a contact and its keys, and sends nothing. Returns whether there was one.
-pub fn remove(node: &Node, address: &Address) -> Result<bool, Error> {
+pub fn remove(node: &TauNode, address: &Address) -> Result<bool, TauHubError> {
     node.write(|tx| {
         cut_off(tx, address)?;
         Ok(contacts::delete(tx, address)?)
@@ -138,32 +142,34 @@ pub fn remove(node: &Node, address: &Address) -> Result<bool, Error> {
 }
 
 /// Sets whether agents may start threads with an accepted contact.
-pub fn allow(node: &Node, address: &Address, agents: bool) -> Result<Contact, Error> {
+pub fn allow(node: &TauNode, address: &Address, agents: bool) -> Result<TauContact, TauHubError> {
     node.write(|tx| {
         let contact = if agents { accepted(tx, address)? } else { known(tx, address)? };
-        Ok(contacts::put(tx, Contact { agents, ..contact }, wall())?)
+        Ok(contacts::put(tx, TauContact { agents, ..contact }, wall())?)
     })
 }
 
 /// Queues the person's message to an accepted contact. With `reply_to` it stays in that message's thread.
 pub fn send(
-    node: &Node,
+    node: &TauNode,
     address: &Address,
     sub: Option<Sub>,
     text: &str,
     reply_to: Option<&Id>,
-) -> Result<Entry, Error> {
+) -> Result<TauLogEntry, TauHubError> {
     node.own()?;
     node.write(|tx| {
         let contact = accepted(tx, address)?;
         let id = Id::random(&mut SystemRandom);
         let message = match reply_to {
-            None => (Place::first(id), TauPlaintext::Message { text: text.to_owned(), sub }),
+            None => {
+                (TauThreadPosition::first(id), TauPlaintext::Message { text: text.to_owned(), sub })
+            }
             Some(answered) => {
-                let found = log::find(tx, Direction::In, address, answered)?
+                let found = log::find(tx, TauEnvelopeDirection::In, address, answered)?
                     .filter(|entry| entry.kind == TauEnvelopeKind::Message);
                 let missing = || {
-                    Error::new(
+                    TauHubError::new(
                         Code::NotFound,
                         format!("the log has no message {answered} from {address}"),
                     )
@@ -171,7 +177,7 @@ pub fn send(
                 let answered = found
                     .ok_or_else(|| missing().next(format!("see `messaging tau log {address}`.")))?;
                 if sub.is_some() && sub.as_ref() != answered.sub() {
-                    return Err(Error::invalid(
+                    return Err(TauHubError::invalid(
                         "a reply cannot go to another sub-tau than its thread's",
                         "leave out the sub-tau, or --reply.",
                     ));
@@ -179,31 +185,35 @@ pub fn send(
                 answered.reply(id, text)
             }
         };
-        outbox::queue(node, tx, &contact, message, Author::Command, wall())
+        outbox::queue(node, tx, &contact, message, TauEnvelopeOrigin::Command, wall())
     })
 }
 
 /// Finds an accepted contact. Errors: `request_required`.
-pub(crate) fn accepted(view: &StoreReader<'_>, address: &Address) -> Result<Contact, Error> {
+pub(crate) fn accepted(
+    view: &StoreReader<'_>,
+    address: &Address,
+) -> Result<TauContact, TauHubError> {
     contacts::get(view, address)?
         .filter(|contact| contact.state == TauContactState::Accepted)
         .ok_or_else(|| {
-            Error::new(Code::RequestRequired, format!("{address} is not an accepted contact")).next(
-                format!("run `messaging tau add {address}`, and wait until its owner accepts."),
-            )
+            TauHubError::new(Code::RequestRequired, format!("{address} is not an accepted contact"))
+                .next(format!(
+                    "run `messaging tau add {address}`, and wait until its owner accepts."
+                ))
         })
 }
 
-fn known(view: &StoreReader<'_>, address: &Address) -> Result<Contact, Error> {
+fn known(view: &StoreReader<'_>, address: &Address) -> Result<TauContact, TauHubError> {
     let missing = || {
-        Error::new(Code::NotFound, format!("{address} is not among your tau contacts"))
+        TauHubError::new(Code::NotFound, format!("{address} is not among your tau contacts"))
             .next("see `messaging tau contacts`.")
     };
     contacts::get(view, address)?.ok_or_else(missing)
 }
 
 /// Drops the queued envelopes and the queued work for an address.
-fn cut_off(tx: &mut StoreTx<'_>, address: &Address) -> Result<(), Error> {
+fn cut_off(tx: &mut StoreTx<'_>, address: &Address) -> Result<(), TauHubError> {
     outbox::clear(tx, address)?;
     Ok(work::clear(tx, address)?)
 }

@@ -9,7 +9,7 @@ use messaging_store::StoreError;
 
 /// A failure. It never contains a message's text, a key or a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Error {
+pub struct TauHubError {
     /// The kind of failure.
     pub code: Code,
     /// What happened.
@@ -18,7 +18,7 @@ pub struct Error {
     pub next: Option<String>,
 }
 
-impl Error {
+impl TauHubError {
     pub(crate) fn new(code: Code, message: impl Into<String>) -> Self {
         Self { code, message: message.into(), next: None }
     }
@@ -39,22 +39,22 @@ impl Error {
     }
 }
 
-impl From<StoreError> for Error {
+impl From<StoreError> for TauHubError {
     fn from(error: StoreError) -> Self {
         Self::file(Path::new("tau/tau.db"), error)
     }
 }
 
-impl From<ClientError> for Error {
+impl From<ClientError> for TauHubError {
     fn from(error: ClientError) -> Self {
         Self::new(error.code(), error.message())
     }
 }
 
-impl fmt::Display for Error {
+impl fmt::Display for TauHubError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)
     }
 }
 
-impl std::error::Error for Error {}
+impl std::error::Error for TauHubError {}

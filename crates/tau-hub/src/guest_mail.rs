@@ -7,18 +7,18 @@ use messaging_core::time::Ms;
 use messaging_store::StoreTx;
 use messaging_tau::{Address, Sub, TauPlaintext, turn};
 
-use crate::outbox::{self, Author};
-use crate::store::log::Place;
-use crate::store::mail::{self, Role};
-use crate::store::work::{self, About};
-use crate::store::{self, Counted};
-use crate::{Error, Node, acts, receive};
+use crate::outbox::{self, TauEnvelopeOrigin};
+use crate::store::log::TauThreadPosition;
+use crate::store::mail::{self, GuestMailOutcome};
+use crate::store::work::{self, TauMailContent};
+use crate::store::{self, TauHourlyLimitKind};
+use crate::{TauHubError, TauNode, acts, receive};
 
 /// The maximum number of threads that agents may start with one contact per hour.
 const THREADS: u32 = 5;
 
 /// A mail in a guest's inbox.
-pub(crate) struct Letter {
+pub(crate) struct GuestInboxMail {
     pub(crate) id: Ulid,
     pub(crate) session: SessionName,
     /// Whether the person wrote the mail, in which case no limits apply.
@@ -31,12 +31,12 @@ pub(crate) struct Letter {
 /// Queues a letter for the contact that the guest represents, or tells the letter's sender why it
 /// was not sent. `to` is `None` for the guest that sends the hub's own notices.
 pub(crate) fn take(
-    node: &Node,
+    node: &TauNode,
     tx: &mut StoreTx<'_>,
     to: Option<&Address>,
-    letter: &Letter,
+    letter: &GuestInboxMail,
     now: Ms,
-) -> Result<(), Error> {
+) -> Result<(), TauHubError> {
     let sent = match to {
         Some(address) => send(node, tx, address, letter, now),
         None => Err(refused(
@@ -52,8 +52,8 @@ pub(crate) fn take(
                 letter.id,
                 to.map_or("tau", Address::as_str)
             );
-            work::tell(tx, Some(letter.session.clone()), About::Notice(text.into()))?;
-            Role::Unsent
+            work::tell(tx, Some(letter.session.clone()), TauMailContent::Notice(text.into()))?;
+            GuestMailOutcome::Unsent
         }
     };
     Ok(mail::take(tx, letter.id, to, &letter.session, role, now)?)
@@ -61,12 +61,12 @@ pub(crate) fn take(
 
 /// Queues a letter for a contact. All checks run before the first write.
 fn send(
-    node: &Node,
+    node: &TauNode,
     tx: &mut StoreTx<'_>,
     address: &Address,
-    letter: &Letter,
+    letter: &GuestInboxMail,
     now: Ms,
-) -> Result<Role, Error> {
+) -> Result<GuestMailOutcome, TauHubError> {
     let contact = acts::accepted(tx, address)?;
     let settings = node.settings()?;
     let id = mail::envelope_id(letter.id);
@@ -76,7 +76,7 @@ fn send(
     let Some(text) =
         (if letter.is_person { Some(letter.text.as_str()) } else { turn::answer(&letter.text) })
     else {
-        return Ok(Role::Unsent);
+        return Ok(GuestMailOutcome::Unsent);
     };
 
     let (message, role, counted) = match letter.reply_to {
@@ -90,7 +90,7 @@ fn send(
             {
                 return Err(refused(&limit));
             }
-            (answered.reply(id, text), Role::Reply, Counted::Answers)
+            (answered.reply(id, text), GuestMailOutcome::Reply, TauHourlyLimitKind::Answers)
         }
         None => {
             let (sub, mut text) = split_sub(text);
@@ -100,7 +100,7 @@ fn send(
                         "agents may only reply to this contact, until your person runs `messaging tau allow {address}`"
                     )));
                 }
-                if store::in_last_hour(tx, address, Counted::Threads, now)? >= THREADS {
+                if store::in_last_hour(tx, address, TauHourlyLimitKind::Threads, now)? >= THREADS {
                     return Err(refused(
                         "agents have begun five threads with this contact in the last hour",
                     ));
@@ -110,11 +110,22 @@ fn send(
                     letter.session, settings.name
                 );
             }
-            ((Place::first(id), TauPlaintext::Message { text, sub }), Role::First, Counted::Threads)
+            (
+                (TauThreadPosition::first(id), TauPlaintext::Message { text, sub }),
+                GuestMailOutcome::First,
+                TauHourlyLimitKind::Threads,
+            )
         }
     };
 
-    outbox::queue(node, tx, &contact, message, Author::Hub(Some(letter.session.clone())), now)?;
+    outbox::queue(
+        node,
+        tx,
+        &contact,
+        message,
+        TauEnvelopeOrigin::Hub(Some(letter.session.clone())),
+        now,
+    )?;
     if !letter.is_person {
         store::count(tx, address, counted, now)?;
     }
@@ -129,6 +140,6 @@ fn split_sub(text: &str) -> (Option<Sub>, String) {
     named.map_or_else(|| (None, text.to_owned()), |(sub, rest)| (Some(sub), rest.to_owned()))
 }
 
-fn refused(why: &str) -> Error {
-    Error::new(Code::Refused, why)
+fn refused(why: &str) -> TauHubError {
+    TauHubError::new(Code::Refused, why)
 }

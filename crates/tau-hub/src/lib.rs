@@ -4,7 +4,7 @@
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
 //! # State
-//! A [`Node`] is the folder `tau/` of a home: [`settings`], the keys and the database (`store`).
+//! A [`TauNode`] is the folder `tau/` of a home: [`settings`], the keys and the database (`store`).
 //! The hub and the commands open it concurrently, and communicate only through it.
 //! # The person's acts
 //! [`acts`] changes contacts and queues messages. [`outbox`] posts them. [`spine`] calls this tau's
@@ -33,9 +33,9 @@ pub mod status;
 mod store;
 mod turns;
 
-pub use error::Error;
-pub use node::{Node, Variables};
+pub use error::TauHubError;
+pub use node::{TauEnvironment, TauNode};
 pub use peers::card;
-pub use program::{Options, main};
-pub use store::contacts::Contact;
-pub use store::log::{Direction, Entry};
+pub use program::{TauHubOptions, main};
+pub use store::contacts::TauContact;
+pub use store::log::{TauEnvelopeDirection, TauLogEntry};

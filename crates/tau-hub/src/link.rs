@@ -12,11 +12,11 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tokio_tungstenite::tungstenite::Message;
 
 use crate::outbox::RETRY;
-use crate::program::Hub;
-use crate::settings::{Link, Settings};
-use crate::spine::{BATCH, Doorbell, Spine};
-use crate::status::{State, Status};
-use crate::{Error, receive};
+use crate::program::TauHub;
+use crate::settings::{SpineLinkMode, TauSettings};
+use crate::spine::{BATCH, SpineWebSocket, TauSpineClient};
+use crate::status::{TauHubFetchState, TauHubStatus};
+use crate::{TauHubError, receive};
 
 const PING: Duration = Duration::from_secs(30);
 /// A doorbell connection that is silent for this long is considered dead.
@@ -30,36 +30,36 @@ const ATTEMPTS: u32 = 3;
 const FALLBACK_MS: u64 = 30 * 60_000;
 
 /// The link's state. Every method's only error is the spine's refusal of the token.
-struct Waiter<'a> {
-    hub: &'a Hub,
-    spine: Spine,
-    settings: Settings,
-    status: Status,
+struct SpineMailListener<'a> {
+    hub: &'a TauHub,
+    spine: TauSpineClient,
+    settings: TauSettings,
+    status: TauHubStatus,
     is_published: bool,
 }
 
 /// Fetches envelopes until the spine refuses the token. The hub then stays `failed` until it is started again.
-pub(crate) async fn serve(hub: &Hub, spine: Spine, settings: Settings) {
-    let mut waiter = Waiter {
+pub(crate) async fn serve(hub: &TauHub, spine: TauSpineClient, settings: TauSettings) {
+    let mut waiter = SpineMailListener {
         hub,
         spine,
-        status: Status::starting(settings.link),
+        status: TauHubStatus::starting(settings.link),
         settings,
         is_published: false,
     };
     waiter.report();
     let Err(error) = waiter.run().await;
     hub.log.write(LogSeverity::Error, "tau.failed", &[("error", error.message.as_str().into())]);
-    waiter.status.state = State::Failed;
+    waiter.status.state = TauHubFetchState::Failed;
     waiter.status.last_error = Some(error.message);
     waiter.report();
     std::future::pending().await
 }
 
-impl Waiter<'_> {
-    async fn run(&mut self) -> Result<Infallible, Error> {
+impl SpineMailListener<'_> {
+    async fn run(&mut self) -> Result<Infallible, TauHubError> {
         self.fetch_until_done(0).await?;
-        while self.settings.link == Link::Poll {
+        while self.settings.link == SpineLinkMode::Poll {
             self.poll().await?;
         }
         let mut failures = 0;
@@ -67,13 +67,14 @@ impl Waiter<'_> {
             let began = Instant::now();
             let (error, has_doorbell) = match self.spine.doorbell().await {
                 Ok(Some(socket)) => (self.listen(socket).await, true),
-                Ok(None) => (Error::new(Code::NotFound, "the spine has no doorbell"), false),
+                Ok(None) => (TauHubError::new(Code::NotFound, "the spine has no doorbell"), false),
                 Err(error) => (error, true),
             };
             self.status.doorbell.last_error = Some(survivable(error)?);
             self.report();
             failures = if began.elapsed() >= STABLE { 0 } else { failures + 1 };
-            if self.settings.link == Link::Auto && (!has_doorbell || failures >= ATTEMPTS) {
+            if self.settings.link == SpineLinkMode::Auto && (!has_doorbell || failures >= ATTEMPTS)
+            {
                 self.fall_back().await?;
                 failures = 0;
             } else if failures > 0 {
@@ -85,21 +86,21 @@ impl Waiter<'_> {
         }
     }
 
-    async fn fall_back(&mut self) -> Result<(), Error> {
+    async fn fall_back(&mut self) -> Result<(), TauHubError> {
         let end = Instant::now() + Duration::from_millis(FALLBACK_MS);
         self.status.doorbell.fallbacks += 1;
-        self.status.link = Some(Link::Poll);
+        self.status.link = Some(SpineLinkMode::Poll);
         self.status.doorbell.retry_at = Some(wall().plus(FALLBACK_MS));
         self.report();
         while Instant::now() < end {
             self.poll().await?;
         }
-        self.status.link = Some(Link::Websocket);
+        self.status.link = Some(SpineLinkMode::Websocket);
         self.status.doorbell.retry_at = None;
         Ok(())
     }
 
-    async fn poll(&mut self) -> Result<(), Error> {
+    async fn poll(&mut self) -> Result<(), TauHubError> {
         // Avoid a tight loop if the spine answers long polls immediately.
         let earliest = Instant::now() + Duration::from_secs(1);
         if self.fetch_until_done(self.settings.poll_timeout_seconds).await? == 0 {
@@ -109,8 +110,9 @@ impl Waiter<'_> {
     }
 
     /// Fetches whenever the doorbell announces mail, and returns why its connection ended.
-    async fn listen(&mut self, mut socket: Doorbell) -> Error {
-        let dropped = |why: &str| Error::new(Code::RelayUnavailable, format!("the doorbell {why}"));
+    async fn listen(&mut self, mut socket: SpineWebSocket) -> TauHubError {
+        let dropped =
+            |why: &str| TauHubError::new(Code::RelayUnavailable, format!("the doorbell {why}"));
         self.status.doorbell.reconnects = self.status.doorbell.connects;
         self.status.doorbell.connects += 1;
         self.report();
@@ -149,7 +151,7 @@ impl Waiter<'_> {
     }
 
     /// Fetches, and backs off until that works. The card is published at the start, and again if the spine has lost it.
-    async fn fetch_until_done(&mut self, seconds: u8) -> Result<usize, Error> {
+    async fn fetch_until_done(&mut self, seconds: u8) -> Result<usize, TauHubError> {
         let mut failures = 0;
         loop {
             let attempt = async {
@@ -178,7 +180,7 @@ impl Waiter<'_> {
     }
 
     /// Empties the mailbox, and returns how many envelopes it had. Each is recorded before it is acknowledged.
-    async fn fetch(&self, mut seconds: u8) -> Result<usize, Error> {
+    async fn fetch(&self, mut seconds: u8) -> Result<usize, TauHubError> {
         let mut count = 0;
         loop {
             let updates = self.spine.updates(std::mem::take(&mut seconds)).await?;
@@ -210,6 +212,6 @@ impl Waiter<'_> {
 }
 
 /// Returns the text of a recoverable error. A refused token is fatal, and is returned as the error.
-fn survivable(error: Error) -> Result<String, Error> {
+fn survivable(error: TauHubError) -> Result<String, TauHubError> {
     if error.code == Code::Forbidden { Err(error) } else { Ok(error.message) }
 }

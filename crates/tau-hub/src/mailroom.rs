@@ -19,10 +19,10 @@ use messaging_runtime::log::LogSeverity;
 use messaging_tau::Address;
 use tokio::time::sleep;
 
-use crate::Error;
-use crate::guest_mail::{self, Letter};
-use crate::program::Hub;
-use crate::store::work::{self, About, Mail, Work as _};
+use crate::TauHubError;
+use crate::guest_mail::{self, GuestInboxMail};
+use crate::program::TauHub;
+use crate::store::work::{self, TauHubJob as _, TauMailContent, TauMailDeliveryJob};
 use crate::store::{contacts, mail};
 
 /// The name and the client kind of the person's mailbox.
@@ -31,22 +31,23 @@ const RETRY: Duration = Duration::from_secs(1);
 
 /// Identifies a guest session by its contact's address, or `None` for the guest that sends the
 /// hub's own notices.
-type Guest = Option<Address>;
+type GuestSessionId = Option<Address>;
 
 /// One connection to the daemon.
-struct Mailroom<'a> {
-    hub: &'a Hub,
+struct TauDaemonBridge<'a> {
+    hub: &'a TauHub,
     client: Client,
-    keys: BTreeMap<Guest, SessionKey>,
+    keys: BTreeMap<GuestSessionId, SessionKey>,
     /// The guests whose inboxes have to be read.
-    unread: BTreeSet<Guest>,
+    unread: BTreeSet<GuestSessionId>,
 }
 
 /// Serves the daemon, reconnecting whenever it is down, until the future is dropped.
-pub(crate) async fn serve(hub: &Hub) {
+pub(crate) async fn serve(hub: &TauHub) {
     loop {
         if let Ok((client, events)) = Client::connect(&hub.place, Socket::Admin).await {
-            let mailroom = Mailroom { hub, client, keys: BTreeMap::new(), unread: BTreeSet::new() };
+            let mailroom =
+                TauDaemonBridge { hub, client, keys: BTreeMap::new(), unread: BTreeSet::new() };
             hub.logged(mailroom.run(events).await);
         }
         sleep(RETRY).await;
@@ -54,12 +55,12 @@ pub(crate) async fn serve(hub: &Hub) {
 }
 
 /// Checks a value that the hub built itself.
-fn valid<T, E>(value: Result<T, E>) -> Result<T, Error> {
-    value.map_err(|_| Error::new(Code::Internal, "the hub built an invalid request"))
+fn valid<T, E>(value: Result<T, E>) -> Result<T, TauHubError> {
+    value.map_err(|_| TauHubError::new(Code::Internal, "the hub built an invalid request"))
 }
 
-impl Mailroom<'_> {
-    async fn run(mut self, mut events: Events) -> Result<(), Error> {
+impl TauDaemonBridge<'_> {
+    async fn run(mut self, mut events: Events) -> Result<(), TauHubError> {
         let mut stirs = self.hub.stirs();
         self.hub.node.write(|tx| Ok(mail::sweep(tx, wall())?))?;
         loop {
@@ -85,7 +86,7 @@ impl Mailroom<'_> {
 
     /// Registers a guest session for each accepted contact, and unregisters the guests of all other
     /// contacts.
-    async fn register_guests(&mut self) -> Result<(), Error> {
+    async fn register_guests(&mut self) -> Result<(), TauHubError> {
         self.key(&None).await?;
         for (address, stays) in contacts::guests(&self.hub.node.view())? {
             let guest = Some(address.clone());
@@ -101,7 +102,7 @@ impl Mailroom<'_> {
     }
 
     /// Returns a guest's key, after registering it on this connection.
-    async fn key(&mut self, guest: &Guest) -> Result<SessionKey, Error> {
+    async fn key(&mut self, guest: &GuestSessionId) -> Result<SessionKey, TauHubError> {
         if let Some(key) = self.keys.get(guest) {
             return Ok(key.clone());
         }
@@ -120,10 +121,10 @@ impl Mailroom<'_> {
     }
 
     /// Delivers all waiting mail. Returns whether some has to be retried later.
-    async fn file_all(&mut self) -> Result<bool, Error> {
+    async fn file_all(&mut self) -> Result<bool, TauHubError> {
         let mut stuck = BTreeSet::new();
         loop {
-            let mut heads = work::heads::<Mail>(&self.hub.node.view())?;
+            let mut heads = work::heads::<TauMailDeliveryJob>(&self.hub.node.view())?;
             heads.retain(|(seq, _)| !stuck.contains(seq));
             if heads.is_empty() {
                 return Ok(!stuck.is_empty());
@@ -137,12 +138,12 @@ impl Mailroom<'_> {
     }
 
     /// Tries to deliver one mail. Returns whether that made progress.
-    async fn file(&mut self, seq: i64, mut mail: Mail) -> Result<bool, Error> {
+    async fn file(&mut self, seq: i64, mut mail: TauMailDeliveryJob) -> Result<bool, TauHubError> {
         let hub = self.hub;
         let refusal = match self.send(&mail).await {
             Ok((id, None)) => {
                 return hub.node.write(|tx| {
-                    if let About::Message(message) = &mail.about {
+                    if let TauMailContent::Message(message) = &mail.about {
                         mail::file(tx, id, message, wall())?;
                     }
                     Ok(work::remove(tx, seq).map(|_| true)?)
@@ -189,14 +190,18 @@ impl Mailroom<'_> {
 
     /// Sends a mail from its contact's guest session. Returns the mail's ID, and the error code if
     /// it was rejected.
-    async fn send(&mut self, mail: &Mail) -> Result<(Ulid, Option<Code>), Error> {
+    async fn send(
+        &mut self,
+        mail: &TauMailDeliveryJob,
+    ) -> Result<(Ulid, Option<Code>), TauHubError> {
         let key = self.key(&mail.contact().cloned()).await?;
         let me = self.client.call::<call::DaemonStatus>(&Nothing {}).await?.identity;
-        let me = me.ok_or_else(|| Error::new(Code::NoIdentity, "this device is in no team"))?;
+        let me =
+            me.ok_or_else(|| TauHubError::new(Code::NoIdentity, "this device is in no team"))?;
         let (text, context) = match &mail.about {
-            About::Message(message) => (&message.text, format!("tau:{}", message.thread)),
-            About::Request(text) => (text, CONTACT_REQUEST_CONTEXT.to_owned()),
-            About::Notice(text) => (text, "tau".to_owned()),
+            TauMailContent::Message(message) => (&message.text, format!("tau:{}", message.thread)),
+            TauMailContent::Request(text) => (text, CONTACT_REQUEST_CONTEXT.to_owned()),
+            TauMailContent::Notice(text) => (text, "tau".to_owned()),
         };
         let to = format!(
             "{}/{}@{}",
@@ -223,7 +228,7 @@ impl Mailroom<'_> {
     }
 
     /// Processes a guest's new mail, oldest first.
-    async fn read_inbox(&mut self, guest: Guest) -> Result<(), Error> {
+    async fn read_inbox(&mut self, guest: GuestSessionId) -> Result<(), TauHubError> {
         let node = &self.hub.node;
         let key = self.key(&guest).await?;
         let items = self.new_items(&key).await?;
@@ -253,7 +258,7 @@ impl Mailroom<'_> {
                 .find(|view| view.agent == session)
                 .and_then(|view| view.client.as_ref());
 
-            let letter = Letter {
+            let letter = GuestInboxMail {
                 id: item.id,
                 is_person: client.is_some_and(|client| client.as_str() == MAILBOX),
                 session,
@@ -269,7 +274,7 @@ impl Mailroom<'_> {
 
     /// Lists the unprocessed items, oldest first. Mail is processed in order, so the search stops
     /// at the first processed item.
-    async fn new_items(&self, key: &SessionKey) -> Result<Vec<InboxItem>, Error> {
+    async fn new_items(&self, key: &SessionKey) -> Result<Vec<InboxItem>, TauHubError> {
         let mut list = ListItems {
             key: key.clone(),
             unread_only: true,
@@ -298,7 +303,7 @@ impl Mailroom<'_> {
     }
 
     /// Moves relayed mail to `handed_to_agent`. Tau has no receipts, so it never becomes `read`.
-    async fn report_relayed(&self) -> Result<(), Error> {
+    async fn report_relayed(&self) -> Result<(), TauHubError> {
         for (address, id) in mail::relayed(&self.hub.node.view())? {
             if let Some(key) = self.keys.get(&Some(address)) {
                 let ack = Ack {

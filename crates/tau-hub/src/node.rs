@@ -12,10 +12,10 @@ use messaging_runtime::variables::variable;
 use messaging_store::{SqlStore, StoreError, StoreReader, StoreTx};
 use messaging_tau::{Address, TauIdentity};
 
-use crate::settings::Settings;
-use crate::spine::Spine;
+use crate::settings::TauSettings;
+use crate::spine::TauSpineClient;
 use crate::store::{self, contacts, log, outbox};
-use crate::{Contact, Entry, Error};
+use crate::{TauContact, TauHubError, TauLogEntry};
 
 const SETTINGS: &str = "settings.json";
 const IDENTITY: &str = "identity.json";
@@ -24,7 +24,7 @@ const DATABASE: &str = "tau.db";
 
 /// The environment variables that override the files.
 #[derive(Clone, Default)]
-pub struct Variables {
+pub struct TauEnvironment {
     /// `TAU_SPINE_URL`.
     pub spine: Option<String>,
     /// `TAU_SPINE_TOKEN`.
@@ -36,16 +36,16 @@ pub struct Variables {
 }
 
 /// One tau, as this process has opened it.
-pub struct Node {
+pub struct TauNode {
     folder: PathBuf,
     store: SqlStore,
-    pub(crate) variables: Variables,
+    pub(crate) variables: TauEnvironment,
     pub(crate) trust: TlsTrustStore,
     /// Whether to refuse to send text that contains a credential.
     pub refuses_secrets: bool,
 }
 
-impl Variables {
+impl TauEnvironment {
     /// Reads this process's environment.
     pub fn read() -> Self {
         let text = |name| variable(name).map(|value| value.to_string_lossy().into_owned());
@@ -59,19 +59,19 @@ impl Variables {
     }
 }
 
-impl Node {
+impl TauNode {
     /// Opens the tau of a home. `None` before `init`.
-    pub fn open(home: &Path, variables: Variables) -> Result<Option<Self>, Error> {
+    pub fn open(home: &Path, variables: TauEnvironment) -> Result<Option<Self>, TauHubError> {
         home.join("tau").join(SETTINGS).exists().then(|| Self::create(home, variables)).transpose()
     }
 
     /// Opens the tau of a home, and creates its private folder and its database if they are missing.
-    pub fn create(home: &Path, variables: Variables) -> Result<Self, Error> {
+    pub fn create(home: &Path, variables: TauEnvironment) -> Result<Self, TauHubError> {
         let folder = home.join("tau");
-        files::create_private_folders(&folder).map_err(|why| Error::file(&folder, why))?;
+        files::create_private_folders(&folder).map_err(|why| TauHubError::file(&folder, why))?;
         let path = folder.join(DATABASE);
-        let store =
-            SqlStore::open(&path, &store::LAYOUT, &[]).map_err(|why| Error::file(&path, why))?;
+        let store = SqlStore::open(&path, &store::LAYOUT, &[])
+            .map_err(|why| TauHubError::file(&path, why))?;
         Ok(Self {
             folder,
             store,
@@ -82,22 +82,22 @@ impl Node {
     }
 
     /// Returns the error of a command that needs `init` first.
-    pub fn not_set_up() -> Error {
-        Error::new(Code::NoIdentity, "this home has no tau address")
+    pub fn not_set_up() -> TauHubError {
+        TauHubError::new(Code::NoIdentity, "this home has no tau address")
             .next("run `messaging tau init --name NAME --spine URL --token-file FILE`.")
     }
 
     /// Reads the settings.
-    pub fn settings(&self) -> Result<Settings, Error> {
+    pub fn settings(&self) -> Result<TauSettings, TauHubError> {
         self.read(SETTINGS)?
-            .map_or_else(|| Ok(Settings::default()), |bytes| Settings::parse(&bytes))
+            .map_or_else(|| Ok(TauSettings::default()), |bytes| TauSettings::parse(&bytes))
     }
 
     /// Changes the settings and returns them. The database lock serializes concurrent changes.
     pub fn change_settings(
         &self,
-        change: impl FnOnce(&mut Settings) -> Result<(), Error>,
-    ) -> Result<Settings, Error> {
+        change: impl FnOnce(&mut TauSettings) -> Result<(), TauHubError>,
+    ) -> Result<TauSettings, TauHubError> {
         self.write(|_| {
             let mut settings = self.settings()?;
             change(&mut settings)?;
@@ -107,10 +107,10 @@ impl Node {
     }
 
     /// Reads the keys, if there are any.
-    pub fn find_identity(&self) -> Result<Option<TauIdentity>, Error> {
+    pub fn find_identity(&self) -> Result<Option<TauIdentity>, TauHubError> {
         match &self.variables.identity {
             Some(text) => TauIdentity::from_variable(text).map(Some).map_err(|why| {
-                Error::invalid(
+                TauHubError::invalid(
                     format!("TAU_NET_IDENTITY is invalid: {why}"),
                     "correct or unset it.",
                 )
@@ -125,19 +125,23 @@ impl Node {
     /// Checks that the spine publishes no keys other than those that this home has or would import.
     ///
     /// Errors: `invalid_state`, because replacing the card loses the waiting mail and every contact.
-    pub async fn check_card(&self, spine: &Spine, import: Option<&Path>) -> Result<(), Error> {
+    pub async fn check_card(
+        &self,
+        spine: &TauSpineClient,
+        import: Option<&Path>,
+    ) -> Result<(), TauHubError> {
         let Some(published) = spine.published_key().await? else { return Ok(()) };
         let own = self.find_identity()?.or(import.map(read_identity).transpose()?);
         if own.is_some_and(|own| own.sign_key() == published) {
             return Ok(());
         }
-        Err(Error::new(Code::InvalidState, "the spine already publishes a card with other keys").next(
+        Err(TauHubError::new(Code::InvalidState, "the spine already publishes a card with other keys").next(
             "in a home without tau keys, pass that tau's identity.json with --import. Or pass --replace, which loses its waiting mail and its contacts.",
         ))
     }
 
     /// Stores imported or new keys, unless keys already exist. Returns whether it stored any.
-    pub fn ensure_identity(&self, import: Option<&Path>) -> Result<bool, Error> {
+    pub fn ensure_identity(&self, import: Option<&Path>) -> Result<bool, TauHubError> {
         let imported = import.map(read_identity).transpose()?;
         self.write(|_| {
             if self.find_identity()?.is_some() {
@@ -154,7 +158,7 @@ impl Node {
         &self,
         url: Option<&str>,
         token_file: Option<&Path>,
-    ) -> Result<Option<Spine>, Error> {
+    ) -> Result<Option<TauSpineClient>, TauHubError> {
         let token = match (token_file, &self.variables.token) {
             (Some(path), _) => Some(read_small(path).map_err(|why| unreadable(path, &why))?),
             (None, Some(token)) => Some(token.clone().into_bytes()),
@@ -164,19 +168,19 @@ impl Node {
             url.map(str::to_owned).or(self.variables.spine.clone()).or(self.settings()?.spine);
         match (url, token) {
             (None, _) => Ok(None),
-            (Some(_), None) => Err(Error::invalid(
+            (Some(_), None) => Err(TauHubError::invalid(
                 "the spine's token is missing",
                 "pass --token-file to `messaging tau init`, or set TAU_SPINE_TOKEN.",
             )),
             (Some(url), Some(token)) => {
                 let token = input::text(&token).unwrap_or_default();
-                Spine::new(&url, input::value(&token), self.trust.clone()).map(Some)
+                TauSpineClient::new(&url, input::value(&token), self.trust.clone()).map(Some)
             }
         }
     }
 
     /// Saves the name and the spine, and creates an empty public note.
-    pub fn save(&self, name: &str, spine: Option<&Spine>) -> Result<(), Error> {
+    pub fn save(&self, name: &str, spine: Option<&TauSpineClient>) -> Result<(), TauHubError> {
         if let Some(spine) = spine {
             self.replace(TOKEN, format!("{}\n", spine.token).as_bytes())?;
         }
@@ -192,27 +196,31 @@ impl Node {
     }
 
     /// Returns this tau's address, as the spine last reported it.
-    pub fn find_address(&self) -> Result<Option<Address>, Error> {
+    pub fn find_address(&self) -> Result<Option<Address>, TauHubError> {
         Ok(store::address(&self.view())?)
     }
 
     /// Lists the contacts by address.
-    pub fn contacts(&self) -> Result<Vec<Contact>, Error> {
+    pub fn contacts(&self) -> Result<Vec<TauContact>, TauHubError> {
         Ok(contacts::all(&self.view())?)
     }
 
     /// Lists the last entries of the network log, oldest first.
-    pub fn log(&self, address: Option<&Address>, count: u32) -> Result<Vec<Entry>, Error> {
+    pub fn log(
+        &self,
+        address: Option<&Address>,
+        count: u32,
+    ) -> Result<Vec<TauLogEntry>, TauHubError> {
         Ok(log::last(&self.view(), address, count)?)
     }
 
     /// Counts the envelopes that wait to be sent.
-    pub fn waiting(&self) -> Result<u32, Error> {
+    pub fn waiting(&self) -> Result<u32, TauHubError> {
         Ok(outbox::count(&self.view())?)
     }
 
     /// Returns the keys and the address, without which nothing can be sent or received.
-    pub(crate) fn own(&self) -> Result<(TauIdentity, Address), Error> {
+    pub(crate) fn own(&self) -> Result<(TauIdentity, Address), TauHubError> {
         self.find_identity()?.zip(self.find_address()?).ok_or_else(Self::not_set_up)
     }
 
@@ -227,8 +235,8 @@ impl Node {
     /// Runs one transaction, which holds the write lock from its first read. After any error nothing is written.
     pub(crate) fn write<T>(
         &self,
-        act: impl FnOnce(&mut StoreTx<'_>) -> Result<T, Error>,
-    ) -> Result<T, Error> {
+        act: impl FnOnce(&mut StoreTx<'_>) -> Result<T, TauHubError>,
+    ) -> Result<T, TauHubError> {
         let mut refusal = None;
         let written = self.store.write(|tx| {
             tx.execute("DELETE FROM meta WHERE 0", ())?;
@@ -241,16 +249,17 @@ impl Node {
     }
 
     /// Reads a file of the folder, if it exists.
-    pub(crate) fn read(&self, name: &str) -> Result<Option<Vec<u8>>, Error> {
+    pub(crate) fn read(&self, name: &str) -> Result<Option<Vec<u8>>, TauHubError> {
         match read_small(&self.path(name)) {
             Err(why) if why.kind() == ErrorKind::NotFound => Ok(None),
-            read => read.map(Some).map_err(|why| Error::file(&self.path(name), why)),
+            read => read.map(Some).map_err(|why| TauHubError::file(&self.path(name), why)),
         }
     }
 
     /// Replaces a file durably, with mode 0600.
-    fn replace(&self, name: &str, bytes: &[u8]) -> Result<(), Error> {
-        files::replace(&self.path(name), bytes).map_err(|why| Error::file(&self.path(name), why))
+    fn replace(&self, name: &str, bytes: &[u8]) -> Result<(), TauHubError> {
+        files::replace(&self.path(name), bytes)
+            .map_err(|why| TauHubError::file(&self.path(name), why))
     }
 }
 
@@ -267,17 +276,17 @@ fn read_small(path: &Path) -> std::io::Result<Vec<u8>> {
     }
 }
 
-fn unreadable(path: &Path, why: &std::io::Error) -> Error {
-    Error::invalid(format!("cannot read {}: {why}", path.display()), "check the path.")
+fn unreadable(path: &Path, why: &std::io::Error) -> TauHubError {
+    TauHubError::invalid(format!("cannot read {}: {why}", path.display()), "check the path.")
 }
 
-fn read_identity(path: &Path) -> Result<TauIdentity, Error> {
+fn read_identity(path: &Path) -> Result<TauIdentity, TauHubError> {
     parse_identity(&read_small(path).map_err(|why| unreadable(path, &why))?, path)
 }
 
-fn parse_identity(bytes: &[u8], path: &Path) -> Result<TauIdentity, Error> {
+fn parse_identity(bytes: &[u8], path: &Path) -> Result<TauIdentity, TauHubError> {
     TauIdentity::from_file(input::text(bytes).unwrap_or_default().as_bytes()).map_err(|why| {
-        Error::invalid(
+        TauHubError::invalid(
             format!("{} is not a tau identity: {why}", path.display()),
             "use the identity.json that tau or `messaging tau init` wrote.",
         )

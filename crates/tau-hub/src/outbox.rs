@@ -21,12 +21,12 @@ use messaging_tau::{
 };
 use serde_json::{Value, json};
 
-use crate::program::Hub;
-use crate::store::log::{self, Place};
+use crate::program::TauHub;
+use crate::store::log::{self, TauThreadPosition};
 use crate::store::mail;
-use crate::store::outbox::{self, Outgoing};
-use crate::store::work::{self, About};
-use crate::{Contact, Direction, Entry, Error, Node, peers};
+use crate::store::outbox::{self, TauOutboxEntry};
+use crate::store::work::{self, TauMailContent};
+use crate::{TauContact, TauEnvelopeDirection, TauHubError, TauLogEntry, TauNode, peers};
 
 const GIVE_UP_MS: u64 = 24 * 3_600_000;
 /// The wait before a failed request is retried.
@@ -38,7 +38,7 @@ const OVERHEAD_BYTES: usize = 1_600;
 
 /// The origin of a queued envelope.
 #[derive(Clone, Debug)]
-pub(crate) enum Author {
+pub(crate) enum TauEnvelopeOrigin {
     /// A CLI command, which makes the first attempt itself.
     Command,
     /// The hub, for a session or for itself.
@@ -46,23 +46,23 @@ pub(crate) enum Author {
 }
 
 /// The result of one attempt.
-enum Tried {
+enum TauPostOutcome {
     Relayed,
     Later,
-    Refused(Error),
+    Refused(TauHubError),
 }
 
 /// Queues an envelope for a contact, and logs it.
 ///
 /// Errors: `too_large`; `secret_refused`.
 pub(crate) fn queue(
-    node: &Node,
+    node: &TauNode,
     tx: &mut StoreTx<'_>,
-    contact: &Contact,
-    (place, content): (Place, TauPlaintext),
-    author: Author,
+    contact: &TauContact,
+    (place, content): (TauThreadPosition, TauPlaintext),
+    author: TauEnvelopeOrigin,
     now: Ms,
-) -> Result<Entry, Error> {
+) -> Result<TauLogEntry, TauHubError> {
     let chars = content.text().chars().count();
     // JSON escapes can make even a short text too large. The factor 16/9 is there because the
     // sealed box is base64-encoded twice.
@@ -72,28 +72,29 @@ pub(crate) fn queue(
         let why = format!(
             "the text has {chars} characters, and a tau message holds at most {TEXT_CHARS} in 64 KiB"
         );
-        return Err(Error::new(Code::TooLarge, why).next("shorten it, or send it in parts."));
+        return Err(TauHubError::new(Code::TooLarge, why).next("shorten it, or send it in parts."));
     }
     if node.refuses_secrets
         && let Some(kind) = secrets::find(content.text())
     {
-        return Err(Error::new(
+        return Err(TauHubError::new(
             Code::SecretRefused,
             format!("the text contains a credential ({})", kind.as_str()),
         ));
     }
 
-    let entry = Entry::new(Direction::Out, &contact.address, &place, &content, now);
+    let entry =
+        TauLogEntry::new(TauEnvelopeDirection::Out, &contact.address, &place, &content, now);
     let box_key = contact.box_key.ok_or(messaging_store::StoreError::Corrupt)?;
     let (author, next_at) = match author {
         // The hub takes over if the command does not finish.
-        Author::Command => (None, now.plus(1_000)),
-        Author::Hub(session) => (session, now),
+        TauEnvelopeOrigin::Command => (None, now.plus(1_000)),
+        TauEnvelopeOrigin::Hub(session) => (session, now),
     };
 
     outbox::push(
         tx,
-        &Outgoing {
+        &TauOutboxEntry {
             address: contact.address.clone(),
             box_key,
             place,
@@ -109,7 +110,7 @@ pub(crate) fn queue(
 }
 
 /// Drops everything that waits for a contact.
-pub(crate) fn clear(tx: &mut StoreTx<'_>, address: &Address) -> Result<(), Error> {
+pub(crate) fn clear(tx: &mut StoreTx<'_>, address: &Address) -> Result<(), TauHubError> {
     for (seq, outgoing) in outbox::oldest(tx, address, i64::MAX)? {
         outbox::remove(tx, seq)?;
         log::set_stage(tx, address, &outgoing.place.id, Stage::Rejected)?;
@@ -120,29 +121,30 @@ pub(crate) fn clear(tx: &mut StoreTx<'_>, address: &Address) -> Result<(), Error
 /// Posts a contact's envelopes in order, up to `entry`, and returns that entry with its new stage.
 ///
 /// Errors: `refused` or `unknown_address` if that envelope can never be sent.
-pub async fn first_try(node: &Node, entry: Entry) -> Result<Entry, Error> {
+pub async fn first_try(node: &TauNode, entry: TauLogEntry) -> Result<TauLogEntry, TauHubError> {
     flush(node, &entry.address, Some(&entry.id)).await?;
-    let entry =
-        log::find(&node.view(), Direction::Out, &entry.address, &entry.id)?.unwrap_or(entry);
+    let entry = log::find(&node.view(), TauEnvelopeDirection::Out, &entry.address, &entry.id)?
+        .unwrap_or(entry);
     match entry.stage {
         // The hub posted it first, and has already told the person the reason.
         Some(Stage::Rejected) => {
-            Err(Error::new(Code::Refused, format!("{} refused the envelope", entry.address)))
+            Err(TauHubError::new(Code::Refused, format!("{} refused the envelope", entry.address)))
         }
         _ => Ok(entry),
     }
 }
 
 /// Posts what is due, until the future is dropped.
-pub(crate) async fn serve(hub: &Hub) {
+pub(crate) async fn serve(hub: &TauHub) {
     let mut busy = Vec::new();
     let mut posting = FuturesUnordered::new();
     let mut stirs = hub.stirs();
     loop {
         let now = wall();
         let mut wait_ms = RETRY.max_ms();
-        for (address, at) in
-            hub.logged(outbox::schedule(&hub.node.view()).map_err(Error::from)).unwrap_or_default()
+        for (address, at) in hub
+            .logged(outbox::schedule(&hub.node.view()).map_err(TauHubError::from))
+            .unwrap_or_default()
         {
             // A time too far ahead was set by a clock that has since been corrected.
             let ahead = Some(at.since(now)).filter(|ms| (1..=RETRY.max_ms()).contains(ms));
@@ -169,14 +171,14 @@ pub(crate) async fn serve(hub: &Hub) {
 
 /// Posts a contact's envelopes until one has to wait. If the envelope `own` is refused, that is
 /// returned as an error. Any other refusal is reported by mail.
-async fn flush(node: &Node, address: &Address, own: Option<&Id>) -> Result<(), Error> {
+async fn flush(node: &TauNode, address: &Address, own: Option<&Id>) -> Result<(), TauHubError> {
     let (identity, from) = node.own()?;
     while let Some((seq, outgoing)) = outbox::oldest(&node.view(), address, 1)?.pop() {
         let is_own = Some(&outgoing.place.id) == own;
         let tried = post(node, &identity, &from, &outgoing).await;
         let goes_on = node.write(|tx| settle(tx, seq, outgoing, &tried, is_own, wall()))?;
         match tried {
-            Tried::Refused(error) if is_own => return Err(error),
+            TauPostOutcome::Refused(error) if is_own => return Err(error),
             _ if is_own || !goes_on => break,
             _ => {}
         }
@@ -188,30 +190,32 @@ async fn flush(node: &Node, address: &Address, own: Option<&Id>) -> Result<(), E
 fn settle(
     tx: &mut StoreTx<'_>,
     seq: i64,
-    outgoing: Outgoing,
-    tried: &Tried,
+    outgoing: TauOutboxEntry,
+    tried: &TauPostOutcome,
     is_own: bool,
     now: Ms,
-) -> Result<bool, Error> {
+) -> Result<bool, TauHubError> {
     let (stage, why) = match tried {
-        Tried::Relayed => (Stage::Relayed, None),
-        Tried::Refused(error) => (Stage::Rejected, (!is_own).then_some(error.message.as_str())),
-        Tried::Later if now.since(outgoing.queued_at) >= GIVE_UP_MS => {
+        TauPostOutcome::Relayed => (Stage::Relayed, None),
+        TauPostOutcome::Refused(error) => {
+            (Stage::Rejected, (!is_own).then_some(error.message.as_str()))
+        }
+        TauPostOutcome::Later if now.since(outgoing.queued_at) >= GIVE_UP_MS => {
             (Stage::Expired, Some("its spine did not take it for 24 hours"))
         }
-        Tried::Later => {
+        TauPostOutcome::Later => {
             let next_at = now.plus(RETRY.nth(outgoing.tries));
             outbox::postpone(
                 tx,
                 seq,
-                &Outgoing { tries: outgoing.tries.saturating_add(1), ..outgoing },
+                &TauOutboxEntry { tries: outgoing.tries.saturating_add(1), ..outgoing },
                 next_at,
             )?;
             return Ok(false);
         }
     };
 
-    let Outgoing { address, place, author, .. } = outgoing;
+    let TauOutboxEntry { address, place, author, .. } = outgoing;
     if outbox::remove(tx, seq)? {
         log::set_stage(tx, &address, &place.id, stage)?;
         if stage == Stage::Relayed {
@@ -221,7 +225,7 @@ fn settle(
             work::tell(
                 tx,
                 author,
-                About::Notice(
+                TauMailContent::Notice(
                     format!("Envelope {} was not sent to {address}: {why}.", place.id).into(),
                 ),
             )?;
@@ -231,8 +235,13 @@ fn settle(
 }
 
 /// Seals an envelope again with the current time, and posts it.
-async fn post(node: &Node, identity: &TauIdentity, from: &Address, outgoing: &Outgoing) -> Tried {
-    let Outgoing { address, place, content, .. } = outgoing;
+async fn post(
+    node: &TauNode,
+    identity: &TauIdentity,
+    from: &Address,
+    outgoing: &TauOutboxEntry,
+) -> TauPostOutcome {
+    let TauOutboxEntry { address, place, content, .. } = outgoing;
     let header = TauEnvelopeHeader {
         id: place.id.clone(),
         kind: content.kind(),
@@ -245,7 +254,10 @@ async fn post(node: &Node, identity: &TauIdentity, from: &Address, outgoing: &Ou
     };
 
     let unusable = |why: &str| {
-        Tried::Refused(Error::new(Code::UnknownAddress, format!("{address} cannot be used: {why}")))
+        TauPostOutcome::Refused(TauHubError::new(
+            Code::UnknownAddress,
+            format!("{address} cannot be used: {why}"),
+        ))
     };
     let plaintext = json!(content).to_string();
     let Ok(sealed) = TauSealedBox::seal(
@@ -262,14 +274,14 @@ async fn post(node: &Node, identity: &TauIdentity, from: &Address, outgoing: &Ou
         Err(why @ (HttpRequestError::Url | HttpRequestError::NotPublic)) => {
             return unusable(why.explained());
         }
-        Err(_) => return Tried::Later,
+        Err(_) => return TauPostOutcome::Later,
     };
     let body: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
 
     match reply.status {
-        202 => Tried::Relayed,
-        200 if body["status"] == "duplicate" => Tried::Relayed,
-        429 | 500.. => Tried::Later,
+        202 => TauPostOutcome::Relayed,
+        200 if body["status"] == "duplicate" => TauPostOutcome::Relayed,
+        429 | 500.. => TauPostOutcome::Later,
         status => {
             // Pass on only the protocol's own error codes, because the body is untrusted text.
             let (why, next) = match body["error"].as_str() {
@@ -283,8 +295,8 @@ async fn post(node: &Node, identity: &TauIdentity, from: &Address, outgoing: &Ou
                 }
                 _ => ("", "ask them to check their spine."),
             };
-            Tried::Refused(
-                Error::new(
+            TauPostOutcome::Refused(
+                TauHubError::new(
                     Code::Refused,
                     format!("the spine of {address} refused it with status {status}{why}"),
                 )
@@ -300,33 +312,38 @@ mod tests {
     use messaging_tau::contact::TauContactState;
 
     use super::*;
-    use crate::store::work::Mail;
+    use crate::store::work::TauMailDeliveryJob;
 
     #[test]
     fn an_envelope_is_tried_for_a_day_and_then_its_author_is_told() {
         let home = tempfile::tempdir().unwrap();
-        let node = Node::create(home.path(), crate::Variables::default()).unwrap();
+        let node = TauNode::create(home.path(), crate::TauEnvironment::default()).unwrap();
         let address = Address::parse("bob.example").unwrap();
-        let contact = Contact {
+        let contact = TauContact {
             box_key: Some(TauPublicKey([9; 32])),
-            ..Contact::new(&address, TauContactState::Accepted, Ms(0))
+            ..TauContact::new(&address, TauContactState::Accepted, Ms(0))
         };
         let message = |text: String| {
-            (Place::first(Id::derived(&[&text])), TauPlaintext::Message { text, sub: None })
+            (
+                TauThreadPosition::first(Id::derived(&[&text])),
+                TauPlaintext::Message { text, sub: None },
+            )
         };
         let queue = |text| {
-            node.write(|tx| queue(&node, tx, &contact, message(text), Author::Hub(None), Ms(0)))
+            node.write(|tx| {
+                queue(&node, tx, &contact, message(text), TauEnvelopeOrigin::Hub(None), Ms(0))
+            })
         };
         assert_eq!(queue("\u{1}".repeat(7_000)).unwrap_err().code, Code::TooLarge);
         queue("🙂".repeat(TEXT_CHARS)).unwrap();
         let mut times = vec![0];
         while let Some((seq, outgoing)) = outbox::oldest(&node.view(), &address, 1).unwrap().pop() {
             let now = if times.len() < 9 { Ms(times[times.len() - 1]) } else { Ms(GIVE_UP_MS) };
-            node.write(|tx| settle(tx, seq, outgoing, &Tried::Later, false, now)).unwrap();
+            node.write(|tx| settle(tx, seq, outgoing, &TauPostOutcome::Later, false, now)).unwrap();
             times.extend(outbox::schedule(&node.view()).unwrap().iter().map(|(_, at)| at.0));
         }
         assert_eq!(times, [0, 1, 3, 7, 15, 31, 63, 123, 183].map(|seconds| seconds * 1_000));
         assert_eq!(node.log(None, 9).unwrap()[0].stage, Some(Stage::Expired));
-        assert_eq!(work::heads::<Mail>(&node.view()).unwrap().len(), 1);
+        assert_eq!(work::heads::<TauMailDeliveryJob>(&node.view()).unwrap().len(), 1);
     }
 }

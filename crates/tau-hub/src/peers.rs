@@ -7,14 +7,14 @@ use messaging_egress::{EgressRequest, EgressResponse, HttpRequestError, WAIT};
 use messaging_tau::{Address, CARD_BYTES, CARD_PATH, INBOX_PATH, TauCard};
 use serde_json::Value;
 
-use crate::{Error, Node};
+use crate::{TauHubError, TauNode};
 
 const CARD_TIME: Duration = Duration::from_secs(5);
 
 /// Fetches a card that has both keys.
 ///
 /// Errors: `unknown_address`, with the reason.
-pub async fn card(node: &Node, address: &Address) -> Result<TauCard, Error> {
+pub async fn card(node: &TauNode, address: &Address) -> Result<TauCard, TauHubError> {
     let fetch = async {
         let reply = ask(node, address, CARD_PATH, None, CARD_TIME)
             .await
@@ -30,13 +30,14 @@ pub async fn card(node: &Node, address: &Address) -> Result<TauCard, Error> {
             true => "for a tau on this machine, set TAU_NET_ALLOW_INSECURE=1.",
             false => "check the address, and that its owner has published a card.",
         };
-        Error::new(Code::UnknownAddress, format!("no tau was found at {address}: {why}")).next(next)
+        TauHubError::new(Code::UnknownAddress, format!("no tau was found at {address}: {why}"))
+            .next(next)
     })
 }
 
 /// Posts an envelope to its recipient's spine.
 pub(crate) async fn post(
-    node: &Node,
+    node: &TauNode,
     address: &Address,
     envelope: &Value,
 ) -> Result<EgressResponse, HttpRequestError> {
@@ -44,7 +45,7 @@ pub(crate) async fn post(
 }
 
 async fn ask(
-    node: &Node,
+    node: &TauNode,
     address: &Address,
     path: &str,
     body: Option<&Value>,

@@ -16,47 +16,47 @@ use messaging_tau::TauIdentity;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use crate::settings::Link;
-use crate::status::{self, State, Status};
-use crate::store::work::{self, Work};
-use crate::{Error, Node, link, mailroom, outbox, receive, store, turns};
+use crate::settings::SpineLinkMode;
+use crate::status::{self, TauHubFetchState, TauHubStatus};
+use crate::store::work::{self, TauHubJob};
+use crate::{TauHubError, TauNode, link, mailroom, outbox, receive, store, turns};
 
 /// How often the hub checks whether a command has changed the database.
 const LOOK: Duration = Duration::from_millis(250);
 
 /// What the hub needs from its program.
-pub struct Options {
+pub struct TauHubOptions {
     /// The home folder.
     pub home: PathBuf,
     /// Where the daemon's sockets are.
     pub place: Place,
     /// Builds the request that registers the person's mailbox session. Used when the daemon has no
     /// such session.
-    pub mailbox: Box<dyn Fn() -> Result<Register, Error>>,
+    pub mailbox: Box<dyn Fn() -> Result<Register, TauHubError>>,
     /// Where log lines go.
     pub log: JsonLogger,
 }
 
 /// What the loops share.
-pub(crate) struct Hub {
-    pub(crate) node: Node,
+pub(crate) struct TauHub {
+    pub(crate) node: TauNode,
     pub(crate) identity: TauIdentity,
     pub(crate) home: PathBuf,
     pub(crate) place: Place,
-    pub(crate) mailbox: Box<dyn Fn() -> Result<Register, Error>>,
+    pub(crate) mailbox: Box<dyn Fn() -> Result<Register, TauHubError>>,
     pub(crate) log: JsonLogger,
     stirs: watch::Sender<()>,
 }
 
 /// Runs the hub until SIGTERM or SIGINT. Returns `false` at once if another hub is running.
-pub fn main(node: Node, options: Options) -> Result<bool, Error> {
+pub fn main(node: TauNode, options: TauHubOptions) -> Result<bool, TauHubError> {
     fatal::exit_on_panic(options.log.clone(), "tau.fatal");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|why| Error::file(&options.home, why))?;
+    let runtime = runtime.map_err(|why| TauHubError::file(&options.home, why))?;
     let served = runtime.block_on(async {
         let mut stop = files::survive_size_limit()
             .and_then(|()| StopSignal::listen())
-            .map_err(|why| Error::file(&options.home, why))?;
+            .map_err(|why| TauHubError::file(&options.home, why))?;
         let Some(_lock) = lock(&node).await? else { return Ok(false) };
         tokio::select! {
             () = serve(node, options) => {}
@@ -69,23 +69,23 @@ pub fn main(node: Node, options: Options) -> Result<bool, Error> {
 }
 
 /// Takes the lock. It tries several times, because `status` holds the lock for a moment, and so does a hub that is ending.
-async fn lock(node: &Node) -> Result<Option<FileLockGuard>, Error> {
+async fn lock(node: &TauNode) -> Result<Option<FileLockGuard>, TauHubError> {
     let path = node.path(status::LOCK);
     for _ in 0..10 {
         match FileLockGuard::open(&path) {
             Ok(lock) => return Ok(Some(lock)),
             Err(TryLockError::WouldBlock) => sleep(Duration::from_millis(50)).await,
-            Err(TryLockError::Error(why)) => return Err(Error::file(&path, why)),
+            Err(TryLockError::Error(why)) => return Err(TauHubError::file(&path, why)),
         }
     }
     Ok(None)
 }
 
-async fn serve(node: Node, Options { home, place, mailbox, log }: Options) {
+async fn serve(node: TauNode, TauHubOptions { home, place, mailbox, log }: TauHubOptions) {
     let read = || {
         let (identity, spine) =
-            node.find_identity()?.zip(node.spine(None, None)?).ok_or_else(Node::not_set_up)?;
-        Ok::<_, Error>((identity, spine, node.settings()?))
+            node.find_identity()?.zip(node.spine(None, None)?).ok_or_else(TauNode::not_set_up)?;
+        Ok::<_, TauHubError>((identity, spine, node.settings()?))
     };
     let (identity, spine, settings) = match read() {
         Ok(read) => read,
@@ -96,17 +96,17 @@ async fn serve(node: Node, Options { home, place, mailbox, log }: Options) {
                 "tau.failed",
                 &[("error", error.message.as_str().into())],
             );
-            let _ = Status {
-                state: State::Failed,
+            let _ = TauHubStatus {
+                state: TauHubFetchState::Failed,
                 last_error: Some(error.message),
-                ..Status::starting(Link::Auto)
+                ..TauHubStatus::starting(SpineLinkMode::Auto)
             }
             .write(&node);
             return std::future::pending().await;
         }
     };
     log.write(LogSeverity::Info, "tau.started", &[("spine", spine.url.as_str().into())]);
-    let hub = Hub { node, identity, home, place, mailbox, log, stirs: watch::Sender::new(()) };
+    let hub = TauHub { node, identity, home, place, mailbox, log, stirs: watch::Sender::new(()) };
     tokio::join!(
         link::serve(&hub, spine, settings),
         outbox::serve(&hub),
@@ -117,7 +117,7 @@ async fn serve(node: Node, Options { home, place, mailbox, log }: Options) {
     );
 }
 
-impl Hub {
+impl TauHub {
     /// Wakes every loop to check for work.
     pub(crate) fn stir(&self) {
         self.stirs.send_replace(());
@@ -129,8 +129,8 @@ impl Hub {
     }
 
     /// Logs an error that may be transient.
-    pub(crate) fn logged<T>(&self, result: Result<T, Error>) -> Option<T> {
-        let fields = |error: &Error| {
+    pub(crate) fn logged<T>(&self, result: Result<T, TauHubError>) -> Option<T> {
+        let fields = |error: &TauHubError| {
             [("code", error.code.as_str().into()), ("error", error.message.as_str().into())]
         };
         result
@@ -139,7 +139,7 @@ impl Hub {
     }
 
     /// Pauses after a local fault, so that the same work is not tried in a tight loop.
-    pub(crate) async fn rest_after(&self, result: Result<(), Error>) {
+    pub(crate) async fn rest_after(&self, result: Result<(), TauHubError>) {
         if self.logged(result).is_none() {
             sleep(Duration::from_secs(5)).await;
         }
@@ -147,17 +147,17 @@ impl Hub {
 
     /// Processes queued work until the future is dropped: one item at a time per contact, and at
     /// most `at_once` in total.
-    pub(crate) async fn work_through<W: Work>(
+    pub(crate) async fn work_through<W: TauHubJob>(
         &self,
         at_once: usize,
-        act: impl AsyncFn(i64, W) -> Result<(), Error>,
+        act: impl AsyncFn(i64, W) -> Result<(), TauHubError>,
     ) {
         let act = &act;
         let mut busy = Vec::new();
         let mut running = FuturesUnordered::new();
         let mut stirs = self.stirs();
         loop {
-            let heads = work::heads::<W>(&self.node.view()).map_err(Error::from);
+            let heads = work::heads::<W>(&self.node.view()).map_err(TauHubError::from);
             for (seq, work) in self.logged(heads).unwrap_or_default() {
                 if busy.len() < at_once && !busy.contains(&seq) {
                     busy.push(seq);

@@ -11,13 +11,15 @@ use messaging_tau::turn::clean_name;
 use messaging_tau::{Address, Id, TauCard, TauEnvelope, TauPlaintext};
 use serde_json::Value;
 
-use crate::outbox::{self, Author};
-use crate::program::Hub;
-use crate::settings::Settings;
-use crate::store::log::{self, Place};
-use crate::store::work::{self, About, Mail, Turn, Unchecked};
-use crate::store::{self, Counted, contacts, handled, mail};
-use crate::{Contact, Direction, Entry, Error, Node, peers, turns};
+use crate::outbox::{self, TauEnvelopeOrigin};
+use crate::program::TauHub;
+use crate::settings::TauSettings;
+use crate::store::log::{self, TauThreadPosition};
+use crate::store::work::{
+    self, TauAutoReplyJob, TauContactCheckJob, TauMailContent, TauMailDeliveryJob,
+};
+use crate::store::{self, TauHourlyLimitKind, contacts, handled, mail};
+use crate::{TauContact, TauEnvelopeDirection, TauHubError, TauLogEntry, TauNode, peers, turns};
 
 /// The limit on contact requests that wait for the person's answer, and on those whose sender's
 /// card has not been fetched yet.
@@ -25,10 +27,10 @@ const REQUESTS: u32 = 200;
 const CARDS_AT_ONCE: usize = 8;
 
 /// Success, or a code for why the envelope was dropped. The envelope is acknowledged either way.
-pub(crate) type Outcome = Result<(), &'static str>;
+pub(crate) type TauReceiveResult = Result<(), &'static str>;
 
 /// Handles one envelope. Errors: a local fault; the envelope must then be fetched again.
-pub(crate) async fn receive(node: &Node, wire: &Value) -> Result<Outcome, Error> {
+pub(crate) async fn receive(node: &TauNode, wire: &Value) -> Result<TauReceiveResult, TauHubError> {
     let Ok(envelope) = TauEnvelope::parse(wire) else { return Ok(Err("malformed")) };
     let from = &envelope.header.from;
     let kind = envelope.header.kind;
@@ -42,19 +44,19 @@ pub(crate) async fn receive(node: &Node, wire: &Value) -> Result<Outcome, Error>
     // Fetching a stranger's card may take seconds, so queue the request instead of delaying
     // contacts' envelopes.
     if matches!(state, None | Some(TauContactState::PendingIn)) {
-        if work::count::<Unchecked>(&node.view())? >= REQUESTS {
+        if work::count::<TauContactCheckJob>(&node.view())? >= REQUESTS {
             return Ok(Err("too_many_requests"));
         }
-        let request = Unchecked { from: from.clone(), envelope: wire.clone() };
+        let request = TauContactCheckJob { from: from.clone(), envelope: wire.clone() };
         return node.write(|tx| Ok(work::push(tx, &request)?)).map(Ok);
     }
     verify(node, &envelope, state).await
 }
 
 /// Fetches the cards of strangers who ask for contact, and records their requests, until the future is dropped.
-pub(crate) async fn check_requests(hub: &Hub) {
+pub(crate) async fn check_requests(hub: &TauHub) {
     let node = &hub.node;
-    let check = async |seq, request: Unchecked| {
+    let check = async |seq, request: TauContactCheckJob| {
         let state = contacts::get(&node.view(), &request.from)?.map(|contact| contact.state);
         let outcome = match TauEnvelope::parse(&request.envelope) {
             Ok(envelope) => verify(node, &envelope, state).await?,
@@ -70,10 +72,10 @@ pub(crate) async fn check_requests(hub: &Hub) {
 
 /// Checks an envelope against its sender's pinned keys, or else against their card.
 async fn verify(
-    node: &Node,
+    node: &TauNode,
     envelope: &TauEnvelope,
     state: Option<TauContactState>,
-) -> Result<Outcome, Error> {
+) -> Result<TauReceiveResult, TauHubError> {
     let from = &envelope.header.from;
     let card = match state {
         Some(TauContactState::Accepted) => None,
@@ -88,12 +90,12 @@ async fn verify(
 /// Records an envelope. It rereads the contact, because the person may have changed it while the
 /// card was being fetched.
 fn record(
-    node: &Node,
+    node: &TauNode,
     tx: &mut StoreTx<'_>,
     envelope: &TauEnvelope,
     card: Option<TauCard>,
     now: Ms,
-) -> Result<Outcome, Error> {
+) -> Result<TauReceiveResult, TauHubError> {
     let header = &envelope.header;
     let known = contacts::get(tx, &header.from)?;
     let before = known.as_ref().map(|contact| contact.state);
@@ -111,7 +113,7 @@ fn record(
     let fresh = card.map(|card| (Some(card.sign_key), card.box_key));
     let mut contact = known.unwrap_or_else(|| {
         let (sign_key, box_key) = fresh.unwrap_or_default();
-        Contact { sign_key, box_key, ..Contact::new(&header.from, step.state, now) }
+        TauContact { sign_key, box_key, ..TauContact::new(&header.from, step.state, now) }
     });
     let has_same_keys = fresh.is_none_or(|keys| keys == (contact.sign_key, contact.box_key));
     if !has_same_keys || !contact.sign_key.is_some_and(|key| envelope.verifies(&key)) {
@@ -130,8 +132,8 @@ fn record(
         return Ok(Err("unopenable"));
     };
 
-    let place = Place { id: header.id.clone(), thread, hops: header.hops, reply_to };
-    let entry = Entry::new(Direction::In, &header.from, &place, &content, now);
+    let place = TauThreadPosition { id: header.id.clone(), thread, hops: header.hops, reply_to };
+    let entry = TauLogEntry::new(TauEnvelopeDirection::In, &header.from, &place, &content, now);
     let settings = node.settings()?;
     handled::mark(tx, &header.from, step.state, &header.id, header.ts)?;
     if entry.own_sub.as_ref().is_some_and(|sub| settings.exposed_to(sub, &header.from).is_none()) {
@@ -144,14 +146,18 @@ fn record(
     }
 
     let (TauPlaintext::Request { name, .. } | TauPlaintext::Accept { name }) = &content else {
-        return route(tx, &settings, Turn { message: entry, seq }, &place, now).map(Ok);
+        return route(tx, &settings, TauAutoReplyJob { message: entry, seq }, &place, now).map(Ok);
     };
     if step.accepts {
         let answer = (
-            Place::first(Id::derived(&["accept", header.from.as_str(), header.id.as_str()])),
+            TauThreadPosition::first(Id::derived(&[
+                "accept",
+                header.from.as_str(),
+                header.id.as_str(),
+            ])),
             TauPlaintext::Accept { name: settings.name },
         );
-        outbox::queue(node, tx, &contact, answer, Author::Hub(None), now)?;
+        outbox::queue(node, tx, &contact, answer, TauEnvelopeOrigin::Hub(None), now)?;
     }
     if before != Some(TauContactState::Accepted) {
         contact.state = step.state;
@@ -161,7 +167,7 @@ fn record(
         }
         let contact = contacts::put(tx, contact, now)?;
         if before.is_none() {
-            work::tell(tx, None, About::Request(announcement(&contact).into()))?;
+            work::tell(tx, None, TauMailContent::Request(announcement(&contact).into()))?;
         }
     }
     Ok(Ok(()))
@@ -171,11 +177,11 @@ fn record(
 /// answer it.
 fn route(
     tx: &mut StoreTx<'_>,
-    settings: &Settings,
-    turn: Turn,
-    place: &Place,
+    settings: &TauSettings,
+    turn: TauAutoReplyJob,
+    place: &TauThreadPosition,
     now: Ms,
-) -> Result<(), Error> {
+) -> Result<(), TauHubError> {
     let message = &turn.message;
     let address = &turn.message.address;
     let is_in_limits = limit(tx, settings, address, message.hops, now)?.is_none();
@@ -202,7 +208,14 @@ fn route(
     let key = Id::derived(&[address.as_str(), message.id.as_str()]);
     Ok(work::push(
         tx,
-        &Mail { key, attempt: 0, about: About::Message(turn.message), session, wake, reply_to },
+        &TauMailDeliveryJob {
+            key,
+            attempt: 0,
+            about: TauMailContent::Message(turn.message),
+            session,
+            wake,
+            reply_to,
+        },
     )?)
 }
 
@@ -210,15 +223,15 @@ fn route(
 /// number of `hops`.
 pub(crate) fn limit(
     view: &StoreReader<'_>,
-    settings: &Settings,
+    settings: &TauSettings,
     address: &Address,
     hops: u64,
     now: Ms,
-) -> Result<Option<String>, Error> {
+) -> Result<Option<String>, TauHubError> {
     let hourly = settings.max_auto_replies_per_hour;
     Ok(if hops >= u64::from(settings.max_hops) {
         Some(format!("the thread has reached its limit of {} hops", settings.max_hops))
-    } else if store::in_last_hour(view, address, Counted::Answers, now)? >= hourly {
+    } else if store::in_last_hour(view, address, TauHourlyLimitKind::Answers, now)? >= hourly {
         Some(format!("this contact has had {hourly} automatic answers in the last hour"))
     } else {
         None
@@ -226,22 +239,22 @@ pub(crate) fn limit(
 }
 
 /// Notifies the person, once, that an envelope did not match the stored keys.
-fn key_changed(tx: &mut StoreTx<'_>, contact: Contact, now: Ms) -> Result<(), Error> {
+fn key_changed(tx: &mut StoreTx<'_>, contact: TauContact, now: Ms) -> Result<(), TauHubError> {
     if contact.key_changed {
         return Ok(());
     }
-    let address = contacts::put(tx, Contact { key_changed: true, ..contact }, now)?.address;
+    let address = contacts::put(tx, TauContact { key_changed: true, ..contact }, now)?.address;
     let text = format!(
         "An envelope from {address} does not match its stored keys, and was dropped. Its keys have changed, or somebody is imitating it.\n\
          Ask its owner. To trust new keys, run `messaging tau remove {address}` and then `messaging tau add {address}`."
     );
-    Ok(work::tell(tx, None, About::Notice(text.into()))?)
+    Ok(work::tell(tx, None, TauMailContent::Notice(text.into()))?)
 }
 
 /// Formats the announcement of a contact request. Our text comes first, and the stranger's is
 /// labelled.
-fn announcement(contact: &Contact) -> String {
-    let Contact { address, name, note, .. } = contact;
+fn announcement(contact: &TauContact) -> String {
+    let TauContact { address, name, note, .. } = contact;
     format!(
         "{address} asks to become your tau contact.\n\
          Run `messaging tau accept {address}`. To decline, use `remove` or `block` in its place.\n\

@@ -5,7 +5,7 @@ use messaging_tau::{Address, NAME_CHARS, Sub};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::Error;
+use crate::TauHubError;
 
 /// The keys that `messaging tau set` changes.
 pub const KEYS: [&str; 8] = [
@@ -22,7 +22,7 @@ pub const KEYS: [&str; 8] = [
 /// The settings. A missing key has its default.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Settings {
+pub struct TauSettings {
     /// Whether the daemon runs the hub.
     pub enabled: bool,
     /// The display name on the card.
@@ -34,7 +34,7 @@ pub struct Settings {
     /// The command that answers for the main tau.
     pub auto_reply_command: Option<Vec<String>>,
     /// The public sub-taus.
-    pub exposed: Vec<Exposed>,
+    pub exposed: Vec<ExposedSubTau>,
     /// The highest `hops` of an answer by a command or an agent.
     pub max_hops: u32,
     /// The most answers by commands and agents to one contact in an hour.
@@ -42,7 +42,7 @@ pub struct Settings {
     /// The file under `tau/` that holds the owner's public note, which automatic replies may share.
     pub public_note: String,
     /// How the hub waits for mail.
-    pub link: Link,
+    pub link: SpineLinkMode,
     /// The timeout of a long poll.
     pub poll_timeout_seconds: u8,
     /// Unknown keys from a later version, which are preserved.
@@ -53,7 +53,7 @@ pub struct Settings {
 /// How the hub waits for mail.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Link {
+pub enum SpineLinkMode {
     /// On the spine's WebSocket (the doorbell), or by long poll while that fails.
     #[default]
     Auto,
@@ -65,7 +65,7 @@ pub enum Link {
 
 /// A public sub-tau: an agent's session, or a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Exposed {
+pub struct ExposedSubTau {
     /// Its name.
     pub sub: Sub,
     /// The session that gets its messages.
@@ -80,7 +80,7 @@ pub struct Exposed {
     pub to: Vec<Address>,
 }
 
-impl Default for Settings {
+impl Default for TauSettings {
     fn default() -> Self {
         Self {
             enabled: true,
@@ -92,18 +92,21 @@ impl Default for Settings {
             max_hops: 6,
             max_auto_replies_per_hour: 20,
             public_note: "net.md".to_owned(),
-            link: Link::Auto,
+            link: SpineLinkMode::Auto,
             poll_timeout_seconds: 25,
             other: Map::new(),
         }
     }
 }
 
-impl Settings {
+impl TauSettings {
     /// Reads the file's bytes.
-    pub(crate) fn parse(bytes: &[u8]) -> Result<Self, Error> {
+    pub(crate) fn parse(bytes: &[u8]) -> Result<Self, TauHubError> {
         let wrong = |why: &dyn std::fmt::Display| {
-            Error::invalid(format!("tau/settings.json is invalid: {why}"), "correct the file.")
+            TauHubError::invalid(
+                format!("tau/settings.json is invalid: {why}"),
+                "correct the file.",
+            )
         };
         let text = input::text(bytes).map_err(|_| wrong(&"it is not text"))?;
         let settings: Self = serde_json::from_str(&text).map_err(|error| wrong(&error))?;
@@ -113,12 +116,12 @@ impl Settings {
     }
 
     /// Sets one of [`KEYS`] from typed text.
-    pub fn set(&mut self, key: &str, text: &str) -> Result<(), Error> {
+    pub fn set(&mut self, key: &str, text: &str) -> Result<(), TauHubError> {
         let mut members = json!(self);
         let text = input::value(text);
         let value = match &members[key] {
             _ if !KEYS.contains(&key) => {
-                return Err(Error::invalid(
+                return Err(TauHubError::invalid(
                     format!("unknown tau setting {key:?}"),
                     format!("use one of {}.", KEYS.join(", ")),
                 ));
@@ -129,7 +132,10 @@ impl Settings {
             _ => json!(text),
         };
         if let Some(rule) = broken_rule(key, &value) {
-            return Err(Error::invalid(format!("invalid {key} {text:?}"), format!("use {rule}.")));
+            return Err(TauHubError::invalid(
+                format!("invalid {key} {text:?}"),
+                format!("use {rule}."),
+            ));
         }
         members[key] = value;
         *self = Self::parse(members.to_string().as_bytes())?;
@@ -137,7 +143,7 @@ impl Settings {
     }
 
     /// Finds the sub-tau that a contact may reach under a name.
-    pub(crate) fn exposed_to(&self, sub: &Sub, contact: &Address) -> Option<&Exposed> {
+    pub(crate) fn exposed_to(&self, sub: &Sub, contact: &Address) -> Option<&ExposedSubTau> {
         self.exposed.iter().find(|exposed| {
             exposed.sub == *sub && (exposed.to.is_empty() || exposed.to.contains(contact))
         })
@@ -150,7 +156,7 @@ fn broken_rule(key: &str, value: &Value) -> Option<&'static str> {
     let number = value.as_u64();
     let (holds, rule) = match key {
         "name" => ((1..=NAME_CHARS).contains(&text.chars().count()), "1 to 80 characters"),
-        "link" => (Link::deserialize(value).is_ok(), "auto, websocket or poll"),
+        "link" => (SpineLinkMode::deserialize(value).is_ok(), "auto, websocket or poll"),
         "poll_timeout_seconds" => (matches!(number, Some(1..=25)), "a number from 1 to 25"),
         "max_hops" | "max_auto_replies_per_hour" => (number.is_some(), "a number of at least 0"),
         // Allow only a `.md` file, because the folder also contains the keys and the token.
@@ -168,14 +174,14 @@ mod tests {
 
     #[test]
     fn a_setting_is_read_as_typed_and_a_wrong_one_changes_nothing() {
-        let mut settings = Settings::parse("\u{feff}{\"later\": 1}\r\n".as_bytes()).unwrap();
+        let mut settings = TauSettings::parse("\u{feff}{\"later\": 1}\r\n".as_bytes()).unwrap();
         for (key, text) in
             [("enabled", "Off"), ("max_hops", " 0"), ("link", "Poll"), ("name", "\"Ada's tau\"")]
         {
             settings.set(key, text).unwrap();
         }
         let expected = json!({"enabled": false, "max_hops": 0, "link": "poll", "name": "Ada's tau", "later": 1});
-        assert_eq!(settings, Settings::deserialize(&expected).unwrap());
+        assert_eq!(settings, TauSettings::deserialize(&expected).unwrap());
         let wrong = [
             ("store", "spine"),
             ("spine", "x"),
@@ -188,6 +194,6 @@ mod tests {
             assert!(settings.set(key, text).unwrap_err().message.contains(key), "{key}");
         }
         assert_eq!(json!(settings)["later"], 1);
-        assert!(Settings::parse(br#"{"poll_timeout_seconds": 0}"#).is_err());
+        assert!(TauSettings::parse(br#"{"poll_timeout_seconds": 0}"#).is_err());
     }
 }

@@ -18,15 +18,15 @@ use tokio_tungstenite::{
     Connector, MaybeTlsStream, WebSocketStream, client_async_tls_with_config, tungstenite,
 };
 
-use crate::{Error, Node, store};
+use crate::{TauHubError, TauNode, store};
 
 /// How many envelopes one fetch returns at most.
 pub(crate) const BATCH: usize = 50;
 
-pub(crate) type Doorbell = WebSocketStream<MaybeTlsStream<TcpStream>>;
+pub(crate) type SpineWebSocket = WebSocketStream<MaybeTlsStream<TcpStream>>;
 
 /// This tau's spine and its access token.
-pub struct Spine {
+pub struct TauSpineClient {
     pub(crate) url: String,
     pub(crate) token: String,
     trust: TlsTrustStore,
@@ -34,7 +34,7 @@ pub struct Spine {
 
 /// The spine's health report.
 #[derive(Clone, Debug, Deserialize)]
-pub struct Health {
+pub struct SpineHealthReport {
     /// The tau's address.
     pub address: Address,
     /// Whether a card is published.
@@ -46,22 +46,22 @@ pub struct Health {
 
 /// An envelope in the spine's mailbox. Nothing in it is trusted.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Update {
+pub(crate) struct SpineMailboxEntry {
     pub(crate) seq: i64,
     #[serde(default)]
     pub(crate) envelope: Value,
 }
 
-impl Spine {
+impl TauSpineClient {
     /// Validates a URL as typed. Without a scheme it defaults to HTTPS, except for localhost.
-    pub(crate) fn new(typed: &str, token: &str, trust: TlsTrustStore) -> Result<Self, Error> {
+    pub(crate) fn new(typed: &str, token: &str, trust: TlsTrustStore) -> Result<Self, TauHubError> {
         let typed = input::value(typed);
         let is_plain = |prefix: &str| {
             typed.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
         };
         // Do not include the URL in the error, because an invalid one may contain a password.
         let invalid = |why: &str| {
-            Error::invalid(
+            TauHubError::invalid(
                 format!("the spine's URL {why}"),
                 "use a URL such as https://tau.example.com.",
             )
@@ -72,7 +72,7 @@ impl Spine {
             return Err(invalid("may use http only for localhost or 127.0.0.1"));
         }
         if token.is_empty() || !token.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
-            return Err(Error::invalid(
+            return Err(TauHubError::invalid(
                 "the spine's token is not one line of ASCII text",
                 "use the value of the spine's HUB_TOKEN.",
             ));
@@ -83,13 +83,13 @@ impl Spine {
     /// Asks for the spine's state.
     ///
     /// Errors, here and below: `forbidden` for a wrong token; `relay_unavailable` for anything else.
-    pub async fn health(&self) -> Result<Health, Error> {
+    pub async fn health(&self) -> Result<SpineHealthReport, TauHubError> {
         let (body, date) = self.call("GET", "/hub/health", None, WAIT).await?;
-        Ok(Health { date, ..self.read(&body)? })
+        Ok(SpineHealthReport { date, ..self.read(&body)? })
     }
 
     /// Returns the signing key of the card that is published, if there is one.
-    pub async fn published_key(&self) -> Result<Option<TauPublicKey>, Error> {
+    pub async fn published_key(&self) -> Result<Option<TauPublicKey>, TauHubError> {
         let health = self.health().await?;
         if !health.card {
             return Ok(None);
@@ -102,10 +102,10 @@ impl Spine {
     /// Publishes the card, and stores this tau's address as the spine reports it.
     pub async fn publish(
         &self,
-        node: &Node,
+        node: &TauNode,
         name: &str,
         identity: &TauIdentity,
-    ) -> Result<Address, Error> {
+    ) -> Result<Address, TauHubError> {
         let address = self.health().await?.address;
         let card =
             json!({"name": name, "sign_key": identity.sign_key(), "box_key": identity.box_key()});
@@ -118,19 +118,19 @@ impl Spine {
     ///
     /// Always fetches from the start, because the spine deletes acknowledged envelopes and a new
     /// spine counts from 1 again.
-    pub(crate) async fn updates(&self, seconds: u8) -> Result<Vec<Update>, Error> {
+    pub(crate) async fn updates(&self, seconds: u8) -> Result<Vec<SpineMailboxEntry>, TauHubError> {
         let path = format!("/hub/updates?after=0&timeout={seconds}&limit={BATCH}");
         let (body, _) =
             self.call("GET", &path, None, WAIT + Duration::from_secs(seconds.into())).await?;
         self.read(&body["updates"])
     }
 
-    pub(crate) async fn ack(&self, seqs: &[i64]) -> Result<(), Error> {
+    pub(crate) async fn ack(&self, seqs: &[i64]) -> Result<(), TauHubError> {
         self.call("POST", "/hub/ack", Some(json!({"seqs": seqs})), WAIT).await.map(drop)
     }
 
     /// Opens the WebSocket on which the spine announces mail. Returns `None` if the spine has none.
-    pub(crate) async fn doorbell(&self) -> Result<Option<Doorbell>, Error> {
+    pub(crate) async fn doorbell(&self) -> Result<Option<SpineWebSocket>, TauHubError> {
         let target =
             EgressRequest::to("GET", &self.url).map_err(|why| self.unavailable(why.explained()))?;
         let open = async {
@@ -172,7 +172,7 @@ impl Spine {
         path: &str,
         body: Option<Value>,
         wait: Duration,
-    ) -> Result<(Value, Option<SystemTime>), Error> {
+    ) -> Result<(Value, Option<SystemTime>), TauHubError> {
         let ask = async {
             let request = EgressRequest::to(method, &format!("{}{path}", self.url))?;
             let mut request =
@@ -191,24 +191,28 @@ impl Spine {
         }
     }
 
-    fn read<T: for<'de> Deserialize<'de>>(&self, value: &Value) -> Result<T, Error> {
+    fn read<T: for<'de> Deserialize<'de>>(&self, value: &Value) -> Result<T, TauHubError> {
         T::deserialize(value).map_err(|_| self.unavailable("its answer is not a tau spine's"))
     }
 
-    fn refused(&self, status: u16) -> Error {
+    fn refused(&self, status: u16) -> TauHubError {
         match status {
-            401 => {
-                Error::new(Code::Forbidden, format!("the spine at {} refused the token", self.url))
-                    .next("run `messaging tau init` with the spine's HUB_TOKEN in --token-file.")
-            }
+            401 => TauHubError::new(
+                Code::Forbidden,
+                format!("the spine at {} refused the token", self.url),
+            )
+            .next("run `messaging tau init` with the spine's HUB_TOKEN in --token-file."),
             503 => self.unavailable("it answered with status 503; it may have no HUB_TOKEN"),
             _ => self.unavailable(&format!("it answered with status {status}")),
         }
     }
 
-    fn unavailable(&self, why: &str) -> Error {
-        Error::new(Code::RelayUnavailable, format!("cannot use the spine at {}: {why}", self.url))
-            .next("check the URL, any HTTPS_PROXY, and that the spine is running.")
+    fn unavailable(&self, why: &str) -> TauHubError {
+        TauHubError::new(
+            Code::RelayUnavailable,
+            format!("cannot use the spine at {}: {why}", self.url),
+        )
+        .next("check the URL, any HTTPS_PROXY, and that the spine is running.")
     }
 }
 
@@ -229,7 +233,9 @@ mod tests {
     #[test]
     fn a_url_is_read_as_typed_and_the_token_leaves_this_machine_only_over_tls() {
         let url = |typed| {
-            Spine::new(typed, "token", TlsTrustStore::default()).map(|spine| spine.url).ok()
+            TauSpineClient::new(typed, "token", TlsTrustStore::default())
+                .map(|spine| spine.url)
+                .ok()
         };
         for (typed, read) in [
             (" HTTPS://Tau.Example/ ", Some("https://tau.example")),

@@ -7,8 +7,8 @@ use messaging_core::time::Ms;
 use messaging_runtime::lock::FileLockGuard;
 use serde::{Deserialize, Serialize};
 
-use crate::settings::Link;
-use crate::{Error, Node};
+use crate::settings::SpineLinkMode;
+use crate::{TauHubError, TauNode};
 
 pub(crate) const LOCK: &str = "hub.lock";
 const FILE: &str = "status.json";
@@ -16,23 +16,23 @@ const FILE: &str = "status.json";
 /// What the hub is doing.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Status {
+pub struct TauHubStatus {
     /// The hub's process ID, unless it is stopped.
     pub pid: Option<u32>,
     /// Whether it fetches mail.
-    pub state: State,
+    pub state: TauHubFetchState,
     /// The link currently in use. Never `auto`.
-    pub link: Option<Link>,
+    pub link: Option<SpineLinkMode>,
     /// Why its last fetch failed.
     pub last_error: Option<String>,
     /// The counters of its doorbell.
-    pub doorbell: Doorbell,
+    pub doorbell: SpineWebSocketStats,
 }
 
 /// Whether the hub fetches mail.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum State {
+pub enum TauHubFetchState {
     /// The hub is fetching mail, over either link.
     Polling,
     /// The hub is running, but cannot fetch until it is set up again.
@@ -45,9 +45,9 @@ pub enum State {
 /// Doorbell statistics since the hub started.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Doorbell {
+pub struct SpineWebSocketStats {
     /// The setting `link`.
-    pub setting: Link,
+    pub setting: SpineLinkMode,
     /// The number of connections opened.
     pub connects: u64,
     /// The number of connections after the first.
@@ -65,12 +65,15 @@ pub struct Doorbell {
     pub retry_at: Option<Ms>,
 }
 
-impl Status {
+impl TauHubStatus {
     /// Reads the report of the running hub.
-    pub fn read(node: &Node) -> Result<Self, Error> {
+    pub fn read(node: &TauNode) -> Result<Self, TauHubError> {
         if !matches!(FileLockGuard::open(&node.path(LOCK)), Err(TryLockError::WouldBlock)) {
             return Ok(Self {
-                doorbell: Doorbell { setting: node.settings()?.link, ..Doorbell::default() },
+                doorbell: SpineWebSocketStats {
+                    setting: node.settings()?.link,
+                    ..SpineWebSocketStats::default()
+                },
                 ..Self::default()
             });
         }
@@ -80,18 +83,22 @@ impl Status {
             .unwrap_or_default())
     }
 
-    pub(crate) fn starting(setting: Link) -> Self {
+    pub(crate) fn starting(setting: SpineLinkMode) -> Self {
         Self {
             pid: Some(std::process::id()),
-            state: State::Polling,
-            link: Some(if setting == Link::Poll { Link::Poll } else { Link::Websocket }),
+            state: TauHubFetchState::Polling,
+            link: Some(if setting == SpineLinkMode::Poll {
+                SpineLinkMode::Poll
+            } else {
+                SpineLinkMode::Websocket
+            }),
             last_error: None,
-            doorbell: Doorbell { setting, ..Doorbell::default() },
+            doorbell: SpineWebSocketStats { setting, ..SpineWebSocketStats::default() },
         }
     }
 
     /// Replaces the report. It is not synced, because it means nothing after a crash.
-    pub(crate) fn write(&self, node: &Node) -> Result<(), Error> {
+    pub(crate) fn write(&self, node: &TauNode) -> Result<(), TauHubError> {
         let staged = node.path("status.json.new");
         let path = node.path(FILE);
         let write = || {
@@ -102,6 +109,6 @@ impl Status {
                 .write_all(serde_json::json!(self).to_string().as_bytes())?;
             std::fs::rename(&staged, &path)
         };
-        write().map_err(|why| Error::file(&path, why))
+        write().map_err(|why| TauHubError::file(&path, why))
     }
 }

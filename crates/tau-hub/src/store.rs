@@ -63,7 +63,7 @@ const HOUR_MS: u64 = 3_600_000;
 
 /// What an hourly limit counts.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Counted {
+pub(crate) enum TauHourlyLimitKind {
     /// Answers of commands and agents.
     Answers,
     /// Threads that agents began.
@@ -90,7 +90,7 @@ pub(crate) fn version(view: &StoreReader<'_>) -> Result<Option<i64>, StoreError>
 pub(crate) fn in_last_hour(
     view: &StoreReader<'_>,
     address: &Address,
-    what: Counted,
+    what: TauHourlyLimitKind,
     now: Ms,
 ) -> Result<u32, StoreError> {
     let sql = "SELECT count(*) FROM counted WHERE address = ?1 AND what = ?2 AND at > ?3";
@@ -104,7 +104,7 @@ pub(crate) fn in_last_hour(
 pub(crate) fn count(
     tx: &mut StoreTx<'_>,
     address: &Address,
-    what: Counted,
+    what: TauHourlyLimitKind,
     now: Ms,
 ) -> Result<(), StoreError> {
     // A row from the future was written by a clock that has since been corrected.
@@ -119,7 +119,7 @@ pub(crate) fn count(
     .map(drop)
 }
 
-impl Counted {
+impl TauHourlyLimitKind {
     const fn as_str(self) -> &'static str {
         match self {
             Self::Answers => "answers",

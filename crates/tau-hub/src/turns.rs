@@ -11,12 +11,12 @@ use messaging_runtime::log::LogSeverity;
 use messaging_tau::Id;
 use messaging_tau::turn::{self, TauAutoReplyPrompt};
 
-use crate::outbox::{self, Author};
-use crate::program::Hub;
-use crate::settings::Settings;
-use crate::store::work::{self, About, Turn};
-use crate::store::{self, Counted, log};
-use crate::{Entry, Error, acts, receive};
+use crate::outbox::{self, TauEnvelopeOrigin};
+use crate::program::TauHub;
+use crate::settings::TauSettings;
+use crate::store::work::{self, TauAutoReplyJob, TauMailContent};
+use crate::store::{self, TauHourlyLimitKind, log};
+use crate::{TauHubError, TauLogEntry, acts, receive};
 
 const AT_ONCE: usize = 4;
 const TIME: Duration = Duration::from_secs(120);
@@ -25,7 +25,10 @@ const TIME: Duration = Duration::from_secs(120);
 const OUTPUT_BYTES: u64 = 256 * 1_024;
 
 /// Returns the command that answers a message.
-pub(crate) fn command<'a>(settings: &'a Settings, message: &Entry) -> Option<&'a [String]> {
+pub(crate) fn command<'a>(
+    settings: &'a TauSettings,
+    message: &TauLogEntry,
+) -> Option<&'a [String]> {
     let argv = match &message.own_sub {
         Some(sub) => &settings.exposed_to(sub, &message.address)?.argv,
         None => &settings.auto_reply_command,
@@ -34,19 +37,19 @@ pub(crate) fn command<'a>(settings: &'a Settings, message: &Entry) -> Option<&'a
 }
 
 /// Runs the waiting turns, one at a time for each contact, until the future is dropped.
-pub(crate) async fn serve(hub: &Hub) {
-    hub.work_through(AT_ONCE, async |seq, turn: Turn| take(hub, seq, &turn).await).await;
+pub(crate) async fn serve(hub: &TauHub) {
+    hub.work_through(AT_ONCE, async |seq, turn: TauAutoReplyJob| take(hub, seq, &turn).await).await;
 }
 
 /// Runs one turn. The turn stays queued until its answer is queued, so it runs again after a crash.
-async fn take(hub: &Hub, seq: i64, turn: &Turn) -> Result<(), Error> {
+async fn take(hub: &TauHub, seq: i64, turn: &TauAutoReplyJob) -> Result<(), TauHubError> {
     let node = &hub.node;
     let message = &turn.message;
     let address = &message.address;
     let settings = node.settings()?;
     // Earlier turns may have used up the hourly limit since this one was queued.
     let is_in_limits = || {
-        Ok::<_, Error>(
+        Ok::<_, TauHubError>(
             receive::limit(&node.view(), &settings, address, message.hops, wall())?.is_none(),
         )
     };
@@ -62,14 +65,20 @@ async fn take(hub: &Hub, seq: i64, turn: &Turn) -> Result<(), Error> {
         let reply =
             message.reply(Id::derived(&["reply", address.as_str(), message.id.as_str()]), answer);
         let now = wall();
-        match outbox::queue(node, tx, &acts::accepted(tx, address)?, reply, Author::Hub(None), now)
-        {
-            Ok(_) => Ok(store::count(tx, address, Counted::Answers, now)?),
+        match outbox::queue(
+            node,
+            tx,
+            &acts::accepted(tx, address)?,
+            reply,
+            TauEnvelopeOrigin::Hub(None),
+            now,
+        ) {
+            Ok(_) => Ok(store::count(tx, address, TauHourlyLimitKind::Answers, now)?),
             Err(error) if error.code == Code::Internal => Err(error),
             Err(why) => Ok(work::tell(
                 tx,
                 None,
-                About::Notice(
+                TauMailContent::Notice(
                     format!("An automatic reply to {address} was not sent: {why}.").into(),
                 ),
             )?),
@@ -79,11 +88,11 @@ async fn take(hub: &Hub, seq: i64, turn: &Turn) -> Result<(), Error> {
 
 /// Returns the command's output, which is empty if it failed.
 async fn run(
-    hub: &Hub,
-    settings: &Settings,
+    hub: &TauHub,
+    settings: &TauSettings,
     argv: &[String],
-    Turn { message, seq }: &Turn,
-) -> Result<String, Error> {
+    TauAutoReplyJob { message, seq }: &TauAutoReplyJob,
+) -> Result<String, TauHubError> {
     let node = &hub.node;
     let address = &message.address;
     let own_sub = message.own_sub.as_ref();

@@ -24,7 +24,7 @@ use messaging_ipc::params::session::Register;
 use messaging_ipc::scalars::{List, Str};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_tau::Address;
-use messaging_tau_hub::{Node, Variables, acts};
+use messaging_tau_hub::{TauEnvironment, TauNode, acts};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 
@@ -210,8 +210,9 @@ impl Actor {
         &self,
         address: &Address,
         answer: Answer,
-    ) -> Result<&'static str, messaging_tau_hub::Error> {
-        let node = Node::open(&self.home, Variables::default())?.ok_or_else(Node::not_set_up)?;
+    ) -> Result<&'static str, messaging_tau_hub::TauHubError> {
+        let node = TauNode::open(&self.home, TauEnvironment::default())?
+            .ok_or_else(TauNode::not_set_up)?;
         match answer {
             Answer::Accept => acts::accept(&node, address).map(|_| "Accepted."),
             Answer::Block => acts::block(&node, address).map(|_| "Blocked."),

@@ -4,10 +4,10 @@
 use std::path::Path;
 use std::time::SystemTime;
 
-use messaging_tau_hub::settings::Link;
-use messaging_tau_hub::spine::Health;
-use messaging_tau_hub::status::{State, Status};
-use messaging_tau_hub::{Error, Node, Variables};
+use messaging_tau_hub::settings::SpineLinkMode;
+use messaging_tau_hub::spine::SpineHealthReport;
+use messaging_tau_hub::status::{TauHubFetchState, TauHubStatus};
+use messaging_tau_hub::{TauEnvironment, TauHubError, TauNode};
 
 use super::DoctorCheck;
 
@@ -22,8 +22,8 @@ pub(super) async fn all(home: &Path) -> Vec<DoctorCheck> {
     checks
 }
 
-async fn run(home: &Path, checks: &mut Vec<DoctorCheck>) -> Result<(), Error> {
-    let Some(node) = Node::open(home, Variables::read())? else { return Ok(()) };
+async fn run(home: &Path, checks: &mut Vec<DoctorCheck>) -> Result<(), TauHubError> {
+    let Some(node) = TauNode::open(home, TauEnvironment::read())? else { return Ok(()) };
     if !node.settings()?.enabled {
         checks.push(DoctorCheck::ok("tau", "turned off"));
         return Ok(());
@@ -48,13 +48,13 @@ async fn run(home: &Path, checks: &mut Vec<DoctorCheck>) -> Result<(), Error> {
         }
         Err(error) => checks.push(failed("tau_token", error)),
     }
-    checks.push(link(&Status::read(&node)?));
+    checks.push(link(&TauHubStatus::read(&node)?));
     Ok(())
 }
 
 /// Checks the clock against the spine (the tau server), which refuses an envelope whose time is
 /// more than five minutes off.
-fn clock(health: &Health) -> Option<DoctorCheck> {
+fn clock(health: &SpineHealthReport) -> Option<DoctorCheck> {
     let seconds = SystemTime::now()
         .duration_since(health.date?)
         .unwrap_or_else(|ahead| ahead.duration())
@@ -68,9 +68,9 @@ fn clock(health: &Health) -> Option<DoctorCheck> {
     })
 }
 
-async fn card(node: &Node, health: &Health) -> Result<DoctorCheck, Error> {
+async fn card(node: &TauNode, health: &SpineHealthReport) -> Result<DoctorCheck, TauHubError> {
     let card = messaging_tau_hub::card(node, &health.address).await?;
-    let own = node.find_identity()?.ok_or_else(Node::not_set_up)?;
+    let own = node.find_identity()?.ok_or_else(TauNode::not_set_up)?;
     Ok(match (card.sign_key, card.box_key) == (own.sign_key(), Some(own.box_key())) {
         true => {
             DoctorCheck::ok("tau_card", format!("{} serves this device's keys", health.address))
@@ -83,29 +83,31 @@ async fn card(node: &Node, health: &Health) -> Result<DoctorCheck, Error> {
     })
 }
 
-fn link(status: &Status) -> DoctorCheck {
+fn link(status: &TauHubStatus) -> DoctorCheck {
     match (status.state, &status.last_error) {
-        (State::Stopped, _) => DoctorCheck::fail(
+        (TauHubFetchState::Stopped, _) => DoctorCheck::fail(
             "tau_link",
             "the hub is not running",
             "run `messaging daemon restart`, and see logs/tau.log in the home.",
         ),
-        (State::Failed, error) => DoctorCheck::fail(
+        (TauHubFetchState::Failed, error) => DoctorCheck::fail(
             "tau_link",
             format!("the hub has failed: {}", error.as_deref().unwrap_or_default()),
             INIT,
         ),
-        (State::Polling, Some(error)) => {
+        (TauHubFetchState::Polling, Some(error)) => {
             DoctorCheck::warn("tau_link", error, "wait: the hub keeps trying.")
         }
-        (State::Polling, None) if status.link == Some(Link::Poll) => {
+        (TauHubFetchState::Polling, None) if status.link == Some(SpineLinkMode::Poll) => {
             DoctorCheck::ok("tau_link", "the hub waits by long poll")
         }
-        (State::Polling, None) => DoctorCheck::ok("tau_link", "the hub waits on the doorbell"),
+        (TauHubFetchState::Polling, None) => {
+            DoctorCheck::ok("tau_link", "the hub waits on the doorbell")
+        }
     }
 }
 
-fn failed(id: &'static str, error: Error) -> DoctorCheck {
+fn failed(id: &'static str, error: TauHubError) -> DoctorCheck {
     DoctorCheck::fail(id, error.message, error.next.as_deref().unwrap_or(INIT))
         .coded(error.code.as_str())
 }

@@ -9,7 +9,7 @@ use messaging_core::peer_text::one_line;
 use messaging_runtime::command::{self, CommandRunError};
 use messaging_runtime::program::{is_executable, on_path};
 use messaging_tau::{Address, Sub};
-use messaging_tau_hub::settings::Exposed;
+use messaging_tau_hub::settings::ExposedSubTau;
 use serde_json::json;
 
 use super::{address, open};
@@ -67,7 +67,7 @@ impl TauExposeArgs {
         };
 
         let to = self.to.iter().map(|text| address(text)).collect::<Result<Vec<_>, _>>()?;
-        let new = Exposed {
+        let new = ExposedSubTau {
             sub: name.clone(),
             session: self.session,
             wake: self.wake,
@@ -178,7 +178,7 @@ fn audience(to: &[Address]) -> String {
     }
 }
 
-fn listed(context: &CliContext, exposed: &[Exposed]) -> CliOutput {
+fn listed(context: &CliContext, exposed: &[ExposedSubTau]) -> CliOutput {
     let mut table = OutputTable::new(&["SUB", "FOR", "ANSWERED BY"], "No public sub-taus.");
     for one in exposed {
         let by = one.session.as_ref().map_or_else(

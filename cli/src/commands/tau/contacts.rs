@@ -3,7 +3,7 @@
 use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
 use messaging_tau::contact::TauContactState;
-use messaging_tau_hub::{Contact, Entry, acts, outbox};
+use messaging_tau_hub::{TauContact, TauLogEntry, acts, outbox};
 use serde_json::json;
 
 use super::{address, open};
@@ -129,8 +129,8 @@ pub(super) fn list(context: &CliContext) -> Result<CliOutput, CliError> {
     Ok(CliOutput::new(json!({"contacts": contacts}), table.render(&context.screen)))
 }
 
-fn sent(contact: &Contact, entry: &Entry) -> CliOutput {
-    let Contact { address, session, .. } = contact;
+fn sent(contact: &TauContact, entry: &TauLogEntry) -> CliOutput {
+    let TauContact { address, session, .. } = contact;
     let text = match contact.state {
         TauContactState::Accepted => {
             format!("{address} is your contact, and me/{session} in your mail\n")

@@ -5,7 +5,7 @@ use messaging_core::peer_text::FenceKind;
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
 use messaging_tau::{Address, Id, Sub};
-use messaging_tau_hub::{Direction, Entry, acts, outbox};
+use messaging_tau_hub::{TauEnvelopeDirection, TauLogEntry, acts, outbox};
 use serde_json::json;
 
 use super::{address, open};
@@ -53,7 +53,7 @@ impl TauSendArgs {
             ));
         }
         let entry = acts::send(&node, &address, sub, &text, self.reply.as_ref())?;
-        let Entry { id, thread, hops, stage, .. } =
+        let TauLogEntry { id, thread, hops, stage, .. } =
             context.step("sending", outbox::first_try(&node, entry)).await?;
         // Report any stage past `accepted` as `relayed`, because an answer can arrive before this
         // command reads the log again.
@@ -89,9 +89,9 @@ fn target(text: &str) -> Result<(Address, Option<Sub>), CliError> {
 }
 
 /// Renders a log entry with its text indented, so that the text cannot imitate an entry's header.
-fn paragraph(context: &CliContext, entry: &Entry) -> String {
+fn paragraph(context: &CliContext, entry: &TauLogEntry) -> String {
     let screen = &context.screen;
-    let way = if entry.direction == Direction::In { "from" } else { "to" };
+    let way = if entry.direction == TauEnvelopeDirection::In { "from" } else { "to" };
     let sub = match (&entry.own_sub, &entry.peer_sub) {
         (Some(own), _) => format!(" (your /{own})"),
         (None, peer) => peer.as_ref().map(|peer| format!("/{peer}")).unwrap_or_default(),

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use messaging_egress::IpRange;
 use messaging_runtime::follow;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
-use messaging_tau_hub::{Error, Options};
+use messaging_tau_hub::{TauHubError, TauHubOptions};
 use messaging_tau_spine::Flags;
 
 use crate::context::CliContext;
@@ -67,13 +67,14 @@ pub(super) fn hub(context: &CliContext) -> Result<ExitCode, CliError> {
     let mailbox = Box::new(move || {
         let register =
             mailbox.key().and_then(|key| CliMailbox::registration(key, mailbox.name.clone()));
-        register.map_err(|fault| Error {
+        register.map_err(|fault| TauHubError {
             code: fault.code,
             message: fault.message.into(),
             next: None,
         })
     });
-    if messaging_tau_hub::main(node, Options { home, place: context.place()?, mailbox, log })? {
+    if messaging_tau_hub::main(node, TauHubOptions { home, place: context.place()?, mailbox, log })?
+    {
         return Ok(ExitCode::SUCCESS);
     }
     let _ = writeln!(

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
-use messaging_tau_hub::settings::{Link, Settings};
-use messaging_tau_hub::status::{State, Status};
-use messaging_tau_hub::{Node, Variables};
+use messaging_tau_hub::settings::{SpineLinkMode, TauSettings};
+use messaging_tau_hub::status::{TauHubFetchState, TauHubStatus};
+use messaging_tau_hub::{TauEnvironment, TauNode};
 use serde_json::{Value, json};
 
 use crate::context::CliContext;
@@ -50,10 +50,10 @@ impl TauInitArgs {
     /// Runs `tau init`. Saves the settings for a spine (the public mailbox server) only after it
     /// has accepted this tau's card, so a typo cannot break a working setup.
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        let mut named = Settings::default();
+        let mut named = TauSettings::default();
         named.set("name", &self.name)?;
         let node = super::find(context)?.map_or_else(
-            || Ok::<_, CliError>(Node::create(&context.home()?, Variables::read())?),
+            || Ok::<_, CliError>(TauNode::create(&context.home()?, TauEnvironment::read())?),
             Ok,
         )?;
 
@@ -72,7 +72,7 @@ impl TauInitArgs {
         }
 
         let created = node.ensure_identity(self.import.as_deref())?;
-        let identity = node.find_identity()?.ok_or_else(Node::not_set_up)?;
+        let identity = node.find_identity()?.ok_or_else(TauNode::not_set_up)?;
         match &spine {
             Some(spine) => drop(
                 context
@@ -117,24 +117,26 @@ impl TauSetArgs {
 
 pub(super) fn status(context: &CliContext) -> Result<CliOutput, CliError> {
     let Some(node) = super::find(context)? else {
-        let json = json!({"configured": false, "address": null, "name": null, "signKey": null, "boxKey": null, "outbox": 0, "hub": Status::default()});
+        let json = json!({"configured": false, "address": null, "name": null, "signKey": null, "boxKey": null, "outbox": 0, "hub": TauHubStatus::default()});
         return Ok(CliOutput::new(json, "Tau is not set up. Run `messaging tau init`.\n"));
     };
     let (mut json, mut facts) = describe(&node)?;
-    let hub = Status::read(&node)?;
+    let hub = TauHubStatus::read(&node)?;
     let outbox = node.waiting()?;
     let configured =
         !json["signKey"].is_null() && node.spine(None, None).is_ok_and(|spine| spine.is_some());
     facts.add(
         "Hub",
         match (hub.state, hub.link) {
-            (State::Stopped, _) if !node.settings()?.enabled => {
+            (TauHubFetchState::Stopped, _) if !node.settings()?.enabled => {
                 "turned off; `messaging tau set enabled true` starts it"
             }
-            (State::Stopped, _) => "stopped; `messaging daemon start` starts it",
-            (State::Failed, _) => "failed",
-            (State::Polling, Some(Link::Poll)) => "waiting for mail by long poll",
-            (State::Polling, _) => "waiting for mail on the doorbell",
+            (TauHubFetchState::Stopped, _) => "stopped; `messaging daemon start` starts it",
+            (TauHubFetchState::Failed, _) => "failed",
+            (TauHubFetchState::Polling, Some(SpineLinkMode::Poll)) => {
+                "waiting for mail by long poll"
+            }
+            (TauHubFetchState::Polling, _) => "waiting for mail on the doorbell",
         },
     );
     facts.maybe("Last error", hub.last_error.as_ref()).add("Outbox", outbox);
@@ -146,7 +148,7 @@ pub(super) fn status(context: &CliContext) -> Result<CliOutput, CliError> {
 }
 
 /// Returns this tau's address, name and public keys.
-fn describe(node: &Node) -> Result<(Value, KeyValueList), CliError> {
+fn describe(node: &TauNode) -> Result<(Value, KeyValueList), CliError> {
     let keys =
         node.find_identity()?.map(|identity| (identity.sign_key(), identity.box_key())).unzip();
     let json = json!({"address": node.find_address()?, "name": node.settings()?.name, "signKey": keys.0, "boxKey": keys.1});
@@ -161,7 +163,7 @@ fn describe(node: &Node) -> Result<(Value, KeyValueList), CliError> {
 
 /// Opens the person's mailbox, asks the daemon to restart or stop the hub, and waits briefly for
 /// that.
-async fn reload(context: &CliContext, node: &Node) -> Result<(), CliError> {
+async fn reload(context: &CliContext, node: &TauNode) -> Result<(), CliError> {
     let is_enabled = node.settings()?.enabled;
     let link = match context.connect().await {
         Err(fault) if fault.is_absence() => {
@@ -173,10 +175,10 @@ async fn reload(context: &CliContext, node: &Node) -> Result<(), CliError> {
         link => link?,
     };
     CliMailbox::of(context, None)?.open(&link).await?;
-    let before = Status::read(node)?.pid;
+    let before = TauHubStatus::read(node)?.pid;
     link.call::<call::TauReload>(&Nothing {}).await?;
     for _ in 0..100 {
-        let pid = Status::read(node)?.pid;
+        let pid = TauHubStatus::read(node)?.pid;
         if if is_enabled { pid.is_some() && pid != before } else { pid.is_none() } {
             break;
         }

@@ -6,8 +6,8 @@ use serde_json::json;
 
 use super::*;
 
-struct Fixture {
-    node: Node,
+struct TauReceiveFixture {
+    node: TauNode,
     _home: tempfile::TempDir,
 }
 
@@ -27,10 +27,10 @@ fn message(text: &str) -> TauPlaintext {
     TauPlaintext::Message { text: text.into(), sub: None }
 }
 
-impl Fixture {
+impl TauReceiveFixture {
     fn new() -> Self {
         let home = tempfile::tempdir().unwrap();
-        let node = Node::create(home.path(), crate::Variables::default()).unwrap();
+        let node = TauNode::create(home.path(), crate::TauEnvironment::default()).unwrap();
         node.ensure_identity(None).unwrap();
         node.write(|tx| Ok(store::set_address(tx, &Address::parse("ada.example").unwrap())?))
             .unwrap();
@@ -40,10 +40,10 @@ impl Fixture {
     /// Makes Bob a contact with the keys of `identity(1)`.
     fn with_bob(state: TauContactState) -> Self {
         let fixture = Self::new();
-        let contact = Contact {
+        let contact = TauContact {
             sign_key: Some(identity(1).sign_key()),
             box_key: Some(identity(1).box_key()),
-            ..Contact::new(&bob(), state, Ms(0))
+            ..TauContact::new(&bob(), state, Ms(0))
         };
         fixture.node.write(|tx| Ok(contacts::put(tx, contact, Ms(0))?)).unwrap();
         fixture
@@ -55,7 +55,7 @@ impl Fixture {
         signer: &TauIdentity,
         content: &TauPlaintext,
         card: Option<TauCard>,
-    ) -> Outcome {
+    ) -> TauReceiveResult {
         self.record_at(1, signer, content, card)
     }
 
@@ -65,7 +65,7 @@ impl Fixture {
         signer: &TauIdentity,
         content: &TauPlaintext,
         card: Option<TauCard>,
-    ) -> Outcome {
+    ) -> TauReceiveResult {
         let (own, address) = self.node.own().unwrap();
         let plaintext = json!(content).to_string();
         let id = Id::derived(&[&plaintext]);
@@ -104,33 +104,36 @@ impl Fixture {
     fn restart(self) -> Self {
         let Self { node, _home: home } = self;
         drop(node);
-        Self { node: Node::create(home.path(), crate::Variables::default()).unwrap(), _home: home }
+        Self {
+            node: TauNode::create(home.path(), crate::TauEnvironment::default()).unwrap(),
+            _home: home,
+        }
     }
 
     fn ids(&self) -> i64 {
         self.node.view().row("SELECT count(*) FROM handled", (), |row| row.get(0)).unwrap().unwrap()
     }
 
-    fn contact(&self) -> Option<Contact> {
+    fn contact(&self) -> Option<TauContact> {
         contacts::get(&self.node.view(), &bob()).unwrap()
     }
 
     fn mail(&self) -> u32 {
-        work::count::<Mail>(&self.node.view()).unwrap()
+        work::count::<TauMailDeliveryJob>(&self.node.view()).unwrap()
     }
 }
 
 #[test]
 fn only_an_accepted_contacts_message_becomes_mail_and_only_once() {
     for fixture in [
-        Fixture::new(),
-        Fixture::with_bob(TauContactState::PendingIn),
-        Fixture::with_bob(TauContactState::Blocked),
+        TauReceiveFixture::new(),
+        TauReceiveFixture::with_bob(TauContactState::PendingIn),
+        TauReceiveFixture::with_bob(TauContactState::Blocked),
     ] {
         assert_eq!(fixture.record(&identity(1), &message("hi"), None), Err("not_a_contact"));
         assert_eq!(fixture.mail(), 0);
     }
-    let fixture = Fixture::with_bob(TauContactState::Accepted);
+    let fixture = TauReceiveFixture::with_bob(TauContactState::Accepted);
     assert_eq!(fixture.record(&identity(1), &message("hi"), None), Ok(()));
     assert_eq!(fixture.record(&identity(1), &message("hi"), None), Err("duplicate"));
     assert_eq!(fixture.mail(), 1);
@@ -138,7 +141,7 @@ fn only_an_accepted_contacts_message_becomes_mail_and_only_once() {
 
 #[test]
 fn a_request_pins_the_cards_keys_only_if_they_signed_it() {
-    let fixture = Fixture::new();
+    let fixture = TauReceiveFixture::new();
     let request = TauPlaintext::Request { name: "Bob".into(), text: "Hello.".into() };
     assert_eq!(fixture.record(&identity(2), &request, card(&identity(1))), Err("bad_signature"));
     assert!(fixture.contact().is_none());
@@ -152,7 +155,7 @@ fn a_request_pins_the_cards_keys_only_if_they_signed_it() {
 
 #[test]
 fn another_key_is_reported_once_and_does_not_displace_the_pinned_one() {
-    let fixture = Fixture::with_bob(TauContactState::Accepted);
+    let fixture = TauReceiveFixture::with_bob(TauContactState::Accepted);
     for text in ["one", "two"] {
         assert_eq!(fixture.record(&identity(2), &message(text), None), Err("key_changed"));
     }
@@ -162,7 +165,7 @@ fn another_key_is_reported_once_and_does_not_displace_the_pinned_one() {
 
 #[test]
 fn automatic_answers_stop_at_the_hop_limit_and_for_the_rest_of_a_full_hour() {
-    let Fixture { node, _home } = Fixture::with_bob(TauContactState::Accepted);
+    let TauReceiveFixture { node, _home } = TauReceiveFixture::with_bob(TauContactState::Accepted);
     let settings = node.settings().unwrap();
     let is_limited = |hops: u32, now| {
         limit(&node.view(), &settings, &bob(), hops.into(), Ms(now)).unwrap().is_some()
@@ -172,14 +175,14 @@ fn automatic_answers_stop_at_the_hop_limit_and_for_the_rest_of_a_full_hour() {
         [false, true]
     );
     for _ in 0..settings.max_auto_replies_per_hour {
-        node.write(|tx| Ok(store::count(tx, &bob(), Counted::Answers, Ms(1))?)).unwrap();
+        node.write(|tx| Ok(store::count(tx, &bob(), TauHourlyLimitKind::Answers, Ms(1))?)).unwrap();
     }
     assert_eq!([is_limited(0, 3_600_000), is_limited(0, 3_600_002)], [true, false]);
 }
 
 #[test]
 fn a_replay_is_refused_whatever_others_send() {
-    let fixture = Fixture::with_bob(TauContactState::Accepted);
+    let fixture = TauReceiveFixture::with_bob(TauContactState::Accepted);
     assert_eq!(fixture.record(&identity(1), &message("hi"), None), Ok(()));
     fixture.flood("stranger.example", TauContactState::PendingIn, 0..10_001);
     fixture.flood("carol.example", TauContactState::Accepted, 0..handled::OF_CONTACT + 5);
@@ -194,7 +197,7 @@ fn a_replay_is_refused_whatever_others_send() {
 #[test]
 fn a_replay_is_refused_whatever_its_sender_sends_and_after_the_contact_is_added_again() {
     for seconds_apart in [0, 1] {
-        let fixture = Fixture::with_bob(TauContactState::Accepted);
+        let fixture = TauReceiveFixture::with_bob(TauContactState::Accepted);
         for (ts, text) in [(i64::MAX, "wrong clock"), (1, "hi")] {
             assert_eq!(fixture.record_at(ts, &identity(1), &message(text), None), Ok(()));
         }

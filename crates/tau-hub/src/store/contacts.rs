@@ -14,7 +14,7 @@ use super::{decode, encode};
 /// Another tau, and what is known about it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Contact {
+pub struct TauContact {
     /// Its address.
     pub address: Address,
     /// The display name that it chose.
@@ -39,7 +39,7 @@ pub struct Contact {
     pub updated_at: Ms,
 }
 
-impl Contact {
+impl TauContact {
     pub(crate) fn new(address: &Address, state: TauContactState, now: Ms) -> Self {
         Self {
             address: address.clone(),
@@ -72,7 +72,7 @@ pub(crate) fn guest_name(address: &Address) -> String {
 pub(crate) fn get(
     view: &StoreReader<'_>,
     address: &Address,
-) -> Result<Option<Contact>, StoreError> {
+) -> Result<Option<TauContact>, StoreError> {
     let data: Option<String> =
         view.row("SELECT data FROM contacts WHERE address = ?1", [address.as_str()], |row| {
             row.get(0)
@@ -80,7 +80,7 @@ pub(crate) fn get(
     data.as_deref().map(decode).transpose()
 }
 
-pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<Contact>, StoreError> {
+pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<TauContact>, StoreError> {
     let rows: Vec<String> =
         view.rows("SELECT data FROM contacts ORDER BY address", (), |row| row.get(0))?;
     rows.iter().map(|data| decode(data)).collect()
@@ -94,8 +94,12 @@ pub(crate) fn requests(view: &StoreReader<'_>) -> Result<u32, StoreError> {
 }
 
 /// Stores a contact, and returns it with its new time.
-pub(crate) fn put(tx: &mut StoreTx<'_>, contact: Contact, now: Ms) -> Result<Contact, StoreError> {
-    let contact = Contact { updated_at: now, ..contact };
+pub(crate) fn put(
+    tx: &mut StoreTx<'_>,
+    contact: TauContact,
+    now: Ms,
+) -> Result<TauContact, StoreError> {
+    let contact = TauContact { updated_at: now, ..contact };
     tx.execute(
         "REPLACE INTO contacts VALUES (?1, ?2, ?3)",
         [contact.address.as_str(), contact.state.as_str(), &encode(&contact)],

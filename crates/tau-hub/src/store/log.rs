@@ -14,7 +14,7 @@ const ENTRIES: i64 = 500;
 /// The direction of an envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Direction {
+pub enum TauEnvelopeDirection {
     /// It was received.
     In,
     /// It was sent.
@@ -23,7 +23,7 @@ pub enum Direction {
 
 /// An envelope's place in its conversation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Place {
+pub(crate) struct TauThreadPosition {
     pub(crate) id: Id,
     pub(crate) thread: Id,
     pub(crate) hops: u64,
@@ -33,11 +33,11 @@ pub(crate) struct Place {
 /// One envelope in the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Entry {
+pub struct TauLogEntry {
     /// When it was handled or queued, in Unix seconds.
     pub ts: i64,
     /// Whether it was received or sent.
-    pub direction: Direction,
+    pub direction: TauEnvelopeDirection,
     /// The other tau.
     pub address: Address,
     /// Its kind.
@@ -61,7 +61,7 @@ pub struct Entry {
     pub stage: Option<Stage>,
 }
 
-impl Direction {
+impl TauEnvelopeDirection {
     /// Returns `in` or `out`.
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -71,23 +71,23 @@ impl Direction {
     }
 }
 
-impl Place {
+impl TauThreadPosition {
     /// The start of a conversation.
     pub(crate) fn first(id: Id) -> Self {
         Self { thread: id.clone(), id, hops: 0, reply_to: None }
     }
 }
 
-impl Entry {
+impl TauLogEntry {
     pub(crate) fn new(
-        direction: Direction,
+        direction: TauEnvelopeDirection,
         address: &Address,
-        place: &Place,
+        place: &TauThreadPosition,
         content: &TauPlaintext,
         now: Ms,
     ) -> Self {
         // `sub` always names a sub-tau of the side that received the envelope with `hops` 0.
-        let is_own = place.hops.is_multiple_of(2) == (direction == Direction::In);
+        let is_own = place.hops.is_multiple_of(2) == (direction == TauEnvelopeDirection::In);
         Self {
             ts: now.seconds(),
             direction,
@@ -99,7 +99,7 @@ impl Entry {
             text: PeerText::new(content.text()),
             own_sub: if is_own { content.sub().cloned() } else { None },
             peer_sub: if is_own { None } else { content.sub().cloned() },
-            stage: (direction == Direction::Out).then_some(Stage::Accepted),
+            stage: (direction == TauEnvelopeDirection::Out).then_some(Stage::Accepted),
         }
     }
 
@@ -109,8 +109,8 @@ impl Entry {
     }
 
     /// Builds the reply to this message.
-    pub(crate) fn reply(&self, id: Id, text: &str) -> (Place, TauPlaintext) {
-        let place = Place {
+    pub(crate) fn reply(&self, id: Id, text: &str) -> (TauThreadPosition, TauPlaintext) {
+        let place = TauThreadPosition {
             id,
             thread: self.thread.clone(),
             hops: self.hops.saturating_add(1),
@@ -121,7 +121,7 @@ impl Entry {
 }
 
 /// Appends an entry, and returns its number.
-pub(crate) fn append(tx: &mut StoreTx<'_>, entry: &Entry) -> Result<i64, StoreError> {
+pub(crate) fn append(tx: &mut StoreTx<'_>, entry: &TauLogEntry) -> Result<i64, StoreError> {
     let sql = "INSERT INTO log (address, direction, id, data) VALUES (?1, ?2, ?3, ?4)";
     tx.execute(
         sql,
@@ -136,7 +136,7 @@ pub(crate) fn last(
     view: &StoreReader<'_>,
     address: Option<&Address>,
     count: u32,
-) -> Result<Vec<Entry>, StoreError> {
+) -> Result<Vec<TauLogEntry>, StoreError> {
     let sql = "SELECT data FROM log WHERE ?1 IS NULL OR address = ?1 ORDER BY seq DESC LIMIT ?2";
     let rows: Vec<String> =
         view.rows(sql, params![address.map(Address::as_str), count], |row| row.get(0))?;
@@ -145,10 +145,10 @@ pub(crate) fn last(
 
 pub(crate) fn find(
     view: &StoreReader<'_>,
-    direction: Direction,
+    direction: TauEnvelopeDirection,
     address: &Address,
     id: &Id,
-) -> Result<Option<Entry>, StoreError> {
+) -> Result<Option<TauLogEntry>, StoreError> {
     let sql = "SELECT data FROM log WHERE direction = ?1 AND address = ?2 AND id = ?3";
     let data: Option<String> =
         view.row(sql, [direction.as_str(), address.as_str(), id.as_str()], |row| row.get(0))?;
@@ -172,14 +172,15 @@ pub(crate) fn set_stage(
 /// answers it. Later incoming messages are omitted, because each gets its own automatic reply.
 pub(crate) fn history(
     view: &StoreReader<'_>,
-    message: &Entry,
+    message: &TauLogEntry,
     seq: i64,
 ) -> Result<Vec<(String, String)>, StoreError> {
     let sql = "SELECT seq, data FROM log WHERE address = ?1 AND (seq < ?2 OR direction = 'out') ORDER BY seq";
-    let entries =
-        decode_all::<Entry>(
-            view.rows(sql, params![message.address.as_str(), seq], |row| row.try_into())?,
-        )?;
+    let entries = decode_all::<TauLogEntry>(view.rows(
+        sql,
+        params![message.address.as_str(), seq],
+        |row| row.try_into(),
+    )?)?;
     let own = entries
         .into_iter()
         .map(|(_, entry)| entry)

@@ -7,7 +7,7 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use messaging_tau::{Address, Id};
 
-use super::log::Entry;
+use super::log::TauLogEntry;
 use super::{decode, encode};
 
 /// How long a link is kept. Older mail cannot be answered and is no longer processed.
@@ -15,7 +15,7 @@ pub(crate) const KEPT_MS: u64 = 30 * 86_400_000;
 
 /// What became of a mail that was read from a guest's inbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Role {
+pub(crate) enum GuestMailOutcome {
     /// The first envelope of a thread.
     First,
     Reply,
@@ -27,10 +27,10 @@ pub(crate) enum Role {
 pub(crate) fn file(
     tx: &mut StoreTx<'_>,
     mail: Ulid,
-    message: &Entry,
+    message: &TauLogEntry,
     now: Ms,
 ) -> Result<(), StoreError> {
-    let data = encode(&Entry { text: PeerText::new(""), ..message.clone() });
+    let data = encode(&TauLogEntry { text: PeerText::new(""), ..message.clone() });
     tx.execute(
         "REPLACE INTO filed VALUES (?1, ?2, ?3, ?4)",
         params![mail.as_str(), message.address.as_str(), now.as_i64(), data],
@@ -43,7 +43,7 @@ pub(crate) fn filed(
     view: &StoreReader<'_>,
     address: &Address,
     mail: Ulid,
-) -> Result<Option<Entry>, StoreError> {
+) -> Result<Option<TauLogEntry>, StoreError> {
     let sql = "SELECT data FROM filed WHERE mail = ?1 AND address = ?2";
     let data: Option<String> =
         view.row(sql, [mail.as_str(), address.as_str()], |row| row.get(0))?;
@@ -64,13 +64,13 @@ pub(crate) fn take(
     mail: Ulid,
     address: Option<&Address>,
     session: &SessionName,
-    role: Role,
+    role: GuestMailOutcome,
     now: Ms,
 ) -> Result<(), StoreError> {
     let role = match role {
-        Role::First => "first",
-        Role::Reply => "reply",
-        Role::Unsent => "unsent",
+        GuestMailOutcome::First => "first",
+        GuestMailOutcome::Reply => "reply",
+        GuestMailOutcome::Unsent => "unsent",
     };
     let address = address.map_or("", Address::as_str);
     let id = envelope_id(mail);

@@ -6,15 +6,15 @@ use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use messaging_tau::{Address, TauPlaintext, TauPublicKey};
 use serde::{Deserialize, Serialize};
 
-use super::log::Place;
+use super::log::TauThreadPosition;
 use super::{decode_all, encode};
 
 /// An envelope before it is sealed. Each attempt seals it again.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Outgoing {
+pub(crate) struct TauOutboxEntry {
     pub(crate) address: Address,
     pub(crate) box_key: TauPublicKey,
-    pub(crate) place: Place,
+    pub(crate) place: TauThreadPosition,
     pub(crate) content: TauPlaintext,
     /// The session to notify of a final failure. `None` means the person's mailbox.
     pub(crate) author: Option<SessionName>,
@@ -24,7 +24,7 @@ pub(crate) struct Outgoing {
 
 pub(crate) fn push(
     tx: &mut StoreTx<'_>,
-    outgoing: &Outgoing,
+    outgoing: &TauOutboxEntry,
     next_at: Ms,
 ) -> Result<(), StoreError> {
     let sql = "INSERT INTO outbox (address, next_at, data) VALUES (?1, ?2, ?3)";
@@ -37,7 +37,7 @@ pub(crate) fn oldest(
     view: &StoreReader<'_>,
     address: &Address,
     limit: i64,
-) -> Result<Vec<(i64, Outgoing)>, StoreError> {
+) -> Result<Vec<(i64, TauOutboxEntry)>, StoreError> {
     let sql = "SELECT seq, data FROM outbox WHERE address = ?1 ORDER BY seq LIMIT ?2";
     decode_all(view.rows(sql, params![address.as_str(), limit], |row| row.try_into())?)
 }
@@ -58,7 +58,7 @@ pub(crate) fn schedule(view: &StoreReader<'_>) -> Result<Vec<(Address, Ms)>, Sto
 pub(crate) fn postpone(
     tx: &mut StoreTx<'_>,
     seq: i64,
-    outgoing: &Outgoing,
+    outgoing: &TauOutboxEntry,
     next_at: Ms,
 ) -> Result<(), StoreError> {
     tx.execute(

@@ -7,9 +7,9 @@ use messaging_tau::Id;
 use messaging_tau::contact::TauContactState;
 use serde_json::json;
 
-use super::work::{self, Turn};
+use super::work::{self, TauAutoReplyJob};
 use super::{LAYOUT, handled, mail, outbox};
-use crate::{Node, Variables};
+use crate::{TauEnvironment, TauNode};
 use recording::{ReleasedDataFixture, contains};
 
 #[test]
@@ -30,7 +30,7 @@ fn a_hub_of_7eabbb7f_opens_whole() {
 fn check_hub(name: &str) {
     let old = ReleasedDataFixture::of(name);
     let folder = old.copy("tau");
-    let node = Node::open(folder.parent().unwrap(), Variables::default()).unwrap().unwrap();
+    let node = TauNode::open(folder.parent().unwrap(), TauEnvironment::default()).unwrap().unwrap();
     let view = node.view();
     old.check_rows("tau/tau.db", &LAYOUT, view);
     contains(&json!(node.settings().unwrap()), &old.json("tau/settings.json"), "settings");
@@ -61,7 +61,7 @@ fn check_hub(name: &str) {
     let (_, session, _) = mail::origin(&view, &alice.address, &log[3].id).unwrap().unwrap();
     assert_eq!(session.as_str(), "cli");
 
-    let (_, turn) = work::heads::<Turn>(&view).unwrap().remove(0);
+    let (_, turn) = work::heads::<TauAutoReplyJob>(&view).unwrap().remove(0);
     assert_eq!(turn.message, log[4]);
     assert_eq!(json!(turn.message.own_sub), "faq");
     let (_, waiting) = outbox::oldest(&view, &alice.address, 1).unwrap().remove(0);

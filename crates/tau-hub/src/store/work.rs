@@ -9,11 +9,11 @@ use messaging_tau::{Address, Id};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::log::Entry;
+use super::log::TauLogEntry;
 use super::{decode_all, encode};
 
 /// A kind of work.
-pub(crate) trait Work: Serialize + DeserializeOwned {
+pub(crate) trait TauHubJob: Serialize + DeserializeOwned {
     const KIND: &str;
 
     /// Returns the contact whose queue orders this work. The hub's own notices have none.
@@ -22,12 +22,12 @@ pub(crate) trait Work: Serialize + DeserializeOwned {
 
 /// Mail to deliver through the daemon.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Mail {
+pub(crate) struct TauMailDeliveryJob {
     /// Together with `attempt`, forms the daemon's idempotency key.
     pub(crate) key: Id,
     /// Incremented after a refusal, because the daemon remembers the refusal under the key.
     pub(crate) attempt: u32,
-    pub(crate) about: About,
+    pub(crate) about: TauMailContent,
     /// The recipient; the person's mailbox if there is none.
     pub(crate) session: Option<SessionName>,
     pub(crate) wake: bool,
@@ -38,9 +38,9 @@ pub(crate) struct Mail {
 /// The content of a mail.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum About {
+pub(crate) enum TauMailContent {
     /// A contact's message.
-    Message(Entry),
+    Message(TauLogEntry),
     /// The hub announces a contact request.
     Request(PeerText),
     /// Any other notice of the hub.
@@ -49,20 +49,20 @@ pub(crate) enum About {
 
 /// A message that a command is to answer.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Turn {
-    pub(crate) message: Entry,
+pub(crate) struct TauAutoReplyJob {
+    pub(crate) message: TauLogEntry,
     /// The message's number in the log.
     pub(crate) seq: i64,
 }
 
 /// A stranger's contact request, whose card is still to be fetched.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Unchecked {
+pub(crate) struct TauContactCheckJob {
     pub(crate) from: Address,
     pub(crate) envelope: serde_json::Value,
 }
 
-impl Work for Unchecked {
+impl TauHubJob for TauContactCheckJob {
     const KIND: &str = "unchecked";
 
     fn contact(&self) -> Option<&Address> {
@@ -70,18 +70,18 @@ impl Work for Unchecked {
     }
 }
 
-impl Work for Mail {
+impl TauHubJob for TauMailDeliveryJob {
     const KIND: &str = "mail";
 
     fn contact(&self) -> Option<&Address> {
         match &self.about {
-            About::Message(message) => Some(&message.address),
-            About::Request(_) | About::Notice(_) => None,
+            TauMailContent::Message(message) => Some(&message.address),
+            TauMailContent::Request(_) | TauMailContent::Notice(_) => None,
         }
     }
 }
 
-impl Work for Turn {
+impl TauHubJob for TauAutoReplyJob {
     const KIND: &str = "turn";
 
     fn contact(&self) -> Option<&Address> {
@@ -89,7 +89,7 @@ impl Work for Turn {
     }
 }
 
-pub(crate) fn push<W: Work>(tx: &mut StoreTx<'_>, work: &W) -> Result<(), StoreError> {
+pub(crate) fn push<W: TauHubJob>(tx: &mut StoreTx<'_>, work: &W) -> Result<(), StoreError> {
     let address = work.contact().map_or("", Address::as_str);
     tx.execute(
         "INSERT INTO work (kind, address, data) VALUES (?1, ?2, ?3)",
@@ -102,11 +102,11 @@ pub(crate) fn push<W: Work>(tx: &mut StoreTx<'_>, work: &W) -> Result<(), StoreE
 pub(crate) fn tell(
     tx: &mut StoreTx<'_>,
     session: Option<SessionName>,
-    about: About,
+    about: TauMailContent,
 ) -> Result<(), StoreError> {
     push(
         tx,
-        &Mail {
+        &TauMailDeliveryJob {
             key: Id::random(&mut SystemRandom),
             attempt: 0,
             about,
@@ -118,12 +118,12 @@ pub(crate) fn tell(
 }
 
 /// Lists the oldest work of each contact, oldest first.
-pub(crate) fn heads<W: Work>(view: &StoreReader<'_>) -> Result<Vec<(i64, W)>, StoreError> {
+pub(crate) fn heads<W: TauHubJob>(view: &StoreReader<'_>) -> Result<Vec<(i64, W)>, StoreError> {
     let sql = "SELECT seq, data FROM work WHERE seq IN (SELECT min(seq) FROM work WHERE kind = ?1 GROUP BY address) ORDER BY seq";
     decode_all(view.rows(sql, [W::KIND], |row| row.try_into())?)
 }
 
-pub(crate) fn count<W: Work>(view: &StoreReader<'_>) -> Result<u32, StoreError> {
+pub(crate) fn count<W: TauHubJob>(view: &StoreReader<'_>) -> Result<u32, StoreError> {
     Ok(view
         .row("SELECT count(*) FROM work WHERE kind = ?1", [W::KIND], |row| row.get(0))?
         .unwrap_or(0))
@@ -134,13 +134,17 @@ pub(crate) fn has_mail(view: &StoreReader<'_>, address: &Address) -> Result<bool
     Ok(view
         .row(
             "SELECT 1 FROM work WHERE kind = ?1 AND address = ?2",
-            [Mail::KIND, address.as_str()],
+            [TauMailDeliveryJob::KIND, address.as_str()],
             |_| Ok(()),
         )?
         .is_some())
 }
 
-pub(crate) fn update(tx: &mut StoreTx<'_>, seq: i64, work: &impl Work) -> Result<(), StoreError> {
+pub(crate) fn update(
+    tx: &mut StoreTx<'_>,
+    seq: i64,
+    work: &impl TauHubJob,
+) -> Result<(), StoreError> {
     tx.execute("UPDATE work SET data = ?2 WHERE seq = ?1", params![seq, encode(work)]).map(drop)
 }
 

@@ -11,9 +11,9 @@ use percent_encoding::percent_decode_str;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
-use crate::http::{self, Error, Handled, NOT_FOUND, Request};
-use crate::serve::Spine;
-use crate::store::Db;
+use crate::http::{self, NOT_FOUND, SpineHttpError, SpineHttpRequest, SpineHttpResult};
+use crate::serve::SpineServer;
+use crate::store::SpineDatabase;
 
 const DOCUMENT_BYTES: usize = 1 << 20;
 const FILE_BYTES: usize = 512 << 10;
@@ -22,14 +22,14 @@ const FILES: [&str; 4] = ["tau.toml", "persona/persona.md", "persona/user.md", "
 
 /// A JSON body whose members are stored as they were written, without being interpreted.
 #[derive(Default)]
-pub(crate) struct Document(String);
+pub(crate) struct RawJsonDocument(String);
 
-impl Document {
-    pub(crate) async fn read(request: &mut Request) -> Result<Self, Error> {
+impl RawJsonDocument {
+    pub(crate) async fn read(request: &mut SpineHttpRequest) -> Result<Self, SpineHttpError> {
         let text = String::from_utf8(http::body(request, DOCUMENT_BYTES).await?.into()).ok();
         text.filter(|text| serde_json::from_str::<IgnoredAny>(text).is_ok())
             .map(Self)
-            .ok_or(Error::BadRequest("the body is not JSON"))
+            .ok_or(SpineHttpError::BadRequest("the body is not JSON"))
     }
 
     /// Returns a member's JSON text. SQLite keeps its numbers and the order of its keys.
@@ -55,11 +55,15 @@ pub(crate) fn is_name(name: &str, most: usize, others: &str) -> bool {
 }
 
 /// `/hub/state/<key>`.
-pub(crate) async fn state(db: &Db, key: &str, request: &mut Request) -> Handled {
+pub(crate) async fn state(
+    db: &SpineDatabase,
+    key: &str,
+    request: &mut SpineHttpRequest,
+) -> SpineHttpResult {
     http::allow(request.method(), "GET, PUT, DELETE")?;
     let key = decoded(key);
     if !is_name(&key, 128, "._:-") || key.contains(|c: char| c.is_ascii_uppercase()) {
-        return Err(Error::BadRequest(
+        return Err(SpineHttpError::BadRequest(
             "a key has up to 128 lowercase letters, digits, dots, colons, hyphens or underscores",
         ));
     }
@@ -74,7 +78,7 @@ pub(crate) async fn state(db: &Db, key: &str, request: &mut Request) -> Handled 
             Ok(http::raw(200, db.run(read).await?.ok_or(NOT_FOUND)?))
         }
         Method::PUT => {
-            let body = Document::read(request).await?;
+            let body = RawJsonDocument::read(request).await?;
             let now = wall().seconds();
             let reply = http::reply(200, &json!({"key": key, "updated_at": now}));
             let stored = db.run(move |tx| {
@@ -88,14 +92,14 @@ pub(crate) async fn state(db: &Db, key: &str, request: &mut Request) -> Handled 
                     })
                     .transpose()
             });
-            stored.await?.map(|_| reply).ok_or(Error::BadRequest("value is missing"))
+            stored.await?.map(|_| reply).ok_or(SpineHttpError::BadRequest("value is missing"))
         }
         _ => delete(db, "DELETE FROM state WHERE key = ?1", key).await,
     }
 }
 
 /// `/hub/files`.
-pub(crate) async fn files(db: &Db) -> Handled {
+pub(crate) async fn files(db: &SpineDatabase) -> SpineHttpResult {
     let sql = "SELECT name, length(body), updated_at FROM files ORDER BY name";
     let mut files: Vec<(String, i64, i64)> =
         db.run(move |tx| tx.rows(sql, (), |row| row.try_into())).await?;
@@ -110,7 +114,11 @@ pub(crate) async fn files(db: &Db) -> Handled {
 }
 
 /// `/hub/files/<name>`.
-pub(crate) async fn file(db: &Db, name: &str, request: &mut Request) -> Handled {
+pub(crate) async fn file(
+    db: &SpineDatabase,
+    name: &str,
+    request: &mut SpineHttpRequest,
+) -> SpineHttpResult {
     let name = decoded(name);
     let sub = name.strip_prefix("persona/subs/").and_then(|file| file.strip_suffix(".md"));
     if !FILES.contains(&name.as_str()) && !sub.is_some_and(|stem| is_name(stem, 81, "._-")) {
@@ -129,7 +137,8 @@ pub(crate) async fn file(db: &Db, name: &str, request: &mut Request) -> Handled 
         Method::PUT => {
             let body = http::body(request, FILE_BYTES).await?;
             let now = wall().seconds();
-            std::str::from_utf8(&body).map_err(|_| Error::BadRequest("the body is not UTF-8"))?;
+            std::str::from_utf8(&body)
+                .map_err(|_| SpineHttpError::BadRequest("the body is not UTF-8"))?;
             let reply =
                 http::reply(200, &json!({"name": name, "size": body.len(), "updated_at": now}));
             db.run(move |tx| {
@@ -142,15 +151,15 @@ pub(crate) async fn file(db: &Db, name: &str, request: &mut Request) -> Handled 
     }
 }
 
-async fn delete(db: &Db, sql: &'static str, key: String) -> Handled {
+async fn delete(db: &SpineDatabase, sql: &'static str, key: String) -> SpineHttpResult {
     let deleted = db.run(move |tx| tx.execute(sql, [key])).await?;
     Ok(http::reply(200, &json!({"deleted": deleted > 0})))
 }
 
 /// Handles `/hub/brain`. The operator chooses the URL that it calls, so that may be a private
 /// address.
-pub(crate) async fn brain(spine: &Spine) -> Handled {
-    const UNAVAILABLE: Error = Error::Code(503, "brain_unavailable");
+pub(crate) async fn brain(spine: &SpineServer) -> SpineHttpResult {
+    const UNAVAILABLE: SpineHttpError = SpineHttpError::Code(503, "brain_unavailable");
     let request = spine.config.brain.as_ref().ok_or(UNAVAILABLE)?;
     let way = async {
         connect(request.host(), request.port()).await.map_err(|_| HttpRequestError::Unreachable)

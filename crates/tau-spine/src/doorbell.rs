@@ -17,10 +17,10 @@ use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 
-use crate::http::{self, Error, Handled, Reply, Request};
+use crate::http::{self, SpineHttpError, SpineHttpRequest, SpineHttpResponse, SpineHttpResult};
 use crate::inbox::lock;
 use crate::mailbox;
-use crate::serve::Spine;
+use crate::serve::SpineServer;
 
 const OPEN: usize = 4;
 /// The maximum number of queued notifications per socket. More would tell the hub nothing new.
@@ -30,13 +30,13 @@ const WRITE_TIME: Duration = Duration::from_secs(10);
 
 /// The WebSockets and long polls that are waiting for mail.
 #[derive(Default)]
-pub(crate) struct Doorbells {
+pub(crate) struct SpineMailNotifier {
     /// Oldest first. Dropping a sender closes its socket.
     sockets: Mutex<VecDeque<mpsc::Sender<i64>>>,
     polls: watch::Sender<()>,
 }
 
-impl Doorbells {
+impl SpineMailNotifier {
     /// Announces a queued envelope and the queue depth.
     pub(crate) fn ring(&self, depth: i64) {
         self.polls.send_replace(());
@@ -63,15 +63,22 @@ impl Doorbells {
 }
 
 /// `GET /hub/ws`.
-pub(crate) async fn open(spine: &Arc<Spine>, request: &mut Request) -> Handled {
+pub(crate) async fn open(
+    spine: &Arc<SpineServer>,
+    request: &mut SpineHttpRequest,
+) -> SpineHttpResult {
     if !http::header(request, UPGRADE).is_some_and(|name| name.eq_ignore_ascii_case("websocket")) {
-        return Ok(http::with(Error::Code(426, "upgrade_required").into(), UPGRADE, "websocket"));
+        return Ok(http::with(
+            SpineHttpError::Code(426, "upgrade_required").into(),
+            UPGRADE,
+            "websocket",
+        ));
     }
     let key = request
         .headers()
         .get(SEC_WEBSOCKET_KEY)
         .and_then(|key| derive_accept_key(key.as_bytes()).parse().ok());
-    let accept = key.ok_or(Error::BadRequest("Sec-WebSocket-Key is missing"))?;
+    let accept = key.ok_or(SpineHttpError::BadRequest("Sec-WebSocket-Key is missing"))?;
     // Subscribe before counting, so that no envelope is missed in between.
     let rings = spine.doorbells.add();
     let depth = spine.db.run(|tx| mailbox::depth(tx)).await?;
@@ -89,8 +96,11 @@ pub(crate) async fn open(spine: &Arc<Spine>, request: &mut Request) -> Handled {
         )
         .await
     });
-    let mut reply =
-        http::with(http::with(Reply::default(), UPGRADE, "websocket"), CONNECTION, "Upgrade");
+    let mut reply = http::with(
+        http::with(SpineHttpResponse::default(), UPGRADE, "websocket"),
+        CONNECTION,
+        "Upgrade",
+    );
     *reply.status_mut() = hyper::StatusCode::SWITCHING_PROTOCOLS;
     reply.headers_mut().insert(SEC_WEBSOCKET_ACCEPT, accept);
     Ok(reply)

@@ -10,9 +10,9 @@ use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, timeout_at};
 
-use crate::http::{self, Error, Handled, Request};
-use crate::mailbox::{self, Published};
-use crate::serve::Spine;
+use crate::http::{self, SpineHttpError, SpineHttpRequest, SpineHttpResult};
+use crate::mailbox::{self, PublishedTauCard};
+use crate::serve::SpineServer;
 use crate::{cloud, doorbell, sessions};
 
 /// The largest body of a card or an acknowledgement.
@@ -20,13 +20,17 @@ const BODY_BYTES: usize = 65_536;
 const ACKED: usize = 1_000;
 
 /// Checks the token, and only then the path, the mode and the method.
-pub(crate) async fn route(spine: &Arc<Spine>, path: &str, request: &mut Request) -> Handled {
-    let token = spine.config.token.ok_or(Error::Code(503, "not_configured"))?;
+pub(crate) async fn route(
+    spine: &Arc<SpineServer>,
+    path: &str,
+    request: &mut SpineHttpRequest,
+) -> SpineHttpResult {
+    let token = spine.config.token.ok_or(SpineHttpError::Code(503, "not_configured"))?;
     let given = http::header(request, AUTHORIZATION).and_then(|value| value.split_once(' '));
     if !given.is_some_and(|(scheme, given)| {
         scheme.eq_ignore_ascii_case("bearer") && Sha256::digest(given.trim())[..] == token
     }) {
-        return Err(Error::Code(401, "unauthorized"));
+        return Err(SpineHttpError::Code(401, "unauthorized"));
     }
 
     let method = request.method().clone();
@@ -53,7 +57,7 @@ pub(crate) async fn route(spine: &Arc<Spine>, path: &str, request: &mut Request)
             doorbell::open(spine, request).await
         }
         ("state" | "files" | "sessions" | "brain", _) if !spine.config.is_cloud => {
-            Err(Error::Code(404, "cloud_mode_off"))
+            Err(SpineHttpError::Code(404, "cloud_mode_off"))
         }
         ("state", Some(key)) => cloud::state(&spine.db, key, request).await,
         ("files", Some(name)) => cloud::file(&spine.db, name, request).await,
@@ -70,7 +74,7 @@ pub(crate) async fn route(spine: &Arc<Spine>, path: &str, request: &mut Request)
     }
 }
 
-async fn health(spine: &Spine, request: &mut Request) -> Handled {
+async fn health(spine: &SpineServer, request: &mut SpineHttpRequest) -> SpineHttpResult {
     let (card, depth) = spine.db.run(|tx| Ok((mailbox::card(tx)?, mailbox::depth(tx)?))).await?;
     let health = json!({
         "ok": true, "address": spine.address(request)?, "mode": spine.config.mode(), "card": card.is_some(), "mailbox": depth,
@@ -79,20 +83,22 @@ async fn health(spine: &Spine, request: &mut Request) -> Handled {
     Ok(http::reply(200, &health))
 }
 
-async fn publish(spine: &Spine, request: &mut Request) -> Handled {
+async fn publish(spine: &SpineServer, request: &mut SpineHttpRequest) -> SpineHttpResult {
     let body = http::json_body(request, BODY_BYTES).await?;
-    let fits = |card: &Published| {
+    let fits = |card: &PublishedTauCard| {
         body.is_object() && (1..=NAME_CHARS).contains(&card.name.chars().count())
     };
     let rule = "name must have 1 to 80 characters, and sign_key and box_key 32 bytes in base64url";
-    let published =
-        Published::deserialize(&body).ok().filter(fits).ok_or(Error::BadRequest(rule))?;
+    let published = PublishedTauCard::deserialize(&body)
+        .ok()
+        .filter(fits)
+        .ok_or(SpineHttpError::BadRequest(rule))?;
     let card = spine.card(&spine.address(request)?, &published);
     spine.db.run(move |tx| mailbox::publish(tx, &published)).await?;
     Ok(http::reply(200, &card))
 }
 
-async fn updates(spine: &Spine, request: &mut Request) -> Handled {
+async fn updates(spine: &SpineServer, request: &mut SpineHttpRequest) -> SpineHttpResult {
     let after =
         http::number(request, "after", 0..=i64::MAX, "after must be an integer of at least 0")?
             .unwrap_or(0);
@@ -111,12 +117,12 @@ async fn updates(spine: &Spine, request: &mut Request) -> Handled {
     }
 }
 
-async fn ack(spine: &Spine, request: &mut Request) -> Handled {
+async fn ack(spine: &SpineServer, request: &mut SpineHttpRequest) -> SpineHttpResult {
     let seqs = Vec::<i64>::deserialize(&http::json_body(request, BODY_BYTES).await?["seqs"]);
     let seqs = seqs
         .ok()
         .filter(|seqs| seqs.len() <= ACKED)
-        .ok_or(Error::BadRequest("seqs must be a list of at most 1000 integers"))?;
+        .ok_or(SpineHttpError::BadRequest("seqs must be a list of at most 1000 integers"))?;
     let deleted = spine.db.run(move |tx| mailbox::ack(tx, &seqs)).await?;
     Ok(http::reply(200, &json!({"deleted": deleted})))
 }

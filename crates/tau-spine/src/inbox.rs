@@ -18,10 +18,10 @@ use serde_json::json;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use crate::config::Config;
-use crate::http::{self, Error, Handled, Request};
-use crate::mailbox::{self, Arrival};
-use crate::serve::Spine;
+use crate::config::SpineConfig;
+use crate::http::{self, SpineHttpError, SpineHttpRequest, SpineHttpResult};
+use crate::mailbox::{self, SpineEnqueueOutcome};
+use crate::serve::SpineServer;
 
 /// The most card fetches at once.
 pub(crate) const FETCHES: usize = 32;
@@ -36,13 +36,13 @@ const CARD_MS: u64 = 3_600_000;
 const REMEMBERED: usize = 10_000;
 /// How far `ts` may be from the clock, in seconds.
 const SKEW: u64 = 300;
-const RATE_LIMITED: Error = Error::Code(429, "rate_limited");
+const RATE_LIMITED: SpineHttpError = SpineHttpError::Code(429, "rate_limited");
 
 /// The state for the inbox checks: rate limits and cached cards.
-pub(crate) struct Gate {
+pub(crate) struct SpineInboxChecks {
     clock: SystemClock,
-    by_ip: Counter,
-    by_sender: Counter,
+    by_ip: PerMinuteRateLimiter,
+    by_sender: PerMinuteRateLimiter,
     /// Each sender's key, and when it has to be fetched again.
     cards: Mutex<HashMap<Address, (TauPublicKey, Mono)>>,
     fetches: Semaphore,
@@ -50,18 +50,18 @@ pub(crate) struct Gate {
 }
 
 /// Counts envelopes per minute for each key, in bounded memory.
-struct Counter {
+struct PerMinuteRateLimiter {
     limit: usize,
     hasher: RandomState,
     windows: Mutex<Windows<u64>>,
 }
 
-impl Gate {
-    pub(crate) fn new(config: &Config) -> Self {
+impl SpineInboxChecks {
+    pub(crate) fn new(config: &SpineConfig) -> Self {
         Self {
             clock: SystemClock::start(),
-            by_ip: Counter::new(config.ip_limit),
-            by_sender: Counter::new(config.sender_limit),
+            by_ip: PerMinuteRateLimiter::new(config.ip_limit),
+            by_sender: PerMinuteRateLimiter::new(config.sender_limit),
             cards: Mutex::default(),
             fetches: Semaphore::new(FETCHES),
             lanes: std::array::from_fn(|_| Semaphore::new(FETCHES / 4)),
@@ -69,12 +69,12 @@ impl Gate {
     }
 }
 
-impl Counter {
+impl PerMinuteRateLimiter {
     fn new(limit: usize) -> Self {
         Self { limit, hasher: RandomState::new(), windows: Mutex::new(Windows::new(limit, 60_000)) }
     }
 
-    fn count(&self, key: impl Hash, now: Mono) -> Result<(), Error> {
+    fn count(&self, key: impl Hash, now: Mono) -> Result<(), SpineHttpError> {
         if self.limit == 0 {
             return Ok(());
         }
@@ -92,23 +92,27 @@ pub(crate) fn lock<T>(table: &Mutex<T>) -> MutexGuard<'_, T> {
     table.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-pub(crate) async fn post(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request) -> Handled {
+pub(crate) async fn post(
+    spine: &Arc<SpineServer>,
+    peer: IpAddr,
+    request: &mut SpineHttpRequest,
+) -> SpineHttpResult {
     http::allow(request.method(), "POST")?;
     let media_type = http::header(request, CONTENT_TYPE).and_then(|value| value.split(';').next());
     if !media_type.is_some_and(|name| name.trim().eq_ignore_ascii_case("application/json")) {
-        return Err(Error::Code(415, "unsupported_media_type"));
+        return Err(SpineHttpError::Code(415, "unsupported_media_type"));
     }
     let envelope = TauEnvelope::parse(&http::json_body(request, ENVELOPE_BYTES).await?)
-        .map_err(|wrong| Error::BadRequest(wrong.0))?;
+        .map_err(|wrong| SpineHttpError::BadRequest(wrong.0))?;
 
     let header = &envelope.header;
     let own = spine.address(request)?;
     let now = spine.gate.clock.now();
     if header.to != own.as_str() {
-        return Err(Error::Code(400, "wrong_recipient"));
+        return Err(SpineHttpError::Code(400, "wrong_recipient"));
     }
     if header.ts.abs_diff(now.wall.seconds()) > SKEW {
-        return Err(Error::Code(400, "stale"));
+        return Err(SpineHttpError::Code(400, "stale"));
     }
 
     let client = ClientAddress::named_by(
@@ -125,8 +129,8 @@ pub(crate) async fn post(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request
         true => spine.db.run(|tx| mailbox::card(tx)).await?.map(|card| card.sign_key),
         false => sender_key(spine, &header.from, client, now.mono).await,
     };
-    if !envelope.verifies(&key.ok_or(Error::Code(502, "sender_card_unavailable"))?) {
-        return Err(Error::Code(403, "bad_signature"));
+    if !envelope.verifies(&key.ok_or(SpineHttpError::Code(502, "sender_card_unavailable"))?) {
+        return Err(SpineHttpError::Code(403, "bad_signature"));
     }
     // This check is later than the protocol specifies, so that forgeries do not use up the real
     // sender's limit.
@@ -145,25 +149,27 @@ pub(crate) async fn post(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request
                 mailbox::queue(tx, (from.as_str(), id.as_str()), &wire, now.wall.seconds())
             })
             .await;
-        if let Ok(Arrival::Queued(depth)) = arrival {
+        if let Ok(SpineEnqueueOutcome::Queued(depth)) = arrival {
             spine.doorbells.ring(depth);
         }
         arrival
     });
 
-    match queued.await.map_err(|_| crate::store::Failed)?? {
-        Arrival::Queued(_) => Ok(http::reply(202, &json!({"status": "queued", "id": header.id}))),
-        Arrival::Duplicate => {
+    match queued.await.map_err(|_| crate::store::SpineCommitError)?? {
+        SpineEnqueueOutcome::Queued(_) => {
+            Ok(http::reply(202, &json!({"status": "queued", "id": header.id})))
+        }
+        SpineEnqueueOutcome::Duplicate => {
             Ok(http::reply(200, &json!({"status": "duplicate", "id": header.id})))
         }
-        Arrival::SenderLimit => Err(RATE_LIMITED),
-        Arrival::Full => Err(Error::Code(503, "mailbox_full")),
+        SpineEnqueueOutcome::SenderLimit => Err(RATE_LIMITED),
+        SpineEnqueueOutcome::Full => Err(SpineHttpError::Code(503, "mailbox_full")),
     }
 }
 
 /// Returns a sender's signing key from the cache or from their card. A failure is not cached.
 async fn sender_key(
-    spine: &Spine,
+    spine: &SpineServer,
     sender: &Address,
     client: Option<ClientAddress>,
     now: Mono,
@@ -204,7 +210,7 @@ mod tests {
 
     #[test]
     fn a_counter_forgets_after_a_minute_and_stays_small() {
-        let counter = Counter::new(2);
+        let counter = PerMinuteRateLimiter::new(2);
         let passes = |key: usize, ms| counter.count(key, Mono(ms)).is_ok();
         assert_eq!(
             [passes(0, 0), passes(0, 1), passes(0, 59_999), passes(1, 59_999), passes(0, 60_000)],

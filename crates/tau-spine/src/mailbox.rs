@@ -13,7 +13,7 @@ const DAY: i64 = 24 * HOUR;
 
 /// The members of the card that the hub publishes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Published {
+pub(crate) struct PublishedTauCard {
     pub(crate) name: String,
     pub(crate) sign_key: TauPublicKey,
     pub(crate) box_key: TauPublicKey,
@@ -21,7 +21,7 @@ pub(crate) struct Published {
 
 /// The outcome for a verified envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Arrival {
+pub(crate) enum SpineEnqueueOutcome {
     /// The envelope was stored. The value is the new queue depth.
     Queued(i64),
     Duplicate,
@@ -36,12 +36,12 @@ pub(crate) fn queue(
     (sender, id): (&str, &str),
     envelope: &str,
     now: i64,
-) -> Result<Arrival, StoreError> {
+) -> Result<SpineEnqueueOutcome, StoreError> {
     if tx
         .row("SELECT 1 FROM seen WHERE sender = ?1 AND id = ?2", params![sender, id], |_| Ok(()))?
         .is_some()
     {
-        return Ok(Arrival::Duplicate);
+        return Ok(SpineEnqueueOutcome::Duplicate);
     }
     let recent = tx.row(
         "SELECT count(*) FROM seen WHERE sender = ?1 AND at > ?2",
@@ -49,18 +49,18 @@ pub(crate) fn queue(
         |row| row.get(0),
     )?;
     if recent >= Some(HOURLY) {
-        return Ok(Arrival::SenderLimit);
+        return Ok(SpineEnqueueOutcome::SenderLimit);
     }
     let waiting = depth(tx)?;
     if waiting >= MAILBOX {
-        return Ok(Arrival::Full);
+        return Ok(SpineEnqueueOutcome::Full);
     }
     tx.execute("INSERT INTO seen VALUES (?1, ?2, ?3)", params![sender, id, now])?;
     tx.execute(
         "INSERT INTO mailbox (received_at, envelope) VALUES (?1, ?2)",
         params![now, envelope],
     )?;
-    Ok(Arrival::Queued(waiting + 1))
+    Ok(SpineEnqueueOutcome::Queued(waiting + 1))
 }
 
 /// Counts the envelopes that wait.
@@ -92,13 +92,13 @@ pub(crate) fn sweep(tx: &mut StoreTx<'_>, now: i64) -> Result<(), StoreError> {
     tx.execute("DELETE FROM seen WHERE at < ?1", [now - DAY]).map(drop)
 }
 
-pub(crate) fn card(view: &StoreReader<'_>) -> Result<Option<Published>, StoreError> {
+pub(crate) fn card(view: &StoreReader<'_>) -> Result<Option<PublishedTauCard>, StoreError> {
     let text: Option<String> =
         view.row("SELECT value FROM meta WHERE key = 'card'", (), |row| row.get(0))?;
     text.map(|text| serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)).transpose()
 }
 
-pub(crate) fn publish(tx: &mut StoreTx<'_>, card: &Published) -> Result<(), StoreError> {
+pub(crate) fn publish(tx: &mut StoreTx<'_>, card: &PublishedTauCard) -> Result<(), StoreError> {
     tx.execute("REPLACE INTO meta VALUES ('card', ?1)", [serde_json::json!(card).to_string()])
         .map(drop)
 }
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
     use crate::store::LAYOUT;
 
-    fn arrive(store: &SqlStore, sender: &str, id: i64, now: i64) -> Arrival {
+    fn arrive(store: &SqlStore, sender: &str, id: i64, now: i64) -> SpineEnqueueOutcome {
         store.write(|tx| queue(tx, (sender, &id.to_string()), "{}", now)).unwrap()
     }
 
@@ -120,14 +120,14 @@ mod tests {
         for id in 0..MAILBOX {
             assert_eq!(
                 arrive(&store, &format!("s{}", id / HOURLY), id, 0),
-                Arrival::Queued(id + 1)
+                SpineEnqueueOutcome::Queued(id + 1)
             );
         }
-        assert_eq!(arrive(&store, "s0", 0, 1), Arrival::Duplicate);
-        assert_eq!(arrive(&store, "s0", -1, HOUR - 1), Arrival::SenderLimit);
-        assert_eq!(arrive(&store, "s0", -1, HOUR), Arrival::Full);
+        assert_eq!(arrive(&store, "s0", 0, 1), SpineEnqueueOutcome::Duplicate);
+        assert_eq!(arrive(&store, "s0", -1, HOUR - 1), SpineEnqueueOutcome::SenderLimit);
+        assert_eq!(arrive(&store, "s0", -1, HOUR), SpineEnqueueOutcome::Full);
         assert_eq!(store.write(|tx| ack(tx, &[MAILBOX, MAILBOX, 0])), Ok(1));
-        assert_eq!(arrive(&store, "s0", -1, HOUR), Arrival::Queued(MAILBOX));
+        assert_eq!(arrive(&store, "s0", -1, HOUR), SpineEnqueueOutcome::Queued(MAILBOX));
         assert!(
             updates(&store.view(), MAILBOX - 1, 9).unwrap()[0].starts_with(r#"{"seq":1001,"#),
             "no seq is used twice"
@@ -139,8 +139,11 @@ mod tests {
         let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
         let swept = |now| store.write(|tx| sweep(tx, now).and_then(|()| depth(tx))).unwrap();
         arrive(&store, "a", 1, 0);
-        assert_eq!((swept(DAY), arrive(&store, "a", 1, DAY)), (1, Arrival::Duplicate));
-        assert_eq!((swept(DAY + 1), arrive(&store, "a", 1, DAY + 1)), (1, Arrival::Queued(2)));
+        assert_eq!((swept(DAY), arrive(&store, "a", 1, DAY)), (1, SpineEnqueueOutcome::Duplicate));
+        assert_eq!(
+            (swept(DAY + 1), arrive(&store, "a", 1, DAY + 1)),
+            (1, SpineEnqueueOutcome::Queued(2))
+        );
         assert_eq!((swept(7 * DAY), swept(7 * DAY + 1)), (2, 1));
     }
 

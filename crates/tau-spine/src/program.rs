@@ -12,9 +12,9 @@ use messaging_runtime::stop::StopSignal;
 use messaging_runtime::{clock, fatal, files, variables};
 use tokio::net::TcpListener;
 
-use crate::config::{Config, Flags};
-use crate::serve::{self, Spine};
-use crate::store::Db;
+use crate::config::{SpineConfig, SpineServerFlags};
+use crate::serve::{self, SpineServer};
+use crate::store::SpineDatabase;
 use crate::{cloud, inbox, mailbox};
 
 const FATAL: &str = "spine.fatal";
@@ -24,13 +24,13 @@ const CLOUD_WARNING: &str = "cloud mode stores the tau's sessions, files, contac
 /// Runs the spine until SIGTERM or SIGINT.
 ///
 /// Exit statuses: 0 after a clean stop, 1 if the start was refused, 2 for a wrong setting, 70 after a bug.
-pub fn main(flags: &Flags) -> ExitCode {
+pub fn main(flags: &SpineServerFlags) -> ExitCode {
     let log = JsonLogger::stderr(LogSeverity::Info);
     log.install();
     fatal::exit_on_panic(log.clone(), FATAL);
     let variable =
         |name: &str| variables::variable(name).map(|value| value.to_string_lossy().into_owned());
-    let (status, why) = match Config::read(flags, variable) {
+    let (status, why) = match SpineConfig::read(flags, variable) {
         Err(why) => (2, why),
         Ok(config) => match start(flags, config, &log) {
             Ok(()) => return ExitCode::SUCCESS,
@@ -48,7 +48,7 @@ pub fn main(flags: &Flags) -> ExitCode {
     ExitCode::from(status)
 }
 
-fn start(flags: &Flags, config: Config, log: &JsonLogger) -> Result<(), String> {
+fn start(flags: &SpineServerFlags, config: SpineConfig, log: &JsonLogger) -> Result<(), String> {
     let failed =
         |error: &dyn std::fmt::Display| format!("cannot open {}: {error}", flags.db.display());
     let mut lock = flags.db.canonicalize().unwrap_or_else(|_| flags.db.clone()).into_os_string();
@@ -69,7 +69,7 @@ fn start(flags: &Flags, config: Config, log: &JsonLogger) -> Result<(), String> 
     let served = runtime.block_on(async {
         let signals = files::survive_size_limit().and_then(|()| StopSignal::listen());
         let mut stop = signals.map_err(|error| format!("cannot handle signals: {error}"))?;
-        let db = Db::open(&flags.db, log.clone()).map_err(|error| failed(&error))?;
+        let db = SpineDatabase::open(&flags.db, log.clone()).map_err(|error| failed(&error))?;
         let listener = TcpListener::bind(flags.listen)
             .await
             .map_err(|error| format!("cannot listen on {}: {error}", flags.listen))?;
@@ -89,7 +89,7 @@ fn start(flags: &Flags, config: Config, log: &JsonLogger) -> Result<(), String> 
             "spine.listening",
             &[("address", address.into()), ("mode", config.mode().into())],
         );
-        let spine = Arc::new(Spine::new(config, db));
+        let spine = Arc::new(SpineServer::new(config, db));
         tokio::select! {
             () = serve::accept(listener, &spine) => {}
             () = each_minute(&spine) => {}
@@ -106,7 +106,7 @@ fn start(flags: &Flags, config: Config, log: &JsonLogger) -> Result<(), String> 
 
 /// Deletes old rows every minute, and calls the service at `BRAIN_URL` to keep it awake if that is
 /// enabled.
-async fn each_minute(spine: &Arc<Spine>) {
+async fn each_minute(spine: &Arc<SpineServer>) {
     let mut minutes = tokio::time::interval(Duration::from_secs(60));
     minutes.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {

@@ -17,13 +17,13 @@ use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::time::timeout;
 
-use crate::config::Config;
-use crate::doorbell::Doorbells;
-use crate::http::{self, Error, Handled, Reply, Request};
+use crate::config::SpineConfig;
+use crate::doorbell::SpineMailNotifier;
+use crate::http::{self, SpineHttpError, SpineHttpRequest, SpineHttpResponse, SpineHttpResult};
 use crate::hub;
-use crate::inbox::{self, Gate};
-use crate::mailbox::{self, Published};
-use crate::store::Db;
+use crate::inbox::{self, SpineInboxChecks};
+use crate::mailbox::{self, PublishedTauCard};
+use crate::store::SpineDatabase;
 
 /// The most open connections.
 pub(crate) const CONNECTIONS: usize = 2_048;
@@ -34,39 +34,39 @@ const HEAD_BYTES: usize = 16 * 1_024;
 const DISCARDED_BYTES: usize = 8 << 20;
 
 /// The state shared by all requests.
-pub(crate) struct Spine {
-    pub(crate) config: Config,
-    pub(crate) db: Db,
-    pub(crate) gate: Gate,
-    pub(crate) doorbells: Doorbells,
+pub(crate) struct SpineServer {
+    pub(crate) config: SpineConfig,
+    pub(crate) db: SpineDatabase,
+    pub(crate) gate: SpineInboxChecks,
+    pub(crate) doorbells: SpineMailNotifier,
     pub(crate) trust: TlsTrustStore,
 }
 
-impl Spine {
-    pub(crate) fn new(config: Config, db: Db) -> Self {
+impl SpineServer {
+    pub(crate) fn new(config: SpineConfig, db: SpineDatabase) -> Self {
         Self {
-            gate: Gate::new(&config),
+            gate: SpineInboxChecks::new(&config),
             config,
             db,
-            doorbells: Doorbells::default(),
+            doorbells: SpineMailNotifier::default(),
             trust: TlsTrustStore::default(),
         }
     }
 
     /// Returns the spine's address: the configured one, or the request's host.
-    pub(crate) fn address(&self, request: &Request) -> Result<Address, Error> {
+    pub(crate) fn address(&self, request: &SpineHttpRequest) -> Result<Address, SpineHttpError> {
         if let Some(address) = &self.config.address {
             return Ok(address.clone());
         }
         let host = http::header(request, HOST).unwrap_or_default().to_ascii_lowercase();
         match Address::parse(host.strip_suffix(":443").unwrap_or(&host)) {
             Ok(address) if !host.contains('/') => Ok(address),
-            _ => Err(Error::BadRequest("the Host header is not a tau address")),
+            _ => Err(SpineHttpError::BadRequest("the Host header is not a tau address")),
         }
     }
 
     /// Builds the full card from the fields that the hub published.
-    pub(crate) fn card(&self, address: &Address, published: &Published) -> Value {
+    pub(crate) fn card(&self, address: &Address, published: &PublishedTauCard) -> Value {
         json!({
             "v": 1, "address": address, "name": published.name, "sign_key": published.sign_key, "box_key": published.box_key,
             "inbox": address.base_url(self.config.insecure) + INBOX_PATH,
@@ -76,7 +76,7 @@ impl Spine {
 }
 
 /// Serves connections until the future is dropped.
-pub(crate) async fn accept(listener: TcpListener, spine: &Arc<Spine>) {
+pub(crate) async fn accept(listener: TcpListener, spine: &Arc<SpineServer>) {
     let serve = |stream, peer: SocketAddr, permit| {
         let spine = Arc::clone(spine);
         async move {
@@ -91,11 +91,11 @@ pub(crate) async fn accept(listener: TcpListener, spine: &Arc<Spine>) {
 }
 
 async fn answer(
-    spine: &Arc<Spine>,
+    spine: &Arc<SpineServer>,
     peer: IpAddr,
-    mut request: Request,
-) -> Result<Reply, Infallible> {
-    let reply = route(spine, peer, &mut request).await.unwrap_or_else(Reply::from);
+    mut request: SpineHttpRequest,
+) -> Result<SpineHttpResponse, Infallible> {
+    let reply = route(spine, peer, &mut request).await.unwrap_or_else(SpineHttpResponse::from);
     // Drain the body: closing with unread data resets the connection, and the client could miss the
     // response.
     if !request.body().is_end_stream() {
@@ -107,7 +107,11 @@ async fn answer(
     Ok(reply)
 }
 
-async fn route(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request) -> Handled {
+async fn route(
+    spine: &Arc<SpineServer>,
+    peer: IpAddr,
+    request: &mut SpineHttpRequest,
+) -> SpineHttpResult {
     let path = request.uri().path().to_owned();
     match path.as_str() {
         "/" => {
@@ -116,8 +120,11 @@ async fn route(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request) -> Handl
         }
         CARD_PATH => {
             http::allow(request.method(), "GET")?;
-            let published =
-                spine.db.run(|tx| mailbox::card(tx)).await?.ok_or(Error::Code(404, "no_card"))?;
+            let published = spine
+                .db
+                .run(|tx| mailbox::card(tx))
+                .await?
+                .ok_or(SpineHttpError::Code(404, "no_card"))?;
             let reply = http::reply(200, &spine.card(&spine.address(request)?, &published));
             Ok(http::with(
                 http::with(reply, ACCESS_CONTROL_ALLOW_ORIGIN, "*"),

@@ -4,53 +4,60 @@ use messaging_runtime::clock::wall;
 use messaging_store::{StoreError, StoreTx, params};
 use serde_json::{Map, Value, json};
 
-use crate::cloud::{Document, decoded, is_name};
-use crate::http::{self, Error, Handled, NOT_FOUND, Reply, Request};
-use crate::store::Db;
+use crate::cloud::{RawJsonDocument, decoded, is_name};
+use crate::http::{
+    self, NOT_FOUND, SpineHttpError, SpineHttpRequest, SpineHttpResponse, SpineHttpResult,
+};
+use crate::store::SpineDatabase;
 
 /// The most messages in one answer.
 const MESSAGES: i64 = 10_000;
-const BAD_ID: Error =
-    Error::BadRequest("an id has up to 128 letters, digits, dots, hyphens or underscores");
-const BAD_NUMBER: Error = Error::BadRequest("a message id is an integer of at least 0");
+const BAD_ID: SpineHttpError =
+    SpineHttpError::BadRequest("an id has up to 128 letters, digits, dots, hyphens or underscores");
+const BAD_NUMBER: SpineHttpError =
+    SpineHttpError::BadRequest("a message id is an integer of at least 0");
 
 /// A request, with the ids of its path.
 #[derive(Default)]
-struct Call {
+struct CloudSessionRequest {
     sid: String,
     aid: String,
     mid: i64,
     offset: i64,
     limit: i64,
-    body: Document,
+    body: RawJsonDocument,
     /// The time in ISO 8601.
     now: String,
 }
 
 /// Why a handler ends early. A refusal comes before any write.
-enum Stop {
-    Refused(Error),
+enum CloudSessionError {
+    Refused(SpineHttpError),
     Store(StoreError),
 }
 
-impl From<Error> for Stop {
-    fn from(error: Error) -> Self {
+impl From<SpineHttpError> for CloudSessionError {
+    fn from(error: SpineHttpError) -> Self {
         Self::Refused(error)
     }
 }
 
-impl From<StoreError> for Stop {
+impl From<StoreError> for CloudSessionError {
     fn from(error: StoreError) -> Self {
         Self::Store(error)
     }
 }
 
-type Done = Result<Reply, Stop>;
-type Handler = fn(&mut StoreTx<'_>, &Call) -> Done;
+type CloudSessionResult = Result<SpineHttpResponse, CloudSessionError>;
+type CloudSessionHandler = fn(&mut StoreTx<'_>, &CloudSessionRequest) -> CloudSessionResult;
 
-pub(crate) async fn route(db: &Db, path: Option<&str>, request: &mut Request) -> Handled {
+pub(crate) async fn route(
+    db: &SpineDatabase,
+    path: Option<&str>,
+    request: &mut SpineHttpRequest,
+) -> SpineHttpResult {
     let parts: Vec<&str> = path.map(|path| path.split('/').collect()).unwrap_or_default();
-    let (allowed, read, write): (_, Handler, Handler) = match parts[..] {
+    let (allowed, read, write): (_, CloudSessionHandler, CloudSessionHandler) = match parts[..] {
         [] => ("GET, POST", list, create),
         [_] => ("GET", session, session),
         [_, "meta"] => ("GET, PATCH", meta, merge_meta),
@@ -65,11 +72,12 @@ pub(crate) async fn route(db: &Db, path: Option<&str>, request: &mut Request) ->
 
     let id = |at: usize| parts.get(at).map_or(Ok(String::new()), |part| checked(decoded(part)));
     let mid = parts.get(4).map_or(Some(0), |part| http::digits(part)).ok_or(BAD_NUMBER)?;
-    let mut call = Call { sid: id(0)?, aid: id(2)?, mid, ..Call::default() };
+    let mut call =
+        CloudSessionRequest { sid: id(0)?, aid: id(2)?, mid, ..CloudSessionRequest::default() };
     let is_read = request.method() == "GET";
     match (is_read, parts.len()) {
         (false, _) => {
-            call.body = Document::read(request).await?;
+            call.body = RawJsonDocument::read(request).await?;
             let now = jiff::Timestamp::from_millisecond(wall().as_i64()).unwrap_or_default();
             call.now = format!("{now:.3}");
         }
@@ -96,26 +104,26 @@ pub(crate) async fn route(db: &Db, path: Option<&str>, request: &mut Request) ->
     let handler = if is_read { read } else { write };
     let done = db.run(move |tx| match handler(tx, &call) {
         Ok(reply) => Ok(Ok(reply)),
-        Err(Stop::Refused(error)) => Ok(Err(error)),
-        Err(Stop::Store(error)) => Err(error),
+        Err(CloudSessionError::Refused(error)) => Ok(Err(error)),
+        Err(CloudSessionError::Store(error)) => Err(error),
     });
     done.await?
 }
 
-fn checked(id: String) -> Result<String, Error> {
+fn checked(id: String) -> Result<String, SpineHttpError> {
     if is_name(&id, 128, "._-") { Ok(id) } else { Err(BAD_ID) }
 }
 
-impl Call {
-    fn data(&self, tx: &StoreTx<'_>) -> Result<String, Error> {
-        self.body.member(tx, "data").ok_or(Error::BadRequest("data is missing"))
+impl CloudSessionRequest {
+    fn data(&self, tx: &StoreTx<'_>) -> Result<String, SpineHttpError> {
+        self.body.member(tx, "data").ok_or(SpineHttpError::BadRequest("data is missing"))
     }
 
     fn parsed<T: serde::de::DeserializeOwned>(&self, tx: &StoreTx<'_>, name: &str) -> Option<T> {
         serde_json::from_str(&self.body.member(tx, name)?).ok()
     }
 
-    fn id(&self, tx: &StoreTx<'_>, name: &str) -> Result<String, Error> {
+    fn id(&self, tx: &StoreTx<'_>, name: &str) -> Result<String, SpineHttpError> {
         checked(self.parsed(tx, name).ok_or(BAD_ID)?)
     }
 
@@ -140,16 +148,16 @@ impl Call {
     }
 
     /// Answers an insert that changed `rows` rows.
-    fn created(&self, tx: &mut StoreTx<'_>, sid: &str, rows: usize) -> Done {
+    fn created(&self, tx: &mut StoreTx<'_>, sid: &str, rows: usize) -> CloudSessionResult {
         if rows == 0 {
-            return Err(Error::Code(409, "exists").into());
+            return Err(SpineHttpError::Code(409, "exists").into());
         }
         self.touch(tx, sid)?;
         Ok(http::reply(201, &json!({"ok": true})))
     }
 
     /// Answers an update that changed `rows` rows.
-    fn replaced(&self, tx: &mut StoreTx<'_>, rows: usize) -> Done {
+    fn replaced(&self, tx: &mut StoreTx<'_>, rows: usize) -> CloudSessionResult {
         if rows == 0 {
             return Err(NOT_FOUND.into());
         }
@@ -158,41 +166,44 @@ impl Call {
     }
 }
 
-fn found(data: Option<String>) -> Done {
+fn found(data: Option<String>) -> CloudSessionResult {
     Ok(http::raw(200, format!(r#"{{"data":{}}}"#, data.ok_or(NOT_FOUND)?)))
 }
 
-fn list(tx: &mut StoreTx<'_>, call: &Call) -> Done {
+fn list(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {
     let sql = "SELECT json_object('session_id', sid, 'created_at', created_at, 'updated_at', updated_at, 'meta', json(meta),
                  'message_count', (SELECT count(*) FROM messages WHERE messages.sid = sessions.sid))
                FROM sessions ORDER BY turn DESC LIMIT ?1";
     Ok(http::list("sessions", &tx.rows(sql, [call.limit], |row| row.get(0))?))
 }
 
-fn create(tx: &mut StoreTx<'_>, call: &Call) -> Done {
+fn create(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {
     let sid = call.id(tx, "session_id")?;
     let data = call.data(tx)?;
     let rows = call.insert(tx, &sid, &data)?;
     call.created(tx, &sid, rows)
 }
 
-fn session(tx: &mut StoreTx<'_>, call: &Call) -> Done {
+fn session(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {
     found(tx.row("SELECT data FROM sessions WHERE sid = ?1", [&call.sid], |row| row.get(0))?)
 }
 
-fn stored_meta(tx: &StoreTx<'_>, call: &Call) -> Result<Map<String, Value>, StoreError> {
+fn stored_meta(
+    tx: &StoreTx<'_>,
+    call: &CloudSessionRequest,
+) -> Result<Map<String, Value>, StoreError> {
     let text: Option<String> =
         tx.row("SELECT meta FROM sessions WHERE sid = ?1", [&call.sid], |row| row.get(0))?;
     serde_json::from_str(text.as_deref().unwrap_or("{}")).map_err(|_| StoreError::Corrupt)
 }
 
-fn meta(tx: &mut StoreTx<'_>, call: &Call) -> Done {
+fn meta(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {
     Ok(http::reply(200, &json!({"meta": stored_meta(tx, call)?})))
 }
 
-fn merge_meta(tx: &mut StoreTx<'_>, call: &Call) -> Done {
+fn merge_meta(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {
     let patch: Map<String, Value> =
-        call.parsed(tx, "meta").ok_or(Error::BadRequest("meta must be an object"))?;
+        call.parsed(tx, "meta").ok_or(SpineHttpError::BadRequest("meta must be an object"))?;
     let mut merged = stored_meta(tx, call)?;
     merged.extend(patch);
     call.ensure(tx)?;
@@ -204,7 +215,7 @@ fn merge_meta(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     Ok(http::reply(200, &json!({"meta": merged})))
 }
 
-fn events(tx: &mut StoreTx<'_>, call: &Call) -> Done {
+fn events(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {
     Ok(http::list(
         "events",
         &tx.rows("SELECT data FROM events WHERE sid = ?1 ORDER BY seq", [&call.sid], |row| {
@@ -213,7 +224,7 @@ fn events(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     ))
 }
 
-fn add_event(tx: &mut StoreTx<'_>, call: &Call) -> Done {
+fn add_event(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {
     let data = call.data(tx)?;
     call.ensure(tx)?;
     let rows =
@@ -221,7 +232,7 @@ fn add_event(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     call.created(tx, &call.sid, rows)
 }
 
-fn add_agent(tx: &mut StoreTx<'_>, call: &Call) -> Done {
+fn add_agent(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {
     let aid = call.id(tx, "agent_id")?;
     let data = call.data(tx)?;
     tx.row("SELECT 1 FROM sessions WHERE sid = ?1", [&call.sid], |_| Ok(()))?.ok_or(NOT_FOUND)?;
@@ -232,7 +243,7 @@ fn add_agent(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     call.created(tx, &call.sid, rows)
 }
 
-fn agent(tx: &mut StoreTx<'_>, call: &Call) -> Done {
+fn agent(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {
     found(tx.row(
         "SELECT data FROM agents WHERE sid = ?1 AND aid = ?2",
         [&call.sid, &call.aid],
@@ -240,7 +251,7 @@ fn agent(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     )?)
 }
 
-fn put_agent(tx: &mut StoreTx<'_>, call: &Call) -> Done {
+fn put_agent(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {
     let data = call.data(tx)?;
     let rows = tx.execute(
         "UPDATE agents SET data = ?3 WHERE sid = ?1 AND aid = ?2",
@@ -249,7 +260,7 @@ fn put_agent(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     call.replaced(tx, rows)
 }
 
-fn require_agent(tx: &StoreTx<'_>, call: &Call) -> Result<(), Stop> {
+fn require_agent(tx: &StoreTx<'_>, call: &CloudSessionRequest) -> Result<(), CloudSessionError> {
     Ok(tx
         .row(
             "SELECT 1 FROM agents WHERE sid = ?1 AND aid = ?2",
@@ -259,7 +270,7 @@ fn require_agent(tx: &StoreTx<'_>, call: &Call) -> Result<(), Stop> {
         .ok_or(NOT_FOUND)?)
 }
 
-fn messages(tx: &mut StoreTx<'_>, call: &Call) -> Done {
+fn messages(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {
     require_agent(tx, call)?;
     let sql =
         "SELECT data FROM messages WHERE sid = ?1 AND aid = ?2 ORDER BY mid LIMIT ?3 OFFSET ?4";
@@ -269,7 +280,7 @@ fn messages(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     ))
 }
 
-fn add_message(tx: &mut StoreTx<'_>, call: &Call) -> Done {
+fn add_message(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {
     let mid = call.parsed(tx, "message_id").filter(|mid: &i64| *mid >= 0).ok_or(BAD_NUMBER)?;
     let data = call.data(tx)?;
     require_agent(tx, call)?;
@@ -280,12 +291,12 @@ fn add_message(tx: &mut StoreTx<'_>, call: &Call) -> Done {
     call.created(tx, &call.sid, rows)
 }
 
-fn message(tx: &mut StoreTx<'_>, call: &Call) -> Done {
+fn message(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {
     let sql = "SELECT data FROM messages WHERE sid = ?1 AND aid = ?2 AND mid = ?3";
     found(tx.row(sql, params![call.sid, call.aid, call.mid], |row| row.get(0))?)
 }
 
-fn put_message(tx: &mut StoreTx<'_>, call: &Call) -> Done {
+fn put_message(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {
     let data = call.data(tx)?;
     let sql = "UPDATE messages SET data = ?4 WHERE sid = ?1 AND aid = ?2 AND mid = ?3";
     let rows = tx.execute(sql, params![call.sid, call.aid, call.mid, data])?;

@@ -43,22 +43,23 @@ CREATE INDEX events_session ON events(sid);
 const BATCH: usize = 256;
 
 /// Hands a job's result to its caller.
-type Answer = Box<dyn FnOnce()>;
-type Job = Box<dyn FnOnce(&mut StoreTx<'_>) -> Result<Answer, StoreError> + Send>;
+type SpineDbJobCallback = Box<dyn FnOnce()>;
+type SpineDbJob =
+    Box<dyn FnOnce(&mut StoreTx<'_>) -> Result<SpineDbJobCallback, StoreError> + Send>;
 
-enum Order {
-    Job(Job),
+enum SpineDbCommand {
+    Job(SpineDbJob),
     Checkpoint(oneshot::Sender<()>),
 }
 
 /// A handle to the database thread.
-pub(crate) struct Db(mpsc::Sender<Order>);
+pub(crate) struct SpineDatabase(mpsc::Sender<SpineDbCommand>);
 
 /// The job's batch was not committed. The cause is in the log.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Failed;
+pub(crate) struct SpineCommitError;
 
-impl Db {
+impl SpineDatabase {
     pub(crate) fn open(path: &Path, log: JsonLogger) -> Result<Self, StoreOpenError> {
         let store = SqlStore::open(path, &LAYOUT, &[])?;
         let (send, mut orders) = mpsc::channel(BATCH);
@@ -81,33 +82,33 @@ impl Db {
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         job: impl FnOnce(&mut StoreTx<'_>) -> Result<T, StoreError> + Send + 'static,
-    ) -> Result<T, Failed> {
+    ) -> Result<T, SpineCommitError> {
         let (answer, answered) = oneshot::channel();
-        let job: Job = Box::new(move |tx| {
+        let job: SpineDbJob = Box::new(move |tx| {
             let result = job(tx)?;
             Ok(Box::new(move || drop(answer.send(result))))
         });
-        self.0.send(Order::Job(job)).await.map_err(|_| Failed)?;
-        answered.await.map_err(|_| Failed)
+        self.0.send(SpineDbCommand::Job(job)).await.map_err(|_| SpineCommitError)?;
+        answered.await.map_err(|_| SpineCommitError)
     }
 
     /// Finishes the waiting jobs, and moves the write-ahead log into the file.
     pub(crate) async fn checkpoint(&self) {
         let (done, is_done) = oneshot::channel();
-        if self.0.send(Order::Checkpoint(done)).await.is_ok() {
+        if self.0.send(SpineDbCommand::Checkpoint(done)).await.is_ok() {
             let _ = is_done.await;
         }
     }
 }
 
-fn commit(store: &SqlStore, batch: Vec<Order>) -> Result<(), StoreError> {
+fn commit(store: &SqlStore, batch: Vec<SpineDbCommand>) -> Result<(), StoreError> {
     let mut checkpoints = Vec::new();
     let answers = store.write(|tx| {
         let mut answers = Vec::new();
         for order in batch {
             match order {
-                Order::Job(job) => answers.push(job(tx)?),
-                Order::Checkpoint(done) => checkpoints.push(done),
+                SpineDbCommand::Job(job) => answers.push(job(tx)?),
+                SpineDbCommand::Checkpoint(done) => checkpoints.push(done),
             }
         }
         Ok(answers)
@@ -128,7 +129,7 @@ mod tests {
         let (answer, answers) = std::sync::mpsc::channel();
         let insert = |key: &'static str| {
             let answer = answer.clone();
-            Order::Job(Box::new(move |tx| {
+            SpineDbCommand::Job(Box::new(move |tx| {
                 tx.execute("INSERT INTO state VALUES (?1, 0, '')", [key])?;
                 Ok(Box::new(move || answer.send(key).unwrap()))
             }))

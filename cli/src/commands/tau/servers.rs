@@ -9,7 +9,7 @@ use messaging_egress::IpRange;
 use messaging_runtime::follow;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_tau_hub::{TauHubError, TauHubOptions};
-use messaging_tau_spine::Flags;
+use messaging_tau_spine::SpineServerFlags;
 
 use crate::context::CliContext;
 use crate::fault::CliError;
@@ -37,7 +37,7 @@ pub(crate) struct TauSpineArgs {
 impl TauSpineArgs {
     pub(super) fn run(&self) -> ExitCode {
         follow::parent_if_asked();
-        messaging_tau_spine::main(&Flags {
+        messaging_tau_spine::main(&SpineServerFlags {
             listen: self.listen,
             db: self.db.clone(),
             trusted_proxies: self.trusted_proxy.clone(),

@@ -7,8 +7,8 @@ use http_body_util::BodyExt as _;
 use messaging_tau::{TauEnvelope, TauIdentity};
 use serde_json::{Value, json};
 
-use super::{Call, Handler};
-use crate::mailbox::{self, Arrival};
+use super::{CloudSessionHandler, CloudSessionRequest};
+use crate::mailbox::{self, SpineEnqueueOutcome};
 use crate::store::LAYOUT;
 use recording::ReleasedDataFixture;
 
@@ -35,10 +35,15 @@ async fn check_spine(name: &str) {
     assert_eq!(sealed.open(header.binding(), &bob).unwrap().text(), "While you were away.");
     let seen = (header.from.as_str(), header.id.as_str());
     let again = store.write(|tx| mailbox::queue(tx, seen, "{}", old.time().seconds()));
-    assert_eq!(again, Ok(Arrival::Duplicate));
+    assert_eq!(again, Ok(SpineEnqueueOutcome::Duplicate));
 
-    let call = Call { sid: "s1".into(), aid: "a1".into(), limit: 10, ..Call::default() };
-    let reads: [(Handler, Value); 5] = [
+    let call = CloudSessionRequest {
+        sid: "s1".into(),
+        aid: "a1".into(),
+        limit: 10,
+        ..CloudSessionRequest::default()
+    };
+    let reads: [(CloudSessionHandler, Value); 5] = [
         (super::session, json!({"data": {"topic": "bees"}})),
         (super::meta, json!({"meta": {"title": "Bees"}})),
         (super::agent, json!({"data": {"role": "keeper"}})),

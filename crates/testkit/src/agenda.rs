@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 
 /// Milliseconds since the simulation started.
-pub type At = u64;
+pub type SimTimeMs = u64;
 
 /// Events ordered by time. Events in the same millisecond keep their insertion order.
 #[derive(Debug)]
-pub struct Agenda<E> {
-    now: At,
+pub struct SimEventQueue<E> {
+    now: SimTimeMs,
     entered: u64,
-    events: BTreeMap<(At, u64), E>,
+    events: BTreeMap<(SimTimeMs, u64), E>,
 }
 
-impl<E> Agenda<E> {
+impl<E> SimEventQueue<E> {
     /// An empty agenda at time 0.
     #[must_use]
     pub const fn new() -> Self {
@@ -22,12 +22,12 @@ impl<E> Agenda<E> {
 
     /// Returns the current virtual time.
     #[must_use]
-    pub const fn now(&self) -> At {
+    pub const fn now(&self) -> SimTimeMs {
         self.now
     }
 
     /// Schedules an event. A time in the past is treated as now.
-    pub fn at(&mut self, at: At, event: E) {
+    pub fn at(&mut self, at: SimTimeMs, event: E) {
         self.events.insert((at.max(self.now), self.entered), event);
         self.entered += 1;
     }
@@ -38,7 +38,7 @@ impl<E> Agenda<E> {
     }
 
     /// Advances to the next event that is due by `until`. If there is none, advances to `until`.
-    pub fn next(&mut self, until: At) -> Option<E> {
+    pub fn next(&mut self, until: SimTimeMs) -> Option<E> {
         match self.events.first_entry() {
             Some(first) if first.key().0 <= until => {
                 self.now = first.key().0;
@@ -57,7 +57,7 @@ impl<E> Agenda<E> {
     }
 }
 
-impl<E> Default for Agenda<E> {
+impl<E> Default for SimEventQueue<E> {
     fn default() -> Self {
         Self::new()
     }
@@ -69,7 +69,7 @@ mod tests {
 
     #[test]
     fn time_only_goes_forward() {
-        let mut agenda = Agenda::new();
+        let mut agenda = SimEventQueue::new();
         agenda.at(20, 'c');
         agenda.at(10, 'a');
         agenda.at(10, 'b');

@@ -19,15 +19,15 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use crate::dice::Dice;
-pub use crate::programs::Problem;
-use crate::programs::{Daemon, Ipc, Relay, WAIT_TIMEOUT, until};
-use agent::Agent;
-use verdict::Side;
+use crate::dice::SimRng;
+pub use crate::programs::TestRunError;
+use crate::programs::{BlockingAdminClient, DaemonProcess, RelayProcess, WAIT_TIMEOUT, until};
+use agent::ChaosAgent;
+use verdict::ChaosParticipant;
 
 /// The parameters of a run.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct ChaosTestPlan {
     /// The executable that can run as any of the programs.
     pub executable: PathBuf,
     /// An empty folder with a short path.
@@ -40,7 +40,7 @@ pub struct Plan {
 
 /// The results of a run.
 #[derive(Clone, Debug, Default)]
-pub struct Report {
+pub struct ChaosTestReport {
     /// Kill counts for the relay, the first daemon and the second daemon.
     pub kills: [u32; 3],
     /// Messages that were accepted.
@@ -61,7 +61,7 @@ pub struct Report {
     pub took: Duration,
 }
 
-impl fmt::Display for Report {
+impl fmt::Display for ChaosTestReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [relay, first, second] = self.kills;
         write!(
@@ -85,17 +85,20 @@ impl fmt::Display for Report {
 ///
 /// Errors: a process failed to start, a wait timed out, or a program exited on its own. Invariant
 /// violations go in the report instead.
-pub fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Result<Report, Problem> {
+pub fn run(
+    plan: &ChaosTestPlan,
+    mut tell: impl FnMut(&str),
+) -> Result<ChaosTestReport, TestRunError> {
     let began = Instant::now();
-    let mut house = House::found(plan)?;
-    let mut dice = Dice::stream(plan.seed, 1);
-    let orders = [Orders::default(), Orders::default()];
+    let mut house = ChaosTestCluster::found(plan)?;
+    let mut dice = SimRng::stream(plan.seed, 1);
+    let orders = [ChaosAgentControl::default(), ChaosAgentControl::default()];
     let mut kills = [0; 3];
     let (killed, ledgers) = thread::scope(|scope| {
         let agents: Vec<_> = (0..2)
             .zip(&orders)
             .map(|(who, orders)| {
-                let agent = Agent::new(who, house.daemons[who].home(), plan.seed);
+                let agent = ChaosAgent::new(who, house.daemons[who].home(), plan.seed);
                 scope.spawn(move || agent.work(orders))
             })
             .collect();
@@ -105,7 +108,7 @@ pub fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Result<Report, Problem> {
                 *count += u32::from(victim);
             }
             tell(&format!("round {}: {}", round + 1, named(victims)));
-            Ok::<_, Problem>(())
+            Ok::<_, TestRunError>(())
         });
         // Stop the agents even after a failure, because the thread scope waits for them.
         for order in &orders {
@@ -118,7 +121,7 @@ pub fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Result<Report, Problem> {
     let mut sides = Vec::new();
     for (ledger, daemon) in ledgers.into_iter().zip(&house.daemons) {
         let ledger = ledger.map_err(|_| "an agent panicked")??;
-        sides.push(Side::new(ledger, daemon.ipc()?)?);
+        sides.push(ChaosParticipant::new(ledger, daemon.ipc()?)?);
     }
     tell("everything is up; what was accepted has to arrive");
     let mut report = verdict::settle(sides)?;
@@ -133,7 +136,7 @@ pub fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Result<Report, Problem> {
 
 /// Instructions for a running agent.
 #[derive(Debug, Default)]
-struct Orders {
+struct ChaosAgentControl {
     /// The total number of messages that the agent has been told to send so far.
     to_send: AtomicUsize,
     /// Whether to stop once those messages are sent.
@@ -142,7 +145,7 @@ struct Orders {
     abort: AtomicBool,
 }
 
-impl Orders {
+impl ChaosAgentControl {
     fn send(&self, more: usize) {
         self.to_send.fetch_add(more, Ordering::Relaxed);
     }
@@ -154,9 +157,9 @@ impl Orders {
 }
 
 /// The three processes under test: the relay and two daemons.
-struct House {
-    relay: Relay,
-    daemons: [Daemon; 2],
+struct ChaosTestCluster {
+    relay: RelayProcess,
+    daemons: [DaemonProcess; 2],
 }
 
 /// Each person's name and device label.
@@ -164,20 +167,21 @@ const PERSONS: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 /// The name of each person's only session.
 const SESSION: &str = "api";
 
-impl House {
+impl ChaosTestCluster {
     /// Starts all processes and creates a team of the two devices.
-    fn found(plan: &Plan) -> Result<Self, Problem> {
-        let Plan { executable, folder, .. } = plan;
-        let relay = Relay::start(executable, &folder.join("relay.db"), &[])?;
-        let daemon = |name| Daemon::start(executable, &folder.join(name));
+    fn found(plan: &ChaosTestPlan) -> Result<Self, TestRunError> {
+        let ChaosTestPlan { executable, folder, .. } = plan;
+        let relay = RelayProcess::start(executable, &folder.join("relay.db"), &[])?;
+        let daemon = |name| DaemonProcess::start(executable, &folder.join(name));
         let daemons = [daemon("a")?, daemon("b")?];
-        let [alice, bob] = [daemons[0].ipc()?, daemons[1].ipc()?].map(Caller);
+        let [alice, bob] = [daemons[0].ipc()?, daemons[1].ipc()?].map(OneShotIpcClient);
         let [(founder, laptop), (guest, desk)] = PERSONS;
         alice.call(
             "team.create",
             &json!({"relay": relay.url(), "team": "chaos", "person": founder, "label": laptop}),
         )?;
-        let invited = Caller(daemons[0].ipc()?).call("team.invite", &json!({"person": guest}))?;
+        let invited =
+            OneShotIpcClient(daemons[0].ipc()?).call("team.invite", &json!({"person": guest}))?;
         bob.call("team.join", &json!({"ticket": invited["ticket"], "label": desk}))?;
         // Let the two message each other without approval.
         for (daemon, other) in daemons.iter().zip([guest, founder]) {
@@ -188,13 +192,17 @@ impl House {
             })?;
         }
         for (who, daemon) in daemons.iter().enumerate() {
-            Caller(daemon.ipc()?).call("session.register", &agent::registration(who))?;
+            OneShotIpcClient(daemon.ipc()?).call("session.register", &agent::registration(who))?;
         }
         Ok(Self { relay, daemons })
     }
 
     /// Lets the agents send, kills processes at a random moment, and restarts them.
-    fn round(&mut self, dice: &mut Dice, orders: &[Orders; 2]) -> Result<[bool; 3], Problem> {
+    fn round(
+        &mut self,
+        dice: &mut SimRng,
+        orders: &[ChaosAgentControl; 2],
+    ) -> Result<[bool; 3], TestRunError> {
         // Half of the kills hit a settled system. The others hit while it is still recovering from
         // the last round.
         if dice.chance(50) {
@@ -226,14 +234,14 @@ impl House {
     }
 
     /// Makes the daemons reconnect to the relay now. Their backoff is not under test.
-    fn wake(&self) -> Result<(), Problem> {
+    fn wake(&self) -> Result<(), TestRunError> {
         for daemon in &self.daemons {
-            Caller(daemon.ipc()?).call("daemon.woke", &json!({}))?;
+            OneShotIpcClient(daemon.ipc()?).call("daemon.woke", &json!({}))?;
         }
         Ok(())
     }
 
-    fn wait_for_links(&self) -> Result<(), Problem> {
+    fn wait_for_links(&self) -> Result<(), TestRunError> {
         for daemon in &self.daemons {
             let mut ipc = daemon.ipc()?;
             until("a link to the relay", WAIT_TIMEOUT, || {
@@ -246,7 +254,7 @@ impl House {
 }
 
 /// Chooses which of the relay, the first daemon and the second daemon to kill. Usually only one.
-fn victims(dice: &mut Dice) -> [bool; 3] {
+fn victims(dice: &mut SimRng) -> [bool; 3] {
     match dice.below(10) {
         0..=2 => [true, false, false],
         3..=5 => [false, true, false],
@@ -266,10 +274,10 @@ fn named(victims: [bool; 3]) -> String {
 }
 
 /// One call on a connection of its own.
-struct Caller(Ipc);
+struct OneShotIpcClient(BlockingAdminClient);
 
-impl Caller {
-    fn call(mut self, method: &str, params: &Value) -> Result<Value, Problem> {
+impl OneShotIpcClient {
+    fn call(mut self, method: &str, params: &Value) -> Result<Value, TestRunError> {
         Ok(self.0.call(method, params)?.map_err(|refused| format!("{method}: {refused}"))?)
     }
 }
@@ -277,7 +285,7 @@ impl Caller {
 /// Creates a private folder for a run, with a path short enough for a Unix socket inside it.
 ///
 /// Errors: the folder could not be created.
-pub fn folder() -> Result<tempfile::TempDir, Problem> {
+pub fn folder() -> Result<tempfile::TempDir, TestRunError> {
     let usual = std::env::temp_dir();
     let base = if usual.as_os_str().len() <= 40 { usual.as_path() } else { Path::new("/tmp") };
     Ok(tempfile::Builder::new().prefix("chaos-").tempdir_in(base)?)

@@ -1,7 +1,7 @@
 //! The clocks of one process: a wall clock that may be wrong and may jump, and a monotonic clock
 //! that starts when the process does.
 
-use crate::agenda::At;
+use crate::agenda::SimTimeMs;
 use messaging_core::time::{Mono, Ms, Now};
 
 /// The start time of every simulation, on a correct wall clock: 2027-01-15.
@@ -9,14 +9,14 @@ pub const EPOCH: Ms = Ms(1_800_000_000_000);
 
 /// The clocks of one process.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Clock {
+pub struct SimClock {
     /// How far the wall clock is ahead (or behind), ms.
     offset: i64,
     /// When the process was started.
-    started: At,
+    started: SimTimeMs,
 }
 
-impl Clock {
+impl SimClock {
     /// Clocks whose wall clock is `offset` ms ahead.
     #[must_use]
     pub const fn new(offset: i64) -> Self {
@@ -25,14 +25,14 @@ impl Clock {
 
     /// Returns the process's clock readings at `at`.
     #[must_use]
-    pub fn read(&self, at: At) -> Now {
+    pub fn read(&self, at: SimTimeMs) -> Now {
         let wall = EPOCH.0.saturating_add(at).saturating_add_signed(self.offset);
         Now { wall: Ms(wall), mono: Mono(at.saturating_sub(self.started)) }
     }
 
     /// Converts a monotonic reading to virtual time, no earlier than `now`.
     #[must_use]
-    pub fn when(&self, mono: Mono, now: At) -> At {
+    pub fn when(&self, mono: Mono, now: SimTimeMs) -> SimTimeMs {
         self.started.saturating_add(mono.0).max(now)
     }
 
@@ -42,7 +42,7 @@ impl Clock {
     }
 
     /// Resets the monotonic clock, as a process restart does.
-    pub fn restart(&mut self, at: At) {
+    pub fn restart(&mut self, at: SimTimeMs) {
         self.started = at;
     }
 }
@@ -53,7 +53,7 @@ mod tests {
 
     #[test]
     fn a_jump_moves_the_wall_alone() {
-        let mut clock = Clock::new(-5);
+        let mut clock = SimClock::new(-5);
         assert_eq!(clock.read(100), Now { wall: Ms(EPOCH.0 + 95), mono: Mono(100) });
         clock.set(1_000);
         clock.restart(90);

@@ -3,7 +3,7 @@
 //! Persons and devices are derived from numbers, so code that reopens the store can act as any of
 //! them.
 
-use crate::dice::Dice;
+use crate::dice::SimRng;
 use crate::directory::{self, SimulatedDirectory};
 use messaging_core::directory::testing::{ISSUER, Issuer, person};
 use messaging_core::directory::{
@@ -27,7 +27,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// A boxed error.
-pub type Problem = Box<dyn std::error::Error + Send + Sync>;
+pub type LargeDirectoryError = Box<dyn std::error::Error + Send + Sync>;
 
 const RELAY: &str = "wss://relay.example";
 /// The number of devices that one IP address may bind per hour.
@@ -35,14 +35,14 @@ const A_LINE: u32 = 20;
 
 /// Signs on behalf of the simulated persons.
 #[derive(Clone)]
-pub struct People {
+pub struct SimPersonSigner {
     realm: Hash,
     issuer: Issuer,
 }
 
-impl People {
+impl SimPersonSigner {
     /// Creates the signer for this module's fixed directory.
-    pub fn new() -> Result<Self, Problem> {
+    pub fn new() -> Result<Self, LargeDirectoryError> {
         let epoch_key = SimulatedDirectory::at(RELAY).epoch_key;
         let realm = directory_realm_id(RELAY, ISSUER, epoch_key.machine())
             .map_err(|failure| format!("{failure:?}"))?;
@@ -62,7 +62,7 @@ impl People {
         device: u8,
         head: Option<&LogHead>,
         at: Ms,
-    ) -> Result<String, Problem> {
+    ) -> Result<String, LargeDirectoryError> {
         let key = device_key(number, device);
         let token = self.issuer.host_token(&number.to_string(), key.machine(), at);
         let label = Label::parse("desk").map_err(|failure| format!("{failure:?}"))?;
@@ -74,7 +74,7 @@ impl People {
         Ok(json!({"t": "dir.bind", "req": "b", "entry": entry}).to_string())
     }
 
-    fn hello(&self, number: u32, nonce: Nonce32, at: Ms) -> Result<String, Problem> {
+    fn hello(&self, number: u32, nonce: Nonce32, at: Ms) -> Result<String, LargeDirectoryError> {
         let challenge = Challenge { relay: RELAY.to_owned(), nonce };
         let person = Self::person(number);
         let key = device_key(number, 0);
@@ -97,23 +97,28 @@ fn device_key(number: u32, device: u8) -> SigningKey {
 }
 
 /// One connection's bind frames, prepared as the connection's task would prepare them.
-pub struct Line {
+pub struct PreparedBindFrames {
     nonce: Nonce32,
     address: IpAddr,
     frames: Vec<(usize, PreparedFrame)>,
 }
 
-impl Line {
+impl PreparedBindFrames {
     /// Builds the frames that bind each person's first device, for persons from `from` up to but
     /// excluding `end`.
-    pub fn of_new(people: &People, from: u32, end: u32, at: Ms) -> Result<Self, Problem> {
+    pub fn of_new(
+        people: &SimPersonSigner,
+        from: u32,
+        end: u32,
+        at: Ms,
+    ) -> Result<Self, LargeDirectoryError> {
         let texts = (from..end.min(from.saturating_add(A_LINE)))
             .map(|number| people.bind(number, 0, None, at));
         Ok(Self::of(from / A_LINE, &texts.collect::<Result<Vec<_>, _>>()?))
     }
 
     fn of(number: u32, texts: &[String]) -> Self {
-        let nonce = Nonce32::from_bytes(&random::bytes(&mut Dice::new(number.into())));
+        let nonce = Nonce32::from_bytes(&random::bytes(&mut SimRng::new(number.into())));
         let [_, b, c, d] = number.to_be_bytes();
         let mut preparer = FramePreparer::new(RELAY, nonce);
         let frames = texts.iter().map(|text| (text.len(), preparer.prepare(text.as_bytes())));
@@ -121,7 +126,7 @@ impl Line {
         Self { nonce, address: IpAddr::V4(Ipv4Addr::new(10, b, c, d)), frames }
     }
 
-    /// Returns the maximum number of persons that one `Line` binds.
+    /// Returns the maximum number of persons that one `PreparedBindFrames` binds.
     #[must_use]
     pub const fn most() -> u32 {
         A_LINE
@@ -130,7 +135,7 @@ impl Line {
 
 /// The directory's output from one turn.
 #[derive(Default)]
-pub struct Said {
+pub struct LargeDirectoryOutput {
     /// The frames to send, each with its connection.
     pub texts: Vec<(ConnId, Arc<str>)>,
     /// The jobs to run outside the engine.
@@ -138,16 +143,16 @@ pub struct Said {
 }
 
 /// A directory over a store on disk.
-pub struct Crowd {
+pub struct LargeDirectory {
     engine: TurnLoop<RelayEngine>,
-    people: People,
+    people: SimPersonSigner,
     preparers: BTreeMap<ConnId, FramePreparer>,
     conns: u64,
 }
 
-impl Crowd {
+impl LargeDirectory {
     /// Opens or creates a directory's store, and starts the engine as a relay would.
-    pub fn open(db: &Path, now: Now) -> Result<Self, Problem> {
+    pub fn open(db: &Path, now: Now) -> Result<Self, LargeDirectoryError> {
         let directory = SimulatedDirectory::at(RELAY);
         let store = directory.store(Some(db))?;
         let mut config = RelayEngineConfig::new(RELAY);
@@ -156,14 +161,14 @@ impl Crowd {
         config.limits.bytes_per_minute = 1 << 50;
         config.limits.pre_auth_frames = A_LINE;
         let engine = directory.load(config, &store, &mut Vec::new(), now)?;
-        let rng = Dice::new(now.wall.0);
+        let rng = SimRng::new(now.wall.0);
         let engine = TurnLoop::new(store, engine, rng);
-        Ok(Self { engine, people: People::new()?, preparers: BTreeMap::new(), conns: 0 })
+        Ok(Self { engine, people: SimPersonSigner::new()?, preparers: BTreeMap::new(), conns: 0 })
     }
 
     /// Returns the signer for the directory's persons.
     #[must_use]
-    pub fn people(&self) -> &People {
+    pub fn people(&self) -> &SimPersonSigner {
         &self.people
     }
 
@@ -181,8 +186,8 @@ impl Crowd {
     }
 
     /// Runs one turn. All socket writes succeed immediately.
-    pub fn turn(&mut self, now: Now, inputs: Vec<RelayInput>) -> Said {
-        let mut said = Said::default();
+    pub fn turn(&mut self, now: Now, inputs: Vec<RelayInput>) -> LargeDirectoryOutput {
+        let mut said = LargeDirectoryOutput::default();
         for out in self.engine.turn(now, inputs) {
             match out {
                 RelayEffect::Send { conn, text } => said.texts.push((conn, text)),
@@ -214,7 +219,7 @@ impl Crowd {
 
     /// Runs one turn and all errands that result from it. Returns the frames sent.
     fn turn_and_run(&mut self, now: Now, inputs: Vec<RelayInput>) -> Vec<(ConnId, Arc<str>)> {
-        let Said { mut texts, mut errands } = self.turn(now, inputs);
+        let LargeDirectoryOutput { mut texts, mut errands } = self.turn(now, inputs);
         while let Some(errand) = errands.pop() {
             let said = self.turn(now, vec![RelayInput::Answer(run(errand))]);
             texts.extend(said.texts);
@@ -223,8 +228,12 @@ impl Crowd {
         texts
     }
 
-    /// Binds all devices in a `Line`. Errors: a binding was refused.
-    pub fn bind(&mut self, now: Now, line: Line) -> Result<usize, Problem> {
+    /// Binds all devices in a `PreparedBindFrames`. Errors: a binding was refused.
+    pub fn bind(
+        &mut self,
+        now: Now,
+        line: PreparedBindFrames,
+    ) -> Result<usize, LargeDirectoryError> {
         let conn = self.next_conn();
         let mut inputs =
             vec![RelayInput::Opened { conn, address: line.address, nonce: line.nonce }];
@@ -250,23 +259,23 @@ impl Crowd {
         numbers: &[u32],
         device: u8,
         at: Ms,
-    ) -> Result<Vec<Line>, Problem> {
+    ) -> Result<Vec<PreparedBindFrames>, LargeDirectoryError> {
         let mut lines = Vec::new();
         for (line, numbers) in numbers.chunks(A_LINE as usize).enumerate() {
             let texts = numbers.iter().map(|number| {
-                let head = directory::head(&self.engine.view(), &People::person(*number))?;
+                let head = directory::head(&self.engine.view(), &SimPersonSigner::person(*number))?;
                 self.people.bind(*number, device, head.as_ref(), at)
             });
             let texts = texts.collect::<Result<Vec<_>, _>>()?;
-            lines.push(Line::of(u32::try_from(line)?, &texts));
+            lines.push(PreparedBindFrames::of(u32::try_from(line)?, &texts));
         }
         Ok(lines)
     }
 
     /// Connects the first device of a person.
-    pub fn enter(&mut self, now: Now, number: u32) -> Result<ConnId, Problem> {
+    pub fn enter(&mut self, now: Now, number: u32) -> Result<ConnId, LargeDirectoryError> {
         let conn = self.next_conn();
-        let nonce = Nonce32::from_bytes(&random::bytes(&mut Dice::new(conn.0)));
+        let nonce = Nonce32::from_bytes(&random::bytes(&mut SimRng::new(conn.0)));
         self.preparers.insert(conn, FramePreparer::new(RELAY, nonce));
         let address = IpAddr::V4(Ipv4Addr::LOCALHOST);
         self.turn(now, vec![RelayInput::Opened { conn, address, nonce }]);
@@ -308,18 +317,18 @@ mod tests {
             wall: Ms(1_800_000_000_000 + seconds * 1_000),
             mono: Mono(seconds * 1_000),
         };
-        let mut crowd = Crowd::open(&db, at(0)).unwrap();
+        let mut crowd = LargeDirectory::open(&db, at(0)).unwrap();
         crowd.settle(at(0));
         let people = crowd.people().clone();
         for from in [0, A_LINE] {
-            let line = Line::of_new(&people, from, A_LINE + 5, at(0).wall).unwrap();
+            let line = PreparedBindFrames::of_new(&people, from, A_LINE + 5, at(0).wall).unwrap();
             crowd.bind(at(0), line).unwrap();
         }
         crowd.settle(at(60));
         assert_eq!(crowd.size().1, u64::from(A_LINE) + 5);
         drop(crowd);
 
-        let mut again = Crowd::open(&db, at(120)).unwrap();
+        let mut again = LargeDirectory::open(&db, at(120)).unwrap();
         again.settle(at(120));
         again.enter(at(120), 3).unwrap();
         for line in again.second_devices(&[1, 2], 1, at(120).wall).unwrap() {

@@ -7,11 +7,11 @@ use messaging_core::random::Random;
 /// Not used for keys. Engines get their own stream, so that an extra choice in the scenario does
 /// not change a run's keys.
 #[derive(Clone, Debug)]
-pub struct Dice {
+pub struct SimRng {
     state: u64,
 }
 
-impl Dice {
+impl SimRng {
     /// The stream of `seed`.
     #[must_use]
     pub const fn new(seed: u64) -> Self {
@@ -67,7 +67,7 @@ impl Dice {
     }
 }
 
-impl Random for Dice {
+impl Random for SimRng {
     fn fill(&mut self, bytes: &mut [u8]) {
         for chunk in bytes.chunks_mut(8) {
             let next = self.roll().to_le_bytes();
@@ -82,16 +82,16 @@ mod tests {
 
     #[test]
     fn a_seed_is_a_run() {
-        let draw = |mut dice: Dice| (0..50).map(|_| dice.between(3, 9)).collect::<Vec<_>>();
-        assert_eq!(draw(Dice::new(1)), draw(Dice::new(1)));
-        assert_ne!(draw(Dice::new(1)), draw(Dice::new(2)));
-        assert_ne!(draw(Dice::stream(1, 1)), draw(Dice::stream(1, 2)));
-        assert!(draw(Dice::new(5)).iter().all(|n| (3..=9).contains(n)));
+        let draw = |mut dice: SimRng| (0..50).map(|_| dice.between(3, 9)).collect::<Vec<_>>();
+        assert_eq!(draw(SimRng::new(1)), draw(SimRng::new(1)));
+        assert_ne!(draw(SimRng::new(1)), draw(SimRng::new(2)));
+        assert_ne!(draw(SimRng::stream(1, 1)), draw(SimRng::stream(1, 2)));
+        assert!(draw(SimRng::new(5)).iter().all(|n| (3..=9).contains(n)));
     }
 
     #[test]
     fn nothing_can_be_picked_from_nothing() {
-        let mut dice = Dice::new(0);
+        let mut dice = SimRng::new(0);
         assert_eq!(dice.pick::<u8>(&[]), None);
         assert_eq!(dice.below(0), 0);
         assert_eq!(dice.pick(&[7]), Some(&7));

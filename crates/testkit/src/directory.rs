@@ -15,7 +15,7 @@ use messaging_relay_engine::{
 use messaging_store::{SqlStore, StoreReader};
 use serde_json::{Value, json};
 
-use crate::programs::Problem;
+use crate::programs::TestRunError;
 
 /// The IDs of the account service's keys, in the order of rotation.
 const KIDS: [&str; 6] = ["k0", "k1", "k2", "k3", "k4", "k5"];
@@ -122,7 +122,7 @@ pub(crate) fn key_set(rotations: usize) -> Value {
 pub(crate) fn head(
     rows: &StoreReader<'_>,
     person: &HostedPerson,
-) -> Result<Option<LogHead>, Problem> {
+) -> Result<Option<LogHead>, TestRunError> {
     let newest = "SELECT seq, hash FROM dir_log WHERE person = ?1 ORDER BY seq DESC LIMIT 1";
     let read = rows.row(newest, [person.as_str()], |row| {
         Ok((row.get::<_, i64>(0)?, row.get::<_, String>(1)?))

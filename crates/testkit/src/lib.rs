@@ -40,17 +40,17 @@ pub use messaging_loadgen::party;
 
 /// Runs a seed and logs every step to `trace`.
 #[must_use]
-pub fn run(seed: u64, trace: Option<fn(&str)>) -> scenario::Report {
-    if life::Life::is_of(seed) {
+pub fn run(seed: u64, trace: Option<fn(&str)>) -> scenario::SimReport {
+    if life::LifecycleSim::is_of(seed) {
         return run_life(seed, trace);
     }
-    if town::Town::is_of(seed) {
+    if town::DirectorySim::is_of(seed) {
         return run_town(seed, trace);
     }
-    if scenario::Scenario::is_in_directory(seed) {
+    if scenario::SimScenario::is_in_directory(seed) {
         return run_directory(seed, trace);
     }
-    let mut scenario = scenario::Scenario::new(seed);
+    let mut scenario = scenario::SimScenario::new(seed);
     if let Some(trace) = trace {
         scenario.set_trace(trace);
     }
@@ -59,8 +59,8 @@ pub fn run(seed: u64, trace: Option<fn(&str)>) -> scenario::Report {
 
 /// Runs a seed as a key directory scenario, regardless of what [`run`] would choose.
 #[must_use]
-pub fn run_directory(seed: u64, trace: Option<fn(&str)>) -> scenario::Report {
-    let mut scenario = scenario::Scenario::in_directory(seed);
+pub fn run_directory(seed: u64, trace: Option<fn(&str)>) -> scenario::SimReport {
+    let mut scenario = scenario::SimScenario::in_directory(seed);
     if let Some(trace) = trace {
         scenario.set_trace(trace);
     }
@@ -69,8 +69,8 @@ pub fn run_directory(seed: u64, trace: Option<fn(&str)>) -> scenario::Report {
 
 /// Runs a seed as a town, regardless of what [`run`] would choose.
 #[must_use]
-pub fn run_town(seed: u64, trace: Option<fn(&str)>) -> scenario::Report {
-    let mut town = town::Town::new(seed);
+pub fn run_town(seed: u64, trace: Option<fn(&str)>) -> scenario::SimReport {
+    let mut town = town::DirectorySim::new(seed);
     if let Some(trace) = trace {
         town.set_trace(trace);
     }
@@ -79,8 +79,8 @@ pub fn run_town(seed: u64, trace: Option<fn(&str)>) -> scenario::Report {
 
 /// Runs a seed as a device's lifecycle, regardless of what [`run`] would choose.
 #[must_use]
-pub fn run_life(seed: u64, trace: Option<fn(&str)>) -> scenario::Report {
-    let mut life = life::Life::new(seed);
+pub fn run_life(seed: u64, trace: Option<fn(&str)>) -> scenario::SimReport {
+    let mut life = life::LifecycleSim::new(seed);
     if let Some(trace) = trace {
         life.set_trace(trace);
     }

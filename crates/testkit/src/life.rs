@@ -12,28 +12,28 @@ mod keys;
 mod letters;
 mod sitting;
 
-use crate::agenda::At;
-use crate::dice::Dice;
-use crate::scenario::Report;
-use crate::world::{ClientId, Happened, HomeCopy, World};
-use fate::Fate;
-use letters::Letters;
+use crate::agenda::SimTimeMs;
+use crate::dice::SimRng;
+use crate::scenario::SimReport;
+use crate::world::{HomeCopy, SimClientId, SimObservation, SimWorld};
+use fate::SimIncident;
+use letters::SimMessageTracker;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// A lifecycle simulation in progress.
-pub struct Life {
+pub struct LifecycleSim {
     seed: u64,
-    dice: Dice,
-    world: World,
-    seats: Vec<Seat>,
-    letters: Letters,
-    fate: Fate,
+    dice: SimRng,
+    world: SimWorld,
+    seats: Vec<LifecycleSimDevice>,
+    letters: SimMessageTracker,
+    fate: SimIncident,
     requests: i64,
     /// The response to the pending request.
     answer: Option<(i64, Value)>,
     /// Connections that ended.
-    hung: Vec<ClientId>,
+    hung: Vec<SimClientId>,
     /// Whether all daemons are shutting down.
     closing: bool,
     /// Devices that are retired.
@@ -49,41 +49,41 @@ pub struct Life {
 }
 
 /// A simulated device and its home directory.
-struct Seat {
+struct LifecycleSimDevice {
     label: String,
-    client: Option<ClientId>,
-    agent: Option<ClientId>,
+    client: Option<SimClientId>,
+    agent: Option<SimClientId>,
     machine: Option<String>,
     /// Whether the device is believed to be in the team.
     is_in: bool,
     /// The time until which the device is offline, in ms.
-    away_until: At,
+    away_until: SimTimeMs,
     /// Backups of the home, taken at the end of earlier sittings.
-    copies: Vec<(At, HomeCopy)>,
+    copies: Vec<(SimTimeMs, HomeCopy)>,
 }
 
 const HOUR: u64 = 3_600_000;
 const DAY: u64 = 24 * HOUR;
 const MINUTE: u64 = 60_000;
 
-impl Life {
+impl LifecycleSim {
     /// Whether a seed runs as a lifecycle simulation.
     #[must_use]
     pub fn is_of(seed: u64) -> bool {
-        Dice::stream(seed, 6).chance(LIVES)
+        SimRng::stream(seed, 6).chance(LIVES)
     }
 
     /// Sets a run up.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        let mut dice = Dice::stream(seed, 7);
-        let fate = Fate::of(seed, &mut dice);
+        let mut dice = SimRng::stream(seed, 7);
+        let fate = SimIncident::of(seed, &mut dice);
         Self {
             seed,
             dice,
-            world: World::new(seed),
+            world: SimWorld::new(seed),
             seats: Vec::new(),
-            letters: Letters::default(),
+            letters: SimMessageTracker::default(),
             fate,
             requests: 0,
             answer: None,
@@ -105,7 +105,7 @@ impl Life {
 
     /// Runs to the end and reports invariant violations.
     #[must_use]
-    pub fn run(mut self) -> Report {
+    pub fn run(mut self) -> SimReport {
         self.found();
         let sittings = self.dice.between(8, 16);
         let turn = self.dice.between(3, sittings - 3);
@@ -123,7 +123,7 @@ impl Life {
         self.recover();
         self.verify_told();
         let (promised, arrived) = self.letters.counts();
-        Report {
+        SimReport {
             seed: self.seed,
             violations: self.world.watch.violations().to_vec(),
             steps: self.world.steps(),
@@ -150,15 +150,15 @@ impl Life {
         }
     }
 
-    fn hear(&mut self, happened: Happened) {
+    fn hear(&mut self, happened: SimObservation) {
         match happened {
-            Happened::Line(_, line) => {
+            SimObservation::Line(_, line) => {
                 let Ok(value) = serde_json::from_str::<Value>(&line) else { return };
                 if let Some(id) = value["id"].as_i64() {
                     self.answer = Some((id, value));
                 }
             }
-            Happened::Hung(client) => {
+            SimObservation::Hung(client) => {
                 for seat in &mut self.seats {
                     seat.client = seat.client.filter(|held| *held != client);
                     seat.agent = seat.agent.filter(|held| *held != client);
@@ -166,18 +166,21 @@ impl Life {
                 self.hung.push(client);
             }
             // A process that crashes during a sitting restarts in the same sitting.
-            Happened::Down(party) if !self.closing => {
+            SimObservation::Down(party) if !self.closing => {
                 let delay = self.dice.tail(300, 5_000);
                 self.world.start(party, delay);
             }
-            Happened::Down(_) | Happened::Up(_) | Happened::Reminder(_) | Happened::Nothing => {}
+            SimObservation::Down(_)
+            | SimObservation::Up(_)
+            | SimObservation::Reminder(_)
+            | SimObservation::Nothing => {}
         }
     }
 
     /// Sends a request to a daemon and waits for the response.
     ///
     /// Errors: the code of a refusal; `lost` when no answer came.
-    fn ask(&mut self, client: ClientId, method: &str, params: Value) -> Result<Value, String> {
+    fn ask(&mut self, client: SimClientId, method: &str, params: Value) -> Result<Value, String> {
         self.requests += 1;
         let id = self.requests;
         let line = json!({ "jsonrpc": "2.0", "id": id, "method": method, "params": params });

@@ -5,24 +5,24 @@
 //! notice a break late and at different times. Data on an old connection may arrive after a new one
 //! has been used.
 
-use crate::agenda::{Agenda, At};
-use crate::dice::Dice;
+use crate::agenda::{SimEventQueue, SimTimeMs};
+use crate::dice::SimRng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A connection ID. IDs are never reused.
-pub type LinkId = u64;
+pub type SimLinkId = u64;
 
 /// The two ends of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum End {
+pub enum SimLinkEnd {
     /// The device that opened the connection.
     Daemon,
     /// The relay.
     Relay,
 }
 
-impl End {
+impl SimLinkEnd {
     const fn other(self) -> Self {
         match self {
             Self::Daemon => Self::Relay,
@@ -33,7 +33,7 @@ impl End {
 
 /// An event that the network delivers to one end.
 #[derive(Clone, Debug)]
-pub enum Arrival {
+pub enum SimNetworkEvent {
     /// The connection is established.
     Open,
     /// The connection attempt was refused, was unreachable or timed out.
@@ -46,20 +46,20 @@ pub enum Arrival {
 
 /// An arrival in transit.
 #[derive(Clone, Debug)]
-pub struct Carried {
+pub struct InTransitEvent {
     /// The connection.
-    pub link: LinkId,
+    pub link: SimLinkId,
     /// The device that opened the connection.
     pub machine: usize,
     /// The receiving end.
-    pub to: End,
+    pub to: SimLinkEnd,
     /// The event to deliver.
-    pub what: Arrival,
+    pub what: SimNetworkEvent,
 }
 
 /// The latency of one device's connections.
 #[derive(Clone, Copy, Debug)]
-pub struct Quality {
+pub struct SimLinkLatency {
     /// The usual one-way delay, ms.
     pub delay: u64,
     /// The longest one-way delay, ms.
@@ -67,35 +67,35 @@ pub struct Quality {
 }
 
 #[derive(Debug)]
-struct Link {
+struct SimLink {
     machine: usize,
     /// The time until which earlier data occupies each direction (to the relay, to the daemon).
-    busy: BTreeMap<End, At>,
+    busy: BTreeMap<SimLinkEnd, SimTimeMs>,
     /// The ends that know the connection is closed. They receive nothing more.
-    over: BTreeSet<End>,
+    over: BTreeSet<SimLinkEnd>,
     /// The time from which sent data is lost.
-    broken: Option<At>,
+    broken: Option<SimTimeMs>,
 }
 
 /// All connections in a simulation.
 #[derive(Debug)]
-pub struct Network {
-    dice: Dice,
-    links: BTreeMap<LinkId, Link>,
-    made: LinkId,
+pub struct SimNetwork {
+    dice: SimRng,
+    links: BTreeMap<SimLinkId, SimLink>,
+    made: SimLinkId,
     cut_off: BTreeSet<usize>,
-    quality: BTreeMap<usize, Quality>,
+    quality: BTreeMap<usize, SimLinkLatency>,
 }
 
-const FAST: Quality = Quality { delay: 5, worst: 20 };
+const FAST: SimLinkLatency = SimLinkLatency { delay: 5, worst: 20 };
 
 /// The idle time in ms after which an end considers a connection dead.
 const SILENCE: u64 = 90_000;
 
-impl Network {
+impl SimNetwork {
     /// A network without connections.
     #[must_use]
-    pub fn new(dice: Dice) -> Self {
+    pub fn new(dice: SimRng) -> Self {
         Self {
             dice,
             links: BTreeMap::new(),
@@ -106,75 +106,82 @@ impl Network {
     }
 
     /// Sets the latency of a device's connections from now on.
-    pub fn set_quality(&mut self, machine: usize, quality: Quality) {
+    pub fn set_quality(&mut self, machine: usize, quality: SimLinkLatency) {
         self.quality.insert(machine, quality);
     }
 
     /// Returns the device that opened a connection.
     #[must_use]
-    pub fn machine(&self, link: LinkId) -> Option<usize> {
+    pub fn machine(&self, link: SimLinkId) -> Option<usize> {
         self.links.get(&link).map(|link| link.machine)
     }
 
     /// Returns the connections that `end` still considers open.
-    pub fn believed(&self, end: End) -> impl Iterator<Item = LinkId> {
+    pub fn believed(&self, end: SimLinkEnd) -> impl Iterator<Item = SimLinkId> {
         self.links.iter().filter(move |(_, link)| !link.over.contains(&end)).map(|(id, _)| *id)
     }
 
     /// Starts a connection from a device. Returns its ID immediately, and delivers the outcome as
     /// an arrival.
-    pub fn dial<E: From<Carried>>(
+    pub fn dial<E: From<InTransitEvent>>(
         &mut self,
-        agenda: &mut Agenda<E>,
+        agenda: &mut SimEventQueue<E>,
         machine: usize,
         relay_up: bool,
-    ) -> LinkId {
+    ) -> SimLinkId {
         self.made += 1;
         let id = self.made;
-        let mut link = Link { machine, busy: BTreeMap::new(), over: BTreeSet::new(), broken: None };
+        let mut link =
+            SimLink { machine, busy: BTreeMap::new(), over: BTreeSet::new(), broken: None };
         if self.cut_off.contains(&machine) || !relay_up {
-            link.over.insert(End::Relay);
+            link.over.insert(SimLinkEnd::Relay);
             self.links.insert(id, link);
             let wait = if relay_up { self.dice.between(1_000, 10_000) } else { 1 };
             agenda.after(
                 wait,
-                Carried { link: id, machine, to: End::Daemon, what: Arrival::Refused }.into(),
+                InTransitEvent {
+                    link: id,
+                    machine,
+                    to: SimLinkEnd::Daemon,
+                    what: SimNetworkEvent::Refused,
+                }
+                .into(),
             );
         } else {
             self.links.insert(id, link);
-            self.carry(agenda, id, End::Relay, Arrival::Open);
-            self.carry(agenda, id, End::Daemon, Arrival::Open);
+            self.carry(agenda, id, SimLinkEnd::Relay, SimNetworkEvent::Open);
+            self.carry(agenda, id, SimLinkEnd::Daemon, SimNetworkEvent::Open);
         }
         id
     }
 
     /// Sends a message from one end.
-    pub fn send<E: From<Carried>>(
+    pub fn send<E: From<InTransitEvent>>(
         &mut self,
-        agenda: &mut Agenda<E>,
-        link: LinkId,
-        from: End,
+        agenda: &mut SimEventQueue<E>,
+        link: SimLinkId,
+        from: SimLinkEnd,
         text: Arc<str>,
     ) {
-        self.carry(agenda, link, from.other(), Arrival::Frame(text));
+        self.carry(agenda, link, from.other(), SimNetworkEvent::Frame(text));
     }
 
     /// Closes one end, which receives nothing more. The other end receives the data already sent,
     /// then the close.
-    pub fn close<E: From<Carried>>(
+    pub fn close<E: From<InTransitEvent>>(
         &mut self,
-        agenda: &mut Agenda<E>,
-        link: LinkId,
-        from: End,
+        agenda: &mut SimEventQueue<E>,
+        link: SimLinkId,
+        from: SimLinkEnd,
         code: Option<u16>,
     ) {
-        self.carry(agenda, link, from.other(), Arrival::Closed(code));
+        self.carry(agenda, link, from.other(), SimNetworkEvent::Closed(code));
         self.forget(link, from);
     }
 
     /// Breaks a connection now. In-flight data may or may not arrive, and each end notices after
     /// its own delay.
-    pub fn cut<E: From<Carried>>(&mut self, agenda: &mut Agenda<E>, link: LinkId) {
+    pub fn cut<E: From<InTransitEvent>>(&mut self, agenda: &mut SimEventQueue<E>, link: SimLinkId) {
         let now = agenda.now();
         let Some(held) = self.links.get_mut(&link) else { return };
         if held.broken.is_some() {
@@ -183,8 +190,10 @@ impl Network {
         // Half of the time, delay the break so that data already in flight can arrive.
         let machine = held.machine;
         held.broken = Some(if self.dice.chance(50) { now } else { now + self.dice.between(1, 50) });
-        let open: Vec<End> =
-            [End::Daemon, End::Relay].into_iter().filter(|end| !held.over.contains(end)).collect();
+        let open: Vec<SimLinkEnd> = [SimLinkEnd::Daemon, SimLinkEnd::Relay]
+            .into_iter()
+            .filter(|end| !held.over.contains(end))
+            .collect();
         for end in open {
             let notice = match self.dice.below(3) {
                 0 => 1,
@@ -193,15 +202,16 @@ impl Network {
             };
             agenda.after(
                 notice,
-                Carried { link, machine, to: end, what: Arrival::Closed(None) }.into(),
+                InTransitEvent { link, machine, to: end, what: SimNetworkEvent::Closed(None) }
+                    .into(),
             );
         }
     }
 
     /// Partitions a device from the relay, or heals the partition.
-    pub fn set_cut_off<E: From<Carried>>(
+    pub fn set_cut_off<E: From<InTransitEvent>>(
         &mut self,
-        agenda: &mut Agenda<E>,
+        agenda: &mut SimEventQueue<E>,
         machine: usize,
         cut_off: bool,
     ) {
@@ -223,14 +233,14 @@ impl Network {
 
     /// Closes a dead process's ends immediately. The other ends notice soon or after a long
     /// timeout.
-    pub fn died<E: From<Carried>>(
+    pub fn died<E: From<InTransitEvent>>(
         &mut self,
-        agenda: &mut Agenda<E>,
-        end: End,
+        agenda: &mut SimEventQueue<E>,
+        end: SimLinkEnd,
         machine: Option<usize>,
         silently: bool,
     ) {
-        let links: Vec<(LinkId, usize)> = self
+        let links: Vec<(SimLinkId, usize)> = self
             .links
             .iter()
             .filter(|(_, link)| machine.is_none_or(|machine| link.machine == machine))
@@ -241,37 +251,40 @@ impl Network {
             let wait =
                 if silently { self.dice.between(1_000, SILENCE) } else { self.dice.between(1, 20) };
             let to = end.other();
-            agenda.after(wait, Carried { link, machine, to, what: Arrival::Closed(None) }.into());
+            agenda.after(
+                wait,
+                InTransitEvent { link, machine, to, what: SimNetworkEvent::Closed(None) }.into(),
+            );
             self.forget(link, end);
         }
     }
 
     /// Processes an arrival from the agenda. Returns `false` if the receiving end is already
     /// closed.
-    pub fn arrives(&mut self, carried: &Carried) -> bool {
+    pub fn arrives(&mut self, carried: &InTransitEvent) -> bool {
         let Some(link) = self.links.get_mut(&carried.link) else { return false };
         if link.over.contains(&carried.to) {
             return false;
         }
-        if matches!(carried.what, Arrival::Closed(_) | Arrival::Refused) {
+        if matches!(carried.what, SimNetworkEvent::Closed(_) | SimNetworkEvent::Refused) {
             self.forget(carried.link, carried.to);
         }
         true
     }
 
-    fn links_of(&self, machine: usize) -> Vec<LinkId> {
+    fn links_of(&self, machine: usize) -> Vec<SimLinkId> {
         self.links.iter().filter(|(_, link)| link.machine == machine).map(|(id, _)| *id).collect()
     }
 
-    fn carry<E: From<Carried>>(
+    fn carry<E: From<InTransitEvent>>(
         &mut self,
-        agenda: &mut Agenda<E>,
-        id: LinkId,
-        to: End,
-        what: Arrival,
+        agenda: &mut SimEventQueue<E>,
+        id: SimLinkId,
+        to: SimLinkEnd,
+        what: SimNetworkEvent,
     ) {
         let Some(link) = self.links.get_mut(&id) else { return };
-        if link.over.contains(&to.other()) && !matches!(what, Arrival::Closed(_)) {
+        if link.over.contains(&to.other()) && !matches!(what, SimNetworkEvent::Closed(_)) {
             return;
         }
         let quality = self.quality.get(&link.machine).copied().unwrap_or(FAST);
@@ -283,10 +296,10 @@ impl Network {
             return;
         }
         let machine = link.machine;
-        agenda.at(at, Carried { link: id, machine, to, what }.into());
+        agenda.at(at, InTransitEvent { link: id, machine, to, what }.into());
     }
 
-    fn forget(&mut self, id: LinkId, end: End) {
+    fn forget(&mut self, id: SimLinkId, end: SimLinkEnd) {
         let Some(link) = self.links.get_mut(&id) else { return };
         link.over.insert(end);
         if link.over.len() == 2 {
@@ -299,15 +312,19 @@ impl Network {
 mod tests {
     use super::*;
 
-    fn drain(network: &mut Network, agenda: &mut Agenda<Carried>, until: At) -> Vec<String> {
+    fn drain(
+        network: &mut SimNetwork,
+        agenda: &mut SimEventQueue<InTransitEvent>,
+        until: SimTimeMs,
+    ) -> Vec<String> {
         let mut heard = Vec::new();
         while let Some(carried) = agenda.next(until) {
             if network.arrives(&carried) {
                 heard.push(match carried.what {
-                    Arrival::Open => format!("{:?} open", carried.to),
-                    Arrival::Refused => format!("{:?} refused", carried.to),
-                    Arrival::Frame(text) => format!("{:?} {text}", carried.to),
-                    Arrival::Closed(code) => format!("{:?} closed {code:?}", carried.to),
+                    SimNetworkEvent::Open => format!("{:?} open", carried.to),
+                    SimNetworkEvent::Refused => format!("{:?} refused", carried.to),
+                    SimNetworkEvent::Frame(text) => format!("{:?} {text}", carried.to),
+                    SimNetworkEvent::Closed(code) => format!("{:?} closed {code:?}", carried.to),
                 });
             }
         }
@@ -317,14 +334,14 @@ mod tests {
     #[test]
     fn a_connection_keeps_its_order() {
         for seed in 0..50 {
-            let mut network = Network::new(Dice::new(seed));
-            let mut agenda = Agenda::new();
-            network.set_quality(0, Quality { delay: 10, worst: 3_000 });
+            let mut network = SimNetwork::new(SimRng::new(seed));
+            let mut agenda = SimEventQueue::new();
+            network.set_quality(0, SimLinkLatency { delay: 10, worst: 3_000 });
             let link = network.dial(&mut agenda, 0, true);
             for number in 0..20 {
-                network.send(&mut agenda, link, End::Relay, format!("{number:02}").into());
+                network.send(&mut agenda, link, SimLinkEnd::Relay, format!("{number:02}").into());
             }
-            network.close(&mut agenda, link, End::Relay, Some(4004));
+            network.close(&mut agenda, link, SimLinkEnd::Relay, Some(4004));
             let heard: Vec<String> = drain(&mut network, &mut agenda, 100_000)
                 .into_iter()
                 .filter(|line| line.starts_with("Daemon"))
@@ -332,23 +349,23 @@ mod tests {
             assert_eq!(heard.len(), 22, "seed {seed}");
             assert!(heard[1..21].is_sorted(), "seed {seed}: {heard:?}");
             assert_eq!(heard[21], "Daemon closed Some(4004)");
-            assert_eq!(network.believed(End::Daemon).count(), 0);
+            assert_eq!(network.believed(SimLinkEnd::Daemon).count(), 0);
         }
     }
 
     #[test]
     fn a_break_loses_a_tail_and_both_ends_notice() {
         for seed in 0..50 {
-            let mut network = Network::new(Dice::new(seed));
-            let mut agenda = Agenda::new();
+            let mut network = SimNetwork::new(SimRng::new(seed));
+            let mut agenda = SimEventQueue::new();
             let link = network.dial(&mut agenda, 0, true);
             drain(&mut network, &mut agenda, 1_000);
             for number in 0..20 {
-                network.send(&mut agenda, link, End::Daemon, format!("{number:02}").into());
+                network.send(&mut agenda, link, SimLinkEnd::Daemon, format!("{number:02}").into());
             }
             network.cut(&mut agenda, link);
             for number in 20..40 {
-                network.send(&mut agenda, link, End::Daemon, format!("{number:02}").into());
+                network.send(&mut agenda, link, SimLinkEnd::Daemon, format!("{number:02}").into());
             }
             let heard = drain(&mut network, &mut agenda, 200_000);
             let frames: Vec<&String> = heard
@@ -359,14 +376,14 @@ mod tests {
                 assert_eq!(**frame, format!("Relay {number:02}"), "seed {seed}");
             }
             assert_eq!(heard.iter().filter(|line| line.contains("closed None")).count(), 2);
-            assert_eq!(network.believed(End::Relay).count(), 0);
+            assert_eq!(network.believed(SimLinkEnd::Relay).count(), 0);
         }
     }
 
     #[test]
     fn nobody_dials_through_a_partition() {
-        let mut network = Network::new(Dice::new(1));
-        let mut agenda = Agenda::<Carried>::new();
+        let mut network = SimNetwork::new(SimRng::new(1));
+        let mut agenda = SimEventQueue::<InTransitEvent>::new();
         network.set_cut_off(&mut agenda, 0, true);
         network.dial(&mut agenda, 0, true);
         network.dial(&mut agenda, 1, false);
@@ -380,12 +397,12 @@ mod tests {
 
     #[test]
     fn a_dead_process_hears_nothing() {
-        let mut network = Network::new(Dice::new(1));
-        let mut agenda = Agenda::<Carried>::new();
+        let mut network = SimNetwork::new(SimRng::new(1));
+        let mut agenda = SimEventQueue::<InTransitEvent>::new();
         let link = network.dial(&mut agenda, 0, true);
         drain(&mut network, &mut agenda, 1_000);
-        network.send(&mut agenda, link, End::Daemon, "lost".into());
-        network.died(&mut agenda, End::Relay, None, false);
+        network.send(&mut agenda, link, SimLinkEnd::Daemon, "lost".into());
+        network.died(&mut agenda, SimLinkEnd::Relay, None, false);
         assert_eq!(drain(&mut network, &mut agenda, 200_000), ["Daemon closed None"]);
     }
 }

@@ -1,12 +1,12 @@
 //! The parameters that a seed selects: the number of devices, the load, and the fault rates.
 
-use crate::dice::Dice;
-use crate::world::Lie;
+use crate::dice::SimRng;
+use crate::world::SimMisbehaviorKind;
 use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};
 
 /// The parameters of one run, all derived from the seed.
 #[derive(Clone, Debug)]
-pub struct Profile {
+pub struct SimProfile {
     /// The number of devices, including the founder's.
     pub machines: usize,
     /// The number of persons. With fewer persons than devices, some have several devices.
@@ -50,14 +50,14 @@ pub struct Profile {
     /// Whether the persons are in a key directory instead of a team.
     pub directory: bool,
     /// How the key directory lies from the middle of the run on, if it does.
-    pub lie: Option<Lie>,
+    pub lie: Option<SimMisbehaviorKind>,
 }
 
-impl Profile {
+impl SimProfile {
     /// The profile of a seed.
     #[must_use]
     pub fn of(seed: u64) -> Self {
-        let mut dice = Dice::stream(seed, 3);
+        let mut dice = SimRng::stream(seed, 3);
         let machines = usize::try_from(dice.between(2, 5)).unwrap_or(2);
         let persons = usize::try_from(dice.between(2, machines as u64)).unwrap_or(2);
         let delay = match dice.below(3) {
@@ -125,7 +125,7 @@ impl Profile {
             }
         }
         // Use a separate random stream, so that other seeds are unaffected.
-        let mut dice = Dice::stream(seed, 5);
+        let mut dice = SimRng::stream(seed, 5);
         if profile.away == 0 && dice.chance(CIRCLES) {
             profile.circle = true;
             profile.machines = 7;
@@ -144,7 +144,7 @@ impl Profile {
     #[must_use]
     pub fn of_directory(seed: u64) -> Self {
         let mut profile = Self::of(seed);
-        let mut dice = Dice::stream(seed, 11);
+        let mut dice = SimRng::stream(seed, 11);
         profile.directory = true;
         profile.persons = usize::try_from(dice.between(2, 3)).unwrap_or(2);
         profile.machines = 2 * profile.persons;
@@ -156,9 +156,16 @@ impl Profile {
         profile.pace = *dice.pick(&[700, 2_000, 4_000]).unwrap_or(&2_000);
         profile.actions = profile.actions.max(60);
         if dice.chance(LIARS) {
-            profile.lie = dice.pick(&[Lie::Key, Lie::Removal, Lie::History, Lie::History]).copied();
+            profile.lie = dice
+                .pick(&[
+                    SimMisbehaviorKind::Key,
+                    SimMisbehaviorKind::Removal,
+                    SimMisbehaviorKind::History,
+                    SimMisbehaviorKind::History,
+                ])
+                .copied();
             // Lying about a removal needs the circle scenario, in which a person loses a device.
-            profile.circle |= profile.lie == Some(Lie::Removal);
+            profile.circle |= profile.lie == Some(SimMisbehaviorKind::Removal);
         }
         profile.calm_clocks();
         profile
@@ -198,13 +205,13 @@ mod tests {
     #[test]
     fn misfortunes_are_shares_of_a_hundred() {
         for seed in 0..500 {
-            let p = Profile::of(seed);
+            let p = SimProfile::of(seed);
             let sum =
                 p.cuts + p.partitions + p.crashes + p.store_faults + p.file_faults + p.clock_jumps;
             assert!(sum == 100 || (sum == 0 && p.misfortune == 0), "{p:?}");
             let machines = if p.circle { 7..=7 } else { 2..=5 };
             assert!(machines.contains(&p.machines) && p.persons <= p.machines);
-            for p in [p, Profile::of_directory(seed)] {
+            for p in [p, SimProfile::of_directory(seed)] {
                 assert!(!p.circle || !p.has_wild_clocks(), "{p:?}");
             }
         }

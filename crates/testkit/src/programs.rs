@@ -1,10 +1,10 @@
 //! Runs the real programs as processes, so that tests can start them, call their sockets and kill
 //! them.
 //!
-//! [`Process`] wraps any program. [`Relay`] and [`Daemon`] also wait for readiness and can restart
-//! in place. [`Directory`] is a relay with its account service, and [`OpenCode`] is a mock service
-//! that the daemon calls. [`Ipc`] is a blocking daemon client for sequential tests. [`Terminal`]
-//! runs a program in a pseudo-terminal. [`Spine`] is a tau spine, and [`TauPeer`] sends to it. Each
+//! [`TestChildProcess`] wraps any program. [`RelayProcess`] and [`DaemonProcess`] also wait for readiness and can restart
+//! in place. [`DirectoryProcess`] is a relay with its account service, and [`MockOpenCodeService`] is a mock service
+//! that the daemon calls. [`BlockingAdminClient`] is a blocking daemon client for sequential tests. [`PtyProcess`]
+//! runs a program in a pseudo-terminal. [`TauSpineProcess`] is a tau spine, and [`TauPeer`] sends to it. Each
 //! process is killed on drop. [`CommandOutput`] is the result of a command that ran to its end.
 
 mod command;
@@ -18,14 +18,14 @@ mod tau;
 mod terminal;
 
 pub use command::CommandOutput;
-pub use daemon::Daemon;
-pub use directory::Directory;
-pub use ipc::{Ipc, Refused};
-pub use opencode::{Answer, OpenCode, WakeCall};
-pub use process::Process;
-pub use relay::Relay;
-pub use tau::{Http, Response, Spine, TauPeer};
-pub use terminal::Terminal;
+pub use daemon::DaemonProcess;
+pub use directory::DirectoryProcess;
+pub use ipc::{AdminCallError, BlockingAdminClient};
+pub use opencode::{MockOpenCodeResponse, MockOpenCodeService, WakeCall};
+pub use process::TestChildProcess;
+pub use relay::RelayProcess;
+pub use tau::{BlockingHttpClient, TauPeer, TauSpineProcess, TestHttpResponse};
+pub use terminal::PtyProcess;
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -35,7 +35,7 @@ use std::time::{Duration, Instant};
 use messaging_programs::MultiCallProgram;
 
 /// An error that aborts a run.
-pub type Problem = Box<dyn std::error::Error + Send + Sync>;
+pub type TestRunError = Box<dyn std::error::Error + Send + Sync>;
 
 /// A timeout long enough for any host. Reaching it means failure.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -57,7 +57,7 @@ pub fn stand_in(arguments: &[OsString]) -> Option<ExitCode> {
 /// Returns the command lines that contain `text`, of all running processes.
 ///
 /// Errors: the processes cannot be listed.
-pub fn command_lines(text: &str) -> Result<Vec<String>, Problem> {
+pub fn command_lines(text: &str) -> Result<Vec<String>, TestRunError> {
     let mut lines: Vec<String> = if cfg!(target_os = "linux") {
         std::fs::read_dir("/proc")?
             .filter_map(|entry| std::fs::read(entry.ok()?.path().join("cmdline")).ok())
@@ -78,8 +78,8 @@ pub fn command_lines(text: &str) -> Result<Vec<String>, Problem> {
 pub fn until<T>(
     what: &str,
     patience: Duration,
-    mut look: impl FnMut() -> Result<Option<T>, Problem>,
-) -> Result<T, Problem> {
+    mut look: impl FnMut() -> Result<Option<T>, TestRunError>,
+) -> Result<T, TestRunError> {
     let end = Instant::now() + patience;
     loop {
         if let Some(seen) = look()? {

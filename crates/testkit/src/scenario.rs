@@ -17,18 +17,18 @@ mod lies;
 mod tasks;
 mod teams;
 
-use crate::agenda::At;
-use crate::dice::Dice;
-use crate::profile::Profile;
-use crate::world::{ClientId, Happened, Mix, Party, World};
-use jobs::Jobs;
-use ledger::Ledger;
+use crate::agenda::SimTimeMs;
+use crate::dice::SimRng;
+use crate::profile::SimProfile;
+use crate::world::{SealingCoverageCase, SimClientId, SimObservation, SimProcessId, SimWorld};
+use jobs::SimTaskTracker;
+use ledger::SimSendLedger;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The results of a run.
 #[derive(Clone, Debug)]
-pub struct Report {
+pub struct SimReport {
     /// The seed that reproduces the run.
     pub seed: u64,
     /// The invariant violations found.
@@ -44,50 +44,50 @@ pub struct Report {
     /// The number of chat messages that daemons accepted from persons and their agents.
     pub lines: usize,
     /// The combinations of classical and hybrid keys that the run reached.
-    pub mixes: BTreeSet<Mix>,
+    pub mixes: BTreeSet<SealingCoverageCase>,
     /// The duration of the run in virtual time, in ms.
-    pub lasted: At,
+    pub lasted: SimTimeMs,
     /// A hash of the run, identical for two runs of the same seed.
     pub fingerprint: u64,
 }
 
 /// A run in progress.
-pub struct Scenario {
+pub struct SimScenario {
     seed: u64,
-    profile: Profile,
-    dice: Dice,
-    world: World,
+    profile: SimProfile,
+    dice: SimRng,
+    world: SimWorld,
     /// The persons, by their names in the team or key directory.
     persons: Vec<String>,
-    seats: Vec<Seat>,
-    agents: Vec<agents::Agent>,
-    ledger: Ledger,
-    jobs: Jobs,
-    absence: absence::Absence,
-    circle: circle::Circle,
-    lies: lies::Lies,
+    seats: Vec<ScenarioDevice>,
+    agents: Vec<agents::ScenarioAgent>,
+    ledger: SimSendLedger,
+    jobs: SimTaskTracker,
+    absence: absence::OfflinePeriodState,
+    circle: circle::ChatScenarioState,
+    lies: lies::SimMisbehaviorPlan,
     /// Requests that wait for their answer.
-    asked: BTreeMap<(ClientId, i64), Asked>,
+    asked: BTreeMap<(SimClientId, i64), SimRequestPurpose>,
     requests: i64,
     /// The number of client actions remaining.
     acts_left: u32,
     /// The time of the last action.
-    last_act: At,
+    last_act: SimTimeMs,
     /// Whether fault injection has stopped.
     healed: bool,
     /// The pending reminders.
-    reminders: BTreeMap<u64, Reminder>,
+    reminders: BTreeMap<u64, ScheduledSimStep>,
     reminded: u64,
 }
 
 /// One device and its user.
 #[derive(Debug)]
-struct Seat {
+struct ScenarioDevice {
     person: String,
     label: String,
     /// The person's connection to the admin socket.
-    client: Option<ClientId>,
-    standing: teams::Standing,
+    client: Option<SimClientId>,
+    standing: teams::SimMembership,
     /// The device's ID, once it has one.
     machine: Option<String>,
     /// A ticket that was handed to this person.
@@ -101,7 +101,7 @@ struct Seat {
 
 /// The purpose of a pending request.
 #[derive(Clone, Debug)]
-enum Asked {
+enum SimRequestPurpose {
     Register(usize),
     Subscribe(usize),
     List(usize),
@@ -148,7 +148,7 @@ enum Asked {
 
 /// A scheduled scenario step.
 #[derive(Clone, Debug)]
-enum Reminder {
+enum ScheduledSimStep {
     Act,
     Misfortune,
     Connect(usize),
@@ -160,7 +160,7 @@ enum Reminder {
     Answer(usize, usize),
     Cancel(usize, usize),
     Return,
-    Heal(chaos::Recovery),
+    Heal(chaos::FaultRecovery),
     Consent(usize),
     Lose(usize),
     Part(usize),
@@ -170,38 +170,38 @@ enum Reminder {
     Replace(usize),
 }
 
-impl Scenario {
+impl SimScenario {
     /// Sets a run up.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        Self::of(seed, Profile::of(seed))
+        Self::of(seed, SimProfile::of(seed))
     }
 
     /// Whether a seed runs in a key directory.
     #[must_use]
     pub fn is_in_directory(seed: u64) -> bool {
-        Dice::stream(seed, 12).chance(DIRECTORIES)
+        SimRng::stream(seed, 12).chance(DIRECTORIES)
     }
 
     /// Sets a run up in a key directory.
     #[must_use]
     pub fn in_directory(seed: u64) -> Self {
-        Self::of(seed, Profile::of_directory(seed))
+        Self::of(seed, SimProfile::of_directory(seed))
     }
 
-    fn of(seed: u64, profile: Profile) -> Self {
+    fn of(seed: u64, profile: SimProfile) -> Self {
         let mut scenario = Self {
             seed,
-            dice: Dice::stream(seed, 4),
-            world: if profile.directory { World::hosted(seed) } else { World::new(seed) },
+            dice: SimRng::stream(seed, 4),
+            world: if profile.directory { SimWorld::hosted(seed) } else { SimWorld::new(seed) },
             persons: Vec::new(),
             seats: Vec::new(),
             agents: Vec::new(),
-            ledger: Ledger::default(),
-            jobs: Jobs::default(),
-            absence: absence::Absence::default(),
-            circle: circle::Circle::default(),
-            lies: lies::Lies::new(profile.lie),
+            ledger: SimSendLedger::default(),
+            jobs: SimTaskTracker::default(),
+            absence: absence::OfflinePeriodState::default(),
+            circle: circle::ChatScenarioState::default(),
+            lies: lies::SimMisbehaviorPlan::new(profile.lie),
             asked: BTreeMap::new(),
             requests: 0,
             acts_left: profile.actions,
@@ -224,7 +224,7 @@ impl Scenario {
 
     /// Runs to the end and reports invariant violations.
     #[must_use]
-    pub fn run(mut self) -> Report {
+    pub fn run(mut self) -> SimReport {
         let end = LONGEST_RUN + self.profile.away;
         while self.goes_on() && self.world.now() < end {
             match self.world.next(end) {
@@ -243,7 +243,7 @@ impl Scenario {
             self.end_every_task();
         }
         let (promised, arrived) = self.ledger.counts();
-        Report {
+        SimReport {
             seed: self.seed,
             violations: self.world.watch.violations().to_vec(),
             steps: self.world.steps(),
@@ -272,35 +272,35 @@ impl Scenario {
             let offset = i64::try_from(self.dice.below(8_000)).unwrap_or(0) - 4_000;
             let machine = self.world.add_home(offset);
             let (delay, worst) = self.profile.delay;
-            let quality = crate::network::Quality { delay, worst };
+            let quality = crate::network::SimLinkLatency { delay, worst };
             self.world.network_mut().set_quality(machine, quality);
             let person = self.persons.get(number % self.profile.persons).cloned();
-            self.seats.push(Seat {
+            self.seats.push(ScenarioDevice {
                 person: person.unwrap_or_default(),
                 label: format!("box-{number}"),
                 client: None,
-                standing: teams::Standing::Outside,
+                standing: teams::SimMembership::Outside,
                 machine: None,
                 ticket: None,
                 busy: false,
                 welcomed: Vec::new(),
             });
-            self.remind(2_000, Reminder::Consent(number));
+            self.remind(2_000, ScheduledSimStep::Consent(number));
             let delay = self.dice.below(500);
-            self.world.start(Party::Daemon(machine), delay);
+            self.world.start(SimProcessId::Daemon(machine), delay);
         }
-        self.world.start(Party::Relay, 0);
-        self.remind(1_000, Reminder::Act);
+        self.world.start(SimProcessId::Relay, 0);
+        self.remind(1_000, ScheduledSimStep::Act);
         if self.profile.misfortune > 0 {
-            self.remind(3_000, Reminder::Misfortune);
+            self.remind(3_000, ScheduledSimStep::Misfortune);
         }
     }
 
-    fn hear(&mut self, happened: Happened) {
+    fn hear(&mut self, happened: SimObservation) {
         match happened {
-            Happened::Up(Party::Daemon(seat)) => self.daemon_is_up(seat),
-            Happened::Down(party) if self.absence.is_of(party) => {}
-            Happened::Down(party) => {
+            SimObservation::Up(SimProcessId::Daemon(seat)) => self.daemon_is_up(seat),
+            SimObservation::Down(party) if self.absence.is_of(party) => {}
+            SimObservation::Down(party) => {
                 if !self.healed {
                     let delay = self.dice.tail(300, 20_000);
                     self.world.start(party, delay);
@@ -308,41 +308,41 @@ impl Scenario {
                     self.world.start(party, 100);
                 }
             }
-            Happened::Line(client, line) => self.line(client, &line),
-            Happened::Hung(client) => self.hung(client),
-            Happened::Reminder(number) => {
+            SimObservation::Line(client, line) => self.line(client, &line),
+            SimObservation::Hung(client) => self.hung(client),
+            SimObservation::Reminder(number) => {
                 if let Some(reminder) = self.reminders.remove(&number) {
                     self.reminded_of(reminder);
                 }
             }
-            Happened::Up(Party::Relay) | Happened::Nothing => {}
+            SimObservation::Up(SimProcessId::Relay) | SimObservation::Nothing => {}
         }
     }
 
-    fn reminded_of(&mut self, reminder: Reminder) {
+    fn reminded_of(&mut self, reminder: ScheduledSimStep) {
         match reminder {
-            Reminder::Act => self.act(),
-            Reminder::Misfortune => self.misfortune(),
-            Reminder::Connect(agent) => self.agent_connects(agent),
-            Reminder::Open(seat) => self.person_connects(seat),
-            Reminder::Pursue(seat) => self.pursue(seat),
-            Reminder::Take(agent, id) => self.take_item(agent, id),
-            Reminder::Read(agent, id) => self.read_item(agent, id),
-            Reminder::Work(agent, job) => self.work_on(agent, job),
-            Reminder::Answer(agent, job) => self.answer(agent, job),
-            Reminder::Cancel(agent, job) => self.give_up(agent, job),
-            Reminder::Return => self.return_absent(),
-            Reminder::Heal(recovery) => self.recover(recovery),
-            Reminder::Consent(seat) => self.consents(seat),
-            Reminder::Lose(seat) => self.lose(seat),
-            Reminder::Part(seat) => self.part(seat),
-            Reminder::Say(seat) => self.say_at(seat),
-            Reminder::Decide(seat, code) => self.decide(seat, &code),
-            Reminder::Replace(seat) => self.replace(seat),
+            ScheduledSimStep::Act => self.act(),
+            ScheduledSimStep::Misfortune => self.misfortune(),
+            ScheduledSimStep::Connect(agent) => self.agent_connects(agent),
+            ScheduledSimStep::Open(seat) => self.person_connects(seat),
+            ScheduledSimStep::Pursue(seat) => self.pursue(seat),
+            ScheduledSimStep::Take(agent, id) => self.take_item(agent, id),
+            ScheduledSimStep::Read(agent, id) => self.read_item(agent, id),
+            ScheduledSimStep::Work(agent, job) => self.work_on(agent, job),
+            ScheduledSimStep::Answer(agent, job) => self.answer(agent, job),
+            ScheduledSimStep::Cancel(agent, job) => self.give_up(agent, job),
+            ScheduledSimStep::Return => self.return_absent(),
+            ScheduledSimStep::Heal(recovery) => self.recover(recovery),
+            ScheduledSimStep::Consent(seat) => self.consents(seat),
+            ScheduledSimStep::Lose(seat) => self.lose(seat),
+            ScheduledSimStep::Part(seat) => self.part(seat),
+            ScheduledSimStep::Say(seat) => self.say_at(seat),
+            ScheduledSimStep::Decide(seat, code) => self.decide(seat, &code),
+            ScheduledSimStep::Replace(seat) => self.replace(seat),
         }
     }
 
-    fn remind(&mut self, delay: u64, reminder: Reminder) {
+    fn remind(&mut self, delay: u64, reminder: ScheduledSimStep) {
         self.reminded += 1;
         self.reminders.insert(self.reminded, reminder);
         self.world.remind(delay, self.reminded);
@@ -367,21 +367,27 @@ impl Scenario {
             self.act_as_agent();
         }
         let wait = self.dice.tail(self.profile.pace, self.profile.pace * 4);
-        self.remind(wait, Reminder::Act);
+        self.remind(wait, ScheduledSimStep::Act);
     }
 
     fn daemon_is_up(&mut self, seat: usize) {
         let delay = self.dice.tail(20, 1_500);
-        self.remind(delay, Reminder::Open(seat));
+        self.remind(delay, ScheduledSimStep::Open(seat));
         for agent in 0..self.agents.len() {
             if self.agents.get(agent).is_some_and(|held| held.seat == seat && held.wants_in()) {
                 let delay = self.dice.tail(30, 2_000);
-                self.remind(delay, Reminder::Connect(agent));
+                self.remind(delay, ScheduledSimStep::Connect(agent));
             }
         }
     }
 
-    fn request(&mut self, client: ClientId, method: &str, params: Value, asked: Asked) {
+    fn request(
+        &mut self,
+        client: SimClientId,
+        method: &str,
+        params: Value,
+        asked: SimRequestPurpose,
+    ) {
         self.requests += 1;
         let id = self.requests;
         let line = json!({ "jsonrpc": "2.0", "id": id, "method": method, "params": params });
@@ -389,7 +395,7 @@ impl Scenario {
         self.world.ask(client, format!("{line}\n").into_bytes());
     }
 
-    fn line(&mut self, client: ClientId, line: &str) {
+    fn line(&mut self, client: SimClientId, line: &str) {
         let Ok(value) = serde_json::from_str::<Value>(line) else { return };
         if value["method"] == "event" {
             return self.event(client, &value["params"]);
@@ -403,14 +409,14 @@ impl Scenario {
     }
 
     /// Handles a closed connection, whose pending responses are lost.
-    fn hung(&mut self, client: ClientId) {
+    fn hung(&mut self, client: SimClientId) {
         for seat in &mut self.seats {
             if seat.client == Some(client) {
                 seat.client = None;
             }
         }
         self.agent_hung(client);
-        let open: Vec<(ClientId, i64)> =
+        let open: Vec<(SimClientId, i64)> =
             self.asked.range((client, 0)..=(client, i64::MAX)).map(|(key, _)| *key).collect();
         for key in open {
             if let Some(asked) = self.asked.remove(&key) {
@@ -419,53 +425,59 @@ impl Scenario {
         }
     }
 
-    fn answered(&mut self, client: ClientId, asked: Asked, result: &Value) {
+    fn answered(&mut self, client: SimClientId, asked: SimRequestPurpose, result: &Value) {
         match asked {
-            Asked::Register(agent) => self.agent_registered(client, agent, result),
-            Asked::List(agent) => self.inbox_listed(agent, result),
-            Asked::Tasks(agent) => self.tasks_listed(agent, result),
-            Asked::Send(message) => {
+            SimRequestPurpose::Register(agent) => self.agent_registered(client, agent, result),
+            SimRequestPurpose::List(agent) => self.inbox_listed(agent, result),
+            SimRequestPurpose::Tasks(agent) => self.tasks_listed(agent, result),
+            SimRequestPurpose::Send(message) => {
                 self.ledger.promised(message, result, &mut self.world.watch);
                 self.asked_for_task(message, result);
             }
-            Asked::Report { agent, job, piece } => self.reported(agent, job, piece, result),
-            Asked::Take(id) => self.ledger.took(&id),
-            Asked::Read(agent, id) => self.item_was_read(agent, &id),
-            Asked::Found(seat) | Asked::Join(seat) => self.entered(seat, result),
-            Asked::Look(seat) => self.looked(seat, result),
-            Asked::Invite { to } => self.invited(to, result),
-            Asked::Remove { target } => self.removed(target),
-            Asked::Link { seat, by } => self.linked(seat, by, result),
-            Asked::SignIn(seat) => self.signs_in(seat, result),
-            Asked::Replace(seat) => self.replaced(seat, result),
-            Asked::Welcome { seat, person } => self.welcomed(seat, person),
-            Asked::Requests(seat) => self.requests_listed(seat, result),
-            Asked::Line(line) => self.circle.taken(line, result),
-            Asked::Subscribe(_)
-            | Asked::Cancel
-            | Asked::TeamAct
-            | Asked::Answered
-            | Asked::Said => {}
+            SimRequestPurpose::Report { agent, job, piece } => {
+                self.reported(agent, job, piece, result)
+            }
+            SimRequestPurpose::Take(id) => self.ledger.took(&id),
+            SimRequestPurpose::Read(agent, id) => self.item_was_read(agent, &id),
+            SimRequestPurpose::Found(seat) | SimRequestPurpose::Join(seat) => {
+                self.entered(seat, result)
+            }
+            SimRequestPurpose::Look(seat) => self.looked(seat, result),
+            SimRequestPurpose::Invite { to } => self.invited(to, result),
+            SimRequestPurpose::Remove { target } => self.removed(target),
+            SimRequestPurpose::Link { seat, by } => self.linked(seat, by, result),
+            SimRequestPurpose::SignIn(seat) => self.signs_in(seat, result),
+            SimRequestPurpose::Replace(seat) => self.replaced(seat, result),
+            SimRequestPurpose::Welcome { seat, person } => self.welcomed(seat, person),
+            SimRequestPurpose::Requests(seat) => self.requests_listed(seat, result),
+            SimRequestPurpose::Line(line) => self.circle.taken(line, result),
+            SimRequestPurpose::Subscribe(_)
+            | SimRequestPurpose::Cancel
+            | SimRequestPurpose::TeamAct
+            | SimRequestPurpose::Answered
+            | SimRequestPurpose::Said => {}
         }
     }
 
-    fn refused(&mut self, client: ClientId, asked: Asked, code: &str) {
+    fn refused(&mut self, client: SimClientId, asked: SimRequestPurpose, code: &str) {
         match asked {
-            Asked::Send(_) | Asked::Line(_)
+            SimRequestPurpose::Send(_) | SimRequestPurpose::Line(_)
                 if code == "binding_invalid" && self.world.has_new_account_key() =>
             {
                 // Treat this as a legitimate refusal, like a failure to fetch the key.
                 self.refused(client, asked, "jelly_unavailable");
             }
-            Asked::Register(agent)
-            | Asked::Subscribe(agent)
-            | Asked::List(agent)
-            | Asked::Tasks(agent) => {
+            SimRequestPurpose::Register(agent)
+            | SimRequestPurpose::Subscribe(agent)
+            | SimRequestPurpose::List(agent)
+            | SimRequestPurpose::Tasks(agent) => {
                 self.agent_refused(client, agent, code);
             }
-            Asked::Send(message) => self.send_refused(message, code),
-            Asked::Report { agent, job, piece } => self.report_refused(agent, job, piece, code),
-            Asked::Cancel => {
+            SimRequestPurpose::Send(message) => self.send_refused(message, code),
+            SimRequestPurpose::Report { agent, job, piece } => {
+                self.report_refused(agent, job, piece, code)
+            }
+            SimRequestPurpose::Cancel => {
                 let is_fair = matches!(
                     code,
                     "internal"
@@ -479,35 +491,39 @@ impl Scenario {
                     self.world.watch.violation(format!("a cancel was refused: {code}"));
                 }
             }
-            Asked::Found(seat) | Asked::Join(seat) => self.not_entered(seat, code),
-            Asked::Look(seat) => self.look_again(seat),
-            Asked::Link { seat, .. } | Asked::SignIn(seat) => self.not_entered(seat, code),
-            Asked::Replace(seat) => self.not_replaced(seat, code),
-            Asked::Take(..) | Asked::Read(..) => {
+            SimRequestPurpose::Found(seat) | SimRequestPurpose::Join(seat) => {
+                self.not_entered(seat, code)
+            }
+            SimRequestPurpose::Look(seat) => self.look_again(seat),
+            SimRequestPurpose::Link { seat, .. } | SimRequestPurpose::SignIn(seat) => {
+                self.not_entered(seat, code)
+            }
+            SimRequestPurpose::Replace(seat) => self.not_replaced(seat, code),
+            SimRequestPurpose::Take(..) | SimRequestPurpose::Read(..) => {
                 if !matches!(code, "internal" | "not_found" | "daemon_unavailable") {
                     self.world.watch.violation(format!("an inbox call was refused: {code}"));
                 }
             }
-            Asked::Line(line) => self.circle.refused(line, code, &mut self.world.watch),
-            Asked::Invite { .. }
-            | Asked::Remove { .. }
-            | Asked::TeamAct
-            | Asked::Welcome { .. }
-            | Asked::Requests(_)
-            | Asked::Answered
-            | Asked::Said => {}
+            SimRequestPurpose::Line(line) => self.circle.refused(line, code, &mut self.world.watch),
+            SimRequestPurpose::Invite { .. }
+            | SimRequestPurpose::Remove { .. }
+            | SimRequestPurpose::TeamAct
+            | SimRequestPurpose::Welcome { .. }
+            | SimRequestPurpose::Requests(_)
+            | SimRequestPurpose::Answered
+            | SimRequestPurpose::Said => {}
         }
     }
 
-    fn unanswered(&mut self, asked: Asked) {
+    fn unanswered(&mut self, asked: SimRequestPurpose) {
         match asked {
-            Asked::Send(message) => self.send_unanswered(message),
-            Asked::Found(seat)
-            | Asked::Join(seat)
-            | Asked::Look(seat)
-            | Asked::Link { seat, .. }
-            | Asked::SignIn(seat) => self.look_again(seat),
-            Asked::Replace(seat) => self.not_replaced(seat, "lost"),
+            SimRequestPurpose::Send(message) => self.send_unanswered(message),
+            SimRequestPurpose::Found(seat)
+            | SimRequestPurpose::Join(seat)
+            | SimRequestPurpose::Look(seat)
+            | SimRequestPurpose::Link { seat, .. }
+            | SimRequestPurpose::SignIn(seat) => self.look_again(seat),
+            SimRequestPurpose::Replace(seat) => self.not_replaced(seat, "lost"),
             _ => {}
         }
     }
@@ -524,4 +540,4 @@ const DIRECTORIES: u64 = 6;
 /// The names available for persons.
 const PERSONS: [&str; 5] = ["alice", "bob", "carol", "dave", "erin"];
 /// The maximum duration of a run before its faults are healed, in ms.
-const LONGEST_RUN: At = 30 * 60_000;
+const LONGEST_RUN: SimTimeMs = 30 * 60_000;

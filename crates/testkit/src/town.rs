@@ -11,28 +11,28 @@ mod outside;
 mod process;
 mod reader;
 
-use crate::dice::Dice;
-use crate::scenario::Report;
+use crate::dice::SimRng;
+use crate::scenario::SimReport;
 use messaging_core::directory::{LogHead, directory_realm_id};
 use messaging_core::ids::{Hash, HostedPerson, MachineId, Req};
 use messaging_core::keys::SigningKey;
 use messaging_core::random;
 use messaging_core::time::{Mono, Ms, Now};
-use outside::Outside;
-use process::Process;
-use reader::Reader;
+use outside::DirectorySimServices;
+use process::DirectorySimProcess;
+use reader::DirectorySimVerifier;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A town simulation in progress.
-pub struct Town {
+pub struct DirectorySim {
     seed: u64,
-    dice: Dice,
+    dice: SimRng,
     now: Now,
     realm: Hash,
-    process: Process,
-    outside: Outside,
-    reader: Reader,
-    citizens: Vec<Citizen>,
+    process: DirectorySimProcess,
+    outside: DirectorySimServices,
+    reader: DirectorySimVerifier,
+    citizens: Vec<DirectorySimPerson>,
     /// The keys of every device that was ever made.
     keys: BTreeMap<MachineId, SigningKey>,
     requests: u64,
@@ -46,7 +46,7 @@ pub struct Town {
 }
 
 /// A person.
-struct Citizen {
+struct DirectorySimPerson {
     account: String,
     person: HostedPerson,
     /// Whether the account service deleted the account, or the person asked to be forgotten.
@@ -61,17 +61,17 @@ const MINUTE: u64 = 60 * SECOND;
 const HOUR: u64 = 60 * MINUTE;
 const START: Now = Now { wall: Ms(1_700_000_000_000), mono: Mono(1_000_000) };
 
-impl Town {
+impl DirectorySim {
     /// Whether a seed runs as a town simulation.
     #[must_use]
     pub fn is_of(seed: u64) -> bool {
-        Dice::stream(seed, 8).chance(TOWNS)
+        SimRng::stream(seed, 8).chance(TOWNS)
     }
 
     /// Sets a run up.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        let mut dice = Dice::stream(seed, 9);
+        let mut dice = SimRng::stream(seed, 9);
         let epoch_key = SigningKey::from_seed(&random::bytes(&mut dice));
         let mut violations = Vec::new();
         let realm = directory_realm_id(process::RELAY, outside::ISSUER, epoch_key.machine());
@@ -79,15 +79,16 @@ impl Town {
             violations.push(format!("no realm: {failure:?}"));
             Hash::from_bytes(&[0; 32])
         });
-        let citizens = (0..CITIZENS).filter_map(|number| Citizen::new(&format!("c{number}")));
+        let citizens =
+            (0..CITIZENS).filter_map(|number| DirectorySimPerson::new(&format!("c{number}")));
         Self {
             seed,
             now: START,
             realm,
             citizens: citizens.collect(),
-            process: Process::new(epoch_key.clone(), Dice::stream(seed, 10)),
-            outside: Outside::default(),
-            reader: Reader::new(realm, *epoch_key.machine()),
+            process: DirectorySimProcess::new(epoch_key.clone(), SimRng::stream(seed, 10)),
+            outside: DirectorySimServices::default(),
+            reader: DirectorySimVerifier::new(realm, *epoch_key.machine()),
             keys: BTreeMap::new(),
             requests: 0,
             promised: BTreeMap::new(),
@@ -106,7 +107,7 @@ impl Town {
 
     /// Runs to the end and reports invariant violations.
     #[must_use]
-    pub fn run(mut self) -> Report {
+    pub fn run(mut self) -> SimReport {
         self.start();
         for _ in 0..self.dice.between(40, 120) {
             self.go_wrong();
@@ -121,7 +122,7 @@ impl Town {
         }
         self.heal();
         let arrived = self.judge();
-        Report {
+        SimReport {
             seed: self.seed,
             violations: self.violations,
             steps: self.process.turns,
@@ -247,7 +248,7 @@ impl Town {
     }
 }
 
-impl Citizen {
+impl DirectorySimPerson {
     fn new(account: &str) -> Option<Self> {
         let person =
             messaging_core::directory::person_id(outside::ISSUER, &format!("acc_{account}"));
@@ -261,7 +262,7 @@ mod tests {
 
     #[test]
     fn a_town_that_everybody_left_is_forgotten_and_a_stranger_can_see_it() {
-        let mut town = Town::new(1);
+        let mut town = DirectorySim::new(1);
         town.start();
         for at in 0..town.citizens.len() {
             let (account, person) = {

@@ -1,8 +1,8 @@
 //! Daemons and a relay in one process: real engines over real stores, in a simulated environment.
 //!
 //! The world owns the devices, their clocks and disks, the network and the daemons' local sockets.
-//! It makes no decisions: a [`Scenario`](crate::scenario::Scenario) supplies the client requests
-//! and the faults. The world executes them and checks the per-step invariants ([`Watch`]).
+//! It makes no decisions: a [`SimScenario`](crate::scenario::SimScenario) supplies the client requests
+//! and the faults. The world executes them and checks the per-step invariants ([`InvariantChecker`]).
 
 mod daemon;
 mod directory;
@@ -16,10 +16,10 @@ mod removals;
 mod sealing;
 mod watch;
 
-use crate::agenda::{Agenda, At};
-use crate::clock::Clock;
-use crate::dice::Dice;
-use crate::network::{Carried, Network};
+use crate::agenda::{SimEventQueue, SimTimeMs};
+use crate::clock::SimClock;
+use crate::dice::SimRng;
+use crate::network::{InTransitEvent, SimNetwork};
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::Ms;
 use messaging_directory_client::{IssuerHttpResponse, WebRequestId};
@@ -27,20 +27,20 @@ use messaging_relay_engine::RelayBackgroundJob;
 use messaging_store::FaultPlan;
 use std::sync::Arc;
 
-pub use daemon::DaemonHost;
-pub use directory::Outside;
-pub use files::{FileFault, Files};
+pub use daemon::SimDaemon;
+pub use directory::SimExternalServices;
+pub use files::{FileFault, SimHomeFiles};
 pub use homes::HomeCopy;
-pub use lies::{Lie, OldDirectory};
-pub(crate) use persons::{Grant, Said, restricting};
+pub use lies::{OldDirectory, SimMisbehaviorKind};
+pub(crate) use persons::{ObservedGrant, StoredGrantSnapshot, restricting};
 pub(crate) use records::pieces;
-pub use relay::RelayHost;
-pub use sealing::{Mix, Sealing};
-pub use watch::Watch;
+pub use relay::SimRelay;
+pub use sealing::{SealingCoverageCase, SealingKeyKind};
+pub use watch::InvariantChecker;
 
 /// One process of the world.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Party {
+pub enum SimProcessId {
     /// The relay.
     Relay,
     /// The daemon of the device with this index.
@@ -48,11 +48,11 @@ pub enum Party {
 }
 
 /// A client's connection to a daemon's socket.
-pub type ClientId = u64;
+pub type SimClientId = u64;
 
 /// How a process dies in the middle of its work.
 #[derive(Clone, Copy, Debug)]
-pub struct Crash {
+pub struct SimCrashPlan {
     /// The number of queued inputs that are handled before the crash.
     pub inputs: usize,
     /// The number of the committed turn's outputs that are carried out before the crash.
@@ -63,15 +63,15 @@ pub struct Crash {
 
 /// An event that the world reports to the scenario.
 #[derive(Debug)]
-pub enum Happened {
+pub enum SimObservation {
     /// A process is up.
-    Up(Party),
+    Up(SimProcessId),
     /// A process ended.
-    Down(Party),
+    Down(SimProcessId),
     /// A client received a line.
-    Line(ClientId, Arc<str>),
+    Line(SimClientId, Arc<str>),
     /// A client's connection is gone.
-    Hung(ClientId),
+    Hung(SimClientId),
     /// A reminder that the scenario had set.
     Reminder(u64),
     /// An internal event that the scenario can ignore.
@@ -79,16 +79,16 @@ pub enum Happened {
 }
 
 #[derive(Debug)]
-enum Event {
-    Carried(Carried),
-    Turn(Party, u32),
-    Tick(Party, u32, At),
-    Start(Party),
+enum SimWorldEvent {
+    Carried(InTransitEvent),
+    Turn(SimProcessId, u32),
+    Tick(SimProcessId, u32, SimTimeMs),
+    Start(SimProcessId),
     Written(usize, u32),
-    Asked(ClientId, Vec<u8>),
-    Left(ClientId),
-    Line(ClientId, Arc<str>),
-    Hung(ClientId),
+    Asked(SimClientId, Vec<u8>),
+    Left(SimClientId),
+    Line(SimClientId, Arc<str>),
+    Hung(SimClientId),
     Reminder(u64),
     /// An external job (errand) of the directory completes.
     Errand(u32, Box<RelayBackgroundJob>),
@@ -96,27 +96,27 @@ enum Event {
     Web(usize, u32, WebRequestId, Option<IssuerHttpResponse>),
 }
 
-impl From<Carried> for Event {
-    fn from(carried: Carried) -> Self {
+impl From<InTransitEvent> for SimWorldEvent {
+    fn from(carried: InTransitEvent) -> Self {
         Self::Carried(carried)
     }
 }
 
 /// Daemons, a relay, and what is between them.
-pub struct World {
+pub struct SimWorld {
     seed: u64,
-    agenda: Agenda<Event>,
-    dice: Dice,
-    network: Network,
-    relay: RelayHost,
+    agenda: SimEventQueue<SimWorldEvent>,
+    dice: SimRng,
+    network: SimNetwork,
+    relay: SimRelay,
     /// The directory's external services. Set only if the relay is a key directory.
-    outside: Option<Outside>,
+    outside: Option<SimExternalServices>,
     /// How the directory lies.
-    lie: Option<Lie>,
-    daemons: Vec<DaemonHost>,
+    lie: Option<SimMisbehaviorKind>,
+    daemons: Vec<SimDaemon>,
     clients: u64,
     /// The per-step invariant checker and its violations.
-    pub watch: Watch,
+    pub watch: InvariantChecker,
     trace: Option<fn(&str)>,
     steps: u64,
     fingerprint: u64,
@@ -130,21 +130,21 @@ pub const RELAY_ORIGIN: &str = "ws://127.0.0.1:8080";
 /// More events than any run needs. Reaching this limit indicates an infinite loop.
 const MOST_STEPS: u64 = 3_000_000;
 
-impl World {
+impl SimWorld {
     /// An empty world: a relay that is not up yet, and no daemon.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self {
             seed,
-            agenda: Agenda::new(),
-            dice: Dice::stream(seed, 1),
-            network: Network::new(Dice::stream(seed, 2)),
-            relay: RelayHost::new(),
+            agenda: SimEventQueue::new(),
+            dice: SimRng::stream(seed, 1),
+            network: SimNetwork::new(SimRng::stream(seed, 2)),
+            relay: SimRelay::new(),
             outside: None,
             lie: None,
             daemons: Vec::new(),
             clients: 0,
-            watch: Watch::default(),
+            watch: InvariantChecker::default(),
             trace: None,
             steps: 0,
             fingerprint: 0xCBF2_9CE4_8422_2325,
@@ -158,7 +158,7 @@ impl World {
 
     /// Returns the time since the simulation started, in ms.
     #[must_use]
-    pub fn now(&self) -> At {
+    pub fn now(&self) -> SimTimeMs {
         self.agenda.now()
     }
 
@@ -177,18 +177,18 @@ impl World {
 
     /// The relay.
     #[must_use]
-    pub fn relay(&self) -> &RelayHost {
+    pub fn relay(&self) -> &SimRelay {
         &self.relay
     }
 
     /// Returns the daemons, by device index.
     #[must_use]
-    pub fn daemons(&self) -> &[DaemonHost] {
+    pub fn daemons(&self) -> &[SimDaemon] {
         &self.daemons
     }
 
     /// The network.
-    pub fn network_mut(&mut self) -> &mut Network {
+    pub fn network_mut(&mut self) -> &mut SimNetwork {
         &mut self.network
     }
 
@@ -201,29 +201,31 @@ impl World {
 
     /// Adds a device whose wall clock is `offset` ms ahead. Its daemon is not started.
     pub fn add_machine(&mut self, offset: i64) -> usize {
-        self.daemons.push(DaemonHost::new(Clock::new(offset)));
+        self.daemons.push(SimDaemon::new(SimClock::new(offset)));
         self.daemons.len() - 1
     }
 
     /// Starts a process `delay` ms from now; one that is up already is left alone.
-    pub fn start(&mut self, party: Party, delay: u64) {
-        self.agenda.after(delay, Event::Start(party));
+    pub fn start(&mut self, party: SimProcessId, delay: u64) {
+        self.agenda.after(delay, SimWorldEvent::Start(party));
     }
 
     /// Whether a process is up.
     #[must_use]
-    pub fn is_up(&self, party: Party) -> bool {
+    pub fn is_up(&self, party: SimProcessId) -> bool {
         match party {
-            Party::Relay => self.relay.is_up(),
-            Party::Daemon(machine) => self.daemons.get(machine).is_some_and(DaemonHost::is_up),
+            SimProcessId::Relay => self.relay.is_up(),
+            SimProcessId::Daemon(machine) => {
+                self.daemons.get(machine).is_some_and(SimDaemon::is_up)
+            }
         }
     }
 
     /// Crashes a process: immediately if it has no queued input, otherwise in its next turn.
-    pub fn crash(&mut self, party: Party, crash: Crash) {
+    pub fn crash(&mut self, party: SimProcessId, crash: SimCrashPlan) {
         let waits = match party {
-            Party::Relay => self.relay.doom(crash),
-            Party::Daemon(machine) => {
+            SimProcessId::Relay => self.relay.doom(crash),
+            SimProcessId::Daemon(machine) => {
                 self.daemons.get_mut(machine).is_some_and(|daemon| daemon.doom(crash))
             }
         };
@@ -233,20 +235,20 @@ impl World {
     }
 
     /// Asks a process to stop gracefully.
-    pub fn stop(&mut self, party: Party) {
+    pub fn stop(&mut self, party: SimProcessId) {
         match party {
-            Party::Relay => self.relay_input(messaging_relay_engine::RelayInput::Stop),
-            Party::Daemon(machine) => {
+            SimProcessId::Relay => self.relay_input(messaging_relay_engine::RelayInput::Stop),
+            SimProcessId::Daemon(machine) => {
                 self.daemon_input(machine, messaging_daemon_engine::DaemonInput::Stop);
             }
         }
     }
 
     /// Makes chosen writes of a process's store fail from now on.
-    pub fn set_faults(&mut self, party: Party, faults: FaultPlan) {
+    pub fn set_faults(&mut self, party: SimProcessId, faults: FaultPlan) {
         match party {
-            Party::Relay => self.relay.set_faults(faults),
-            Party::Daemon(machine) => {
+            SimProcessId::Relay => self.relay.set_faults(faults),
+            SimProcessId::Daemon(machine) => {
                 if let Some(daemon) = self.daemons.get_mut(machine) {
                     daemon.set_faults(faults);
                 }
@@ -262,10 +264,10 @@ impl World {
     }
 
     /// Sets a process's wall clock `offset` ms ahead of the true time.
-    pub fn set_clock(&mut self, party: Party, offset: i64) {
+    pub fn set_clock(&mut self, party: SimProcessId, offset: i64) {
         match party {
-            Party::Relay => self.relay.clock.set(offset),
-            Party::Daemon(machine) => {
+            SimProcessId::Relay => self.relay.clock.set(offset),
+            SimProcessId::Daemon(machine) => {
                 if let Some(daemon) = self.daemons.get_mut(machine) {
                     daemon.clock.set(offset);
                 }
@@ -277,7 +279,7 @@ impl World {
     pub fn cut(&mut self, machine: usize) {
         let links: Vec<_> = self
             .network
-            .believed(crate::network::End::Daemon)
+            .believed(crate::network::SimLinkEnd::Daemon)
             .filter(|link| self.network.machine(*link) == Some(machine))
             .collect();
         for link in links {
@@ -293,11 +295,11 @@ impl World {
 
     /// Sets a reminder `delay` ms from now.
     pub fn remind(&mut self, delay: u64, what: u64) {
-        self.agenda.after(delay, Event::Reminder(what));
+        self.agenda.after(delay, SimWorldEvent::Reminder(what));
     }
 
     /// Handles the next event. If none is due by `until`, advances to that time and returns `None`.
-    pub fn next(&mut self, until: At) -> Option<Happened> {
+    pub fn next(&mut self, until: SimTimeMs) -> Option<SimObservation> {
         let event = self.agenda.next(until)?;
         self.steps += 1;
         if self.steps == MOST_STEPS {
@@ -309,41 +311,45 @@ impl World {
         Some(self.happen(event))
     }
 
-    fn happen(&mut self, event: Event) -> Happened {
+    fn happen(&mut self, event: SimWorldEvent) -> SimObservation {
         match event {
-            Event::Carried(carried) => self.carried(carried),
-            Event::Turn(Party::Relay, life) => return self.relay_turn(life),
-            Event::Turn(Party::Daemon(machine), life) => return self.daemon_turn(machine, life),
-            Event::Tick(party, life, at) => self.ticked(party, life, at),
-            Event::Start(party) => return self.come_up(party),
-            Event::Written(machine, life) => self.file_written(machine, life),
-            Event::Asked(client, line) => self.client_asked(client, &line),
-            Event::Left(client) => self.client_left(client),
-            Event::Line(client, line) => return Happened::Line(client, line),
-            Event::Hung(client) => return Happened::Hung(client),
-            Event::Reminder(what) => return Happened::Reminder(what),
-            Event::Errand(life, errand) => self.errand_ends(life, *errand),
-            Event::Web(machine, life, id, answer) => self.web_answers(machine, life, id, answer),
+            SimWorldEvent::Carried(carried) => self.carried(carried),
+            SimWorldEvent::Turn(SimProcessId::Relay, life) => return self.relay_turn(life),
+            SimWorldEvent::Turn(SimProcessId::Daemon(machine), life) => {
+                return self.daemon_turn(machine, life);
+            }
+            SimWorldEvent::Tick(party, life, at) => self.ticked(party, life, at),
+            SimWorldEvent::Start(party) => return self.come_up(party),
+            SimWorldEvent::Written(machine, life) => self.file_written(machine, life),
+            SimWorldEvent::Asked(client, line) => self.client_asked(client, &line),
+            SimWorldEvent::Left(client) => self.client_left(client),
+            SimWorldEvent::Line(client, line) => return SimObservation::Line(client, line),
+            SimWorldEvent::Hung(client) => return SimObservation::Hung(client),
+            SimWorldEvent::Reminder(what) => return SimObservation::Reminder(what),
+            SimWorldEvent::Errand(life, errand) => self.errand_ends(life, *errand),
+            SimWorldEvent::Web(machine, life, id, answer) => {
+                self.web_answers(machine, life, id, answer)
+            }
         }
-        Happened::Nothing
+        SimObservation::Nothing
     }
 
-    fn carried(&mut self, carried: Carried) {
+    fn carried(&mut self, carried: InTransitEvent) {
         if !self.network.arrives(&carried) {
             return;
         }
         match carried.to {
-            crate::network::End::Relay => self.arrives_at_relay(carried),
-            crate::network::End::Daemon => self.arrives_at_daemon(carried),
+            crate::network::SimLinkEnd::Relay => self.arrives_at_relay(carried),
+            crate::network::SimLinkEnd::Daemon => self.arrives_at_daemon(carried),
         }
     }
 
-    fn ticked(&mut self, party: Party, life: u32, at: At) {
+    fn ticked(&mut self, party: SimProcessId, life: u32, at: SimTimeMs) {
         match party {
-            Party::Relay if self.relay.expects_tick(life, at) => {
+            SimProcessId::Relay if self.relay.expects_tick(life, at) => {
                 self.relay_input(messaging_relay_engine::RelayInput::Tick);
             }
-            Party::Daemon(machine) => {
+            SimProcessId::Daemon(machine) => {
                 let expected = self
                     .daemons
                     .get_mut(machine)
@@ -352,38 +358,38 @@ impl World {
                     self.daemon_input(machine, messaging_daemon_engine::DaemonInput::Tick);
                 }
             }
-            Party::Relay => {}
+            SimProcessId::Relay => {}
         }
     }
 
-    fn come_up(&mut self, party: Party) -> Happened {
+    fn come_up(&mut self, party: SimProcessId) -> SimObservation {
         if self.is_up(party) {
-            return Happened::Nothing;
+            return SimObservation::Nothing;
         }
         self.note(|| format!("{party:?}: starts"));
         match party {
-            Party::Relay => self.relay_starts(),
-            Party::Daemon(machine) => self.daemon_starts(machine),
+            SimProcessId::Relay => self.relay_starts(),
+            SimProcessId::Daemon(machine) => self.daemon_starts(machine),
         }
-        if self.is_up(party) { Happened::Up(party) } else { Happened::Nothing }
+        if self.is_up(party) { SimObservation::Up(party) } else { SimObservation::Nothing }
     }
 
     /// Kills a process immediately.
-    fn die(&mut self, party: Party, silent: bool) {
+    fn die(&mut self, party: SimProcessId, silent: bool) {
         self.note(|| format!("{party:?}: dies{}", if silent { " silently" } else { "" }));
         match party {
-            Party::Relay => self.relay_dies(silent),
-            Party::Daemon(machine) => self.daemon_dies(machine, silent),
+            SimProcessId::Relay => self.relay_dies(silent),
+            SimProcessId::Daemon(machine) => self.daemon_dies(machine, silent),
         }
     }
 
     /// Returns the random generator for one incarnation of a process.
-    fn rng(&self, party: Party, life: u32) -> SeededRandom {
+    fn rng(&self, party: SimProcessId, life: u32) -> SeededRandom {
         let number = match party {
-            Party::Relay => 0,
-            Party::Daemon(machine) => 1 + machine as u64,
+            SimProcessId::Relay => 0,
+            SimProcessId::Daemon(machine) => 1 + machine as u64,
         };
-        let mut dice = Dice::stream(self.seed, 1_000 + number * 1_000_000 + u64::from(life));
+        let mut dice = SimRng::stream(self.seed, 1_000 + number * 1_000_000 + u64::from(life));
         SeededRandom::new(dice.roll())
     }
 

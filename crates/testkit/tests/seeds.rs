@@ -2,14 +2,14 @@
 //! lost, shown twice or falsely reported.
 //! Spec: §7 "Store failures", §8.4, §12
 
-use messaging_testkit::scenario::Report;
-use messaging_testkit::town::Town;
-use messaging_testkit::world::Mix;
-use messaging_testkit::world::Sealing::{Classical, Hybrid};
+use messaging_testkit::scenario::SimReport;
+use messaging_testkit::town::DirectorySim;
+use messaging_testkit::world::SealingCoverageCase;
+use messaging_testkit::world::SealingKeyKind::{Classical, Hybrid};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Runs seeds on every processor.
-fn run(seeds: std::ops::Range<u64>) -> Vec<Report> {
+fn run(seeds: std::ops::Range<u64>) -> Vec<SimReport> {
     let next = AtomicU64::new(seeds.start);
     std::thread::scope(|scope| {
         let workers: Vec<_> = (0..std::thread::available_parallelism().map_or(1, usize::from))
@@ -60,16 +60,16 @@ fn forty_seeds_hold() {
 #[test]
 fn classical_and_hybrid_devices_mix_through_rotations_and_restores() {
     let mut missing = vec![
-        Mix::Sent(Classical, Classical),
-        Mix::Sent(Classical, Hybrid),
-        Mix::Sent(Hybrid, Classical),
-        Mix::Sent(Hybrid, Hybrid),
-        Mix::Rotated(Classical, Hybrid),
-        Mix::Rotated(Hybrid, Hybrid),
-        Mix::Rotated(Hybrid, Classical),
-        Mix::Restored(Classical),
-        Mix::Restored(Hybrid),
-        Mix::Unopened,
+        SealingCoverageCase::Sent(Classical, Classical),
+        SealingCoverageCase::Sent(Classical, Hybrid),
+        SealingCoverageCase::Sent(Hybrid, Classical),
+        SealingCoverageCase::Sent(Hybrid, Hybrid),
+        SealingCoverageCase::Rotated(Classical, Hybrid),
+        SealingCoverageCase::Rotated(Hybrid, Hybrid),
+        SealingCoverageCase::Rotated(Hybrid, Classical),
+        SealingCoverageCase::Restored(Classical),
+        SealingCoverageCase::Restored(Hybrid),
+        SealingCoverageCase::Unopened,
     ];
     // A restored home, old keys, lost seeds, a downgrade, and a clock that the relay refuses.
     for seed in [3, 20, 11, 12, 40] {
@@ -82,7 +82,7 @@ fn classical_and_hybrid_devices_mix_through_rotations_and_restores() {
 
 #[test]
 fn twelve_towns_hold() {
-    let reports: Vec<Report> = (0..12).map(|seed| Town::new(seed).run()).collect();
+    let reports: Vec<SimReport> = (0..12).map(|seed| DirectorySim::new(seed).run()).collect();
     let failed: Vec<String> = reports
         .iter()
         .flat_map(|report| {
@@ -92,13 +92,13 @@ fn twelve_towns_hold() {
     assert!(failed.is_empty(), "{}", failed.join("\n"));
     let promised: usize = reports.iter().map(|report| report.promised).sum();
     assert!(promised > 120, "{promised} entries were promised");
-    let again = Town::new(7).run();
+    let again = DirectorySim::new(7).run();
     assert_eq!(again.fingerprint, reports[7].fingerprint);
 }
 
 #[test]
 fn worlds_of_a_key_directory_hold_also_when_it_lies() {
-    let reports: Vec<Report> =
+    let reports: Vec<SimReport> =
         [2, 17, 6].map(|seed| messaging_testkit::run_directory(seed, None)).into();
     for report in &reports {
         assert_eq!(report.violations, [""; 0], "simulate --directory --seed {}", report.seed);

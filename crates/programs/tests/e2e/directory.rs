@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::process::Command;
 use std::thread;
 
-use messaging_testkit::programs::{CommandOutput, Directory};
+use messaging_testkit::programs::{CommandOutput, DirectoryProcess};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -21,7 +21,7 @@ use crate::harness::{E2eDevice, executable, failure, short_folder, wait};
 
 /// A directory and a folder for the devices' homes.
 struct DirectoryE2eFixture {
-    directory: Directory,
+    directory: DirectoryProcess,
     folder: TempDir,
 }
 
@@ -33,7 +33,7 @@ impl DirectoryE2eFixture {
     /// Starts a directory with additional relay flags.
     fn with(flags: &[&str]) -> Self {
         let folder = short_folder();
-        let directory = Directory::start_with(executable(), folder.path(), flags).unwrap();
+        let directory = DirectoryProcess::start_with(executable(), folder.path(), flags).unwrap();
         Self { directory, folder }
     }
 
@@ -216,7 +216,7 @@ fn whoever_cannot_sign_in_is_told_why_and_one_next_step() {
     assert_eq!(machine.fails(&["login"]), failure(2, "invalid_request"));
     assert_eq!(machine.fails(&["login", "127.0.0.1:1"]), failure(7, "directory_unavailable"));
     assert_eq!(machine.fails(&["login", "bob@example.org"]), failure(2, "invalid_request"));
-    let teams = messaging_testkit::programs::Relay::start(
+    let teams = messaging_testkit::programs::RelayProcess::start(
         executable(),
         &town.folder.path().join("teams.db"),
         &[],

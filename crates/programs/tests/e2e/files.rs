@@ -15,7 +15,7 @@ use messaging_core::keys::SigningKey;
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::Ms;
 use messaging_core::{b64, random::Random as _};
-use messaging_testkit::programs::{Http, Terminal};
+use messaging_testkit::programs::{BlockingHttpClient, PtyProcess};
 use serde_json::{Value, json};
 
 use crate::agents::{TestMcpAgent, program};
@@ -90,7 +90,8 @@ fn metric(house: &mut E2eFixture, name: &str) -> usize {
             Some(serde_json::from_str::<Value>(line).ok()?["metrics"].as_str()?.to_owned())
         })
         .unwrap();
-    let page = Http::connect(&address).unwrap().ask("GET /metrics", "", "").unwrap().body;
+    let page =
+        BlockingHttpClient::connect(&address).unwrap().ask("GET /metrics", "", "").unwrap().body;
     page.as_str()
         .unwrap()
         .lines()
@@ -145,7 +146,7 @@ fn files_reach_an_agent_a_person_and_a_channel_that_were_offline() {
     assert!(fs::read(to.join("files").join(id).join("a file.bin")).unwrap() == *bytes);
     assert!(fs::read_to_string(to.join("index.html")).unwrap().contains("a file.bin (4.0 MiB)"));
 
-    let mut ui = Terminal::start(command(carol.home(), &["ui"]), 100, 24).unwrap();
+    let mut ui = PtyProcess::start(command(carol.home(), &["ui"]), 100, 24).unwrap();
     for (keys, text) in [
         ("", "#ops"),
         ("3", "Attached: a file.bin, 4.0 MiB"),
@@ -365,7 +366,7 @@ fn signed(
         request: format!("{method} {target}"),
     };
     let header = format!("Authorization: Bearer {}\r\n", token.sign(&key).unwrap());
-    let reply = Http::connect(&house.relay.host())
+    let reply = BlockingHttpClient::connect(&house.relay.host())
         .unwrap()
         .ask(&format!("{method} /v1/files/{target}"), &header, body)
         .unwrap();
@@ -427,7 +428,7 @@ fn only_a_current_device_of_the_realm_fetches_and_only_the_sender_writes() {
         assert_eq!(ask(machine, team, method, target, ""), status, "{method} {target}");
     }
     assert_eq!(
-        Http::connect(&house.relay.host())
+        BlockingHttpClient::connect(&house.relay.host())
             .unwrap()
             .ask(&format!("GET /v1/files/{segment}"), "", "")
             .unwrap()

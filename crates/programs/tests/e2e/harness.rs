@@ -7,7 +7,8 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use messaging_testkit::programs::{
-    CommandOutput, Daemon, Ipc, Process, Refused, Relay, WAIT_TIMEOUT, until,
+    AdminCallError, BlockingAdminClient, CommandOutput, DaemonProcess, RelayProcess,
+    TestChildProcess, WAIT_TIMEOUT, until,
 };
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
@@ -33,7 +34,7 @@ pub(crate) fn wait<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
 
 /// A relay and a folder for the devices' homes.
 pub(crate) struct E2eFixture {
-    pub(crate) relay: Relay,
+    pub(crate) relay: RelayProcess,
     folder: TempDir,
 }
 
@@ -46,7 +47,8 @@ impl E2eFixture {
     /// Starts a relay with additional flags.
     pub(crate) fn with(flags: &[&str]) -> Self {
         let folder = short_folder();
-        let relay = Relay::start(executable(), &folder.path().join("relay.db"), flags).unwrap();
+        let relay =
+            RelayProcess::start(executable(), &folder.path().join("relay.db"), flags).unwrap();
         Self { relay, folder }
     }
 
@@ -95,13 +97,13 @@ impl E2eFixture {
 /// A device: its home, and its daemon while that runs.
 pub(crate) struct E2eDevice {
     home: PathBuf,
-    daemon: Option<Daemon>,
+    daemon: Option<DaemonProcess>,
 }
 
 impl E2eDevice {
     /// Starts the daemon of a home.
     pub(crate) fn at(home: &Path) -> Self {
-        let daemon = Some(Daemon::start(executable(), home).unwrap());
+        let daemon = Some(DaemonProcess::start(executable(), home).unwrap());
         Self { home: home.to_owned(), daemon }
     }
 
@@ -118,7 +120,7 @@ impl E2eDevice {
         &self.home
     }
 
-    pub(crate) fn daemon(&mut self) -> &mut Daemon {
+    pub(crate) fn daemon(&mut self) -> &mut DaemonProcess {
         self.daemon.as_mut().expect("the daemon runs")
     }
 
@@ -170,8 +172,8 @@ impl E2eDevice {
         self.fed(ticket.as_bytes(), &["team", "join", "--label", label])
     }
 
-    pub(crate) fn ipc(&self) -> Ipc {
-        Ipc::connect(&self.home).unwrap().expect("the daemon answers")
+    pub(crate) fn ipc(&self) -> BlockingAdminClient {
+        BlockingAdminClient::connect(&self.home).unwrap().expect("the daemon answers")
     }
 
     /// Makes one call on the admin socket, which must succeed.
@@ -267,13 +269,17 @@ impl E2eDevice {
 
 /// A session on a connection of its own.
 pub(crate) struct E2eAgentSession {
-    pub(crate) ipc: Ipc,
+    pub(crate) ipc: BlockingAdminClient,
     key: String,
 }
 
 impl E2eAgentSession {
     /// Calls a method as this session.
-    pub(crate) fn try_call(&mut self, method: &str, mut params: Value) -> Result<Value, Refused> {
+    pub(crate) fn try_call(
+        &mut self,
+        method: &str,
+        mut params: Value,
+    ) -> Result<Value, AdminCallError> {
         params["key"] = json!(self.key);
         self.ipc.call(method, &params).unwrap()
     }
@@ -283,7 +289,7 @@ impl E2eAgentSession {
         self.try_call(method, params).unwrap_or_else(|error| panic!("{method}: {error}"))
     }
 
-    pub(crate) fn try_send(&mut self, to: &str, text: &str) -> Result<Value, Refused> {
+    pub(crate) fn try_send(&mut self, to: &str, text: &str) -> Result<Value, AdminCallError> {
         let sent = self.try_call("msg.send", json!({"to": to, "parts": [{"text": text}]}))?;
         Ok(sent["results"][0].clone())
     }
@@ -347,7 +353,7 @@ pub(crate) fn stages(sent: &Value) -> Vec<String> {
 
 /// Builds a `messaging` command for a home, isolated from the real user's settings.
 pub(crate) fn command(home: &Path, args: &[&str]) -> Command {
-    let mut command = Process::command(executable(), "messaging");
+    let mut command = TestChildProcess::command(executable(), "messaging");
     command.arg("--home").arg(home).args(args).env("HOME", home).env("NO_COLOR", "1");
     command
 }

@@ -4,8 +4,8 @@
 use std::thread;
 use std::time::Duration;
 
-use messaging_testkit::dice::Dice;
-use messaging_testkit::programs::Relay;
+use messaging_testkit::dice::SimRng;
+use messaging_testkit::programs::RelayProcess;
 use serde_json::Value;
 
 use crate::harness::{
@@ -24,7 +24,7 @@ fn machines(admin: &E2eDevice) -> Vec<String> {
 /// A team on a relay behind a proxy that can drop traffic.
 struct ProxiedTeamFixture {
     proxy: LossyTcpProxy,
-    _relay: Relay,
+    _relay: RelayProcess,
     folder: tempfile::TempDir,
     alice: E2eDevice,
 }
@@ -33,7 +33,7 @@ fn wired() -> ProxiedTeamFixture {
     let folder = short_folder();
     let proxy = LossyTcpProxy::new();
     let flags = ["--relay-id", &proxy.origin()];
-    let relay = Relay::start(executable(), &folder.path().join("relay.db"), &flags).unwrap();
+    let relay = RelayProcess::start(executable(), &folder.path().join("relay.db"), &flags).unwrap();
     proxy.lead_to(relay.port());
     let alice = E2eDevice::at(&folder.path().join("alice"));
     let create = ["team", "create", "--relay", &proxy.url(), "--name", "garden"];
@@ -94,7 +94,7 @@ fn a_join_that_was_killed_after_its_redeem_can_be_repeated() {
 fn a_join_that_is_killed_at_any_moment_takes_one_place_or_none() {
     let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
-    let mut dice = Dice::new(5);
+    let mut dice = SimRng::new(5);
 
     for n in 0..12 {
         let ticket = alice.ok(&["team", "invite", "bob"]);
@@ -132,7 +132,7 @@ fn a_founding_that_is_killed_at_any_moment_makes_one_team_or_none() {
     let url = house.relay.url();
     let create = ["team", "create", "--relay", &url, "--name", "garden", "--person", "alice"];
     let create = [&create[..], &["--label", "laptop"]].concat();
-    let mut dice = Dice::new(6);
+    let mut dice = SimRng::new(6);
     // A relay lets one address create ten teams an hour, and each round may create two.
     for n in 0..5 {
         let mut alice = house.machine(&format!("alice{n}"));

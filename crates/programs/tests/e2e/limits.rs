@@ -4,7 +4,7 @@
 
 use messaging_core::jcs;
 use messaging_core::limits::{METADATA_BYTES, PLAINTEXT_BYTES};
-use messaging_testkit::programs::Refused;
+use messaging_testkit::programs::AdminCallError;
 use serde_json::{Value, json};
 
 use crate::harness::{E2eAgentSession, E2eDevice, E2eFixture, OutputExt as _, failure, wait};
@@ -67,7 +67,7 @@ impl MessageLimitFixture {
         Self { alice, writer, reader, link, sent: 0, _bob: bob, _house: house }
     }
 
-    fn send(&mut self, params: &Value) -> Result<Value, Refused> {
+    fn send(&mut self, params: &Value) -> Result<Value, AdminCallError> {
         let mut params = params.clone();
         params["to"] = json!("bob/reader@desk");
         self.writer.try_call("msg.send", params)

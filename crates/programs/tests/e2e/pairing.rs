@@ -5,7 +5,7 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use messaging_testkit::programs::Relay;
+use messaging_testkit::programs::RelayProcess;
 use serde_json::Value;
 
 use crate::harness::{E2eDevice, E2eFixture, OutputExt as _, executable, failure, short_folder};
@@ -101,7 +101,7 @@ fn a_relay_that_lets_only_one_machine_found_a_team_can_be_told_which() {
     let prepared = alice.json(&["team", "prepare"]);
     let machine = prepared["machine"].as_str().unwrap();
     let store = folder.path().join("relay.db");
-    let relay = Relay::start(executable(), &store, &["--genesis-allow", machine]).unwrap();
+    let relay = RelayProcess::start(executable(), &store, &["--genesis-allow", machine]).unwrap();
     let url = relay.url();
     let found = |at: &E2eDevice, person: &str| {
         let place = ["--name", "garden", "--person", person, "--label", "laptop"];

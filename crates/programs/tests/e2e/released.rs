@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use messaging_runtime::hosting::HostedRelayConfig;
-use messaging_testkit::programs::Process;
+use messaging_testkit::programs::TestChildProcess;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -161,7 +161,7 @@ fn a_hosted_relay_of_f5648666_starts_with_its_key() {
     assert_eq!(json!(hosting.listen), recorded["listen"]);
 
     hosting.listen.set_port(0);
-    let mut relay = Process::command(executable(), "messaging-relay");
+    let mut relay = TestChildProcess::command(executable(), "messaging-relay");
     relay.args(hosting.arguments(&old.path)).stdout(Stdio::piped());
     let mut relay = relay.spawn().unwrap();
     let first = BufReader::new(relay.stdout.take().unwrap()).lines().next();

@@ -1,7 +1,7 @@
 //! Tests `messaging team relay`: adding a relay to a personal team, and switching a team to a relay
 //! that has moved.
 
-use messaging_testkit::programs::Relay;
+use messaging_testkit::programs::RelayProcess;
 use serde_json::json;
 
 use crate::harness::{E2eFixture, OutputExt as _, executable, wait};
@@ -55,7 +55,7 @@ fn members_follow_a_relay_that_moved_with_its_database() {
     house.relay.stop().unwrap();
     sender.send("bob/cli", "in the outbox");
 
-    let moved = Relay::start(executable(), &house.path().join("relay.db"), &[]).unwrap();
+    let moved = RelayProcess::start(executable(), &house.path().join("relay.db"), &[]).unwrap();
     bob.start();
     for machine in [&bob, &alice] {
         assert_eq!(machine.json(&["team", "relay", &moved.url()])["previous"], house.relay.url());

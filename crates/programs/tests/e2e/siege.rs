@@ -16,7 +16,7 @@ fn a_relay_killed_under_load_loses_nothing_that_it_acknowledged() {
     let place = folder().unwrap();
     let executable = executable().to_owned();
     let folder = place.path().to_owned();
-    let plan = kills::Plan { executable, folder, rounds: 40, seed: 1 };
+    let plan = kills::RelayKillTestPlan { executable, folder, rounds: 40, seed: 1 };
     let report = kills::run(&plan, |_| {}).unwrap();
     assert!(report.violations.is_empty(), "{report}: {:#?}", report.violations);
     assert!(report.kills == 40 && report.acked > 100, "{report}");
@@ -28,7 +28,7 @@ fn everybody_behind_one_address_comes_back_after_a_restart() {
     let executable = executable().to_owned();
     let folder = place.path().to_owned();
     // Use more clients than the relay allows to be connected at once before their hello.
-    let plan = herd::Plan { executable, folder, clients: 150, mail: 8, seed: 1 };
+    let plan = herd::ReconnectStressPlan { executable, folder, clients: 150, mail: 8, seed: 1 };
     let report = herd::run(&plan).unwrap();
     assert!(report.violations.is_empty(), "{report}: {:#?}", report.violations);
     assert!(report.spread > Duration::from_millis(20), "{report}");
@@ -38,7 +38,8 @@ fn everybody_behind_one_address_comes_back_after_a_restart() {
 fn frames_that_are_nearly_right_harm_nobody() {
     let place = folder().unwrap();
     let time = Duration::from_secs(5);
-    let plan = mutants::Plan { folder: place.path().to_owned(), time, seed: 1, kind: None };
+    let plan =
+        mutants::FrameFuzzPlan { folder: place.path().to_owned(), time, seed: 1, kind: None };
     let report = mutants::run(&plan).unwrap();
     assert!(report.violations.is_empty(), "{report}: {:#?}", report.violations);
     let names = ClientFrame::NAMES.into_iter().chain(REQUESTS);

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use messaging_ipc::methods::Method;
-use messaging_testkit::programs::{CommandOutput, Process};
+use messaging_testkit::programs::{CommandOutput, TestChildProcess};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
@@ -298,7 +298,7 @@ fn a_session_of_scripts_goes_through_one_connection() {
 fn link(folder: &Path, name: &str, to: &Path) -> Command {
     let path = folder.join(name);
     symlink(to, &path).unwrap();
-    Process::command(&path, path.to_str().unwrap())
+    TestChildProcess::command(&path, path.to_str().unwrap())
 }
 
 #[test]
@@ -307,7 +307,7 @@ fn messagingd_alone_is_the_command_line_too() {
     let daemon = Path::new(env!("CARGO_BIN_EXE_messagingd"));
     let home = folder.path().join("home");
     let cli = |words: &[&str]| {
-        let mut command = Process::command(daemon, daemon.to_str().unwrap());
+        let mut command = TestChildProcess::command(daemon, daemon.to_str().unwrap());
         command.arg("cli").arg("--home").arg(&home).args(words);
         run(command, b"")
     };
@@ -334,7 +334,7 @@ fn each_program_says_what_it_is() {
     let relay = format!("messaging-relay {version} (store schema 1, protocol messaging/1)\n");
     let daemon = format!("messagingd {version} (store schema 9, protocol messaging/1)\n");
     for (name, words) in [("messaging-relay", &relay), ("messagingd", &daemon)] {
-        let mut command = Process::command(executable(), name);
+        let mut command = TestChildProcess::command(executable(), name);
         command.arg("--version");
         let said = run(command, b"");
         assert_eq!((said.status, &said.stdout), (0, words));

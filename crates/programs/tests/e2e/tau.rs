@@ -9,7 +9,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use messaging_core::random::below;
 use messaging_core::testing::SeededRandom;
-use messaging_testkit::programs::{CommandOutput, Process, Spine, TauPeer, Terminal};
+use messaging_testkit::programs::{
+    CommandOutput, PtyProcess, TauPeer, TauSpineProcess, TestChildProcess,
+};
 use serde_json::{Value, json};
 
 use crate::harness::{E2eDevice, E2eFixture, OutputExt as _, command, executable, run, wait};
@@ -19,15 +21,19 @@ const INSECURE: (&str, &str) = ("TAU_NET_ALLOW_INSECURE", "1");
 /// A device with a tau address.
 struct TauDeviceFixture {
     machine: E2eDevice,
-    spine: Spine,
+    spine: TauSpineProcess,
     address: String,
 }
 
 impl TauDeviceFixture {
     fn new(house: &E2eFixture, person: &str) -> Self {
         let limits = [("INBOX_IP_LIMIT", "0"), ("INBOX_SENDER_LIMIT", "0")];
-        let spine = Spine::start(executable(), &house.path().join(format!("{person}.db")), &limits)
-            .unwrap();
+        let spine = TauSpineProcess::start(
+            executable(),
+            &house.path().join(format!("{person}.db")),
+            &limits,
+        )
+        .unwrap();
         let machine =
             E2eDevice::with(&house.path().join(person), &[(INSECURE.0, INSECURE.1.to_owned())]);
         machine.ok(&[
@@ -43,7 +49,7 @@ impl TauDeviceFixture {
             "desk",
         ]);
         let tau = Self { machine, address: spine.address(), spine };
-        assert_eq!(tau.init(&format!("\u{feff}{}\r\n", Spine::TOKEN)).status, 0);
+        assert_eq!(tau.init(&format!("\u{feff}{}\r\n", TauSpineProcess::TOKEN)).status, 0);
         tau
     }
 
@@ -165,7 +171,7 @@ fn a_request_is_announced_and_accepted_on_screen_and_then_messages_pass() {
     assert_eq!(ada.run(&["tau", "send", &bob.address, "early"]).failure().1, "request_required");
     let mut ui = command(bob.machine.home(), &["ui"]);
     ui.env(INSECURE.0, INSECURE.1);
-    let mut ui = Terminal::start(ui, 100, 24).unwrap();
+    let mut ui = PtyProcess::start(ui, 100, 24).unwrap();
     ui.shows("Nothing needs you").unwrap();
 
     assert_eq!(
@@ -298,7 +304,7 @@ fn new_keys_are_refused_until_the_contact_is_removed() {
     let (ada, mut bob) = contacts(&house);
     fs::remove_file(ada.machine.home().join("tau/identity.json")).unwrap();
     assert_eq!(ada.init("a-wrong-token").failure().1, "forbidden");
-    assert_eq!(ada.init_with(Spine::TOKEN, &["--replace"]).status, 0);
+    assert_eq!(ada.init_with(TauSpineProcess::TOKEN, &["--replace"]).status, 0);
     // Restart the spine, so that it forgets its cached copy of the old card.
     bob.spine.start_again().unwrap();
     ada.tau(&["send", &bob.address, "It is still me"]);
@@ -320,12 +326,15 @@ fn another_home_gets_the_address_only_with_its_keys() {
     let before = ada.tau(&["status"])["signKey"].clone();
     let kept = house.path().join("identity.json");
     fs::rename(ada.machine.home().join("tau/identity.json"), &kept).unwrap();
-    let refused = ada.init(Spine::TOKEN);
+    let refused = ada.init(TauSpineProcess::TOKEN);
     assert!(
         ["--import", "--replace"].iter().all(|flag| refused.stderr.contains(flag)),
         "{refused:?}"
     );
-    assert_eq!(ada.init_with(Spine::TOKEN, &["--import", kept.to_str().unwrap()]).status, 0);
+    assert_eq!(
+        ada.init_with(TauSpineProcess::TOKEN, &["--import", kept.to_str().unwrap()]).status,
+        0
+    );
     assert_eq!(ada.tau(&["status"])["signKey"], before);
 }
 
@@ -427,7 +436,7 @@ fn a_hundred_kills_of_hubs_and_spines_lose_nothing_and_double_nothing() {
     let start = |tau: &TauDeviceFixture| {
         let arguments =
             ["tau".as_ref(), "hub".as_ref(), "--home".as_ref(), tau.machine.home().as_os_str()];
-        Process::start_in(
+        TestChildProcess::start_in(
             executable(),
             "messaging",
             &arguments,

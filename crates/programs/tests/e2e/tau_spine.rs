@@ -4,7 +4,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
 
 use messaging_tau::{Address, TauEnvelopeHeader, TauIdentity, TauPlaintext};
-use messaging_testkit::programs::{Response, Spine, TauPeer};
+use messaging_testkit::programs::{TauPeer, TauSpineProcess, TestHttpResponse};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
@@ -15,27 +15,34 @@ use crate::harness::{executable, short_folder};
 const JSON: &str = "Content-Type: application/json; charset=utf-8\r\n";
 const NO_LIMITS: [(&str, &str); 2] = [("INBOX_IP_LIMIT", "0"), ("INBOX_SENDER_LIMIT", "0")];
 
-fn start(variables: &[(&'static str, &str)]) -> (Spine, TempDir) {
+fn start(variables: &[(&'static str, &str)]) -> (TauSpineProcess, TempDir) {
     let folder = short_folder();
-    (Spine::start(executable(), &folder.path().join("spine.db"), variables).unwrap(), folder)
+    (
+        TauSpineProcess::start(executable(), &folder.path().join("spine.db"), variables).unwrap(),
+        folder,
+    )
 }
 
-fn envelope(spine: &Spine, peer: &TauPeer, change: impl FnOnce(&mut TauEnvelopeHeader)) -> Value {
+fn envelope(
+    spine: &TauSpineProcess,
+    peer: &TauPeer,
+    change: impl FnOnce(&mut TauEnvelopeHeader),
+) -> Value {
     let content = TauPlaintext::Message { text: "hi".into(), sub: None };
     peer.envelope((&spine.address(), &peer.identity.box_key()), &content, change).unwrap()
 }
 
 /// Returns the status, and the code if there is one.
-fn brief(response: &Response) -> String {
+fn brief(response: &TestHttpResponse) -> String {
     let code = response.body["error"].as_str().or(response.body["status"].as_str());
     format!("{} {}", response.status, code.unwrap_or_default()).trim().to_owned()
 }
 
-fn post(spine: &Spine, envelope: &Value) -> String {
+fn post(spine: &TauSpineProcess, envelope: &Value) -> String {
     brief(&spine.connect().unwrap().post(envelope).unwrap())
 }
 
-fn hub(spine: &Spine, line: &str, body: &str) -> Response {
+fn hub(spine: &TauSpineProcess, line: &str, body: &str) -> TestHttpResponse {
     spine.connect().unwrap().hub(line, body).unwrap()
 }
 
@@ -209,7 +216,7 @@ fn mail_ends_a_long_poll_and_rings_the_four_newest_doorbells() {
         let mut request = format!("ws://{}/hub/ws", spine.address()).into_client_request().unwrap();
         request
             .headers_mut()
-            .insert("authorization", format!("bearer {}", Spine::TOKEN).parse().unwrap());
+            .insert("authorization", format!("bearer {}", TauSpineProcess::TOKEN).parse().unwrap());
         let mut socket = tungstenite::connect(request).unwrap().0;
         let hello: Value = serde_json::from_str(socket.read().unwrap().to_text().unwrap()).unwrap();
         assert_eq!(hello, json!({"type": "hello", "depth": 0}));

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use messaging_testkit::programs::Terminal;
+use messaging_testkit::programs::PtyProcess;
 use messaging_ui::keyboard::{Keyboard, Mode};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, waitid};
 use serde_json::json;
@@ -14,15 +14,15 @@ use crate::harness::{
 /// The key that selects the first row. An automatically selected row ignores keys for a moment.
 const TOP: &str = "g";
 
-fn open(machine: &E2eDevice) -> Terminal {
-    let mut terminal = Terminal::start(command(machine.home(), &["ui"]), 80, 24).unwrap();
+fn open(machine: &E2eDevice) -> PtyProcess {
+    let mut terminal = PtyProcess::start(command(machine.home(), &["ui"]), 80, 24).unwrap();
     terminal.shows("Nothing needs you").unwrap();
     terminal
 }
 
 /// Types each step's keys, and waits for its text. Returns the last screen.
 #[track_caller]
-pub(crate) fn play(terminal: &mut Terminal, steps: &[(&str, &str)]) -> String {
+pub(crate) fn play(terminal: &mut PtyProcess, steps: &[(&str, &str)]) -> String {
     let mut screen = String::new();
     for (keys, text) in steps {
         terminal.press(keys).unwrap();
@@ -142,7 +142,7 @@ fn the_terminal_is_restored_after_each_signal_and_ctrl_c() {
         for signal in
             [Some(Signal::TERM), Some(Signal::INT), Some(Signal::HUP), Some(Signal::QUIT), None]
         {
-            let mut terminal = Terminal::start(command(alice.home(), args), 80, 24).unwrap();
+            let mut terminal = PtyProcess::start(command(alice.home(), args), 80, 24).unwrap();
             terminal.shows(ready.trim_end()).unwrap();
             assert!(!terminal.is_restored());
             match signal {
@@ -164,7 +164,7 @@ fn keys_work_after_a_suspension_and_a_closed_terminal_ends_the_program() {
         (&["ui"][..], "Nothing needs you", "?", "Any key"),
         (&["chat", "me", "--follow"], ">", "typed", "> typed"),
     ] {
-        let mut terminal = Terminal::start(command(alice.home(), args), 80, 24).unwrap();
+        let mut terminal = PtyProcess::start(command(alice.home(), args), 80, 24).unwrap();
         terminal.shows(ready).unwrap();
         terminal.signal(Signal::TSTP).unwrap();
         let pid = Pid::from_raw(terminal.pid().cast_signed()).unwrap();
@@ -176,7 +176,7 @@ fn keys_work_after_a_suspension_and_a_closed_terminal_ends_the_program() {
         play(&mut terminal, &[(keys, shown)]);
 
         // This is not a controlling terminal, so closing it sends no SIGHUP.
-        let (keys, side) = Terminal::pair(80, 24).unwrap();
+        let (keys, side) = PtyProcess::pair(80, 24).unwrap();
         let mut program = command(alice.home(), args);
         program
             .env("TERM", "xterm")
@@ -184,7 +184,7 @@ fn keys_work_after_a_suspension_and_a_closed_terminal_ends_the_program() {
             .stdout(side.try_clone().unwrap())
             .stderr(side);
         let mut child = program.spawn().unwrap();
-        wait("raw mode", || Terminal::is_raw_side(&keys).then_some(()));
+        wait("raw mode", || PtyProcess::is_raw_side(&keys).then_some(()));
         drop(keys);
         wait("its end", || child.try_wait().unwrap());
     }
@@ -207,7 +207,7 @@ fn an_agents_question_is_answered_found_once_and_a_draft_survives() {
         &[("", "api: Which port?"), (TOP, "r reply"), ("r80", "Reply to api"), ("\u{3}", "")],
     );
     ui.ended().unwrap();
-    let mut ui = Terminal::start(command(alice.home(), &["ui"]), 80, 24).unwrap();
+    let mut ui = PtyProcess::start(command(alice.home(), &["ui"]), 80, 24).unwrap();
     play(&mut ui, &[("", "r reply"), ("r81\r", "Nothing needs you")]);
     let item = &api.call("inbox.list", json!({}))["items"][0];
     assert_eq!(
@@ -235,7 +235,7 @@ fn a_panic_is_printed_on_the_restored_terminal() {
     let mut again = Command::new(std::env::current_exe().unwrap());
     again.args(["--exact", "ui::a_panic_is_printed_on_the_restored_terminal", "--nocapture"]);
     again.env(INSIDE, "1").env("RUST_BACKTRACE", "0");
-    let mut terminal = Terminal::start(again, 100, 50).unwrap();
+    let mut terminal = PtyProcess::start(again, 100, 50).unwrap();
     assert!(!terminal.ended().unwrap().success() && terminal.is_restored());
     terminal.shows("on purpose").unwrap();
 }
@@ -245,7 +245,7 @@ fn the_demo_scene_reacts_and_leaves_nothing() {
     let folder = short_folder();
     let mut demo = command(folder.path(), &["demo", "--ui"]);
     demo.env("TMPDIR", folder.path());
-    let mut ui = Terminal::start(demo, 100, 30).unwrap();
+    let mut ui = PtyProcess::start(demo, 100, 30).unwrap();
 
     play(
         &mut ui,

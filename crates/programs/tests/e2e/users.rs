@@ -10,7 +10,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use messaging_testkit::programs::{CommandOutput, Process};
+use messaging_testkit::programs::{CommandOutput, TestChildProcess};
 use serde_json::json;
 
 use crate::agents::TestMcpAgent;
@@ -62,7 +62,7 @@ fn a_user_of_the_group_has_an_agent_there_and_nothing_else() {
 
     let user = own_folder(&house, "other");
     let as_other = |name: &str, group: u32| -> Command {
-        let mut command = Process::command(&program, name);
+        let mut command = TestChildProcess::command(&program, name);
         command.uid(OTHER).gid(group).current_dir("/").env("HOME", &user);
         command.env("MESSAGING_RUN", alice.home().join("run"));
         command.env("MESSAGING_DAEMON_UID", rustix::process::geteuid().as_raw().to_string());
@@ -96,7 +96,7 @@ fn a_client_in_a_sandbox_says_so_and_starts_no_second_daemon() {
 
     let home = own_folder(&house, "home");
     let on = |args: &[&str]| -> CommandOutput {
-        let mut command = Process::command(&program, "messaging");
+        let mut command = TestChildProcess::command(&program, "messaging");
         command.uid(OTHER).gid(OTHER).current_dir("/").env("HOME", &home);
         command.arg("--home").arg(&home).args(args);
         run(command, b"")

@@ -4,7 +4,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
-use messaging_testkit::programs::{Answer, OpenCode};
+use messaging_testkit::programs::{MockOpenCodeResponse, MockOpenCodeService};
 use serde_json::{Value, json};
 
 use super::harness::{E2eDevice, E2eFixture, wait};
@@ -24,8 +24,8 @@ fn bobs(house: &E2eFixture, alice: &E2eDevice, state: &std::path::Path) -> E2eDe
 fn the_service_is_called_for_mail_that_was_let_in_and_for_nothing_else() {
     let house = E2eFixture::new();
     let state = house.path().join("state");
-    let service = OpenCode::start(&state, Some("pa55")).unwrap();
-    let elsewhere = OpenCode::start(&house.path().join("other"), None).unwrap();
+    let service = MockOpenCodeService::start(&state, Some("pa55")).unwrap();
+    let elsewhere = MockOpenCodeService::start(&house.path().join("other"), None).unwrap();
     let alice = house.founder("alice", "laptop");
     let mut bob = bobs(&house, &alice, &state);
     let host = service.host("ses_1");
@@ -39,7 +39,7 @@ fn the_service_is_called_for_mail_that_was_let_in_and_for_nothing_else() {
     api.reaches(&held, "held");
     assert!(service.calls().is_empty(), "{:?}", service.calls());
     bob.ok(&["request", "once", &held, "--yes"]);
-    let ids = |service: &OpenCode| -> Vec<Value> {
+    let ids = |service: &MockOpenCodeService| -> Vec<Value> {
         service.calls().iter().map(|call| call.body["input"]["envelopeIds"].clone()).collect()
     };
     wait("the first call", || (service.calls().len() == 1).then_some(()));
@@ -69,11 +69,15 @@ fn the_service_is_called_for_mail_that_was_let_in_and_for_nothing_else() {
 
     // The service disconnects, then fails, then sends an endless response. The first two each cause
     // a retry.
-    service.answer([Answer::HangsUp, Answer::Status(502), Answer::Status(200)]);
+    service.answer([
+        MockOpenCodeResponse::HangsUp,
+        MockOpenCodeResponse::Status(502),
+        MockOpenCodeResponse::Status(200),
+    ]);
     let second = api.send("bob/web", "again");
     wait("three tries", || (service.calls().len() == 4).then_some(()));
     // A redirect is neither retried nor followed.
-    service.answer([Answer::Redirect(elsewhere.port())]);
+    service.answer([MockOpenCodeResponse::Redirect(elsewhere.port())]);
     let third = api.send("bob/web", "once more");
     wait("the redirect", || (service.calls().len() == 5).then_some(()));
     wait("its end in the log", || {

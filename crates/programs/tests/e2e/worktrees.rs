@@ -8,7 +8,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-use messaging_testkit::programs::{CommandOutput, Terminal, command_lines};
+use messaging_testkit::programs::{CommandOutput, PtyProcess, command_lines};
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::{Value, json};
 
@@ -162,7 +162,7 @@ fn the_interface_starts_a_worker_shows_its_output_and_merges_its_work() {
     shop.sh(r"mkdir ~/bin; mkfifo ~/gate; printf '#!/bin/sh\nsed -n 2p | tee b; cat ~/gate\n' > ~/bin/claude; chmod +x ~/bin/claude");
     let mut ui = shop.command(&["ui"]);
     ui.env("PATH", format!("{}/bin:/usr/bin:/bin", shop.house.path().display()));
-    let mut ui = Terminal::start(ui, 160, 50).unwrap();
+    let mut ui = PtyProcess::start(ui, 160, 50).unwrap();
 
     play(
         &mut ui,
@@ -598,7 +598,7 @@ fn a_worktree_with_an_open_window_is_kept_even_with_force() {
     let (worker, _) = shop.work("w", "true");
     let mut window = shop.here(Command::new("cat"));
     window.current_dir(worker["cwd"].as_str().unwrap());
-    let window = Terminal::start(window, 80, 24).unwrap();
+    let window = PtyProcess::start(window, 80, 24).unwrap();
 
     for clean in ["clean w", "clean", "clean w --force", "clean --force --yes"] {
         assert!(shop.workers(clean).stdout.contains("is open in it"), "{clean}");

@@ -16,8 +16,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use messaging_testkit::chaos::life::{self, Act};
-use messaging_testkit::chaos::{self, Plan};
+use messaging_testkit::chaos::life::{self, InterruptedOperation};
+use messaging_testkit::chaos::{self, ChaosTestPlan};
 
 const USAGE: &str = "usage: chaos [--rounds N] [--seed N] [--program PATH] [--life all|ACT]";
 
@@ -35,16 +35,16 @@ fn main() -> ExitCode {
     }
 }
 
-fn rounds(arguments: &[OsString]) -> Result<ExitCode, chaos::Problem> {
+fn rounds(arguments: &[OsString]) -> Result<ExitCode, chaos::TestRunError> {
     let folder = chaos::folder()?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
-    let mut plan = Plan {
+    let mut plan = ChaosTestPlan {
         executable: std::env::current_exe()?,
         folder: folder.path().to_owned(),
         rounds: 200,
         seed: now,
     };
-    let mut acts: &[Act] = &[];
+    let mut acts: &[InterruptedOperation] = &[];
     let mut words = arguments.iter().skip(1);
     while let Some(word) = words.next() {
         let value = words.next().ok_or("a value is missing")?;
@@ -53,19 +53,19 @@ fn rounds(arguments: &[OsString]) -> Result<ExitCode, chaos::Problem> {
             Some("--rounds") => plan.rounds = u32::try_from(number()?)?,
             Some("--seed") => plan.seed = number()?,
             Some("--program") => plan.executable = std::path::absolute(PathBuf::from(value))?,
-            Some("--life") if value == "all" => acts = &Act::ALL,
+            Some("--life") if value == "all" => acts = &InterruptedOperation::ALL,
             Some("--life") => {
-                let named = Act::ALL.iter().position(|act| value == act.name());
+                let named = InterruptedOperation::ALL.iter().position(|act| value == act.name());
                 let at = named.ok_or("an unknown act")?;
-                acts = Act::ALL.get(at..=at).unwrap_or_default();
+                acts = InterruptedOperation::ALL.get(at..=at).unwrap_or_default();
             }
             _ => return Err("an unknown word".into()),
         }
     }
     println!("seed {}", plan.seed);
     if !acts.is_empty() {
-        let Plan { executable, folder, rounds, seed } = plan;
-        let plan = life::Plan { executable, folder, rounds, seed };
+        let ChaosTestPlan { executable, folder, rounds, seed } = plan;
+        let plan = life::LifecycleChaosPlan { executable, folder, rounds, seed };
         for act in acts {
             println!("{}", life::run(&plan, *act)?);
         }

@@ -70,13 +70,13 @@ fn besiege(arguments: &[OsString]) -> Result<Vec<String>, LoadgenError> {
     Ok(match what {
         "kills" => {
             let rounds = u32::try_from(number("--rounds"))?;
-            let plan = kills::Plan { executable, folder, rounds, seed };
+            let plan = kills::RelayKillTestPlan { executable, folder, rounds, seed };
             let report = kills::run(&plan, |line| println!("{line}"))?;
             println!("{report}");
             report.violations
         }
         "follow" => {
-            let kills::Report { acked, again, violations, .. } =
+            let kills::RelayKillTestReport { acked, again, violations, .. } =
                 kills::follow(url, seed, || drop(std::io::read_to_string(std::io::stdin())))?;
             println!(
                 "{acked} acknowledged, {again} delivered again; {} violations",
@@ -87,7 +87,8 @@ fn besiege(arguments: &[OsString]) -> Result<Vec<String>, LoadgenError> {
         "herd" => {
             let clients = usize::try_from(number("--clients"))?;
             let mail = usize::try_from(number("--mail"))?;
-            let report = herd::run(&herd::Plan { executable, folder, clients, mail, seed })?;
+            let report =
+                herd::run(&herd::ReconnectStressPlan { executable, folder, clients, mail, seed })?;
             println!("{report}");
             report.violations
         }
@@ -96,7 +97,7 @@ fn besiege(arguments: &[OsString]) -> Result<Vec<String>, LoadgenError> {
             fatal::exit_on_panic(JsonLogger::stderr(LogSeverity::Info), "siege.fatal");
             let time = Duration::from_secs(number("--seconds"));
             let kind = numbers.get("--kind").map(|kind| usize::try_from(*kind)).transpose()?;
-            let report = mutants::run(&mutants::Plan { folder, time, seed, kind })?;
+            let report = mutants::run(&mutants::FrameFuzzPlan { folder, time, seed, kind })?;
             println!("{report}");
             for (kind, frames) in &report.frames {
                 println!("{kind}: {frames}");

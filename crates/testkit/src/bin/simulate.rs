@@ -10,23 +10,23 @@
 #![forbid(unsafe_code)]
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people and CI read")]
 
-use messaging_testkit::scenario::Report;
+use messaging_testkit::scenario::SimReport;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::time::Instant;
 
-struct Arguments {
+struct SimulateArgs {
     from: u64,
     seeds: u64,
     seed: Option<u64>,
     trace: bool,
     threads: usize,
-    run: Run,
+    run: SeedRunnerFn,
 }
 
 /// A function that runs one seed.
-type Run = fn(u64, Option<fn(&str)>) -> Report;
+type SeedRunnerFn = fn(u64, Option<fn(&str)>) -> SimReport;
 
 const USAGE: &str = "usage: simulate [--lives | --towns | --directory] [--threads N] ([--seeds N] [--from N] | --seed N [--trace])";
 
@@ -41,10 +41,11 @@ fn main() -> ExitCode {
     many(&arguments)
 }
 
-fn read(mut words: impl Iterator<Item = String>) -> Option<Arguments> {
+fn read(mut words: impl Iterator<Item = String>) -> Option<SimulateArgs> {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let run = messaging_testkit::run;
-    let mut arguments = Arguments { from: 0, seeds: 100, seed: None, trace: false, threads, run };
+    let mut arguments =
+        SimulateArgs { from: 0, seeds: 100, seed: None, trace: false, threads, run };
     while let Some(word) = words.next() {
         match word.as_str() {
             "--trace" => arguments.trace = true,
@@ -61,7 +62,7 @@ fn read(mut words: impl Iterator<Item = String>) -> Option<Arguments> {
     Some(arguments)
 }
 
-fn one(seed: u64, arguments: &Arguments) -> ExitCode {
+fn one(seed: u64, arguments: &SimulateArgs) -> ExitCode {
     let trace: Option<fn(&str)> =
         if arguments.trace { Some(|line| println!("{line}")) } else { None };
     let report = (arguments.run)(seed, trace);
@@ -80,7 +81,7 @@ fn one(seed: u64, arguments: &Arguments) -> ExitCode {
     if report.violations.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn many(arguments: &Arguments) -> ExitCode {
+fn many(arguments: &SimulateArgs) -> ExitCode {
     let began = Instant::now();
     let next = AtomicU64::new(arguments.from);
     let end = arguments.from.saturating_add(arguments.seeds);
@@ -126,7 +127,7 @@ fn many(arguments: &Arguments) -> ExitCode {
     if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn tell(report: &Report) {
+fn tell(report: &SimReport) {
     for violation in &report.violations {
         println!("seed {}: VIOLATION: {violation}", report.seed);
     }

@@ -7,17 +7,17 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::{Orders, PERSONS, SESSION};
-use crate::dice::Dice;
-use crate::programs::{Ipc, Problem};
+use super::{ChaosAgentControl, PERSONS, SESSION};
+use crate::dice::SimRng;
+use crate::programs::{BlockingAdminClient, TestRunError};
 
 /// A record of everything an agent did and received.
 #[derive(Debug, Default)]
-pub(super) struct Ledger {
+pub(super) struct ChaosAgentLog {
     /// The index of the agent's person.
     pub(super) who: usize,
     /// The accepted messages, in call order.
-    pub(super) sent: Vec<Sent>,
+    pub(super) sent: Vec<ChaosSentMessage>,
     /// The stages reported for each envelope, in order.
     pub(super) told: BTreeMap<String, Vec<String>>,
     /// How often each incoming message was shown by an event.
@@ -28,7 +28,7 @@ pub(super) struct Ledger {
     pub(super) handed: BTreeSet<String>,
     /// The invites that the agent created, and whether each is open or revoked. Invites with an
     /// unknown outcome are omitted.
-    pub(super) invites: BTreeMap<String, Invite>,
+    pub(super) invites: BTreeMap<String, ChaosInviteState>,
     /// Failures that a killed process cannot explain.
     pub(super) violations: Vec<String>,
     pub(super) hang_ups: u32,
@@ -37,33 +37,33 @@ pub(super) struct Ledger {
 
 /// The state of an invite, as the admin knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Invite {
+pub(super) enum ChaosInviteState {
     Open,
     Revoked,
 }
 
 /// A message that was accepted.
 #[derive(Debug)]
-pub(super) struct Sent {
+pub(super) struct ChaosSentMessage {
     pub(super) id: String,
     pub(super) text: String,
     pub(super) reply_to: Option<String>,
 }
 
 /// A running agent.
-pub(super) struct Agent {
+pub(super) struct ChaosAgent {
     home: PathBuf,
-    dice: Dice,
-    ledger: Ledger,
+    dice: SimRng,
+    ledger: ChaosAgentLog,
     /// Incoming messages that are not handled yet.
     fresh: Vec<String>,
     /// The IDs of received messages that the agent's next messages will reply to.
     answers: Vec<String>,
     /// A message that is not yet known to be accepted. It is resent unchanged.
-    draft: Option<Draft>,
+    draft: Option<ChaosMessageDraft>,
 }
 
-struct Draft {
+struct ChaosMessageDraft {
     text: String,
     reply_to: Option<String>,
     /// Whether an earlier attempt got no response.
@@ -81,12 +81,12 @@ pub(super) fn key(who: usize) -> Value {
     registration(who)["key"].clone()
 }
 
-impl Agent {
+impl ChaosAgent {
     pub(super) fn new(who: usize, home: &Path, seed: u64) -> Self {
         Self {
             home: home.to_owned(),
-            dice: Dice::stream(seed, 2 + u64::from(who == 1)),
-            ledger: Ledger { who, ..Ledger::default() },
+            dice: SimRng::stream(seed, 2 + u64::from(who == 1)),
+            ledger: ChaosAgentLog { who, ..ChaosAgentLog::default() },
             fresh: Vec::new(),
             answers: Vec::new(),
             draft: None,
@@ -96,7 +96,10 @@ impl Agent {
     /// Runs until the agent has sent all its messages and is ordered to stop.
     ///
     /// Errors: the daemon refused a call that must succeed.
-    pub(super) fn work(mut self, orders: &Orders) -> Result<Ledger, Problem> {
+    pub(super) fn work(
+        mut self,
+        orders: &ChaosAgentControl,
+    ) -> Result<ChaosAgentLog, TestRunError> {
         while !self.is_done(orders) {
             match self.connect() {
                 Ok(Some(mut ipc)) => {
@@ -114,18 +117,18 @@ impl Agent {
         Ok(self.ledger)
     }
 
-    fn is_done(&self, orders: &Orders) -> bool {
+    fn is_done(&self, orders: &ChaosAgentControl) -> bool {
         orders.abort.load(Ordering::Relaxed)
             || (orders.finish.load(Ordering::Relaxed) && !self.must_send(orders))
     }
 
-    fn must_send(&self, orders: &Orders) -> bool {
+    fn must_send(&self, orders: &ChaosAgentControl) -> bool {
         self.draft.is_some() || self.ledger.sent.len() < orders.to_send.load(Ordering::Relaxed)
     }
 
     /// Registers again and fetches the messages that arrived while disconnected.
-    fn connect(&mut self) -> Result<Option<Ipc>, Problem> {
-        let Some(mut ipc) = Ipc::connect(&self.home)? else { return Ok(None) };
+    fn connect(&mut self) -> Result<Option<BlockingAdminClient>, TestRunError> {
+        let Some(mut ipc) = BlockingAdminClient::connect(&self.home)? else { return Ok(None) };
         let who = self.ledger.who;
         self.call(&mut ipc, "session.register", &registration(who))?;
         self.call(&mut ipc, "events.subscribe", &json!({"key": key(who)}))?;
@@ -149,7 +152,11 @@ impl Agent {
     }
 
     /// Performs the next action. An error means that the connection closed.
-    fn step(&mut self, ipc: &mut Ipc, orders: &Orders) -> Result<(), Problem> {
+    fn step(
+        &mut self,
+        ipc: &mut BlockingAdminClient,
+        orders: &ChaosAgentControl,
+    ) -> Result<(), TestRunError> {
         if self.must_send(orders) {
             self.send(ipc)?;
             if self.ledger.who == 0 && self.dice.chance(15) {
@@ -165,11 +172,11 @@ impl Agent {
         Ok(())
     }
 
-    fn send(&mut self, ipc: &mut Ipc) -> Result<(), Problem> {
+    fn send(&mut self, ipc: &mut BlockingAdminClient) -> Result<(), TestRunError> {
         let number = self.ledger.sent.len();
         let me = PERSONS[self.ledger.who].0;
         let them = PERSONS[1 - self.ledger.who];
-        let mut draft = self.draft.take().unwrap_or_else(|| Draft {
+        let mut draft = self.draft.take().unwrap_or_else(|| ChaosMessageDraft {
             text: format!("{me} {number}"),
             reply_to: self.answers.pop(),
             again: false,
@@ -192,12 +199,12 @@ impl Agent {
         let Some(result) = self.call(ipc, "msg.send", &params)? else { return Ok(()) };
         self.draft = None;
         let id = result["results"][0]["envelopeId"].as_str().unwrap_or_default().to_owned();
-        self.ledger.sent.push(Sent { id, text, reply_to });
+        self.ledger.sent.push(ChaosSentMessage { id, text, reply_to });
         Ok(())
     }
 
     /// Randomly marks a message as read, marks it as handed over, or ignores it.
-    fn decide(&mut self, ipc: &mut Ipc, id: &str) -> Result<(), Problem> {
+    fn decide(&mut self, ipc: &mut BlockingAdminClient, id: &str) -> Result<(), TestRunError> {
         let key = key(self.ledger.who);
         match self.dice.below(4) {
             0 | 1 => {
@@ -218,8 +225,9 @@ impl Agent {
     }
 
     /// Creates or revokes an invite.
-    fn govern(&mut self, ipc: &mut Ipc) -> Result<(), Problem> {
-        let open = self.ledger.invites.iter().find(|(_, invite)| **invite == Invite::Open);
+    fn govern(&mut self, ipc: &mut BlockingAdminClient) -> Result<(), TestRunError> {
+        let open =
+            self.ledger.invites.iter().find(|(_, invite)| **invite == ChaosInviteState::Open);
         let open = match open {
             Some((id, _)) if self.dice.chance(40) => Some(id.clone()),
             _ => None,
@@ -233,7 +241,8 @@ impl Agent {
         match ipc.call(method, &params)? {
             Ok(result) => {
                 let made = || result["inviteId"].as_str().unwrap_or_default().to_owned();
-                let fate = if open.is_some() { Invite::Revoked } else { Invite::Open };
+                let fate =
+                    if open.is_some() { ChaosInviteState::Revoked } else { ChaosInviteState::Open };
                 self.ledger.invites.insert(open.unwrap_or_else(made), fate);
             }
             // The relay is down, but it may have received the entry.
@@ -265,10 +274,10 @@ impl Agent {
     /// `None`.
     fn call(
         &mut self,
-        ipc: &mut Ipc,
+        ipc: &mut BlockingAdminClient,
         method: &str,
         params: &Value,
-    ) -> Result<Option<Value>, Problem> {
+    ) -> Result<Option<Value>, TestRunError> {
         match ipc.call(method, params)? {
             Ok(result) => Ok(Some(result)),
             Err(refused) => {

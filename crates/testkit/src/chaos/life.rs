@@ -16,12 +16,15 @@ use messaging_store::SqlStore;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use crate::dice::Dice;
-use crate::programs::{Daemon, Ipc, Problem, Process, Relay, WAIT_TIMEOUT, until};
+use crate::dice::SimRng;
+use crate::programs::{
+    BlockingAdminClient, DaemonProcess, RelayProcess, TestChildProcess, TestRunError, WAIT_TIMEOUT,
+    until,
+};
 
 /// The operation in progress when the device is killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Act {
+pub enum InterruptedOperation {
     /// Rotating the encryption key.
     Rotation,
     /// Claiming the roster entry that an admin added for the device's keys.
@@ -36,7 +39,7 @@ pub enum Act {
     Upgrade,
 }
 
-impl Act {
+impl InterruptedOperation {
     /// All operations.
     pub const ALL: [Self; 6] =
         [Self::Rotation, Self::Claim, Self::Join, Self::Snapshot, Self::Sweep, Self::Upgrade];
@@ -68,7 +71,7 @@ impl Act {
 
 /// The parameters of a run.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct LifecycleChaosPlan {
     /// The executable that can run as any of the programs.
     pub executable: PathBuf,
     /// An empty folder with a short path.
@@ -81,9 +84,9 @@ pub struct Plan {
 
 /// The results for one operation.
 #[derive(Clone, Debug)]
-pub struct Report {
+pub struct LifecycleChaosReport {
     /// The operation.
-    pub act: Act,
+    pub act: InterruptedOperation,
     /// The number of kills.
     pub kills: u32,
     /// The number of rounds in which the operation took effect, before or despite the kill.
@@ -92,7 +95,7 @@ pub struct Report {
     pub took: Duration,
 }
 
-impl fmt::Display for Report {
+impl fmt::Display for LifecycleChaosReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let took = self.took.as_secs_f64();
         let Self { act, kills, done, .. } = self;
@@ -107,10 +110,13 @@ impl fmt::Display for Report {
 /// Runs all rounds of one operation.
 ///
 /// Errors: a home failed to open or was corrupt, or a process failed to start.
-pub fn run(plan: &Plan, act: Act) -> Result<Report, Problem> {
+pub fn run(
+    plan: &LifecycleChaosPlan,
+    act: InterruptedOperation,
+) -> Result<LifecycleChaosReport, TestRunError> {
     let began = Instant::now();
-    let mut dice = Dice::stream(plan.seed, act as u64);
-    let mut report = Report { act, kills: 0, done: 0, took: Duration::ZERO };
+    let mut dice = SimRng::stream(plan.seed, act as u64);
+    let mut report = LifecycleChaosReport { act, kills: 0, done: 0, took: Duration::ZERO };
     let mut house = None;
     let mut span = act.span_us();
     for round in 0..plan.rounds {
@@ -122,7 +128,7 @@ pub fn run(plan: &Plan, act: Act) -> Result<Report, Problem> {
         let folder = plan.folder.join(format!("{}{}", act.name(), round / ROUNDS_A_HOUSE));
         let house = match &mut house {
             Some(house) => house,
-            none => none.insert(House::found(&plan.executable, &folder)?),
+            none => none.insert(LifecycleChaosCluster::found(&plan.executable, &folder)?),
         };
         let moment = Duration::from_micros(dice.below(span));
         let done = house.round(act, round, moment).map_err(|problem| {
@@ -143,22 +149,22 @@ pub fn run(plan: &Plan, act: Act) -> Result<Report, Problem> {
 }
 
 /// A relay, an admin that is never killed, and the victim device.
-struct House {
+struct LifecycleChaosCluster {
     executable: PathBuf,
     folder: PathBuf,
-    relay: Relay,
-    admin: Daemon,
-    victim: Daemon,
+    relay: RelayProcess,
+    admin: DaemonProcess,
+    victim: DaemonProcess,
     /// The number of messages sent to the victim in this setup.
     mails: u32,
 }
 
-impl House {
-    fn found(executable: &Path, folder: &Path) -> Result<Self, Problem> {
+impl LifecycleChaosCluster {
+    fn found(executable: &Path, folder: &Path) -> Result<Self, TestRunError> {
         std::fs::create_dir(folder)?;
-        let relay = Relay::start(executable, &folder.join("relay.db"), &[])?;
-        let admin = Daemon::start(executable, &folder.join("a"))?;
-        let victim = Daemon::start(executable, &folder.join("v"))?;
+        let relay = RelayProcess::start(executable, &folder.join("relay.db"), &[])?;
+        let admin = DaemonProcess::start(executable, &folder.join("a"))?;
+        let victim = DaemonProcess::start(executable, &folder.join("v"))?;
         let create =
             json!({"relay": relay.url(), "team": "life", "person": "alice", "label": "laptop"});
         call(&admin, "team.create", &create)?;
@@ -178,18 +184,23 @@ impl House {
     }
 
     /// Runs one round. Returns whether the operation took effect without a retry.
-    fn round(&mut self, act: Act, round: u32, moment: Duration) -> Result<bool, Problem> {
+    fn round(
+        &mut self,
+        act: InterruptedOperation,
+        round: u32,
+        moment: Duration,
+    ) -> Result<bool, TestRunError> {
         match act {
-            Act::Rotation => self.rotation(moment),
-            Act::Claim => self.newcomer(round, moment, true),
-            Act::Join => self.newcomer(round, moment, false),
-            Act::Snapshot => self.snapshot(moment),
-            Act::Sweep => self.sweep(moment),
-            Act::Upgrade => self.upgrade(moment),
+            InterruptedOperation::Rotation => self.rotation(moment),
+            InterruptedOperation::Claim => self.newcomer(round, moment, true),
+            InterruptedOperation::Join => self.newcomer(round, moment, false),
+            InterruptedOperation::Snapshot => self.snapshot(moment),
+            InterruptedOperation::Sweep => self.sweep(moment),
+            InterruptedOperation::Upgrade => self.upgrade(moment),
         }
     }
 
-    fn rotation(&mut self, moment: Duration) -> Result<bool, Problem> {
+    fn rotation(&mut self, moment: Duration) -> Result<bool, TestRunError> {
         linked(&self.victim)?;
         let before = own_enc(&self.victim)?;
         self.victim.ipc()?.ask("identity.rotateEnc", &json!({}))?;
@@ -208,9 +219,15 @@ impl House {
     }
 
     /// Adds a new device to the team, by a claim or by an invite.
-    fn newcomer(&mut self, round: u32, moment: Duration, claims: bool) -> Result<bool, Problem> {
+    fn newcomer(
+        &mut self,
+        round: u32,
+        moment: Duration,
+        claims: bool,
+    ) -> Result<bool, TestRunError> {
         let label = format!("m{round}");
-        let mut daemon = Daemon::start(&self.executable, &self.folder.join(format!("n{round}")))?;
+        let mut daemon =
+            DaemonProcess::start(&self.executable, &self.folder.join(format!("n{round}")))?;
         let (method, params) = if claims {
             let team = call(&self.admin, "daemon.status", &json!({}))?["realm"]["id"].clone();
             let pair =
@@ -254,7 +271,7 @@ impl House {
         Ok(!began_again)
     }
 
-    fn snapshot(&mut self, moment: Duration) -> Result<bool, Problem> {
+    fn snapshot(&mut self, moment: Duration) -> Result<bool, TestRunError> {
         if self.mails == 0 {
             self.fill("INSERT INTO notices (id, category, text, at) SELECT 'x' || i, 'alert', hex(randomblob(2000)), 9000000000000", 8_000)?;
         }
@@ -276,7 +293,7 @@ impl House {
         Ok(done)
     }
 
-    fn sweep(&mut self, moment: Duration) -> Result<bool, Problem> {
+    fn sweep(&mut self, moment: Duration) -> Result<bool, TestRunError> {
         self.fill("INSERT INTO spent SELECT 'x' || i, 1", 20_000)?;
         kill_after(&mut self.victim, moment)?;
         let left = self.rows("SELECT count(*) FROM spent")?;
@@ -288,7 +305,7 @@ impl House {
         Ok(left == 0)
     }
 
-    fn upgrade(&mut self, moment: Duration) -> Result<bool, Problem> {
+    fn upgrade(&mut self, moment: Duration) -> Result<bool, TestRunError> {
         self.victim.stop()?;
         self.victim.set_variables(&[("MESSAGING_TEST_RELEASE", "0.0.9".to_owned())]);
         self.victim.start_again()?;
@@ -300,7 +317,7 @@ impl House {
         restart.wait()?;
         // Also kill the daemon that now owns the home: either the old one or the successor it
         // started. The old one may be stopping and disconnect without responding.
-        let status = Ipc::connect(&home)?
+        let status = BlockingAdminClient::connect(&home)?
             .and_then(|mut ipc| answered(&mut ipc, "daemon.status", &json!({})).ok());
         let done = status.is_some_and(|status| status["version"] != "0.0.9");
         kill_locked(&home)?;
@@ -321,14 +338,14 @@ impl House {
     }
 
     /// Spawns `messaging daemon restart` on the victim's home.
-    fn restart(&self) -> Result<Child, Problem> {
-        let mut command = Process::command(&self.executable, "messaging");
+    fn restart(&self) -> Result<Child, TestRunError> {
+        let mut command = TestChildProcess::command(&self.executable, "messaging");
         command.arg("--home").arg(self.victim.home()).args(["daemon", "restart"]);
         Ok(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?)
     }
 
     /// Inserts many rows into the victim's store while its daemon is stopped.
-    fn fill(&mut self, insert: &str, rows: u32) -> Result<(), Problem> {
+    fn fill(&mut self, insert: &str, rows: u32) -> Result<(), TestRunError> {
         self.victim.stop()?;
         let store = SqlStore::open(&self.victim.home().join("messaging.db"), &LAYOUT, &[])
             .map_err(|error| error.to_string())?;
@@ -341,14 +358,14 @@ impl House {
     }
 
     /// Queries one number from the victim's store, whether or not its daemon is running.
-    fn rows(&self, sql: &str) -> Result<i64, Problem> {
+    fn rows(&self, sql: &str) -> Result<i64, TestRunError> {
         let store = SqlStore::open(&self.victim.home().join("messaging.db"), &LAYOUT, &[])
             .map_err(|error| error.to_string())?;
         Ok(store.view().row(sql, (), |row| row.get(0))?.unwrap_or_default())
     }
 
     /// Checks that mail to and from the victim arrives and that no alarm is raised.
-    fn both_ways(&mut self) -> Result<(), Problem> {
+    fn both_ways(&mut self) -> Result<(), TestRunError> {
         whole_alarms(&self.victim)?;
         linked(&self.victim)?;
         linked(&self.admin)?;
@@ -384,14 +401,14 @@ impl House {
     }
 }
 
-impl Drop for House {
+impl Drop for LifecycleChaosCluster {
     fn drop(&mut self) {
         // A process that fails to stop is killed on drop.
         let _ = self.relay.stop();
     }
 }
 
-fn kill_after(daemon: &mut Daemon, moment: Duration) -> Result<(), Problem> {
+fn kill_after(daemon: &mut DaemonProcess, moment: Duration) -> Result<(), TestRunError> {
     // This sleep only randomizes the moment of the kill.
     thread::sleep(moment);
     daemon.kill()?;
@@ -405,19 +422,19 @@ fn locked(home: &Path) -> Option<u32> {
 
 /// Kills the process named in a home's lock file, and any successor, until no daemon responds.
 /// These processes are ours, because only this test knows the home.
-fn kill_locked(home: &Path) -> Result<(), Problem> {
+fn kill_locked(home: &Path) -> Result<(), TestRunError> {
     until("the end of the home's daemon", WAIT_TIMEOUT, || {
         let pid = locked(home).and_then(|pid| i32::try_from(pid).ok());
         if let Some(pid) = pid.and_then(rustix::process::Pid::from_raw) {
             // Ignore the error: the process may have exited already.
             let _ = rustix::process::kill_process(pid, rustix::process::Signal::KILL);
         }
-        Ok(Ipc::connect(home)?.is_none().then_some(()))
+        Ok(BlockingAdminClient::connect(home)?.is_none().then_some(()))
     })
 }
 
 /// Checks the integrity of every page of the store on disk.
-fn check_store_integrity(home: &Path) -> Result<(), Problem> {
+fn check_store_integrity(home: &Path) -> Result<(), TestRunError> {
     match SqlStore::is_sound(&home.join("messaging.db"), &LAYOUT) {
         Ok(true) => Ok(()),
         other => Err(format!("the store after the kill: {other:?}").into()),
@@ -425,7 +442,7 @@ fn check_store_integrity(home: &Path) -> Result<(), Problem> {
 }
 
 /// Checks that a backup is complete. Once it has its final name, it must be.
-fn check_backup_complete(folder: &Path) -> Result<(), Problem> {
+fn check_backup_complete(folder: &Path) -> Result<(), TestRunError> {
     let manifest: Value = serde_json::from_slice(&std::fs::read(folder.join("manifest.json"))?)?;
     let files = manifest["files"].as_array().ok_or("a manifest without files")?;
     for file in files {
@@ -439,7 +456,7 @@ fn check_backup_complete(folder: &Path) -> Result<(), Problem> {
     check_store_integrity(folder)
 }
 
-fn whole_alarms(daemon: &Daemon) -> Result<(), Problem> {
+fn whole_alarms(daemon: &DaemonProcess) -> Result<(), TestRunError> {
     let status = call(daemon, "daemon.status", &json!({}))?;
     for alarm in ["alarm", "divergence", "damaged", "twinSince"] {
         if let Some(stands) = status.get(alarm) {
@@ -449,7 +466,7 @@ fn whole_alarms(daemon: &Daemon) -> Result<(), Problem> {
     Ok(())
 }
 
-fn linked(daemon: &Daemon) -> Result<(), Problem> {
+fn linked(daemon: &DaemonProcess) -> Result<(), TestRunError> {
     let mut ipc = daemon.ipc()?;
     until("a link to the relay", WAIT_TIMEOUT, || {
         let health = answered(&mut ipc, "daemon.health", &json!({}))?;
@@ -463,15 +480,19 @@ fn linked(daemon: &Daemon) -> Result<(), Problem> {
     })
 }
 
-fn own_enc(daemon: &Daemon) -> Result<Value, Problem> {
+fn own_enc(daemon: &DaemonProcess) -> Result<Value, TestRunError> {
     Ok(call(daemon, "daemon.status", &json!({}))?["identity"]["enc"].clone())
 }
 
-fn call(daemon: &Daemon, method: &str, params: &Value) -> Result<Value, Problem> {
+fn call(daemon: &DaemonProcess, method: &str, params: &Value) -> Result<Value, TestRunError> {
     answered(&mut daemon.ipc()?, method, params)
 }
 
-fn answered(ipc: &mut Ipc, method: &str, params: &Value) -> Result<Value, Problem> {
+fn answered(
+    ipc: &mut BlockingAdminClient,
+    method: &str,
+    params: &Value,
+) -> Result<Value, TestRunError> {
     Ok(ipc.call(method, params)?.map_err(|refused| format!("{method}: {refused}"))?)
 }
 

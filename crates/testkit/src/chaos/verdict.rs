@@ -7,40 +7,43 @@ use std::time::Duration;
 use messaging_core::stage::{Stage, Track};
 use serde_json::{Value, json};
 
-use super::agent::{self, Invite, Ledger, Sent};
-use super::{PERSONS, Report};
-use crate::programs::{Ipc, Problem, until};
+use super::agent::{self, ChaosAgentLog, ChaosInviteState, ChaosSentMessage};
+use super::{ChaosTestReport, PERSONS};
+use crate::programs::{BlockingAdminClient, TestRunError, until};
 
 /// One person's ledger, and what their daemon has stored.
-pub(super) struct Side {
-    ledger: Ledger,
-    ipc: Ipc,
+pub(super) struct ChaosParticipant {
+    ledger: ChaosAgentLog,
+    ipc: BlockingAdminClient,
 }
 
 /// A received message, as its daemon reports it.
-struct Item {
+struct ChaosInboxItem {
     at: u64,
     stage: Stage,
     text: String,
 }
 
 /// The stages of a sent message and their timestamps, as its daemon reports them.
-type History = Vec<(Stage, u64)>;
+type DeliveryStageHistory = Vec<(Stage, u64)>;
 
 /// The longest that an envelope may take to arrive. A device accepts 60 envelopes per minute from
 /// each other device, the relay redelivers the rest within a minute, and the relay's rate limit
 /// delays receipts.
 const ARRIVAL: Duration = Duration::from_secs(300);
 
-impl Side {
-    pub(super) fn new(ledger: Ledger, mut ipc: Ipc) -> Result<Self, Problem> {
+impl ChaosParticipant {
+    pub(super) fn new(
+        ledger: ChaosAgentLog,
+        mut ipc: BlockingAdminClient,
+    ) -> Result<Self, TestRunError> {
         ipc.call("session.register", &agent::registration(ledger.who))??;
         ipc.call("daemon.woke", &json!({}))??;
         Ok(Self { ledger, ipc })
     }
 
     /// Returns all inbox items with their envelope IDs, in arrival order.
-    fn inbox(&mut self) -> Result<Vec<(String, Item)>, Problem> {
+    fn inbox(&mut self) -> Result<Vec<(String, ChaosInboxItem)>, TestRunError> {
         let mut items = Vec::new();
         let mut before = Value::Null;
         loop {
@@ -58,10 +61,14 @@ impl Side {
             }
         }
         // The newest comes first.
-        items.iter().rev().map(|item| Ok((word(&item["id"]), Item::read(item)?))).collect()
+        items
+            .iter()
+            .rev()
+            .map(|item| Ok((word(&item["id"]), ChaosInboxItem::read(item)?)))
+            .collect()
     }
 
-    fn history(&mut self, id: &str) -> Result<History, Problem> {
+    fn history(&mut self, id: &str) -> Result<DeliveryStageHistory, TestRunError> {
         let ask = json!({"key": agent::key(self.ledger.who), "id": id});
         let sent = self.ipc.call("item.read", &ask)??;
         let steps = sent["history"].as_array().ok_or("no history")?;
@@ -69,8 +76,8 @@ impl Side {
     }
 }
 
-impl Item {
-    fn read(item: &Value) -> Result<Self, Problem> {
+impl ChaosInboxItem {
+    fn read(item: &Value) -> Result<Self, TestRunError> {
         let at = number(&item["at"])?;
         let stage = stage(&item["stage"])?;
         Ok(Self { at, stage, text: word(&item["preview"]) })
@@ -78,7 +85,7 @@ impl Item {
 }
 
 /// Waits until all deliveries have settled, then verifies the stored state.
-pub(super) fn settle(mut sides: Vec<Side>) -> Result<Report, Problem> {
+pub(super) fn settle(mut sides: Vec<ChaosParticipant>) -> Result<ChaosTestReport, TestRunError> {
     let mut violations = Vec::new();
     for (from, to) in [(0, 1), (1, 0)] {
         if let Err(problem) =
@@ -91,8 +98,8 @@ pub(super) fn settle(mut sides: Vec<Side>) -> Result<Report, Problem> {
         judge(&mut sides, from, to, &mut violations)?;
     }
     agree(&mut sides, &mut violations)?;
-    let mut report = Report { violations, ..Report::default() };
-    for Side { ledger, .. } in sides {
+    let mut report = ChaosTestReport { violations, ..ChaosTestReport::default() };
+    for ChaosParticipant { ledger, .. } in sides {
         report.accepted += ledger.sent.len();
         report.read += ledger.read.len();
         report.invites += ledger.invites.len();
@@ -105,7 +112,11 @@ pub(super) fn settle(mut sides: Vec<Side>) -> Result<Report, Problem> {
 }
 
 /// Whether the sender has seen the final stage of every message.
-fn arrived(sides: &mut [Side], from: usize, to: usize) -> Result<Option<()>, Problem> {
+fn arrived(
+    sides: &mut [ChaosParticipant],
+    from: usize,
+    to: usize,
+) -> Result<Option<()>, TestRunError> {
     let inbox: BTreeMap<_, _> = sides[to].inbox()?.into_iter().collect();
     let answered: BTreeSet<_> =
         sides[to].ledger.sent.iter().filter_map(|sent| sent.reply_to.clone()).collect();
@@ -123,7 +134,7 @@ fn arrived(sides: &mut [Side], from: usize, to: usize) -> Result<Option<()>, Pro
 
 /// Checks that both sides have the same roster, and that it matches the responses the admin
 /// received.
-fn agree(sides: &mut [Side], violations: &mut Vec<String>) -> Result<(), Problem> {
+fn agree(sides: &mut [ChaosParticipant], violations: &mut Vec<String>) -> Result<(), TestRunError> {
     let same = until("one roster", ARRIVAL, || {
         let mut rosters = Vec::new();
         for side in &mut *sides {
@@ -150,22 +161,22 @@ fn agree(sides: &mut [Side], violations: &mut Vec<String>) -> Result<(), Problem
 
 fn invites_are_as_told(
     open: &BTreeSet<String>,
-    told: &BTreeMap<String, Invite>,
+    told: &BTreeMap<String, ChaosInviteState>,
     say: &mut impl FnMut(String),
 ) {
     for (id, fate) in told {
-        if open.contains(id) != (*fate == Invite::Open) {
+        if open.contains(id) != (*fate == ChaosInviteState::Open) {
             say(format!("the invite {id} is not {fate:?}, as was said"));
         }
     }
 }
 
 fn judge(
-    sides: &mut [Side],
+    sides: &mut [ChaosParticipant],
     from: usize,
     to: usize,
     violations: &mut Vec<String>,
-) -> Result<(), Problem> {
+) -> Result<(), TestRunError> {
     let inbox = sides[to].inbox()?;
     let sent = &sides[from].ledger.sent;
     let mut say = |text: String| violations.push(format!("{}: {text}", PERSONS[from].0));
@@ -185,7 +196,11 @@ fn judge(
 }
 
 /// Checks that the inbox contains exactly the accepted messages, each once and in send order.
-fn accepted_is_there_once(sent: &[Sent], inbox: &[(String, Item)], say: &mut impl FnMut(String)) {
+fn accepted_is_there_once(
+    sent: &[ChaosSentMessage],
+    inbox: &[(String, ChaosInboxItem)],
+    say: &mut impl FnMut(String),
+) {
     let written: Vec<_> = sent.iter().map(|sent| (&sent.id, &sent.text)).collect();
     let stored: Vec<_> = inbox.iter().map(|(id, item)| (id, &item.text)).collect();
     for (id, text) in &written {
@@ -204,7 +219,12 @@ fn accepted_is_there_once(sent: &[Sent], inbox: &[(String, Item)], say: &mut imp
     }
 }
 
-fn stages_only_rise(id: &str, history: &History, told: &[String], say: &mut impl FnMut(String)) {
+fn stages_only_rise(
+    id: &str,
+    history: &DeliveryStageHistory,
+    told: &[String],
+    say: &mut impl FnMut(String),
+) {
     let rank = |stage: Stage| stage.rank(Track::Mail);
     if !history.windows(2).all(|pair| match pair {
         [(one, at), (next, later)] => rank(*one) < rank(*next) && at <= later,
@@ -222,9 +242,9 @@ fn stages_only_rise(id: &str, history: &History, told: &[String], say: &mut impl
 
 fn stages_are_true(
     id: &str,
-    history: &History,
-    item: Option<&Item>,
-    recipient: &Ledger,
+    history: &DeliveryStageHistory,
+    item: Option<&ChaosInboxItem>,
+    recipient: &ChaosAgentLog,
     say: &mut impl FnMut(String),
 ) {
     for (stage, at) in history {
@@ -245,11 +265,11 @@ fn stages_are_true(
     }
 }
 
-fn stage(value: &Value) -> Result<Stage, Problem> {
+fn stage(value: &Value) -> Result<Stage, TestRunError> {
     Ok(serde_json::from_value(value.clone())?)
 }
 
-fn number(value: &Value) -> Result<u64, Problem> {
+fn number(value: &Value) -> Result<u64, TestRunError> {
     value.as_u64().ok_or_else(|| "a number is missing".into())
 }
 
@@ -261,12 +281,12 @@ fn word(value: &Value) -> String {
 mod tests {
     use super::*;
 
-    fn item(text: &str, at: u64) -> Item {
-        Item { at, stage: Stage::Delivered, text: text.to_owned() }
+    fn item(text: &str, at: u64) -> ChaosInboxItem {
+        ChaosInboxItem { at, stage: Stage::Delivered, text: text.to_owned() }
     }
 
-    fn sent(id: &str, text: &str) -> Sent {
-        Sent { id: id.to_owned(), text: text.to_owned(), reply_to: None }
+    fn sent(id: &str, text: &str) -> ChaosSentMessage {
+        ChaosSentMessage { id: id.to_owned(), text: text.to_owned(), reply_to: None }
     }
 
     fn said(check: impl FnOnce(&mut dyn FnMut(String))) -> Vec<String> {
@@ -310,8 +330,8 @@ mod tests {
 
     #[test]
     fn a_stage_that_did_not_happen_is_a_lie() {
-        let mut recipient = Ledger::default();
-        let check = |stage: Stage, item: Option<&Item>, recipient: &Ledger| {
+        let mut recipient = ChaosAgentLog::default();
+        let check = |stage: Stage, item: Option<&ChaosInboxItem>, recipient: &ChaosAgentLog| {
             let history = vec![(Stage::Accepted, 1), (stage, 5)];
             said(|mut say| stages_are_true("1", &history, item, recipient, &mut say)).len()
         };
@@ -324,14 +344,16 @@ mod tests {
         }
         recipient.read.insert("1".to_owned());
         assert_eq!(check(Stage::Read, Some(&there), &recipient), 0);
-        recipient.sent.push(Sent { reply_to: Some("1".to_owned()), ..sent("9", "b") });
+        recipient.sent.push(ChaosSentMessage { reply_to: Some("1".to_owned()), ..sent("9", "b") });
         assert_eq!(check(Stage::Replied, Some(&there), &recipient), 0);
     }
 
     #[test]
     fn an_invite_is_what_the_admin_was_told() {
-        let told =
-            BTreeMap::from([("1".to_owned(), Invite::Open), ("2".to_owned(), Invite::Revoked)]);
+        let told = BTreeMap::from([
+            ("1".to_owned(), ChaosInviteState::Open),
+            ("2".to_owned(), ChaosInviteState::Revoked),
+        ]);
         let check = |open: &[&str]| {
             let open = open.iter().map(|id| (*id).to_owned()).collect();
             said(|mut say| invites_are_as_told(&open, &told, &mut say)).len()

@@ -1,14 +1,14 @@
 //! The incident that hits one device mid-run, the checks that follow it, and the recovery.
 //! Spec: §4, §8.9
 
-use super::{DAY, HOUR, Life, MINUTE};
-use crate::dice::Dice;
-use crate::world::Party;
+use super::{DAY, HOUR, LifecycleSim, MINUTE};
+use crate::dice::SimRng;
+use crate::world::SimProcessId;
 use serde_json::{Value, json};
 
 /// The kind of incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
+enum SimIncidentKind {
     /// No incident. Only time passes.
     Nothing,
     /// An admin removes the device.
@@ -30,42 +30,45 @@ enum Kind {
 }
 
 /// The incident and the devices that it affects.
-pub(super) struct Fate {
-    kind: Kind,
+pub(super) struct SimIncident {
+    kind: SimIncidentKind,
     victim: usize,
     twin: Option<usize>,
 }
 
-impl std::fmt::Debug for Fate {
+impl std::fmt::Debug for SimIncident {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{:?} at machine {}", self.kind, self.victim)
     }
 }
 
-impl Fate {
+impl SimIncident {
     /// Chooses the incident. Any fifteen seeds in a row have every kind.
-    pub(super) fn of(seed: u64, dice: &mut Dice) -> Self {
+    pub(super) fn of(seed: u64, dice: &mut SimRng) -> Self {
         let kind = match seed % 15 {
-            0 => Kind::Nothing,
-            1 => Kind::Removal,
-            2..5 => Kind::Restore,
-            5 | 14 => Kind::OldKeys,
-            6 => Kind::NoKeys,
-            7..9 => Kind::Twin,
+            0 => SimIncidentKind::Nothing,
+            1 => SimIncidentKind::Removal,
+            2..5 => SimIncidentKind::Restore,
+            5 | 14 => SimIncidentKind::OldKeys,
+            6 => SimIncidentKind::NoKeys,
+            7..9 => SimIncidentKind::Twin,
             9..11 => {
                 const BY: [u64; 5] = [5 * MINUTE, HOUR, DAY, 30 * DAY, 365 * DAY];
                 let by = dice.pick(&BY).copied().unwrap_or(HOUR).cast_signed();
-                Kind::Clock { relay: dice.chance(35), by: if dice.chance(50) { by } else { -by } }
+                SimIncidentKind::Clock {
+                    relay: dice.chance(35),
+                    by: if dice.chance(50) { by } else { -by },
+                }
             }
-            11 => Kind::NoSeeds { downgrade: false },
-            12 => Kind::NoSeeds { downgrade: true },
-            _ => Kind::AdminRekey,
+            11 => SimIncidentKind::NoSeeds { downgrade: false },
+            12 => SimIncidentKind::NoSeeds { downgrade: true },
+            _ => SimIncidentKind::AdminRekey,
         };
         Self { kind, victim: 2, twin: None }
     }
 }
 
-impl Life {
+impl LifecycleSim {
     /// Returns the index of the device whose home the device at `seat` uses. A duplicate instance
     /// uses the victim's home.
     pub(super) fn home_of(&self, seat: usize) -> usize {
@@ -76,9 +79,9 @@ impl Life {
     pub(super) fn befall(&mut self) {
         let victim = self.fate.victim;
         match self.fate.kind {
-            Kind::Nothing => {}
-            Kind::Removal => self.remove(victim),
-            Kind::Restore => {
+            SimIncidentKind::Nothing => {}
+            SimIncidentKind::Removal => self.remove(victim),
+            SimIncidentKind::Restore => {
                 let copies = self.seats.get(victim).map_or(0, |held| held.copies.len());
                 let index = self.dice.index(copies).unwrap_or(0);
                 if copies > 0
@@ -91,7 +94,7 @@ impl Life {
                     self.letters.excuse(Some(victim));
                 }
             }
-            Kind::OldKeys => {
+            SimIncidentKind::OldKeys => {
                 let copies = self.seats.get(victim).map_or(0, |held| held.copies.len());
                 let index = self.dice.index(copies).unwrap_or(0);
                 if let Some((_, copy)) =
@@ -102,11 +105,11 @@ impl Life {
                 }
                 self.letters.excuse(Some(victim));
             }
-            Kind::NoKeys => self.world.put_keys(victim, None),
-            Kind::NoSeeds { downgrade } => self.lose_seeds(victim, downgrade),
-            Kind::Twin => self.double(victim),
-            Kind::Clock { relay, by } => {
-                let party = if relay { Party::Relay } else { Party::Daemon(victim) };
+            SimIncidentKind::NoKeys => self.world.put_keys(victim, None),
+            SimIncidentKind::NoSeeds { downgrade } => self.lose_seeds(victim, downgrade),
+            SimIncidentKind::Twin => self.double(victim),
+            SimIncidentKind::Clock { relay, by } => {
+                let party = if relay { SimProcessId::Relay } else { SimProcessId::Daemon(victim) };
                 self.world.set_clock(party, by);
                 // A wrong clock on a device loses no mail (§5), but the relay's clock decides what
                 // has expired.
@@ -116,7 +119,7 @@ impl Life {
                 self.relay_wrong = relay;
                 self.mistimed = (!relay).then_some(victim);
             }
-            Kind::AdminRekey => {
+            SimIncidentKind::AdminRekey => {
                 self.with_host(|life, host| {
                     let machine = life.seats.get(victim).and_then(|held| held.machine.clone());
                     if let Err(code) =
@@ -231,21 +234,21 @@ impl Life {
     pub(super) fn remedy(&mut self) {
         let victim = self.fate.victim;
         match self.fate.kind {
-            Kind::Nothing
-            | Kind::Removal
-            | Kind::Restore
-            | Kind::OldKeys
-            | Kind::NoSeeds { .. }
-            | Kind::Twin => {}
-            Kind::NoKeys => {
+            SimIncidentKind::Nothing
+            | SimIncidentKind::Removal
+            | SimIncidentKind::Restore
+            | SimIncidentKind::OldKeys
+            | SimIncidentKind::NoSeeds { .. }
+            | SimIncidentKind::Twin => {}
+            SimIncidentKind::NoKeys => {
                 let seat = self.seats.get(victim);
                 let kept = seat.and_then(|held| {
                     held.copies.iter().rev().find(|(_, copy)| copy.has_keys()).map(|(_, copy)| copy)
                 });
                 self.world.put_keys(victim, kept);
             }
-            Kind::Clock { relay, .. } => {
-                let party = if relay { Party::Relay } else { Party::Daemon(victim) };
+            SimIncidentKind::Clock { relay, .. } => {
+                let party = if relay { SimProcessId::Relay } else { SimProcessId::Daemon(victim) };
                 self.world.set_clock(party, 0);
                 if relay {
                     self.letters.excuse(None);
@@ -253,7 +256,7 @@ impl Life {
                 self.relay_wrong = false;
                 self.mistimed = None;
             }
-            Kind::AdminRekey => {
+            SimIncidentKind::AdminRekey => {
                 self.wake(victim);
                 self.pass(MINUTE);
                 self.rotate_now(victim);

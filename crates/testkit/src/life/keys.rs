@@ -5,10 +5,10 @@ use messaging_core::time::Ms;
 use messaging_daemon_engine::identity::PendingKey;
 use serde_json::{Value, json};
 
-use super::{Life, MINUTE};
-use crate::world::{Mix, RELAY_URL};
+use super::{LifecycleSim, MINUTE};
+use crate::world::{RELAY_URL, SealingCoverageCase};
 
-impl Life {
+impl LifecycleSim {
     /// Admits a device by `member.add`, which leaves it classical until it rotates.
     pub(super) fn add(&mut self, host: usize, seat: usize, label: &str) -> Result<Value, String> {
         let status = self.ask_at(host, "daemon.status", json!({}))?;
@@ -44,7 +44,7 @@ impl Life {
             Some((stage, code))
                 if stage == "rejected" && matches!(&*code, "bad_signature" | "roster_conflict") =>
             {
-                self.world.watch.mixes.insert(Mix::Unopened);
+                self.world.watch.mixes.insert(SealingCoverageCase::Unopened);
             }
             other => self.violation(format!("mail for a lost seed of machine {seat} is {other:?}")),
         }

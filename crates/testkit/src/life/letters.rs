@@ -1,42 +1,42 @@
 //! Tracks the messages that agents sent, and which of them must arrive.
 
 use super::sitting::key_of;
-use super::{DAY, HOUR, Life, MINUTE};
-use crate::agenda::At;
+use super::{DAY, HOUR, LifecycleSim, MINUTE};
+use crate::agenda::SimTimeMs;
 use serde_json::json;
 use std::collections::BTreeSet;
 
 /// All sent messages and all sittings.
 #[derive(Debug, Default)]
-pub(super) struct Letters {
-    all: Vec<Letter>,
+pub(super) struct SimMessageTracker {
+    all: Vec<TrackedSimMessage>,
     arrived: BTreeSet<String>,
     /// The messages that their senders saw fail, or forgot in a restore.
     closed: BTreeSet<String>,
-    sittings: Vec<Sitting>,
+    sittings: Vec<OnlinePeriod>,
 }
 
 #[derive(Debug)]
-struct Letter {
+struct TrackedSimMessage {
     token: String,
     from: usize,
     to: usize,
-    at: At,
+    at: SimTimeMs,
     id: String,
     /// Whether an incident affected the message, so that it need not arrive.
     excused: bool,
 }
 
 #[derive(Debug)]
-struct Sitting {
-    end: At,
+struct OnlinePeriod {
+    end: SimTimeMs,
     here: Vec<usize>,
 }
 
-impl Letters {
+impl SimMessageTracker {
     /// Records the end of a sitting and the devices that took part.
-    pub(super) fn sat(&mut self, end: At, here: &[usize]) {
-        self.sittings.push(Sitting { end, here: here.to_vec() });
+    pub(super) fn sat(&mut self, end: SimTimeMs, here: &[usize]) {
+        self.sittings.push(OnlinePeriod { end, here: here.to_vec() });
     }
 
     /// Whether the message with this token arrived.
@@ -63,13 +63,13 @@ impl Letters {
     }
 
     /// Records that a restore erased a device's records of what it sent after `since`.
-    pub(super) fn forget(&mut self, machine: usize, since: At) {
+    pub(super) fn forget(&mut self, machine: usize, since: SimTimeMs) {
         let erased = self.all.iter().filter(|letter| letter.from == machine && letter.at > since);
         self.closed.extend(erased.map(|letter| letter.token.clone()));
     }
 
     /// Returns the messages that neither arrived nor failed visibly, including excused ones.
-    fn untold(&self) -> impl Iterator<Item = &Letter> {
+    fn untold(&self) -> impl Iterator<Item = &TrackedSimMessage> {
         self.all
             .iter()
             .filter(|letter| !self.has(&letter.token) && !self.closed.contains(&letter.token))
@@ -78,8 +78,8 @@ impl Letters {
     /// Returns the messages that should have arrived but did not. A message should arrive if both
     /// ends were online in two sittings before it expired, and the recipient was online after the
     /// sender's second sitting.
-    fn lost(&self) -> Vec<&Letter> {
-        let is_lost = |letter: &&Letter| {
+    fn lost(&self) -> Vec<&TrackedSimMessage> {
+        let is_lost = |letter: &&TrackedSimMessage| {
             if letter.excused || self.arrived.contains(&letter.token) {
                 return false;
             }
@@ -102,7 +102,7 @@ impl Letters {
     }
 }
 
-impl Life {
+impl LifecycleSim {
     /// Sends a message from this device's agent to the agent of a random other device.
     pub(super) fn write_to_somebody(&mut self, seat: usize) {
         let others: Vec<usize> = (0..self.seats.len())
@@ -138,7 +138,7 @@ impl Life {
                 let excused = self.relay_wrong
                     || self.disturbed.contains(&seat)
                     || self.disturbed.contains(&to);
-                self.letters.all.push(Letter { token, from: seat, to, at, id, excused });
+                self.letters.all.push(TrackedSimMessage { token, from: seat, to, at, id, excused });
                 true
             }
             Err(code) => {
@@ -239,7 +239,7 @@ impl Life {
         }
     }
 
-    fn stage_of(&self, letter: &Letter) -> Option<(String, String)> {
+    fn stage_of(&self, letter: &TrackedSimMessage) -> Option<(String, String)> {
         let rows = self.world.daemons().get(letter.from)?.rows()?;
         let sql = "SELECT stage, coalesce(code, '') FROM sent WHERE id = ?1";
         let read = |row: &messaging_store::Row<'_>| Ok((row.get(0)?, row.get(1)?));
@@ -253,9 +253,9 @@ mod tests {
 
     /// Builds a record of one message, sent from machine 0 to machine 1 at the start, and of
     /// sittings that are a day apart.
-    fn letters(sittings: &[&[usize]]) -> Letters {
-        let mut letters = Letters::default();
-        letters.all.push(Letter {
+    fn letters(sittings: &[&[usize]]) -> SimMessageTracker {
+        let mut letters = SimMessageTracker::default();
+        letters.all.push(TrackedSimMessage {
             token: "w1".to_owned(),
             from: 0,
             to: 1,

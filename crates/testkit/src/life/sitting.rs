@@ -1,11 +1,11 @@
 //! One sitting: devices start, agents send messages, connections break, and all devices stop again.
 
-use super::{DAY, HOUR, Life, MINUTE, Seat};
-use crate::world::{Crash, Party, RELAY_URL};
+use super::{DAY, HOUR, LifecycleSim, LifecycleSimDevice, MINUTE};
+use crate::world::{RELAY_URL, SimCrashPlan, SimProcessId};
 use messaging_daemon_engine::SocketTier;
 use serde_json::json;
 
-impl Life {
+impl LifecycleSim {
     /// Creates the team: one person with several devices.
     pub(super) fn found(&mut self) {
         self.world.watch.copies = true;
@@ -13,7 +13,7 @@ impl Life {
         for number in 0..machines {
             self.add_seat(&format!("box-{number}"));
         }
-        self.world.start(Party::Relay, 0);
+        self.world.start(SimProcessId::Relay, 0);
         self.pass(100);
         for seat in 0..self.seats.len() {
             let days = *self.dice.pick(&[2, 2, 3, 7, 30]).unwrap_or(&2);
@@ -45,9 +45,9 @@ impl Life {
     pub(super) fn add_seat(&mut self, label: &str) -> usize {
         let offset = i64::try_from(self.dice.below(8_000)).unwrap_or(0) - 4_000;
         let seat = self.world.add_machine(offset);
-        let quality = crate::network::Quality { delay: 20, worst: 500 };
+        let quality = crate::network::SimLinkLatency { delay: 20, worst: 500 };
         self.world.network_mut().set_quality(seat, quality);
-        self.seats.push(Seat {
+        self.seats.push(LifecycleSimDevice {
             label: label.to_owned(),
             client: None,
             agent: None,
@@ -99,7 +99,7 @@ impl Life {
 
     /// Starts a device's daemon and connects its clients.
     pub(super) fn wake(&mut self, seat: usize) {
-        self.world.start(Party::Daemon(seat), 0);
+        self.world.start(SimProcessId::Daemon(seat), 0);
         self.pass(50);
         self.connect(seat);
     }
@@ -193,8 +193,13 @@ impl Life {
             0..2 => self.world.cut(seat),
             2..4 => {
                 let some = usize::try_from(self.dice.below(4)).unwrap_or(0);
-                let crash = Crash { inputs: some, effects: some, silent: self.dice.chance(20) };
-                let party = if self.dice.chance(25) { Party::Relay } else { Party::Daemon(seat) };
+                let crash =
+                    SimCrashPlan { inputs: some, effects: some, silent: self.dice.chance(20) };
+                let party = if self.dice.chance(25) {
+                    SimProcessId::Relay
+                } else {
+                    SimProcessId::Daemon(seat)
+                };
                 if self.world.is_up(party) {
                     self.world.crash(party, crash);
                     self.world.start(party, 500);
@@ -212,11 +217,11 @@ impl Life {
     pub(super) fn close(&mut self) {
         let now = self.world.now();
         for seat in 0..self.seats.len() {
-            let party = Party::Daemon(seat);
+            let party = SimProcessId::Daemon(seat);
             if !self.world.is_up(party) {
                 continue;
             }
-            self.world.crash(party, Crash { inputs: 0, effects: 0, silent: false });
+            self.world.crash(party, SimCrashPlan { inputs: 0, effects: 0, silent: false });
         }
         // A daemon with pending work stops in its next turn.
         self.closing = true;
@@ -228,9 +233,11 @@ impl Life {
                 held.client = None;
                 held.agent = None;
             }
-            if self.world.is_up(Party::Daemon(seat)) {
-                self.world
-                    .crash(Party::Daemon(seat), Crash { inputs: 0, effects: 0, silent: false });
+            if self.world.is_up(SimProcessId::Daemon(seat)) {
+                self.world.crash(
+                    SimProcessId::Daemon(seat),
+                    SimCrashPlan { inputs: 0, effects: 0, silent: false },
+                );
             }
             if let (Some(copy), Some(held)) = (self.world.copy_home(seat), self.seats.get_mut(seat))
             {

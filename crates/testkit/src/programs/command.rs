@@ -4,7 +4,7 @@ use std::fmt;
 use std::io::Write as _;
 use std::process::{Command, Output, Stdio};
 
-use super::Problem;
+use super::TestRunError;
 
 /// A command's output and exit status.
 pub struct CommandOutput {
@@ -20,7 +20,7 @@ impl CommandOutput {
     /// Runs a command with `stdin` as its input.
     ///
     /// Errors: the command cannot be run, or its output is not UTF-8.
-    pub fn run(command: &mut Command, stdin: &[u8]) -> Result<Self, Problem> {
+    pub fn run(command: &mut Command, stdin: &[u8]) -> Result<Self, TestRunError> {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn()?;
         let mut input = child.stdin.take().ok_or("no pipe")?;
@@ -37,7 +37,7 @@ impl CommandOutput {
     /// Decodes the output of a finished command.
     ///
     /// Errors: the output is not UTF-8.
-    pub fn of(output: Output) -> Result<Self, Problem> {
+    pub fn of(output: Output) -> Result<Self, TestRunError> {
         Ok(Self {
             stdout: String::from_utf8(output.stdout)?,
             stderr: String::from_utf8(output.stderr)?,

@@ -3,23 +3,23 @@
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
-use super::{Ipc, Problem, Process, WAIT_TIMEOUT, until};
+use super::{BlockingAdminClient, TestChildProcess, TestRunError, WAIT_TIMEOUT, until};
 
 /// A daemon's process and its home.
 #[derive(Debug)]
-pub struct Daemon {
+pub struct DaemonProcess {
     executable: PathBuf,
     home: PathBuf,
-    process: Option<Process>,
+    process: Option<TestChildProcess>,
     ahead_ms: u64,
     variables: Vec<(&'static str, String)>,
 }
 
-impl Daemon {
+impl DaemonProcess {
     /// Starts the daemon of a home and waits for its hello.
     ///
     /// Errors: the daemon failed to start. The error includes its output.
-    pub fn start(executable: &Path, home: &Path) -> Result<Self, Problem> {
+    pub fn start(executable: &Path, home: &Path) -> Result<Self, TestRunError> {
         let executable = executable.to_owned();
         let home = home.to_owned();
         let ahead_ms = 0;
@@ -43,19 +43,19 @@ impl Daemon {
     /// Returns the daemon's process.
     ///
     /// Errors: the daemon was stopped or killed.
-    pub fn process(&mut self) -> Result<&mut Process, Problem> {
+    pub fn process(&mut self) -> Result<&mut TestChildProcess, TestRunError> {
         self.process.as_mut().ok_or_else(|| "the daemon does not run".into())
     }
 
     /// Connects to the daemon's admin socket.
     ///
     /// Errors: the daemon does not respond.
-    pub fn ipc(&self) -> Result<Ipc, Problem> {
-        Ipc::connect(&self.home)?.ok_or_else(|| "the daemon does not answer".into())
+    pub fn ipc(&self) -> Result<BlockingAdminClient, TestRunError> {
+        BlockingAdminClient::connect(&self.home)?.ok_or_else(|| "the daemon does not answer".into())
     }
 
-    /// Kills the daemon with SIGKILL. Errors: as [`Process::kill`].
-    pub fn kill(&mut self) -> Result<(), Problem> {
+    /// Kills the daemon with SIGKILL. Errors: as [`TestChildProcess::kill`].
+    pub fn kill(&mut self) -> Result<(), TestRunError> {
         self.process()?.kill()?;
         self.process = None;
         Ok(())
@@ -64,7 +64,7 @@ impl Daemon {
     /// Stops the daemon gracefully.
     ///
     /// Errors: the daemon does not exit, or exits with a failure.
-    pub fn stop(&mut self) -> Result<(), Problem> {
+    pub fn stop(&mut self) -> Result<(), TestRunError> {
         let process = self.process()?;
         let status = process.stop()?;
         let words = process.words().join("\n");
@@ -82,11 +82,11 @@ impl Daemon {
         self.ahead_ms = ms;
     }
 
-    /// Restarts the daemon after a stop or a kill. Errors: as [`Daemon::start`].
-    pub fn start_again(&mut self) -> Result<(), Problem> {
+    /// Restarts the daemon after a stop or a kill. Errors: as [`DaemonProcess::start`].
+    pub fn start_again(&mut self) -> Result<(), TestRunError> {
         self.process = None;
         let arguments = [OsStr::new("--home"), self.home.as_os_str()];
-        let mut process = Process::start_in(
+        let mut process = TestChildProcess::start_in(
             &self.executable,
             "messagingd",
             &arguments,
@@ -98,7 +98,7 @@ impl Daemon {
                 process.ended()?;
                 return Err(format!("the daemon ended: {}", process.words().join("\n")).into());
             }
-            Ipc::connect(&self.home)
+            BlockingAdminClient::connect(&self.home)
         })?;
         self.process = Some(process);
         Ok(())

@@ -7,35 +7,39 @@ use std::path::Path;
 use messaging_dev_issuer::{DevIssuer, DevIssuerSettings};
 use tokio::runtime::Runtime;
 
-use super::{Problem, Process, Relay};
+use super::{RelayProcess, TestChildProcess, TestRunError};
 
 /// The resource named in the account service's tokens.
 const RESOURCE: &str = "https://messaging.example";
 
 /// A directory on a free local port. Its state survives when its relay is killed.
 #[derive(Debug)]
-pub struct Directory {
+pub struct DirectoryProcess {
     /// The relay.
-    pub relay: Relay,
+    pub relay: RelayProcess,
     /// The account service, which signs in any account without authentication.
     pub issuer: DevIssuer,
     // The service runs on this runtime, so it must be dropped last.
     _runtime: Runtime,
 }
 
-impl Directory {
+impl DirectoryProcess {
     /// Creates the directory's keys in `folder`, starts it there and waits until it listens. The
     /// sign-in polling interval is one second.
     ///
     /// Errors: the directory failed to start. The error includes its output.
-    pub fn start(executable: &Path, folder: &Path) -> Result<Self, Problem> {
+    pub fn start(executable: &Path, folder: &Path) -> Result<Self, TestRunError> {
         Self::start_with(executable, folder, &[])
     }
 
     /// Starts a directory with additional relay flags.
     ///
     /// Errors: as [`start`](Self::start).
-    pub fn start_with(executable: &Path, folder: &Path, more: &[&str]) -> Result<Self, Problem> {
+    pub fn start_with(
+        executable: &Path,
+        folder: &Path,
+        more: &[&str],
+    ) -> Result<Self, TestRunError> {
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let issuer = runtime.block_on(DevIssuer::start_on(0, |url| DevIssuerSettings {
@@ -43,8 +47,10 @@ impl Directory {
             ..DevIssuerSettings::new(url, RESOURCE)
         }))?;
         let keys = [folder.join("epoch.jwk"), folder.join("service.jwk")];
-        let made =
-            Process::command(executable, "messaging-relay").arg("keygen").args(&keys).output()?;
+        let made = TestChildProcess::command(executable, "messaging-relay")
+            .arg("keygen")
+            .args(&keys)
+            .output()?;
         if !made.status.success() {
             return Err(format!("keygen: {}", String::from_utf8_lossy(&made.stderr)).into());
         }
@@ -52,7 +58,7 @@ impl Directory {
         let flags = ["--directory", "on", "--issuer", issuer.url(), "--resource", RESOURCE];
         let keys = ["--epoch-key", &epoch_key, "--service-key", &service_key];
         let flags = [&flags[..], &keys, &["--org-domains", "example.org"], more].concat();
-        let relay = Relay::start(executable, &folder.join("relay.db"), &flags)?;
+        let relay = RelayProcess::start(executable, &folder.join("relay.db"), &flags)?;
         issuer.read_client_keys_at(&format!("http://{}/.well-known/jwks.json", relay.host()));
         Ok(Self { relay, issuer, _runtime: runtime })
     }

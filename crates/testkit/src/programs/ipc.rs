@@ -10,11 +10,11 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::{Problem, WAIT_TIMEOUT};
+use super::{TestRunError, WAIT_TIMEOUT};
 
 /// One connection.
 #[derive(Debug)]
-pub struct Ipc {
+pub struct BlockingAdminClient {
     socket: UnixStream,
     /// Received bytes that do not yet form a complete line.
     read: Vec<u8>,
@@ -24,18 +24,18 @@ pub struct Ipc {
 
 /// The daemon's error response to a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refused {
+pub struct AdminCallError {
     /// The code of §13.
     pub code: String,
     /// The failing parameter, when one is named.
     pub field: Option<String>,
 }
 
-impl Ipc {
+impl BlockingAdminClient {
     /// Connects to a home's daemon and reads its hello. Returns `None` if no daemon responds.
     ///
     /// Errors: the first line is not a hello.
-    pub fn connect(home: &Path) -> Result<Option<Self>, Problem> {
+    pub fn connect(home: &Path) -> Result<Option<Self>, TestRunError> {
         let Ok(socket) = UnixStream::connect(home.join("run/admin.sock")) else { return Ok(None) };
         let mut ipc = Self { socket, read: Vec::new(), calls: 0, events: VecDeque::new() };
         match ipc.line(WAIT_TIMEOUT) {
@@ -53,7 +53,7 @@ impl Ipc {
         &mut self,
         method: &str,
         params: &Value,
-    ) -> Result<Result<Value, Refused>, Problem> {
+    ) -> Result<Result<Value, AdminCallError>, TestRunError> {
         let id = self.ask(method, params)?;
         let end = Instant::now() + WAIT_TIMEOUT;
         while let Some(line) = self.line(end.saturating_duration_since(Instant::now()))? {
@@ -61,7 +61,7 @@ impl Ipc {
             if line["id"] == id || (line["id"].is_null() && line.get("error").is_some()) {
                 return Ok(match line.get("result") {
                     Some(result) => Ok(result.clone()),
-                    None => Err(Refused::read(&line)),
+                    None => Err(AdminCallError::read(&line)),
                 });
             }
             self.keep(line);
@@ -72,7 +72,7 @@ impl Ipc {
     /// Sends a request without waiting for its answer.
     ///
     /// Errors: the connection ended.
-    pub fn ask(&mut self, method: &str, params: &Value) -> Result<u64, Problem> {
+    pub fn ask(&mut self, method: &str, params: &Value) -> Result<u64, TestRunError> {
         self.calls += 1;
         let request =
             json!({"jsonrpc": "2.0", "id": self.calls, "method": method, "params": params});
@@ -83,7 +83,7 @@ impl Ipc {
     /// Waits up to `patience` for the next event.
     ///
     /// Errors: the connection ended.
-    pub fn event(&mut self, patience: Duration) -> Result<Option<Value>, Problem> {
+    pub fn event(&mut self, patience: Duration) -> Result<Option<Value>, TestRunError> {
         let end = Instant::now() + patience;
         while self.events.is_empty() {
             match self.line(end.saturating_duration_since(Instant::now()))? {
@@ -101,7 +101,7 @@ impl Ipc {
     }
 
     /// Reads the next line. Returns `None` on timeout.
-    fn line(&mut self, patience: Duration) -> Result<Option<Value>, Problem> {
+    fn line(&mut self, patience: Duration) -> Result<Option<Value>, TestRunError> {
         let end = Instant::now() + patience;
         let mut chunk = [0; 65_536];
         loop {
@@ -128,7 +128,7 @@ impl Ipc {
     }
 }
 
-impl Refused {
+impl AdminCallError {
     fn read(line: &Value) -> Self {
         let data = &line["error"]["data"];
         let word = |name: &str| data[name].as_str().map(ToOwned::to_owned);
@@ -136,7 +136,7 @@ impl Refused {
     }
 }
 
-impl fmt::Display for Refused {
+impl fmt::Display for AdminCallError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.field {
             Some(field) => write!(f, "{}: {field}", self.code),
@@ -145,4 +145,4 @@ impl fmt::Display for Refused {
     }
 }
 
-impl std::error::Error for Refused {}
+impl std::error::Error for AdminCallError {}

@@ -13,20 +13,20 @@ use std::thread;
 
 use serde_json::{Value, json};
 
-use super::Problem;
+use super::TestRunError;
 
 /// A service that runs in this process. Its threads end with the process.
 #[derive(Debug)]
-pub struct OpenCode {
+pub struct MockOpenCodeService {
     state: PathBuf,
     port: u16,
-    inner: Arc<Mutex<Inner>>,
+    inner: Arc<Mutex<MockOpenCodeState>>,
 }
 
 #[derive(Debug, Default)]
-struct Inner {
+struct MockOpenCodeState {
     asked: Vec<WakeCall>,
-    next: VecDeque<Answer>,
+    next: VecDeque<MockOpenCodeResponse>,
 }
 
 /// A received request, verbatim.
@@ -42,7 +42,7 @@ pub struct WakeCall {
 
 /// How the service responds to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum MockOpenCodeResponse {
     /// Responds with this status and a body that never ends.
     Status(u16),
     /// Redirects to the root of another service.
@@ -51,14 +51,14 @@ pub enum Answer {
     HangsUp,
 }
 
-impl OpenCode {
+impl MockOpenCodeService {
     /// Starts a service and registers it under `state` with this process's PID.
     ///
     /// Errors: an I/O error.
-    pub fn start(state: &Path, password: Option<&str>) -> Result<Self, Problem> {
+    pub fn start(state: &Path, password: Option<&str>) -> Result<Self, TestRunError> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let port = listener.local_addr()?.port();
-        let inner = Arc::new(Mutex::new(Inner::default()));
+        let inner = Arc::new(Mutex::new(MockOpenCodeState::default()));
         let shared = Arc::clone(&inner);
         thread::spawn(move || {
             for client in listener.incoming().flatten() {
@@ -79,7 +79,7 @@ impl OpenCode {
     /// Writes a registration.
     ///
     /// Errors: an I/O error.
-    pub fn register(&self, registration: &Value) -> Result<(), Problem> {
+    pub fn register(&self, registration: &Value) -> Result<(), TestRunError> {
         let folder = self.state.join("opencode");
         fs::create_dir_all(&folder)?;
         let file = folder.join("service.json");
@@ -102,7 +102,7 @@ impl OpenCode {
     }
 
     /// Queues responses for the next requests. Later requests get 204.
-    pub fn answer(&self, answers: impl IntoIterator<Item = Answer>) {
+    pub fn answer(&self, answers: impl IntoIterator<Item = MockOpenCodeResponse>) {
         lock(&self.inner).next.extend(answers);
     }
 
@@ -113,11 +113,11 @@ impl OpenCode {
     }
 }
 
-fn lock(inner: &Mutex<Inner>) -> MutexGuard<'_, Inner> {
+fn lock(inner: &Mutex<MockOpenCodeState>) -> MutexGuard<'_, MockOpenCodeState> {
     inner.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn serve(mut client: TcpStream, inner: &Mutex<Inner>) -> Option<()> {
+fn serve(mut client: TcpStream, inner: &Mutex<MockOpenCodeState>) -> Option<()> {
     let call = read(&mut client)?;
     let answer = {
         let mut inner = lock(inner);
@@ -126,18 +126,18 @@ fn serve(mut client: TcpStream, inner: &Mutex<Inner>) -> Option<()> {
     };
     let head = match answer {
         None => "HTTP/1.1 204 Content\r\n\r\n".to_owned(),
-        Some(Answer::Status(status)) => {
+        Some(MockOpenCodeResponse::Status(status)) => {
             format!("HTTP/1.1 {status} Status\r\ncontent-length: 9000000000\r\n\r\n")
         }
-        Some(Answer::Redirect(port)) => {
+        Some(MockOpenCodeResponse::Redirect(port)) => {
             format!(
                 "HTTP/1.1 307 There\r\nlocation: http://127.0.0.1:{port}/\r\ncontent-length: 0\r\n\r\n"
             )
         }
-        Some(Answer::HangsUp) => "HTTP/1.1 200 OK\r\ncontent-".to_owned(),
+        Some(MockOpenCodeResponse::HangsUp) => "HTTP/1.1 200 OK\r\ncontent-".to_owned(),
     };
     client.write_all(head.as_bytes()).ok()?;
-    if let Some(Answer::Status(_)) = answer {
+    if let Some(MockOpenCodeResponse::Status(_)) = answer {
         while client.write_all(&[b'x'; 4_096]).is_ok() {}
     }
     Some(())

@@ -11,17 +11,17 @@ use std::thread::JoinHandle;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use super::{Problem, WAIT_TIMEOUT, until};
+use super::{TestRunError, WAIT_TIMEOUT, until};
 
 /// A running program. It is killed on drop.
 #[derive(Debug)]
-pub struct Process {
+pub struct TestChildProcess {
     child: Child,
     words: Arc<Mutex<Vec<String>>>,
     listener: Option<JoinHandle<()>>,
 }
 
-impl Process {
+impl TestChildProcess {
     /// Builds a command that runs the multi-call executable as `program` (such as `messagingd`),
     /// without inheriting this process's settings.
     pub fn command(executable: &Path, program: &str) -> Command {
@@ -40,7 +40,11 @@ impl Process {
     /// leaves no processes behind.
     ///
     /// Errors: an OS error.
-    pub fn start(executable: &Path, program: &str, arguments: &[&OsStr]) -> Result<Self, Problem> {
+    pub fn start(
+        executable: &Path,
+        program: &str,
+        arguments: &[&OsStr],
+    ) -> Result<Self, TestRunError> {
         Self::start_ahead(executable, program, arguments, 0)
     }
 
@@ -53,7 +57,7 @@ impl Process {
         program: &str,
         arguments: &[&OsStr],
         ahead_ms: u64,
-    ) -> Result<Self, Problem> {
+    ) -> Result<Self, TestRunError> {
         Self::start_in(executable, program, arguments, ahead_ms, &[])
     }
 
@@ -66,7 +70,7 @@ impl Process {
         arguments: &[&OsStr],
         ahead_ms: u64,
         variables: &[(&'static str, String)],
-    ) -> Result<Self, Problem> {
+    ) -> Result<Self, TestRunError> {
         let mut child = Self::command(executable, program)
             .args(arguments)
             .envs(variables.iter().map(|(name, value)| (name, value)))
@@ -87,7 +91,7 @@ impl Process {
         mut self,
         event: &str,
         wished: u16,
-    ) -> Result<Option<(Self, u16)>, Problem> {
+    ) -> Result<Option<(Self, u16)>, TestRunError> {
         let port_in = |line: &String| {
             let line =
                 serde_json::from_str::<Value>(line).ok().filter(|line| line["event"] == event)?;
@@ -117,7 +121,7 @@ impl Process {
     /// Whether the process is still running.
     ///
     /// Errors: an OS error.
-    pub fn is_running(&mut self) -> Result<bool, Problem> {
+    pub fn is_running(&mut self) -> Result<bool, TestRunError> {
         Ok(self.child.try_wait()?.is_none())
     }
 
@@ -130,7 +134,7 @@ impl Process {
     /// Kills the process as `kill -9` does, and reaps it.
     ///
     /// Errors: the process had already exited (the error includes its output), or an OS error.
-    pub fn kill(&mut self) -> Result<(), Problem> {
+    pub fn kill(&mut self) -> Result<(), TestRunError> {
         if let Some(status) = self.child.try_wait()? {
             return Err(
                 format!("it had ended by itself, {status}: {}", self.words().join("\n")).into()
@@ -144,7 +148,7 @@ impl Process {
     /// Sends a signal.
     ///
     /// Errors: an OS error.
-    pub fn signal(&self, signal: Signal) -> Result<(), Problem> {
+    pub fn signal(&self, signal: Signal) -> Result<(), TestRunError> {
         let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw).ok_or("no pid")?;
         // An unreaped process keeps its PID even after it exits.
         Ok(kill_process(pid, signal)?)
@@ -153,7 +157,7 @@ impl Process {
     /// Sends SIGTERM and waits for the process to exit.
     ///
     /// Errors: the process does not exit, or an OS error.
-    pub fn stop(&mut self) -> Result<ExitStatus, Problem> {
+    pub fn stop(&mut self) -> Result<ExitStatus, TestRunError> {
         self.signal(Signal::TERM)?;
         self.ended()
     }
@@ -161,7 +165,7 @@ impl Process {
     /// Waits for the process to exit and for its remaining output.
     ///
     /// Errors: the process does not exit, or an OS error.
-    pub fn ended(&mut self) -> Result<ExitStatus, Problem> {
+    pub fn ended(&mut self) -> Result<ExitStatus, TestRunError> {
         let child = &mut self.child;
         let status = until("the program's end", WAIT_TIMEOUT, || Ok(child.try_wait()?))?;
         if let Some(listener) = self.listener.take() {
@@ -171,7 +175,7 @@ impl Process {
     }
 }
 
-impl Drop for Process {
+impl Drop for TestChildProcess {
     fn drop(&mut self) {
         // Make sure that the process does not outlive this value. Killing fails harmlessly if it
         // has exited.

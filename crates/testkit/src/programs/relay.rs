@@ -5,28 +5,28 @@ use std::path::{Path, PathBuf};
 
 use rustix::process::Signal;
 
-use super::{Problem, Process, WAIT_TIMEOUT, until};
+use super::{TestChildProcess, TestRunError, WAIT_TIMEOUT, until};
 
 /// The flag that sets who may create a team.
 const GENESIS_ALLOW: &str = "--genesis-allow";
 
 /// A relay's process, database and port.
 #[derive(Debug)]
-pub struct Relay {
+pub struct RelayProcess {
     executable: PathBuf,
     db: PathBuf,
     flags: Vec<String>,
     port: u16,
-    process: Option<Process>,
+    process: Option<TestChildProcess>,
     ahead_ms: u64,
 }
 
-impl Relay {
+impl RelayProcess {
     /// Starts a relay on the store `db` and waits until it listens. Anyone may create a team unless
     /// `flags` restrict it.
     ///
     /// Errors: the relay failed to start. The error includes its output.
-    pub fn start(executable: &Path, db: &Path, flags: &[&str]) -> Result<Self, Problem> {
+    pub fn start(executable: &Path, db: &Path, flags: &[&str]) -> Result<Self, TestRunError> {
         let mut relay = Self {
             executable: executable.to_owned(),
             db: db.to_owned(),
@@ -66,12 +66,12 @@ impl Relay {
     /// Returns the relay's process.
     ///
     /// Errors: the relay was stopped or killed.
-    pub fn process(&mut self) -> Result<&mut Process, Problem> {
+    pub fn process(&mut self) -> Result<&mut TestChildProcess, TestRunError> {
         self.process.as_mut().ok_or_else(|| "the relay does not run".into())
     }
 
-    /// Kills the relay with SIGKILL. Errors: as [`Process::kill`].
-    pub fn kill(&mut self) -> Result<(), Problem> {
+    /// Kills the relay with SIGKILL. Errors: as [`TestChildProcess::kill`].
+    pub fn kill(&mut self) -> Result<(), TestRunError> {
         self.process()?.kill()?;
         self.process = None;
         Ok(())
@@ -80,21 +80,21 @@ impl Relay {
     /// Stops the relay gracefully.
     ///
     /// Errors: the relay does not exit, or exits with a failure.
-    pub fn stop(&mut self) -> Result<(), Problem> {
+    pub fn stop(&mut self) -> Result<(), TestRunError> {
         let status = self.process()?.stop()?;
         self.process = None;
         if status.success() { Ok(()) } else { Err(format!("the relay's stop: {status}").into()) }
     }
 
     /// Sends a signal to the relay. Errors: an OS error.
-    pub fn signal(&mut self, signal: Signal) -> Result<(), Problem> {
+    pub fn signal(&mut self, signal: Signal) -> Result<(), TestRunError> {
         self.process()?.signal(signal)
     }
 
     /// Restarts the relay on the same store and port, after a stop or a kill.
     ///
     /// Errors: the relay failed to start. The error includes its output.
-    pub fn start_again(&mut self) -> Result<(), Problem> {
+    pub fn start_again(&mut self) -> Result<(), TestRunError> {
         self.process = None;
         // Another connection may briefly occupy the port.
         let (process, port) = until("a relay that listens", WAIT_TIMEOUT, || self.try_start())?;
@@ -104,7 +104,7 @@ impl Relay {
     }
 
     /// Makes one attempt to start. Returns `None` if the port is in use.
-    fn try_start(&self) -> Result<Option<(Process, u16)>, Problem> {
+    fn try_start(&self) -> Result<Option<(TestChildProcess, u16)>, TestRunError> {
         let listen = format!("127.0.0.1:{}", self.port);
         let mut arguments: Vec<&OsStr> = ["--listen", &listen, "--db"].map(OsStr::new).to_vec();
         arguments.push(self.db.as_os_str());
@@ -112,8 +112,12 @@ impl Relay {
             arguments.extend([GENESIS_ALLOW, "any"].map(OsStr::new));
         }
         arguments.extend(self.flags.iter().map(OsStr::new));
-        let process =
-            Process::start_ahead(&self.executable, "messaging-relay", &arguments, self.ahead_ms)?;
+        let process = TestChildProcess::start_ahead(
+            &self.executable,
+            "messaging-relay",
+            &arguments,
+            self.ahead_ms,
+        )?;
         process.listening("relay.listening", self.port)
     }
 }

@@ -13,25 +13,25 @@ use messaging_tau::{
 };
 use serde_json::{Value, json};
 
-use super::{Problem, Process, WAIT_TIMEOUT, until};
+use super::{TestChildProcess, TestRunError, WAIT_TIMEOUT, until};
 
 /// A spine process on a free port. It restarts on the same port.
 #[derive(Debug)]
-pub struct Spine {
+pub struct TauSpineProcess {
     executable: PathBuf,
     db: PathBuf,
     variables: Vec<(&'static str, String)>,
     port: u16,
-    process: Option<Process>,
+    process: Option<TestChildProcess>,
 }
 
 /// A blocking HTTP/1.1 connection.
 #[derive(Debug)]
-pub struct Http(BufReader<TcpStream>, String);
+pub struct BlockingHttpClient(BufReader<TcpStream>, String);
 
 /// A response.
 #[derive(Debug)]
-pub struct Response {
+pub struct TestHttpResponse {
     /// The status code.
     pub status: u16,
     /// Its header lines, in lower case.
@@ -50,7 +50,7 @@ pub struct TauPeer {
     pub identity: TauIdentity,
 }
 
-impl Spine {
+impl TauSpineProcess {
     /// The bearer token with which the hub authenticates to the spine.
     pub const TOKEN: &str = "the-token-of-the-tests-hub";
 
@@ -60,7 +60,7 @@ impl Spine {
         executable: &Path,
         db: &Path,
         variables: &[(&'static str, &str)],
-    ) -> Result<Self, Problem> {
+    ) -> Result<Self, TestRunError> {
         let usual = [("HUB_TOKEN", Self::TOKEN), ("ALLOW_INSECURE_PEERS", "1")];
         let variables = usual
             .iter()
@@ -79,14 +79,20 @@ impl Spine {
     }
 
     /// Kills it if it runs, and starts it on the same database and port. Errors: as [`start`](Self::start).
-    pub fn start_again(&mut self) -> Result<(), Problem> {
+    pub fn start_again(&mut self) -> Result<(), TestRunError> {
         self.kill();
         let listen = self.address();
         let mut arguments = ["tau", "spine", "--listen", &listen, "--db"].map(OsStr::new).to_vec();
         arguments.push(self.db.as_os_str());
         let (process, port) = until("a spine that listens", WAIT_TIMEOUT, || {
-            Process::start_in(&self.executable, "messaging", &arguments, 0, &self.variables)?
-                .listening("spine.listening", self.port)
+            TestChildProcess::start_in(
+                &self.executable,
+                "messaging",
+                &arguments,
+                0,
+                &self.variables,
+            )?
+            .listening("spine.listening", self.port)
         })?;
         self.process = Some(process);
         self.port = port;
@@ -99,7 +105,7 @@ impl Spine {
     }
 
     /// Returns its process. Errors: it was killed.
-    pub fn process(&mut self) -> Result<&mut Process, Problem> {
+    pub fn process(&mut self) -> Result<&mut TestChildProcess, TestRunError> {
         self.process.as_mut().ok_or_else(|| "the spine does not run".into())
     }
 
@@ -110,14 +116,14 @@ impl Spine {
     }
 
     /// Connects to the spine. Errors: an I/O error.
-    pub fn connect(&self) -> Result<Http, Problem> {
-        Http::connect(&self.address())
+    pub fn connect(&self) -> Result<BlockingHttpClient, TestRunError> {
+        BlockingHttpClient::connect(&self.address())
     }
 }
 
-impl Http {
+impl BlockingHttpClient {
     /// Connects to `host:port`. Errors: an I/O error.
-    pub fn connect(address: &str) -> Result<Self, Problem> {
+    pub fn connect(address: &str) -> Result<Self, TestRunError> {
         let stream = TcpStream::connect(address)?;
         stream.set_read_timeout(Some(WAIT_TIMEOUT))?;
         stream.set_nodelay(true)?;
@@ -126,17 +132,22 @@ impl Http {
 
     /// Sends a request such as `GET /hub/health` with the hub's token. Errors: the connection
     /// failed.
-    pub fn hub(&mut self, line: &str, body: &str) -> Result<Response, Problem> {
-        self.ask(line, &format!("Authorization: Bearer {}\r\n", Spine::TOKEN), body)
+    pub fn hub(&mut self, line: &str, body: &str) -> Result<TestHttpResponse, TestRunError> {
+        self.ask(line, &format!("Authorization: Bearer {}\r\n", TauSpineProcess::TOKEN), body)
     }
 
     /// Posts an envelope. Errors: the connection failed.
-    pub fn post(&mut self, envelope: &Value) -> Result<Response, Problem> {
+    pub fn post(&mut self, envelope: &Value) -> Result<TestHttpResponse, TestRunError> {
         self.ask("POST /net/inbox", "Content-Type: application/json\r\n", &envelope.to_string())
     }
 
     /// Sends a request with additional header lines. Errors: the connection failed.
-    pub fn ask(&mut self, line: &str, headers: &str, body: &str) -> Result<Response, Problem> {
+    pub fn ask(
+        &mut self,
+        line: &str,
+        headers: &str,
+        body: &str,
+    ) -> Result<TestHttpResponse, TestRunError> {
         let request = format!(
             "{line} HTTP/1.1\r\nHost: {}\r\n{headers}Content-Length: {}\r\n\r\n{body}",
             self.1,
@@ -154,7 +165,7 @@ impl Http {
         let mut bytes = Vec::new();
         self.0.by_ref().take(length.unwrap_or(0)).read_to_end(&mut bytes)?;
         let text = String::from_utf8_lossy(&bytes).into_owned();
-        Ok(Response {
+        Ok(TestHttpResponse {
             status,
             headers,
             body: serde_json::from_str(&text).unwrap_or(Value::String(text)),
@@ -174,7 +185,7 @@ fn head(stream: &mut BufReader<TcpStream>) -> Vec<String> {
 
 impl TauPeer {
     /// Starts a peer that serves its card correctly. Errors: an I/O error.
-    pub fn start() -> Result<Self, Problem> {
+    pub fn start() -> Result<Self, TestRunError> {
         Self::serving(|card, stream| {
             write!(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{card}")
         })
@@ -184,7 +195,7 @@ impl TauPeer {
     /// Errors: an I/O error.
     pub fn serving(
         respond: fn(Value, &mut TcpStream) -> std::io::Result<()>,
-    ) -> Result<Self, Problem> {
+    ) -> Result<Self, TestRunError> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let identity = TauIdentity::generate(&mut SystemRandom);
         let host = listener.local_addr()?.to_string();
@@ -212,7 +223,7 @@ impl TauPeer {
         (to, box_key): (&str, &TauPublicKey),
         content: &TauPlaintext,
         change: impl FnOnce(&mut TauEnvelopeHeader),
-    ) -> Result<Value, Problem> {
+    ) -> Result<Value, TestRunError> {
         let id = Id::random(&mut SystemRandom);
         let kind = content.kind();
         let from = self.address.clone();

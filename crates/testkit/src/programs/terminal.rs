@@ -11,21 +11,21 @@ use rustix::process::{Pid, Signal, kill_process};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{LocalModes, Winsize, tcgetattr, tcsetwinsize};
 
-use super::{Problem, WAIT_TIMEOUT};
+use super::{TestRunError, WAIT_TIMEOUT};
 
 /// A program and its terminal. The program is killed on drop.
-pub struct Terminal {
+pub struct PtyProcess {
     child: Child,
     keys: File,
     output: Receiver<Vec<u8>>,
     parser: vt100::Parser,
 }
 
-impl Terminal {
+impl PtyProcess {
     /// Opens a pseudo-terminal, and returns the user's side and the program's side.
     ///
     /// Errors: no pseudo-terminal is available.
-    pub fn pair(columns: u16, rows: u16) -> Result<(File, File), Problem> {
+    pub fn pair(columns: u16, rows: u16) -> Result<(File, File), TestRunError> {
         let keys = File::from(openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY)?);
         fcntl_setfd(&keys, FdFlags::CLOEXEC)?;
         grantpt(&keys)?;
@@ -50,7 +50,7 @@ impl Terminal {
     /// Starts a command in a terminal of this size.
     ///
     /// Errors: the system has no pseudo-terminal, or cannot start the command.
-    pub fn start(mut command: Command, columns: u16, rows: u16) -> Result<Self, Problem> {
+    pub fn start(mut command: Command, columns: u16, rows: u16) -> Result<Self, TestRunError> {
         let (keys, side) = Self::pair(columns, rows)?;
         let side = || side.try_clone();
         let child =
@@ -82,14 +82,18 @@ impl Terminal {
     /// Types keys.
     ///
     /// Errors: the terminal is gone.
-    pub fn press(&mut self, keys: &str) -> Result<(), Problem> {
+    pub fn press(&mut self, keys: &str) -> Result<(), TestRunError> {
         Ok(self.keys.write_all(keys.as_bytes())?)
     }
 
     /// Waits until the screen's text passes a check, and returns the text.
     ///
     /// Errors: the program ended or took too long. The error shows the screen.
-    pub fn until(&mut self, what: &str, check: impl Fn(&str) -> bool) -> Result<String, Problem> {
+    pub fn until(
+        &mut self,
+        what: &str,
+        check: impl Fn(&str) -> bool,
+    ) -> Result<String, TestRunError> {
         let end = Instant::now() + WAIT_TIMEOUT;
         loop {
             let rows: Vec<String> = self.parser.screen().rows(0, u16::MAX).collect();
@@ -107,14 +111,14 @@ impl Terminal {
     }
 
     /// Waits until the screen shows a text. Errors: as [`until`](Self::until).
-    pub fn shows(&mut self, text: &str) -> Result<String, Problem> {
+    pub fn shows(&mut self, text: &str) -> Result<String, TestRunError> {
         self.until(text, |screen| screen.contains(text))
     }
 
     /// Resizes the terminal and notifies the program.
     ///
     /// Errors: the terminal or the program is gone.
-    pub fn resize(&mut self, columns: u16, rows: u16) -> Result<(), Problem> {
+    pub fn resize(&mut self, columns: u16, rows: u16) -> Result<(), TestRunError> {
         tcsetwinsize(
             &self.keys,
             Winsize { ws_row: rows, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 },
@@ -126,14 +130,14 @@ impl Terminal {
     /// Sends the program a signal.
     ///
     /// Errors: the program is gone.
-    pub fn signal(&self, signal: Signal) -> Result<(), Problem> {
+    pub fn signal(&self, signal: Signal) -> Result<(), TestRunError> {
         Ok(kill_process(Pid::from_child(&self.child), signal)?)
     }
 
     /// Waits for the program to exit and for its remaining output.
     ///
     /// Errors: the program does not exit.
-    pub fn ended(&mut self) -> Result<ExitStatus, Problem> {
+    pub fn ended(&mut self) -> Result<ExitStatus, TestRunError> {
         while let Ok(bytes) = self.output.recv_timeout(WAIT_TIMEOUT) {
             self.parser.process(&bytes);
         }
@@ -153,7 +157,7 @@ impl Terminal {
     }
 }
 
-impl Drop for Terminal {
+impl Drop for PtyProcess {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();

@@ -1,11 +1,11 @@
 //! Takes one device offline mid-run, for a day or for longer than the envelope lifetime.
 
-use super::{Reminder, Scenario};
-use crate::world::{Crash, Party};
+use super::{ScheduledSimStep, SimScenario};
+use crate::world::{SimCrashPlan, SimProcessId};
 
 /// The state of the run's one absence.
 #[derive(Debug, Default)]
-pub(super) enum Absence {
+pub(super) enum OfflinePeriodState {
     /// The absence has not started.
     #[default]
     Before,
@@ -15,39 +15,42 @@ pub(super) enum Absence {
     After,
 }
 
-impl Absence {
+impl OfflinePeriodState {
     pub(super) fn lasts(&self) -> bool {
         matches!(self, Self::Now(_))
     }
 
-    pub(super) fn is_of(&self, party: Party) -> bool {
-        matches!(self, Self::Now(machine) if party == Party::Daemon(*machine))
+    pub(super) fn is_of(&self, party: SimProcessId) -> bool {
+        matches!(self, Self::Now(machine) if party == SimProcessId::Daemon(*machine))
     }
 }
 
-impl Scenario {
+impl SimScenario {
     /// Starts the absence halfway through a run that has one.
     pub(super) fn perhaps_leave(&mut self) {
         let is_time = self.acts_left <= self.profile.actions / 2;
-        if self.profile.away == 0 || !is_time || !matches!(self.absence, Absence::Before) {
+        if self.profile.away == 0 || !is_time || !matches!(self.absence, OfflinePeriodState::Before)
+        {
             return;
         }
         let Some(machine) = self.dice.index(self.seats.len()) else { return };
-        self.absence = Absence::Now(machine);
+        self.absence = OfflinePeriodState::Now(machine);
         if self.dice.chance(50) {
             self.world.set_cut_off(machine, true);
         } else {
-            let crash = Crash { inputs: 0, effects: 0, silent: false };
-            self.world.crash(Party::Daemon(machine), crash);
+            let crash = SimCrashPlan { inputs: 0, effects: 0, silent: false };
+            self.world.crash(SimProcessId::Daemon(machine), crash);
         }
-        self.remind(self.profile.away, Reminder::Return);
+        self.remind(self.profile.away, ScheduledSimStep::Return);
     }
 
     /// Brings the absent device back online.
     pub(super) fn return_absent(&mut self) {
-        if let Absence::Now(machine) = std::mem::replace(&mut self.absence, Absence::After) {
+        if let OfflinePeriodState::Now(machine) =
+            std::mem::replace(&mut self.absence, OfflinePeriodState::After)
+        {
             self.world.set_cut_off(machine, false);
-            self.world.start(Party::Daemon(machine), 50);
+            self.world.start(SimProcessId::Daemon(machine), 50);
         }
     }
 }

@@ -1,16 +1,16 @@
 //! Simulated agents: they register, send, receive, read, reply, disconnect and reconnect.
 
-use super::ledger::About;
-use super::teams::Standing;
-use super::{Asked, Reminder, Scenario};
-use crate::world::{ClientId, Party};
+use super::ledger::SimMessageKind;
+use super::teams::SimMembership;
+use super::{ScheduledSimStep, SimRequestPurpose, SimScenario};
+use crate::world::{SimClientId, SimProcessId};
 use messaging_core::limits::PLAINTEXT_BYTES;
 use messaging_daemon_engine::SocketTier;
 use serde_json::{Value, json};
 
 /// One agent's client.
 #[derive(Debug)]
-pub(super) struct Agent {
+pub(super) struct ScenarioAgent {
     /// The device that the agent runs on.
     pub(super) seat: usize,
     /// The name that its daemon gave it.
@@ -18,7 +18,7 @@ pub(super) struct Agent {
     key: String,
     wanted: &'static str,
     pull: bool,
-    client: Option<ClientId>,
+    client: Option<SimClientId>,
     registered: bool,
     /// Whether the agent has left permanently.
     over: bool,
@@ -26,19 +26,19 @@ pub(super) struct Agent {
     again: Vec<usize>,
 }
 
-impl Agent {
+impl ScenarioAgent {
     /// Whether the agent needs to connect.
     pub(super) fn wants_in(&self) -> bool {
         !self.over && self.client.is_none()
     }
 
     /// Returns the agent's connection and session key, if it is registered.
-    pub(super) fn line(&self) -> Option<(ClientId, String)> {
+    pub(super) fn line(&self) -> Option<(SimClientId, String)> {
         if self.registered { self.client.map(|client| (client, self.key.clone())) } else { None }
     }
 }
 
-impl Scenario {
+impl SimScenario {
     pub(super) fn act_as_agent(&mut self) {
         if self.agents.len() < self.seats.len() || (self.dice.chance(5) && self.agents.len() < 12) {
             return self.new_agent();
@@ -50,7 +50,7 @@ impl Scenario {
                         && self
                             .seats
                             .get(held.seat)
-                            .is_some_and(|seat| seat.standing != Standing::Outside)
+                            .is_some_and(|seat| seat.standing != SimMembership::Outside)
                 })
             })
             .collect();
@@ -75,7 +75,7 @@ impl Scenario {
         const NAMES: [&str; 3] = ["api", "web", "ops"];
         let seat = self.agents.len() % self.seats.len();
         let number = self.agents.len();
-        self.agents.push(Agent {
+        self.agents.push(ScenarioAgent {
             seat,
             name: None,
             key: format!("key-of-agent-{number:04}-{:016x}", self.dice.roll()),
@@ -91,7 +91,7 @@ impl Scenario {
 
     pub(super) fn agent_connects(&mut self, agent: usize) {
         let Some(held) = self.agents.get(agent) else { return };
-        if !held.wants_in() || !self.world.is_up(Party::Daemon(held.seat)) {
+        if !held.wants_in() || !self.world.is_up(SimProcessId::Daemon(held.seat)) {
             return;
         }
         let Some(client) = self.world.connect(held.seat, SocketTier::Agent) else { return };
@@ -103,10 +103,10 @@ impl Scenario {
             held.client = Some(client);
             held.registered = false;
         }
-        self.request(client, "session.register", params, Asked::Register(agent));
+        self.request(client, "session.register", params, SimRequestPurpose::Register(agent));
     }
 
-    pub(super) fn agent_registered(&mut self, client: ClientId, agent: usize, result: &Value) {
+    pub(super) fn agent_registered(&mut self, client: SimClientId, agent: usize, result: &Value) {
         let Some(held) = self.agents.get_mut(agent) else { return };
         if held.client != Some(client) {
             return;
@@ -115,16 +115,26 @@ impl Scenario {
         held.name = result["name"].as_str().map(str::to_owned);
         let key = held.key.clone();
         let again = std::mem::take(&mut held.again);
-        self.request(client, "events.subscribe", json!({ "key": key }), Asked::Subscribe(agent));
+        self.request(
+            client,
+            "events.subscribe",
+            json!({ "key": key }),
+            SimRequestPurpose::Subscribe(agent),
+        );
         let params = json!({ "key": key, "unreadOnly": true, "limit": 200 });
-        self.request(client, "inbox.list", params, Asked::List(agent));
-        self.request(client, "task.list", json!({ "key": key, "limit": 100 }), Asked::Tasks(agent));
+        self.request(client, "inbox.list", params, SimRequestPurpose::List(agent));
+        self.request(
+            client,
+            "task.list",
+            json!({ "key": key, "limit": 100 }),
+            SimRequestPurpose::Tasks(agent),
+        );
         for message in again {
             self.send_again(agent, message);
         }
     }
 
-    pub(super) fn agent_refused(&mut self, client: ClientId, agent: usize, code: &str) {
+    pub(super) fn agent_refused(&mut self, client: SimClientId, agent: usize, code: &str) {
         if !matches!(code, "internal" | "daemon_unavailable" | "not_found") {
             self.world.watch.violation(format!("registering was refused: {code}"));
         }
@@ -135,18 +145,18 @@ impl Scenario {
             held.registered = false;
             self.world.leave(client);
             self.hung(client);
-            self.remind(1_000, Reminder::Connect(agent));
+            self.remind(1_000, ScheduledSimStep::Connect(agent));
         }
     }
 
-    pub(super) fn agent_hung(&mut self, client: ClientId) {
+    pub(super) fn agent_hung(&mut self, client: SimClientId) {
         for agent in 0..self.agents.len() {
             let Some(held) = self.agents.get_mut(agent) else { continue };
             if held.client == Some(client) {
                 held.client = None;
                 held.registered = false;
                 let delay = self.dice.tail(30, 2_000);
-                self.remind(delay, Reminder::Connect(agent));
+                self.remind(delay, ScheduledSimStep::Connect(agent));
             }
         }
     }
@@ -159,7 +169,7 @@ impl Scenario {
         self.world.leave(client);
         self.hung(client);
         let delay = self.dice.tail(500, 60_000);
-        self.remind(delay, Reminder::Connect(agent));
+        self.remind(delay, ScheduledSimStep::Connect(agent));
     }
 
     /// Ends an agent's session cleanly. The daemon keeps the session, and the next client to
@@ -170,7 +180,12 @@ impl Scenario {
         held.registered = false;
         held.over = true;
         let key = held.key.clone();
-        self.request(client, "session.unregister", json!({ "key": key }), Asked::TeamAct);
+        self.request(
+            client,
+            "session.unregister",
+            json!({ "key": key }),
+            SimRequestPurpose::TeamAct,
+        );
         self.world.leave(client);
         // The agent does not wait for the response.
         self.hung(client);
@@ -244,9 +259,9 @@ impl Scenario {
             params["replyTo"] = json!(id);
         }
         match sent.about {
-            About::Mail => {}
-            About::Request(job) => self.add_to_request(job, &mut params),
-            About::FollowUp(job) => {
+            SimMessageKind::Mail => {}
+            SimMessageKind::Request(job) => self.add_to_request(job, &mut params),
+            SimMessageKind::FollowUp(job) => {
                 params["taskId"] = json!(self.jobs.get(job).and_then(|job| job.id.as_ref()));
             }
         }
@@ -254,7 +269,7 @@ impl Scenario {
             sent.tries += 1;
             sent.text = text.to_owned();
         }
-        self.request(client, "msg.send", params, Asked::Send(message));
+        self.request(client, "msg.send", params, SimRequestPurpose::Send(message));
     }
 
     /// Handles a lost response: the client either retries or gives up.
@@ -289,7 +304,7 @@ impl Scenario {
         }
     }
 
-    pub(super) fn event(&mut self, client: ClientId, event: &Value) {
+    pub(super) fn event(&mut self, client: SimClientId, event: &Value) {
         let agent = self.agents.iter().position(|held| held.client == Some(client));
         match event["type"].as_str() {
             Some("inbox") => {
@@ -319,11 +334,11 @@ impl Scenario {
     fn plan_for(&mut self, agent: usize, id: &str) {
         if self.dice.chance(70) {
             let delay = self.dice.tail(50, 3_000);
-            self.remind(delay, Reminder::Take(agent, id.to_owned()));
+            self.remind(delay, ScheduledSimStep::Take(agent, id.to_owned()));
         }
         if self.dice.chance(60) {
             let delay = self.dice.tail(100, 8_000);
-            self.remind(delay, Reminder::Read(agent, id.to_owned()));
+            self.remind(delay, ScheduledSimStep::Read(agent, id.to_owned()));
         }
     }
 
@@ -332,7 +347,7 @@ impl Scenario {
         let (Some(client), true) = (held.client, held.registered) else { return };
         self.ledger.may_take(&id);
         let params = json!({ "key": held.key, "ids": [id], "stage": "handed_to_agent" });
-        self.request(client, "inbox.ack", params, Asked::Take(id));
+        self.request(client, "inbox.ack", params, SimRequestPurpose::Take(id));
     }
 
     pub(super) fn read_item(&mut self, agent: usize, id: String) {
@@ -340,7 +355,7 @@ impl Scenario {
         let (Some(client), true) = (held.client, held.registered) else { return };
         self.ledger.may_read(&id);
         let params = json!({ "key": held.key, "id": id });
-        self.request(client, "item.read", params, Asked::Read(agent, id));
+        self.request(client, "item.read", params, SimRequestPurpose::Read(agent, id));
     }
 
     pub(super) fn item_was_read(&mut self, agent: usize, id: &str) {

@@ -1,19 +1,19 @@
 //! Injects faults and heals them.
 
-use super::{Reminder, Scenario};
-use crate::world::{Crash, FileFault, Party};
+use super::{ScheduledSimStep, SimScenario};
+use crate::world::{FileFault, SimCrashPlan, SimProcessId};
 use messaging_dev_issuer::IssuerFaultPlan;
 use messaging_store::{FaultPlan, InjectedStoreFault, StoreError, StoreFaultMode};
 
 /// A fault to heal.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Recovery {
+pub(super) enum FaultRecovery {
     Join(usize),
-    Store(Party),
+    Store(SimProcessId),
     Accounts,
 }
 
-impl Scenario {
+impl SimScenario {
     pub(super) fn misfortune(&mut self) {
         // Inject no faults during the idle days while a device is offline. Simulating those days is
         // already slow.
@@ -48,7 +48,7 @@ impl Scenario {
             _ => self.clock_jumps(),
         }
         let wait = self.dice.tail(self.profile.misfortune, self.profile.misfortune * 5);
-        self.remind(wait, Reminder::Misfortune);
+        self.remind(wait, ScheduledSimStep::Misfortune);
     }
 
     /// Makes the account service unavailable or slow for a while, or rotates its signing key.
@@ -63,21 +63,21 @@ impl Scenario {
             _ => outside.rekey(now),
         }
         let lasts = self.dice.tail(5_000, 120_000);
-        self.remind(lasts, Reminder::Heal(Recovery::Accounts));
+        self.remind(lasts, ScheduledSimStep::Heal(FaultRecovery::Accounts));
     }
 
-    fn party(&mut self) -> Party {
+    fn party(&mut self) -> SimProcessId {
         if self.dice.chance(30) {
-            Party::Relay
+            SimProcessId::Relay
         } else {
-            Party::Daemon(self.dice.index(self.seats.len()).unwrap_or(0))
+            SimProcessId::Daemon(self.dice.index(self.seats.len()).unwrap_or(0))
         }
     }
 
     fn cut_off(&mut self, machine: usize) {
         self.world.set_cut_off(machine, true);
         let lasts = self.dice.tail(5_000, 120_000);
-        self.remind(lasts, Reminder::Heal(Recovery::Join(machine)));
+        self.remind(lasts, ScheduledSimStep::Heal(FaultRecovery::Join(machine)));
     }
 
     fn crash(&mut self) {
@@ -88,8 +88,8 @@ impl Scenario {
         if self.dice.chance(10) {
             return self.world.stop(party);
         }
-        let some = |dice: &mut crate::dice::Dice| usize::try_from(dice.below(6)).unwrap_or(0);
-        let crash = Crash {
+        let some = |dice: &mut crate::dice::SimRng| usize::try_from(dice.below(6)).unwrap_or(0);
+        let crash = SimCrashPlan {
             inputs: some(&mut self.dice),
             effects: some(&mut self.dice),
             silent: self.dice.chance(20),
@@ -99,7 +99,7 @@ impl Scenario {
         if was_up && !self.world.is_up(party) {
             // The process died immediately, so the simulation emits no event for its death. Handle
             // it here.
-            self.hear(crate::world::Happened::Down(party));
+            self.hear(crate::world::SimObservation::Down(party));
         }
     }
 
@@ -123,7 +123,7 @@ impl Scenario {
         self.world.watch.store_faults = true;
         let plan = FaultPlan::none().and(InjectedStoreFault { from, until, how, error });
         self.world.set_faults(party, plan);
-        self.remind(lasts, Reminder::Heal(Recovery::Store(party)));
+        self.remind(lasts, ScheduledSimStep::Heal(FaultRecovery::Store(party)));
     }
 
     /// Makes a clock jump, usually within the tolerated skew, where everything must still work.
@@ -133,24 +133,24 @@ impl Scenario {
         // with a future timestamp would block all others until that time. A directory also rejects
         // tokens issued more than a minute ahead of its clock.
         let reach = match party {
-            Party::Relay if self.profile.directory => self.profile.clock_reach.min(50_000),
-            Party::Relay => self.profile.clock_reach.min(120_000),
-            Party::Daemon(_) => self.profile.clock_reach,
+            SimProcessId::Relay if self.profile.directory => self.profile.clock_reach.min(50_000),
+            SimProcessId::Relay => self.profile.clock_reach.min(120_000),
+            SimProcessId::Daemon(_) => self.profile.clock_reach,
         };
         let offset = self.dice.below(2 * reach).cast_signed() - reach.cast_signed();
         self.world.set_clock(party, offset);
     }
 
-    pub(super) fn recover(&mut self, recovery: Recovery) {
+    pub(super) fn recover(&mut self, recovery: FaultRecovery) {
         match recovery {
-            Recovery::Join(machine) if self.absence.is_of(Party::Daemon(machine)) => {}
-            Recovery::Join(machine) => self.world.set_cut_off(machine, false),
-            Recovery::Accounts => {
+            FaultRecovery::Join(machine) if self.absence.is_of(SimProcessId::Daemon(machine)) => {}
+            FaultRecovery::Join(machine) => self.world.set_cut_off(machine, false),
+            FaultRecovery::Accounts => {
                 if let Some(outside) = self.world.outside_mut() {
                     outside.accounts.faults = IssuerFaultPlan::default();
                 }
             }
-            Recovery::Store(party) => self.world.set_faults(party, FaultPlan::none()),
+            FaultRecovery::Store(party) => self.world.set_faults(party, FaultPlan::none()),
         }
     }
 
@@ -159,15 +159,15 @@ impl Scenario {
         self.healed = true;
         for machine in 0..self.seats.len() {
             self.world.set_cut_off(machine, false);
-            self.world.set_faults(Party::Daemon(machine), FaultPlan::none());
+            self.world.set_faults(SimProcessId::Daemon(machine), FaultPlan::none());
             self.world.set_file_fault(machine, None);
             if self.profile.has_wild_clocks() {
-                self.world.set_clock(Party::Daemon(machine), 0);
+                self.world.set_clock(SimProcessId::Daemon(machine), 0);
             }
-            self.world.start(Party::Daemon(machine), 50);
+            self.world.start(SimProcessId::Daemon(machine), 50);
         }
-        self.world.set_faults(Party::Relay, FaultPlan::none());
-        self.world.start(Party::Relay, 50);
-        self.recover(Recovery::Accounts);
+        self.world.set_faults(SimProcessId::Relay, FaultPlan::none());
+        self.world.start(SimProcessId::Relay, 50);
+        self.recover(FaultRecovery::Accounts);
     }
 }

@@ -4,17 +4,17 @@
 //! The persons act on several devices at once, also during partitions, so that grants, channel
 //! changes and approvals conflict.
 
-use super::chaos::Recovery;
-use super::teams::Standing;
-use super::{Asked, Reminder, Scenario};
-use crate::world::Watch;
+use super::chaos::FaultRecovery;
+use super::teams::SimMembership;
+use super::{ScheduledSimStep, SimRequestPurpose, SimScenario};
+use crate::world::InvariantChecker;
 use messaging_store::params;
 use serde_json::{Value, json};
 
 /// The chat messages sent, their outcomes, and the lost device.
 #[derive(Debug, Default)]
-pub(super) struct Circle {
-    lines: Vec<Line>,
+pub(super) struct ChatScenarioState {
+    lines: Vec<SimChatMessage>,
     /// Whether the device to lose has been chosen.
     chosen: bool,
     /// The lost device, which its person no longer uses.
@@ -23,17 +23,17 @@ pub(super) struct Circle {
 
 /// A chat message that a client asked its daemon to send.
 #[derive(Clone, Debug)]
-pub(super) struct Line {
+pub(super) struct SimChatMessage {
     /// The unique prefix of the message's text.
     pub(super) token: String,
     /// The sending device.
     pub(super) by: usize,
-    pub(super) fate: Fate,
+    pub(super) fate: SimChatOutcome,
 }
 
 /// The outcome of a chat message, as its client knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum SimChatOutcome {
     /// There was no response, or it was `internal`. The message may exist.
     Open,
     /// The daemon accepted the message under this ID.
@@ -42,25 +42,25 @@ pub(super) enum Fate {
     Refused,
 }
 
-impl Circle {
-    pub(super) fn lines(&self) -> &[Line] {
+impl ChatScenarioState {
+    pub(super) fn lines(&self) -> &[SimChatMessage] {
         &self.lines
     }
 
     fn add(&mut self, by: usize) -> (usize, String) {
         let token = format!("l{:05}", self.lines.len());
-        self.lines.push(Line { token: token.clone(), by, fate: Fate::Open });
+        self.lines.push(SimChatMessage { token: token.clone(), by, fate: SimChatOutcome::Open });
         (self.lines.len() - 1, token)
     }
 
     pub(super) fn taken(&mut self, line: usize, result: &Value) {
         let id = result["id"].as_str().or_else(|| result["results"][0]["messageId"].as_str());
         if let (Some(line), Some(id)) = (self.lines.get_mut(line), id) {
-            line.fate = Fate::Promised(id.to_owned());
+            line.fate = SimChatOutcome::Promised(id.to_owned());
         }
     }
 
-    pub(super) fn refused(&mut self, line: usize, code: &str, watch: &mut Watch) {
+    pub(super) fn refused(&mut self, line: usize, code: &str, watch: &mut InvariantChecker) {
         let Some(line) = self.lines.get_mut(line) else { return };
         match code {
             "internal" => {}
@@ -72,19 +72,21 @@ impl Circle {
             | "no_recipients"
             | "directory_unavailable"
             | "jelly_unavailable"
-            | "unknown_device" => line.fate = Fate::Refused,
-            "directory_inconsistent" | "binding_invalid" if watch.lies => line.fate = Fate::Refused,
+            | "unknown_device" => line.fate = SimChatOutcome::Refused,
+            "directory_inconsistent" | "binding_invalid" if watch.lies => {
+                line.fate = SimChatOutcome::Refused
+            }
             other => watch.violation(format!("{} was refused: {other}", line.token)),
         }
     }
 
     /// Returns the number of chat messages that daemons accepted.
     pub(super) fn taken_lines(&self) -> usize {
-        self.lines.iter().filter(|line| matches!(line.fate, Fate::Promised(_))).count()
+        self.lines.iter().filter(|line| matches!(line.fate, SimChatOutcome::Promised(_))).count()
     }
 }
 
-impl Scenario {
+impl SimScenario {
     /// Performs a random grant change, channel change or send, on one device or on several at once.
     pub(super) fn act_in_circle(&mut self) {
         self.perhaps_lose();
@@ -109,7 +111,7 @@ impl Scenario {
         let is_here = |seat: &usize| {
             self.seats
                 .get(*seat)
-                .is_some_and(|held| held.standing == Standing::Member && held.client.is_some())
+                .is_some_and(|held| held.standing == SimMembership::Member && held.client.is_some())
         };
         (0..self.seats.len()).filter(is_here).collect()
     }
@@ -130,7 +132,13 @@ impl Scenario {
         self.dice.pick(&others).map(|other| (*other).clone()).unwrap_or_default()
     }
 
-    pub(super) fn ask_at(&mut self, seat: usize, method: &str, params: Value, asked: Asked) {
+    pub(super) fn ask_at(
+        &mut self,
+        seat: usize,
+        method: &str,
+        params: Value,
+        asked: SimRequestPurpose,
+    ) {
         if let Some(client) = self.seats.get(seat).and_then(|held| held.client) {
             self.request(client, method, params, asked);
         }
@@ -162,7 +170,7 @@ impl Scenario {
                 params["trust"] = json!(true);
             }
         }
-        self.ask_at(seat, "grant.set", params, Asked::Said);
+        self.ask_at(seat, "grant.set", params, SimRequestPurpose::Said);
     }
 
     /// Sets conflicting grants on a person's devices while they are partitioned.
@@ -172,7 +180,7 @@ impl Scenario {
             if self.profile.misfortune > 0 && self.dice.chance(60) {
                 self.world.set_cut_off(*seat, true);
                 let lasts = self.dice.tail(5_000, 60_000);
-                self.remind(lasts, Reminder::Heal(Recovery::Join(*seat)));
+                self.remind(lasts, ScheduledSimStep::Heal(FaultRecovery::Join(*seat)));
             }
         }
         for seat in seats {
@@ -199,7 +207,7 @@ impl Scenario {
         let persons: Vec<&String> =
             self.persons.iter().filter(|person| **person != own && self.dice.chance(60)).collect();
         let params = json!({ "name": name, "persons": persons });
-        self.ask_at(seat, "channel.create", params, Asked::Said);
+        self.ask_at(seat, "channel.create", params, SimRequestPurpose::Said);
     }
 
     fn change_channel(&mut self, seat: usize) {
@@ -218,7 +226,7 @@ impl Scenario {
             55..85 => ("channel.remove", members),
             _ => ("channel.leave", json!({ "name": name })),
         };
-        self.ask_at(seat, method, params, Asked::Said);
+        self.ask_at(seat, method, params, SimRequestPurpose::Said);
     }
 
     /// Changes one channel on several devices concurrently.
@@ -256,7 +264,7 @@ impl Scenario {
         let (line, token) = self.circle.add(seat);
         let params =
             json!({ "conversation": room, "text": format!("{token} hello"), "clientId": token });
-        self.ask_at(seat, "person.send", params, Asked::Line(line));
+        self.ask_at(seat, "person.send", params, SimRequestPurpose::Line(line));
         token
     }
 
@@ -269,12 +277,14 @@ impl Scenario {
             None => return,
         };
         let agent = self.agents.iter().find(|agent| agent.seat == seat);
-        let Some((client, key)) = agent.and_then(super::agents::Agent::line) else { return };
+        let Some((client, key)) = agent.and_then(super::agents::ScenarioAgent::line) else {
+            return;
+        };
         let (line, token) = self.circle.add(seat);
         let params = json!({
             "key": key, "to": to, "parts": [{ "text": format!("{token} hello") }], "idempotencyKey": token,
         });
-        self.request(client, "msg.send", params, Asked::Line(line));
+        self.request(client, "msg.send", params, SimRequestPurpose::Line(line));
     }
 
     /// Moves a person's read cursor in a conversation, possibly to an earlier position.
@@ -282,21 +292,21 @@ impl Scenario {
         let room = self.room_for(seat);
         let up_to = self.dice.below(60);
         let params = json!({ "conversation": room, "upTo": up_to });
-        self.ask_at(seat, "conv.markRead", params, Asked::Said);
+        self.ask_at(seat, "conv.markRead", params, SimRequestPurpose::Said);
     }
 
     /// Subscribes a person to conversation changes, sometimes including past ones.
     fn follow(&mut self, seat: usize) {
         let params =
             if self.dice.chance(50) { json!({}) } else { json!({ "since": self.dice.below(40) }) };
-        self.ask_at(seat, "conv.subscribe", params, Asked::Said);
+        self.ask_at(seat, "conv.subscribe", params, SimRequestPurpose::Said);
     }
 
     /// Lists the pending requests on all of a person's devices, each of which then answers
     /// independently.
     fn answer_at_once(&mut self, seat: usize) {
         for seat in self.own_seats(seat) {
-            self.ask_at(seat, "request.list", json!({}), Asked::Requests(seat));
+            self.ask_at(seat, "request.list", json!({}), SimRequestPurpose::Requests(seat));
         }
     }
 
@@ -326,13 +336,13 @@ impl Scenario {
             && self.profile.misfortune > 0
             && self.dice.chance(60)
         {
-            self.remind(2_000, Reminder::Part(away));
+            self.remind(2_000, ScheduledSimStep::Part(away));
         }
         for turn in 0..self.dice.between(1, 4) {
-            self.remind(3_000 + 1_000 * turn, Reminder::Say(seat));
+            self.remind(3_000 + 1_000 * turn, ScheduledSimStep::Say(seat));
         }
         let delay = 6_000 + self.dice.tail(2_000, 20_000);
-        self.remind(delay, Reminder::Lose(seat));
+        self.remind(delay, ScheduledSimStep::Lose(seat));
     }
 
     /// Partitions a device for long enough to miss the other devices' updates.
@@ -340,7 +350,7 @@ impl Scenario {
         if !self.healed {
             self.world.set_cut_off(seat, true);
             let lasts = self.dice.between(30_000, 90_000);
-            self.remind(lasts, Reminder::Heal(Recovery::Join(seat)));
+            self.remind(lasts, ScheduledSimStep::Heal(FaultRecovery::Join(seat)));
         }
     }
 
@@ -359,11 +369,11 @@ impl Scenario {
         let by = if other { 0 } else { self.dice.pick(&others).copied().unwrap_or(0) };
         let client = self.seats.get(by).and_then(|held| held.client);
         let (Some((method, params)), Some(client)) = (self.removal(by, seat), client) else {
-            return self.remind(2_000, Reminder::Lose(seat));
+            return self.remind(2_000, ScheduledSimStep::Lose(seat));
         };
         self.circle.lost = Some(seat);
         self.ledger.may_be_removed(seat);
-        self.request(client, method, params, Asked::Remove { target: seat });
+        self.request(client, method, params, SimRequestPurpose::Remove { target: seat });
     }
 
     /// Returns the state of the chat message that starts with `token`, or `None` if the device has

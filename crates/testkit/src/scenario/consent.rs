@@ -1,17 +1,17 @@
 //! Simulated consent: persons allow requests from each other's agents and answer the pending ones.
 
-use super::{Asked, Reminder, Scenario};
+use super::{ScheduledSimStep, SimRequestPurpose, SimScenario};
 use messaging_core::ids::Ulid;
 use serde_json::{Value, json};
 
 /// How often a person checks for grants to set and requests to answer, in ms.
 const ROUND: u64 = 10_000;
 
-impl Scenario {
+impl SimScenario {
     /// Sets a device's missing grants and lists its pending requests.
     pub(super) fn consents(&mut self, seat: usize) {
         let delay = self.dice.tail(ROUND, 2 * ROUND);
-        self.remind(delay, Reminder::Consent(seat));
+        self.remind(delay, ScheduledSimStep::Consent(seat));
         let Some(held) = self.seats.get(seat) else { return };
         let Some(client) = held.client else { return };
         let own = held.person.clone();
@@ -24,10 +24,10 @@ impl Scenario {
         };
         for person in left {
             let open = json!({ "subject": { "person": person }, "ask": "open" });
-            let asked = Asked::Welcome { seat, person };
+            let asked = SimRequestPurpose::Welcome { seat, person };
             self.request(client, "grant.set", open, asked);
         }
-        self.request(client, "request.list", json!({}), Asked::Requests(seat));
+        self.request(client, "request.list", json!({}), SimRequestPurpose::Requests(seat));
     }
 
     pub(super) fn welcomed(&mut self, seat: usize, person: String) {
@@ -55,7 +55,7 @@ impl Scenario {
                 "once"
             };
             let params = json!({ "id": id, "answer": answer, "all": all });
-            self.request(client, "request.answer", params, Asked::Answered);
+            self.request(client, "request.answer", params, SimRequestPurpose::Answered);
         }
     }
 }

@@ -3,16 +3,16 @@
 //! Spec: §15.3, §15.9
 
 use super::end::knows_its_removal;
-use super::teams::Standing;
-use super::{Asked, PERSONS, Reminder, Scenario};
-use crate::world::ClientId;
+use super::teams::SimMembership;
+use super::{PERSONS, ScheduledSimStep, SimRequestPurpose, SimScenario};
+use crate::world::SimClientId;
 use serde_json::{Value, json};
 
-impl Scenario {
+impl SimScenario {
     /// Starts binding an unbound device to its person.
-    pub(super) fn enter_directory(&mut self, seat: usize, client: ClientId) {
+    pub(super) fn enter_directory(&mut self, seat: usize, client: SimClientId) {
         if !self.world.has_keys(seat) {
-            return self.remind(1_000, Reminder::Pursue(seat));
+            return self.remind(1_000, ScheduledSimStep::Pursue(seat));
         }
         let Some(held) = self.seats.get_mut(seat) else { return };
         held.busy = true;
@@ -22,15 +22,15 @@ impl Scenario {
             (0, _) => {
                 let token = self.token(seat);
                 let params = json!({ "token": token, "label": label });
-                self.request(client, "device.bind", params, Asked::Join(seat));
+                self.request(client, "device.bind", params, SimRequestPurpose::Join(seat));
             }
             (1, Some(by)) => {
                 let params = json!({ "label": label });
-                self.request(client, "device.link", params, Asked::Link { seat, by });
+                self.request(client, "device.link", params, SimRequestPurpose::Link { seat, by });
             }
             _ => {
                 let params = json!({ "label": label });
-                self.request(client, "device.login", params, Asked::SignIn(seat));
+                self.request(client, "device.login", params, SimRequestPurpose::SignIn(seat));
             }
         }
     }
@@ -55,7 +55,7 @@ impl Scenario {
     /// Approves a link, as a person who sees the same digits on both screens.
     pub(super) fn linked(&mut self, seat: usize, by: usize, result: &Value) {
         let params = json!({ "link": result["link"], "sas": result["sas"] });
-        self.ask_at(by, "device.approve", params, Asked::TeamAct);
+        self.ask_at(by, "device.approve", params, SimRequestPurpose::TeamAct);
         self.look_again(seat);
     }
 
@@ -63,7 +63,7 @@ impl Scenario {
     pub(super) fn signs_in(&mut self, seat: usize, result: &Value) {
         if let Some(code) = result["userCode"].as_str() {
             let delay = self.dice.tail(1_000, 60_000);
-            self.remind(delay, Reminder::Decide(seat, code.to_owned()));
+            self.remind(delay, ScheduledSimStep::Decide(seat, code.to_owned()));
         }
         self.look_again(seat);
     }
@@ -97,29 +97,31 @@ impl Scenario {
     }
 
     /// Performs a random device management action.
-    pub(super) fn act_on_devices(&mut self, by: usize, client: ClientId) {
+    pub(super) fn act_on_devices(&mut self, by: usize, client: SimClientId) {
         let own = self.own_seats(by);
         match self.dice.below(10) {
             0..3 => {
                 let params = json!({ "token": self.token(by) });
-                self.request(client, "device.bind", params, Asked::TeamAct);
+                self.request(client, "device.bind", params, SimRequestPurpose::TeamAct);
             }
-            3..6 => self.request(client, "identity.rotateEnc", json!({}), Asked::TeamAct),
+            3..6 => {
+                self.request(client, "identity.rotateEnc", json!({}), SimRequestPurpose::TeamAct)
+            }
             6 if own.len() > 1 => {
                 let target = self.dice.pick(&own).copied().unwrap_or(by);
                 if let Some((method, params)) = self.removal(by, target) {
                     self.ledger.may_be_removed(target);
-                    self.request(client, method, params, Asked::Remove { target });
+                    self.request(client, method, params, SimRequestPurpose::Remove { target });
                 }
             }
             7 => {
                 self.ledger.may_be_removed(by);
                 if let Some(held) = self.seats.get_mut(by) {
-                    held.standing = Standing::Replacing;
+                    held.standing = SimMembership::Replacing;
                 }
                 self.replace(by);
             }
-            _ => self.request(client, "device.list", json!({}), Asked::TeamAct),
+            _ => self.request(client, "device.list", json!({}), SimRequestPurpose::TeamAct),
         }
     }
 
@@ -139,30 +141,35 @@ impl Scenario {
     /// Retries replacing a device's keys until the replacement completes.
     pub(super) fn replace(&mut self, seat: usize) {
         let Some(held) = self.seats.get(seat) else { return };
-        if held.standing != Standing::Replacing {
+        if held.standing != SimMembership::Replacing {
             return;
         }
         match held.client {
             Some(client) => {
-                self.request(client, "identity.replace", json!({}), Asked::Replace(seat));
+                self.request(
+                    client,
+                    "identity.replace",
+                    json!({}),
+                    SimRequestPurpose::Replace(seat),
+                );
             }
-            None => self.remind(2_000, Reminder::Replace(seat)),
+            None => self.remind(2_000, ScheduledSimStep::Replace(seat)),
         }
     }
 
     pub(super) fn replaced(&mut self, seat: usize, result: &Value) {
         let Some(held) = self.seats.get_mut(seat) else { return };
         if result["state"] == "done" {
-            held.standing = Standing::Member;
+            held.standing = SimMembership::Member;
             held.machine = result["device"].as_str().map(str::to_owned);
             return;
         }
         let code = result["userCode"].as_str().map(str::to_owned);
         if let Some(code) = code {
-            self.remind(2_000, Reminder::Decide(seat, code));
+            self.remind(2_000, ScheduledSimStep::Decide(seat, code));
         }
         let delay = self.dice.tail(15_000, 60_000);
-        self.remind(delay, Reminder::Replace(seat));
+        self.remind(delay, ScheduledSimStep::Replace(seat));
     }
 
     pub(super) fn not_replaced(&mut self, seat: usize, code: &str) {
@@ -176,7 +183,7 @@ impl Scenario {
             "not_found" => self.removed(seat),
             _ => {
                 let delay = self.dice.tail(3_000, 20_000);
-                self.remind(delay, Reminder::Replace(seat));
+                self.remind(delay, ScheduledSimStep::Replace(seat));
             }
         }
     }

@@ -5,10 +5,10 @@ mod directory;
 mod order;
 mod tasks;
 
-use super::ledger::{About, Fate, Message, rank};
-use super::teams::Standing;
-use super::{Asked, Reminder, Scenario};
-use crate::world::World;
+use super::ledger::{SimMessageKind, SimSendOutcome, SimSendRequest, rank};
+use super::teams::SimMembership;
+use super::{ScheduledSimStep, SimRequestPurpose, SimScenario};
+use crate::world::SimWorld;
 pub(super) use directory::{LyingDirectory, knows_its_removal};
 use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};
 use messaging_core::roster::Roster;
@@ -23,22 +23,22 @@ const LONGEST_SETTLING: u64 = 60 * 60_000;
 const LOOK: u64 = 5_000;
 
 /// The sender's record of an envelope.
-struct SentRow {
+struct SimSentRecord {
     to_device: String,
     stage: String,
     code: Option<String>,
     history: String,
 }
 
-impl Scenario {
+impl SimScenario {
     /// Runs the simulation until no work is in flight.
     pub(super) fn settle(&mut self) {
         for agent in 0..self.agents.len() {
-            self.remind(500, Reminder::Connect(agent));
+            self.remind(500, ScheduledSimStep::Connect(agent));
         }
         for seat in 0..self.seats.len() {
-            self.remind(500, Reminder::Open(seat));
-            self.remind(2_000, Reminder::Pursue(seat));
+            self.remind(500, ScheduledSimStep::Open(seat));
+            self.remind(2_000, ScheduledSimStep::Pursue(seat));
         }
         // Daemons are not notified of the healing, so a 30 s backoff and a 90 s idle timeout may
         // have to pass first.
@@ -100,10 +100,10 @@ impl Scenario {
             }
         }
         for (number, seat) in self.seats.iter().enumerate() {
-            if seat.busy || seat.standing == Standing::Replacing {
+            if seat.busy || seat.standing == SimMembership::Replacing {
                 open.push(format!("machine {number} is founding, joining or replacing its keys"));
             }
-            if self.profile.directory && seat.standing == Standing::Outside {
+            if self.profile.directory && seat.standing == SimMembership::Outside {
                 open.push(format!("machine {number} is nobody's"));
             }
             if !chain.is_member(seat.machine.as_deref()) {
@@ -138,7 +138,7 @@ impl Scenario {
     }
 
     /// Describes a device for a violation message.
-    fn who(&self, chain: &Chain, machine: &str) -> String {
+    fn who(&self, chain: &RelayChainSnapshot, machine: &str) -> String {
         let number = self.seats.iter().position(|seat| seat.machine.as_deref() == Some(machine));
         let number = number.map_or("unknown".to_owned(), |number| number.to_string());
         let member = if chain.is_member(Some(machine)) { "" } else { ", no member" };
@@ -203,7 +203,7 @@ impl Scenario {
     }
 
     /// Checks that every member has the relay's roster chain, and every non-member a prefix of it.
-    fn verify_rosters(&self, chain: &Chain, found: &mut Vec<String>) {
+    fn verify_rosters(&self, chain: &RelayChainSnapshot, found: &mut Vec<String>) {
         if let Some(fault) = &chain.fault {
             found.push(format!("the relay's chain does not verify: {fault}"));
         }
@@ -223,7 +223,7 @@ impl Scenario {
             }
             let keys = self.world.daemons().get(number).and_then(|daemon| daemon.files.identity());
             let machine = keys.as_ref().map(|keys| keys.machine().as_str());
-            if chain.is_member(machine) && seat.standing == Standing::Outside {
+            if chain.is_member(machine) && seat.standing == SimMembership::Outside {
                 found.push(format!("machine {number} is a member and does not know it"));
             }
         }
@@ -239,10 +239,10 @@ impl Scenario {
 
     /// Checks that every accepted message arrived or failed with an error code. Returns the number
     /// that arrived.
-    fn verify_messages(&self, chain: &Chain, found: &mut Vec<String>) -> usize {
+    fn verify_messages(&self, chain: &RelayChainSnapshot, found: &mut Vec<String>) -> usize {
         let mut arrived = 0;
         for message in self.ledger.messages() {
-            let Fate::Promised(id) = &message.fate else { continue };
+            let SimSendOutcome::Promised(id) = &message.fate else { continue };
             let Some(from) = self.agents.get(message.by).map(|agent| agent.seat) else { continue };
             let Some(rows) = self.rows(from) else { continue };
             let Some(sent) = sent_row(&rows, id) else {
@@ -278,7 +278,7 @@ impl Scenario {
     }
 
     /// Whether a device left or was removed, in which case its in-flight messages may be lost.
-    fn parted(&self, chain: &Chain, seat: usize) -> bool {
+    fn parted(&self, chain: &RelayChainSnapshot, seat: usize) -> bool {
         let machine = self.seats.get(seat).and_then(|seat| seat.machine.as_deref());
         self.ledger.was_perhaps_removed(seat) || !chain.is_member(machine)
     }
@@ -289,7 +289,7 @@ impl Scenario {
             .ledger
             .messages()
             .iter()
-            .filter(|message| message.fate == Fate::Refused)
+            .filter(|message| message.fate == SimSendOutcome::Refused)
             .map(|message| message.token.as_str())
             .collect();
         for number in 0..self.seats.len() {
@@ -315,20 +315,20 @@ impl Scenario {
     }
 
     /// Returns the relay's roster chain for the founder's team.
-    fn chain(&self) -> Chain {
+    fn chain(&self) -> RelayChainSnapshot {
         if self.profile.directory {
-            return Chain::of_directory(&self.world);
+            return RelayChainSnapshot::of_directory(&self.world);
         }
         let team =
             self.rows(0).and_then(|rows| head(&rows, "SELECT hash FROM roster WHERE seq = 0"));
-        Chain::read(&self.world, team.as_deref())
+        RelayChainSnapshot::read(&self.world, team.as_deref())
     }
 }
 
 /// Returns the violation for one accepted message, if any.
 fn check(
-    message: &Message,
-    sent: &SentRow,
+    message: &SimSendRequest,
+    sent: &SimSentRecord,
     item: Option<&str>,
     excused: bool,
     unheard: bool,
@@ -355,7 +355,7 @@ fn check(
                     | "declined"
             );
             let fair_of_tasks = matches!(code, "forbidden" | "invalid_state" | "not_found");
-            let fair = fair || (message.about != About::Mail && fair_of_tasks);
+            let fair = fair || (message.about != SimMessageKind::Mail && fair_of_tasks);
             let told = sent.stage == "expired" || fair;
             (!told && !excused).then(|| format!("rejected with {code} to {}", message.address))
         }
@@ -376,8 +376,8 @@ fn in_order(history: &str) -> bool {
 
 /// The team's chain at the relay, or the directory's logs.
 #[derive(Default)]
-struct Chain {
-    logs: BTreeMap<String, directory::Log>,
+struct RelayChainSnapshot {
+    logs: BTreeMap<String, directory::DirectoryPersonRecord>,
     /// The successor of each removed device that has one.
     successors: BTreeMap<String, String>,
     hashes: Vec<String>,
@@ -386,8 +386,8 @@ struct Chain {
     fault: Option<String>,
 }
 
-impl Chain {
-    fn read(world: &World, team: Option<&str>) -> Self {
+impl RelayChainSnapshot {
+    fn read(world: &SimWorld, team: Option<&str>) -> Self {
         let (Some(rows), Some(team)) = (world.relay().rows(), team) else { return Self::default() };
         let read = |sql: &str| {
             rows.rows(sql, params![team], |row| row.get::<_, String>(0)).unwrap_or_default()
@@ -421,10 +421,10 @@ impl Chain {
     }
 }
 
-fn sent_row(rows: &StoreReader<'_>, id: &str) -> Option<SentRow> {
+fn sent_row(rows: &StoreReader<'_>, id: &str) -> Option<SimSentRecord> {
     let sql = "SELECT to_device, stage, code, history FROM sent WHERE id = ?1";
     let read = |row: &messaging_store::Row<'_>| {
-        Ok(SentRow {
+        Ok(SimSentRecord {
             to_device: row.get(0)?,
             stage: row.get(1)?,
             code: row.get(2)?,
@@ -466,7 +466,7 @@ fn has(rows: &StoreReader<'_>, sql: &str, id: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::ledger::{Ledger, ORDER};
+    use crate::scenario::ledger::{ORDER, SimSendLedger};
     use messaging_daemon_engine::LAYOUT;
     use messaging_store::SqlStore;
 
@@ -497,12 +497,12 @@ mod tests {
 
     #[test]
     fn what_nobody_holds_is_lost_unless_its_sender_reads_an_end() {
-        let mut ledger = Ledger::default();
+        let mut ledger = SimSendLedger::default();
         ledger.new_message(0, Some(1), None, "bob/web".to_owned());
         let fault = |stage: &str| {
             let to_device = "d".to_owned();
             let history = "[]".to_owned();
-            let sent = SentRow { to_device, stage: stage.to_owned(), code: None, history };
+            let sent = SimSentRecord { to_device, stage: stage.to_owned(), code: None, history };
             // This applies even if the receipts expired.
             check(&ledger.messages()[0], &sent, None, false, true)
         };

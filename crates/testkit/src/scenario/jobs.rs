@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 /// One task that an agent asked another to do.
 #[derive(Clone, Debug)]
-pub(super) struct Job {
+pub(super) struct SimTask {
     /// The index of the request in the message ledger.
     pub(super) request: usize,
     /// The agent that received the request.
@@ -17,9 +17,9 @@ pub(super) struct Job {
     pub(super) id: Option<String>,
     /// The task that this one was delegated from.
     pub(super) parent: Option<usize>,
-    pub(super) wish: Wish,
+    pub(super) wish: RequestedDelegation,
     /// Results that the executor asked its daemon to send, in order.
-    pub(super) pieces: Vec<Sent>,
+    pub(super) pieces: Vec<SimArtifactChunk>,
     /// The delegation chain, as reported to the executor.
     pub(super) chain: Value,
     /// The last state reported to the executor.
@@ -36,25 +36,25 @@ pub(super) struct Job {
 
 /// The limits that a delegation requests, which may narrow its parent's or try to widen them.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Wish {
+pub(super) struct RequestedDelegation {
     pub(super) scope: Option<Vec<&'static str>>,
     pub(super) max_depth: Option<u64>,
 }
 
 /// A result, or a piece of one.
 #[derive(Clone, Debug)]
-pub(super) struct Sent {
+pub(super) struct SimArtifactChunk {
     pub(super) artifact: String,
     /// The text, which is the report's number.
     pub(super) text: String,
     /// Whether this piece replaces the artifact's earlier pieces.
     pub(super) replaces: bool,
-    pub(super) fate: Took,
+    pub(super) fate: ChunkAcceptance,
 }
 
 /// Whether the daemon accepted a piece.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Took {
+pub(super) enum ChunkAcceptance {
     Yes,
     No,
     /// The answer was lost, or was `internal`.
@@ -63,22 +63,22 @@ pub(super) enum Took {
 
 /// Every task of a run.
 #[derive(Debug, Default)]
-pub(super) struct Jobs {
-    all: Vec<Job>,
+pub(super) struct SimTaskTracker {
+    all: Vec<SimTask>,
     by_token: BTreeMap<String, usize>,
     by_id: BTreeMap<String, usize>,
 }
 
-impl Jobs {
+impl SimTaskTracker {
     pub(super) fn add(
         &mut self,
         token: &str,
         request: usize,
         executor: usize,
         parent: Option<usize>,
-        wish: Wish,
+        wish: RequestedDelegation,
     ) -> usize {
-        self.all.push(Job {
+        self.all.push(SimTask {
             request,
             executor,
             asked_of: String::new(),
@@ -97,15 +97,15 @@ impl Jobs {
         self.all.len() - 1
     }
 
-    pub(super) fn all(&self) -> &[Job] {
+    pub(super) fn all(&self) -> &[SimTask] {
         &self.all
     }
 
-    pub(super) fn get(&self, job: usize) -> Option<&Job> {
+    pub(super) fn get(&self, job: usize) -> Option<&SimTask> {
         self.all.get(job)
     }
 
-    pub(super) fn get_mut(&mut self, job: usize) -> Option<&mut Job> {
+    pub(super) fn get_mut(&mut self, job: usize) -> Option<&mut SimTask> {
         self.all.get_mut(job)
     }
 
@@ -130,10 +130,10 @@ impl Jobs {
     }
 }
 
-impl Job {
+impl SimTask {
     /// Whether the chain may be extended to `address` as requested: with no wider scope, no greater
     /// depth and no cycle.
-    pub(super) fn allows(&self, wish: &Wish, address: &str) -> bool {
+    pub(super) fn allows(&self, wish: &RequestedDelegation, address: &str) -> bool {
         let max_depth = self.chain["maxDepth"].as_u64().unwrap_or_default();
         let depth = self.chain["depth"].as_u64().unwrap_or_default();
         let is_narrow = match (&wish.scope, self.chain["scope"].as_array()) {
@@ -155,18 +155,22 @@ impl Job {
         for (artifact, text) in kept {
             let Some(at) = sent(text) else { return Some(format!("{text} was never sent")) };
             let replaced = self.pieces.iter().skip(at + 1).any(|later| {
-                later.artifact == *artifact && later.replaces && later.fate == Took::Yes
+                later.artifact == *artifact && later.replaces && later.fate == ChunkAcceptance::Yes
             });
-            if replaced || self.pieces.get(at).is_some_and(|piece| piece.fate == Took::No) {
+            if replaced
+                || self.pieces.get(at).is_some_and(|piece| piece.fate == ChunkAcceptance::No)
+            {
                 return Some(format!("{text} should not be there"));
             }
         }
         for (at, piece) in self.pieces.iter().enumerate() {
             let may_be_gone = self.pieces.iter().skip(at + 1).any(|later| {
-                later.artifact == piece.artifact && later.replaces && later.fate != Took::No
+                later.artifact == piece.artifact
+                    && later.replaces
+                    && later.fate != ChunkAcceptance::No
             });
             let is_there = kept.iter().any(|(_, text)| *text == piece.text);
-            if piece.fate == Took::Yes && !is_there && !may_be_gone {
+            if piece.fate == ChunkAcceptance::Yes && !is_there && !may_be_gone {
                 return Some(format!("{} is lost", piece.text));
             }
         }
@@ -179,9 +183,9 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn job() -> Job {
-        let mut jobs = Jobs::default();
-        jobs.add("m1", 0, 1, None, Wish::default());
+    fn job() -> SimTask {
+        let mut jobs = SimTaskTracker::default();
+        jobs.add("m1", 0, 1, None, RequestedDelegation::default());
         jobs.all.remove(0)
     }
 
@@ -190,26 +194,33 @@ mod tests {
         let mut job = job();
         job.chain =
             json!({"addresses": ["a/x@1", "b/x@2"], "depth": 1, "maxDepth": 2, "scope": ["read"]});
-        let wish =
-            |scope: &[&'static str], max_depth| Wish { scope: Some(scope.to_vec()), max_depth };
-        assert!(job.allows(&Wish::default(), "c/x@3"));
+        let wish = |scope: &[&'static str], max_depth| RequestedDelegation {
+            scope: Some(scope.to_vec()),
+            max_depth,
+        };
+        assert!(job.allows(&RequestedDelegation::default(), "c/x@3"));
         assert!(job.allows(&wish(&[], Some(2)), "c/x@3"));
         assert!(!job.allows(&wish(&["write"], None), "c/x@3"));
         assert!(!job.allows(&wish(&["read"], Some(3)), "c/x@3"));
         assert!(!job.allows(&wish(&["read"], Some(1)), "c/x@3"));
-        assert!(!job.allows(&Wish::default(), "a/x@1"));
+        assert!(!job.allows(&RequestedDelegation::default(), "a/x@1"));
     }
 
     #[test]
     fn results_that_are_lost_or_stale_are_found() {
         let mut job = job();
         for (text, replaces, fate) in [
-            ("1", true, Took::Yes),
-            ("2", false, Took::Perhaps),
-            ("3", false, Took::No),
-            ("4", true, Took::Perhaps),
+            ("1", true, ChunkAcceptance::Yes),
+            ("2", false, ChunkAcceptance::Perhaps),
+            ("3", false, ChunkAcceptance::No),
+            ("4", true, ChunkAcceptance::Perhaps),
         ] {
-            job.pieces.push(Sent { artifact: "a".into(), text: text.into(), replaces, fate });
+            job.pieces.push(SimArtifactChunk {
+                artifact: "a".into(),
+                text: text.into(),
+                replaces,
+                fate,
+            });
         }
         let check = |texts: &[&str]| {
             let kept: Vec<_> =
@@ -221,13 +232,13 @@ mod tests {
         assert_eq!(check(&["4"]), None);
         assert!(check(&["3"]).is_some());
         assert!(check(&["9"]).is_some());
-        job.pieces[3].fate = Took::Yes;
+        job.pieces[3].fate = ChunkAcceptance::Yes;
         assert!(check_of(&job, &["1"]).is_some());
-        job.pieces[3].fate = Took::No;
+        job.pieces[3].fate = ChunkAcceptance::No;
         assert!(check_of(&job, &["2"]).is_some());
     }
 
-    fn check_of(job: &Job, texts: &[&str]) -> Option<String> {
+    fn check_of(job: &SimTask, texts: &[&str]) -> Option<String> {
         let kept: Vec<_> = texts.iter().map(|text| ("a".to_owned(), (*text).to_owned())).collect();
         job.check_results(&kept)
     }

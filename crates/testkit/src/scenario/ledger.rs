@@ -1,12 +1,12 @@
 //! Tracks the messages that daemons accepted, and which stages may be reported for them.
 
-use crate::world::Watch;
+use crate::world::InvariantChecker;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// One message that a client asked its daemon to send.
 #[derive(Clone, Debug)]
-pub(super) struct Message {
+pub(super) struct SimSendRequest {
     /// The unique prefix of the message's text.
     pub(super) token: String,
     /// The agent that wrote it.
@@ -15,12 +15,12 @@ pub(super) struct Message {
     pub(super) to: Option<usize>,
     pub(super) address: String,
     pub(super) reply_to: Option<String>,
-    pub(super) about: About,
+    pub(super) about: SimMessageKind,
     /// The full text, kept for retries.
     pub(super) text: String,
     /// The number of send attempts.
     pub(super) tries: u32,
-    pub(super) fate: Fate,
+    pub(super) fate: SimSendOutcome,
     /// The message count when this one was accepted. Messages from that index on were sent after
     /// the response.
     pub(super) answered_before: usize,
@@ -28,7 +28,7 @@ pub(super) struct Message {
 
 /// How a message relates to a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum About {
+pub(super) enum SimMessageKind {
     /// Plain mail, unrelated to any task.
     Mail,
     /// The request for this task.
@@ -39,7 +39,7 @@ pub(super) enum About {
 
 /// The outcome of a message, as its client knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum SimSendOutcome {
     /// The response is pending or was lost.
     Open,
     /// The daemon accepted the message under this envelope ID.
@@ -52,8 +52,8 @@ pub(super) enum Fate {
 
 /// All send requests of a run and their outcomes.
 #[derive(Debug, Default)]
-pub(super) struct Ledger {
-    messages: Vec<Message>,
+pub(super) struct SimSendLedger {
+    messages: Vec<SimSendRequest>,
     by_envelope: BTreeMap<String, usize>,
     /// Items that a client was shown by an event.
     shown: BTreeSet<(usize, String)>,
@@ -85,7 +85,7 @@ pub(super) fn rank(stage: &str) -> usize {
     ORDER.iter().position(|name| *name == stage).unwrap_or(ORDER.len())
 }
 
-impl Ledger {
+impl SimSendLedger {
     pub(super) fn new_message(
         &mut self,
         by: usize,
@@ -95,34 +95,34 @@ impl Ledger {
     ) -> usize {
         let token = format!("m{:05}", self.messages.len());
         let text = String::new();
-        self.messages.push(Message {
+        self.messages.push(SimSendRequest {
             token,
             by,
             to,
             address,
             reply_to,
-            about: About::Mail,
+            about: SimMessageKind::Mail,
             text,
             tries: 0,
-            fate: Fate::Open,
+            fate: SimSendOutcome::Open,
             answered_before: 0,
         });
         self.messages.len() - 1
     }
 
-    pub(super) fn messages(&self) -> &[Message] {
+    pub(super) fn messages(&self) -> &[SimSendRequest] {
         &self.messages
     }
 
-    pub(super) fn message(&self, index: usize) -> Option<&Message> {
+    pub(super) fn message(&self, index: usize) -> Option<&SimSendRequest> {
         self.messages.get(index)
     }
 
-    pub(super) fn message_mut(&mut self, index: usize) -> Option<&mut Message> {
+    pub(super) fn message_mut(&mut self, index: usize) -> Option<&mut SimSendRequest> {
         self.messages.get_mut(index)
     }
 
-    pub(super) fn of_envelope(&self, id: &str) -> Option<&Message> {
+    pub(super) fn of_envelope(&self, id: &str) -> Option<&SimSendRequest> {
         self.by_envelope.get(id).and_then(|index| self.messages.get(*index))
     }
 
@@ -130,7 +130,7 @@ impl Ledger {
         self.of_envelope(id).map(|message| message.by)
     }
 
-    pub(super) fn promised(&mut self, index: usize, result: &Value, watch: &mut Watch) {
+    pub(super) fn promised(&mut self, index: usize, result: &Value, watch: &mut InvariantChecker) {
         let written = self.messages.len();
         let Some(message) = self.messages.get_mut(index) else { return };
         let id = result["results"][0]["envelopeId"].as_str().unwrap_or_default().to_owned();
@@ -141,7 +141,7 @@ impl Ledger {
                 watch.violation(format!("{} was accepted for nobody", message.token));
             }
         }
-        if let Fate::Promised(held) = &message.fate
+        if let SimSendOutcome::Promised(held) = &message.fate
             && *held != id
         {
             watch.violation(format!("{} was promised under two ids", message.token));
@@ -150,14 +150,14 @@ impl Ledger {
             self.refused.insert(id.clone());
         }
         message.answered_before = written;
-        message.fate = Fate::Promised(id.clone());
+        message.fate = SimSendOutcome::Promised(id.clone());
         self.by_envelope.insert(id, index);
     }
 
-    pub(super) fn refused(&mut self, index: usize, code: &str, watch: &mut Watch) {
+    pub(super) fn refused(&mut self, index: usize, code: &str, watch: &mut InvariantChecker) {
         let Some(message) = self.messages.get_mut(index) else { return };
         match code {
-            "internal" => message.fate = Fate::Doubtful,
+            "internal" => message.fate = SimSendOutcome::Doubtful,
             "daemon_unavailable"
             | "not_found"
             | "no_identity"
@@ -172,20 +172,22 @@ impl Ledger {
             | "unknown_device" => {
                 // An earlier unanswered attempt may have been accepted, so only a first attempt
                 // counts as refused.
-                if message.fate == Fate::Open && message.tries == 1 {
-                    message.fate = Fate::Refused;
+                if message.fate == SimSendOutcome::Open && message.tries == 1 {
+                    message.fate = SimSendOutcome::Refused;
                 }
             }
             // A task may have ended meanwhile.
-            "invalid_state" if message.about != About::Mail => message.fate = Fate::Refused,
+            "invalid_state" if message.about != SimMessageKind::Mail => {
+                message.fate = SimSendOutcome::Refused
+            }
             "directory_inconsistent" | "binding_invalid" if watch.lies => {
-                message.fate = Fate::Refused
+                message.fate = SimSendOutcome::Refused
             }
             other => watch.violation(format!("{} was refused: {other}", message.token)),
         }
     }
 
-    pub(super) fn shown(&mut self, seat: usize, id: &str, watch: &mut Watch) {
+    pub(super) fn shown(&mut self, seat: usize, id: &str, watch: &mut InvariantChecker) {
         if !self.shown.insert((seat, id.to_owned())) {
             watch.violation(format!("machine {seat} showed {id} twice"));
         }

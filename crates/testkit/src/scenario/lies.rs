@@ -1,21 +1,21 @@
 //! Makes the directory lie from the middle of a run on, and checks the guarantees that remain.
 //! Spec: §12 "A lying directory", §15.6, §15.9 "Alarms"
 
-use super::Scenario;
+use super::SimScenario;
 use super::end::LyingDirectory;
-use crate::world::{Lie, OldDirectory};
+use crate::world::{OldDirectory, SimMisbehaviorKind};
 
 /// How a directory lies in this run, if it does.
 #[derive(Default)]
-pub(super) struct Lies {
-    lie: Option<Lie>,
+pub(super) struct SimMisbehaviorPlan {
+    lie: Option<SimMisbehaviorKind>,
     /// The old state from which the directory will fork its history.
     old: Option<OldDirectory>,
     begun: bool,
 }
 
-impl Lies {
-    pub(super) fn new(lie: Option<Lie>) -> Self {
+impl SimMisbehaviorPlan {
+    pub(super) fn new(lie: Option<SimMisbehaviorKind>) -> Self {
         Self { lie, ..Self::default() }
     }
 
@@ -24,7 +24,7 @@ impl Lies {
     }
 }
 
-impl Scenario {
+impl SimScenario {
     /// Makes the directory start lying partway through a run.
     pub(super) fn perhaps_lie(&mut self) {
         let Some(lie) = self.lies.lie else { return };
@@ -37,7 +37,7 @@ impl Scenario {
         }
         // A directory that hides a removal must start lying before the removal. A fork starts
         // later, because devices must first accept the real history.
-        let begins = if lie == Lie::Removal { actions / 2 } else { actions / 3 };
+        let begins = if lie == SimMisbehaviorKind::Removal { actions / 2 } else { actions / 3 };
         if self.acts_left <= begins {
             self.lies.begun = true;
             let old = self.lies.old.take();

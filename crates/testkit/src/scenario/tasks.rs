@@ -1,19 +1,25 @@
 //! Simulated task actions: requesting, working, asking for input, answering, correcting, streaming
 //! results, delegating and canceling.
 
-use super::jobs::{Job, Sent, Took, Wish};
-use super::ledger::About;
-use super::{Asked, Reminder, Scenario, is_of_a_directory};
+use super::jobs::{ChunkAcceptance, RequestedDelegation, SimArtifactChunk, SimTask};
+use super::ledger::SimMessageKind;
+use super::{ScheduledSimStep, SimRequestPurpose, SimScenario, is_of_a_directory};
 use messaging_core::task::TaskState;
 use serde_json::{Value, json};
 
-impl Scenario {
+impl SimScenario {
     /// Requests a task that has no parent.
     pub(super) fn ask_for_task(&mut self, agent: usize, to: usize) {
-        self.ask_on_behalf(agent, to, None, Wish::default());
+        self.ask_on_behalf(agent, to, None, RequestedDelegation::default());
     }
 
-    fn ask_on_behalf(&mut self, agent: usize, to: usize, parent: Option<usize>, wish: Wish) {
+    fn ask_on_behalf(
+        &mut self,
+        agent: usize,
+        to: usize,
+        parent: Option<usize>,
+        wish: RequestedDelegation,
+    ) {
         let Some(address) = self.address_of(to) else { return };
         let request = self.ledger.new_message(agent, Some(to), None, address);
         let Some(token) = self.ledger.message(request).map(|sent| sent.token.clone()) else {
@@ -21,7 +27,7 @@ impl Scenario {
         };
         let job = self.jobs.add(&token, request, to, parent, wish);
         if let Some(sent) = self.ledger.message_mut(request) {
-            sent.about = About::Request(job);
+            sent.about = SimMessageKind::Request(job);
         }
         self.ask_send(agent, request, "do it");
     }
@@ -46,7 +52,7 @@ impl Scenario {
     /// Checks the response to a task request: it must be refused for widening a delegation chain if
     /// and only if it widens one.
     pub(super) fn asked_for_task(&mut self, request: usize, result: &Value) {
-        let Some((by, About::Request(number))) =
+        let Some((by, SimMessageKind::Request(number))) =
             self.ledger.message(request).map(|sent| (sent.by, sent.about))
         else {
             return;
@@ -72,7 +78,7 @@ impl Scenario {
         }
         if !is_rejected && self.dice.chance(25) {
             let delay = self.dice.tail(50, 30_000);
-            self.remind(delay, Reminder::Cancel(by, number));
+            self.remind(delay, ScheduledSimStep::Cancel(by, number));
         }
     }
 
@@ -120,7 +126,7 @@ impl Scenario {
             if !has_ended && !job.answering && self.dice.chance(chance) {
                 job.answering = true;
                 let delay = self.dice.tail(100, 8_000);
-                self.remind(delay, Reminder::Answer(agent, number));
+                self.remind(delay, ScheduledSimStep::Answer(agent, number));
             }
             return;
         }
@@ -137,7 +143,7 @@ impl Scenario {
         let Some(job) = self.jobs.get_mut(number).filter(|job| !job.planned) else { return };
         job.planned = true;
         let delay = self.dice.tail(100, 5_000);
-        self.remind(delay, Reminder::Work(agent, number));
+        self.remind(delay, ScheduledSimStep::Work(agent, number));
     }
 
     /// Performs the executor's next step on a task.
@@ -169,7 +175,8 @@ impl Scenario {
     }
 
     fn report(&mut self, agent: usize, number: usize, state: Option<&str>, with_result: bool) {
-        let Some((client, key)) = self.agents.get(agent).and_then(super::agents::Agent::line)
+        let Some((client, key)) =
+            self.agents.get(agent).and_then(super::agents::ScenarioAgent::line)
         else {
             return;
         };
@@ -192,10 +199,20 @@ impl Scenario {
                 params["lastChunk"] = json!(true);
             }
             let artifact = artifact.to_owned();
-            job.pieces.push(Sent { artifact, text, replaces, fate: Took::Perhaps });
+            job.pieces.push(SimArtifactChunk {
+                artifact,
+                text,
+                replaces,
+                fate: ChunkAcceptance::Perhaps,
+            });
             piece = Some(job.pieces.len() - 1);
         }
-        self.request(client, "task.update", params, Asked::Report { agent, job: number, piece });
+        self.request(
+            client,
+            "task.update",
+            params,
+            SimRequestPurpose::Report { agent, job: number, piece },
+        );
     }
 
     pub(super) fn reported(
@@ -206,7 +223,7 @@ impl Scenario {
         result: &Value,
     ) {
         if let Some(job) = self.jobs.get_mut(number) {
-            job.settle(piece, Took::Yes);
+            job.settle(piece, ChunkAcceptance::Yes);
         }
         self.see_task(agent, &result["task"]);
     }
@@ -222,9 +239,9 @@ impl Scenario {
         match code {
             "internal" => {}
             "invalid_state" | "not_found" | "not_member" | "no_identity" | "daemon_unavailable" => {
-                job.settle(piece, Took::No);
+                job.settle(piece, ChunkAcceptance::No);
             }
-            _ if is_of_a_directory(code) => job.settle(piece, Took::No),
+            _ if is_of_a_directory(code) => job.settle(piece, ChunkAcceptance::No),
             other => {
                 self.world.watch.violation(format!("a report was refused: {other}"));
             }
@@ -240,7 +257,7 @@ impl Scenario {
     fn delegate(&mut self, agent: usize, number: usize) {
         const LABELS: [&str; 4] = ["read", "write", "build", "ship"];
         let Some(to) = self.dice.index(self.agents.len()) else { return };
-        let mut wish = Wish::default();
+        let mut wish = RequestedDelegation::default();
         if self.dice.chance(60) {
             let labels = LABELS.into_iter().filter(|_label| self.dice.chance(60)).collect();
             wish.scope = Some(labels);
@@ -265,24 +282,24 @@ impl Scenario {
         let address = job.asked_of.clone();
         let message = self.ledger.new_message(agent, Some(to), None, address);
         if let Some(sent) = self.ledger.message_mut(message) {
-            sent.about = About::FollowUp(number);
+            sent.about = SimMessageKind::FollowUp(number);
         }
         self.ask_send(agent, message, "the blue one");
     }
 
     /// Cancels a task as its requester.
     pub(super) fn give_up(&mut self, agent: usize, number: usize) {
-        let line = self.agents.get(agent).and_then(super::agents::Agent::line);
+        let line = self.agents.get(agent).and_then(super::agents::ScenarioAgent::line);
         let id = self.jobs.get(number).and_then(|job| job.id.clone());
         if let (Some((client, key)), Some(id)) = (line, id) {
             let params = json!({ "key": key, "taskId": id, "reason": "enough" });
-            self.request(client, "task.cancel", params, Asked::Cancel);
+            self.request(client, "task.cancel", params, SimRequestPurpose::Cancel);
         }
     }
 }
 
-impl Job {
-    fn settle(&mut self, piece: Option<usize>, fate: Took) {
+impl SimTask {
+    fn settle(&mut self, piece: Option<usize>, fate: ChunkAcceptance) {
         if let Some(piece) = piece.and_then(|piece| self.pieces.get_mut(piece)) {
             piece.fate = fate;
         }

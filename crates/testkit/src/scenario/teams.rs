@@ -1,13 +1,13 @@
 //! Simulated team actions: creating, inviting, joining, changing roles, removing and leaving.
 
-use super::{Asked, Reminder, Scenario};
-use crate::world::{Party, RELAY_URL};
+use super::{ScheduledSimStep, SimRequestPurpose, SimScenario};
+use crate::world::{RELAY_URL, SimProcessId};
 use messaging_daemon_engine::SocketTier;
 use serde_json::{Value, json};
 
 /// A device's membership, as its person knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum SimMembership {
     /// In no team.
     Outside,
     /// In the team.
@@ -18,10 +18,10 @@ pub(super) enum Standing {
     Replacing,
 }
 
-impl Scenario {
+impl SimScenario {
     pub(super) fn person_connects(&mut self, seat: usize) {
         let Some(held) = self.seats.get(seat) else { return };
-        if held.client.is_some() || !self.world.is_up(Party::Daemon(seat)) {
+        if held.client.is_some() || !self.world.is_up(SimProcessId::Daemon(seat)) {
             return;
         }
         let client = self.world.connect(seat, SocketTier::Admin);
@@ -35,7 +35,7 @@ impl Scenario {
     pub(super) fn pursue(&mut self, seat: usize) {
         let Some(held) = self.seats.get(seat) else { return };
         let Some(client) = held.client else { return };
-        if held.busy || held.standing != Standing::Outside {
+        if held.busy || held.standing != SimMembership::Outside {
             return;
         }
         if self.profile.directory {
@@ -45,12 +45,12 @@ impl Scenario {
         let label = held.label.clone();
         if let Some(ticket) = held.ticket.clone() {
             let params = json!({ "ticket": ticket, "label": label });
-            self.request(client, "team.join", params, Asked::Join(seat));
+            self.request(client, "team.join", params, SimRequestPurpose::Join(seat));
         } else if seat == 0 {
             let params = json!({
                 "relay": RELAY_URL, "team": "garden", "person": person, "label": label
             });
-            self.request(client, "team.create", params, Asked::Found(seat));
+            self.request(client, "team.create", params, SimRequestPurpose::Found(seat));
         } else {
             return;
         }
@@ -62,7 +62,7 @@ impl Scenario {
     pub(super) fn entered(&mut self, seat: usize, result: &Value) {
         if let Some(held) = self.seats.get_mut(seat) {
             held.busy = false;
-            held.standing = Standing::Member;
+            held.standing = SimMembership::Member;
             held.machine = result["device"].as_str().map(str::to_owned);
         }
     }
@@ -83,7 +83,7 @@ impl Scenario {
             }
         }
         let delay = self.dice.between(500, 5_000);
-        self.remind(delay, Reminder::Pursue(seat));
+        self.remind(delay, ScheduledSimStep::Pursue(seat));
     }
 
     /// Queries the daemon's status after a lost response.
@@ -99,7 +99,7 @@ impl Scenario {
         // If the client is disconnected, `pursue` sends the query after it reconnects.
         if let Some(client) = held.client {
             held.busy = true;
-            self.request(client, "daemon.status", json!({}), Asked::Look(seat));
+            self.request(client, "daemon.status", json!({}), SimRequestPurpose::Look(seat));
         }
     }
 
@@ -107,29 +107,29 @@ impl Scenario {
         let Some(held) = self.seats.get_mut(seat) else { return };
         held.busy = false;
         let is_in = if self.profile.directory { "identity" } else { "team" };
-        if status[is_in].is_object() && held.standing == Standing::Outside {
-            held.standing = Standing::Member;
+        if status[is_in].is_object() && held.standing == SimMembership::Outside {
+            held.standing = SimMembership::Member;
             held.machine = status["identity"]["device"].as_str().map(str::to_owned);
         }
         // Joining a key directory takes longer, both for the directory and for the person.
         let delay = if self.profile.directory { self.dice.between(5_000, 40_000) } else { 1_000 };
-        self.remind(delay, Reminder::Pursue(seat));
+        self.remind(delay, ScheduledSimStep::Pursue(seat));
     }
 
     pub(super) fn invited(&mut self, to: usize, result: &Value) {
         if let Some(held) = self.seats.get_mut(to)
-            && held.standing == Standing::Outside
+            && held.standing == SimMembership::Outside
             && held.ticket.is_none()
         {
             held.ticket = result["ticket"].as_str().map(str::to_owned);
             let delay = self.dice.tail(300, 20_000);
-            self.remind(delay, Reminder::Pursue(to));
+            self.remind(delay, ScheduledSimStep::Pursue(to));
         }
     }
 
     pub(super) fn removed(&mut self, target: usize) {
         if let Some(held) = self.seats.get_mut(target) {
-            held.standing = Standing::Gone;
+            held.standing = SimMembership::Gone;
         }
     }
 
@@ -137,9 +137,9 @@ impl Scenario {
     pub(super) fn act_on_team(&mut self) {
         let members: Vec<usize> = (0..self.seats.len())
             .filter(|seat| {
-                self.seats
-                    .get(*seat)
-                    .is_some_and(|held| held.standing == Standing::Member && held.client.is_some())
+                self.seats.get(*seat).is_some_and(|held| {
+                    held.standing == SimMembership::Member && held.client.is_some()
+                })
             })
             .collect();
         let Some(by) = self.dice.pick(&members).copied() else { return };
@@ -155,25 +155,25 @@ impl Scenario {
             0..4 => {
                 let role = if self.dice.chance(60) { "admin" } else { "member" };
                 let params = json!({ "machine": machine, "role": role });
-                self.request(client, "team.role", params, Asked::TeamAct);
+                self.request(client, "team.role", params, SimRequestPurpose::TeamAct);
             }
             4 if members.len() > 2 => {
                 // The daemon decides whether the caller is an admin, so only its response shows
                 // whether the target was removed.
                 self.ledger.may_be_removed(target);
                 let params = json!({ "machine": machine });
-                self.request(client, "team.remove", params, Asked::Remove { target });
+                self.request(client, "team.remove", params, SimRequestPurpose::Remove { target });
             }
             5 => {
                 let person = self.seats.get(by).map(|held| held.person.clone());
                 let params = json!({ "person": person, "ttlMs": 60_000 });
-                self.request(client, "team.invite", params, Asked::TeamAct);
+                self.request(client, "team.invite", params, SimRequestPurpose::TeamAct);
             }
             6 => {
                 let params = json!({ "inviteId": "01ARZ3NDEKTSV4RRFFQ69G5FAV" });
-                self.request(client, "team.revoke", params, Asked::TeamAct);
+                self.request(client, "team.revoke", params, SimRequestPurpose::TeamAct);
             }
-            _ => self.request(client, "team.list", json!({}), Asked::TeamAct),
+            _ => self.request(client, "team.list", json!({}), SimRequestPurpose::TeamAct),
         }
     }
 
@@ -182,21 +182,26 @@ impl Scenario {
         if self.profile.directory {
             return false;
         }
-        let pick = |standing: Standing| {
+        let pick = |standing: SimMembership| {
             let seats = self.seats.iter().enumerate();
             seats
                 .filter(|(_, held)| held.standing == standing)
                 .map(|(number, _)| number)
                 .collect::<Vec<usize>>()
         };
-        let members = pick(Standing::Member);
-        let mut outside = pick(Standing::Outside);
+        let members = pick(SimMembership::Member);
+        let mut outside = pick(SimMembership::Outside);
         outside.retain(|seat| self.seats.get(*seat).is_some_and(|held| held.ticket.is_none()));
         let Some(by) = self.dice.pick(&members).copied() else { return false };
         let Some(to) = self.dice.pick(&outside).copied() else { return false };
         let Some(client) = self.seats.get(by).and_then(|held| held.client) else { return false };
         let Some(person) = self.seats.get(to).map(|held| held.person.clone()) else { return false };
-        self.request(client, "team.invite", json!({ "person": person }), Asked::Invite { to });
+        self.request(
+            client,
+            "team.invite",
+            json!({ "person": person }),
+            SimRequestPurpose::Invite { to },
+        );
         true
     }
 }

@@ -3,10 +3,10 @@
 use messaging_core::json::parse;
 use serde_json::{Map, Value, json};
 
-use crate::dice::Dice;
+use crate::dice::SimRng;
 
 /// Applies one to three mutations to a frame.
-pub(super) fn bend(frame: &str, dice: &mut Dice) -> Vec<u8> {
+pub(super) fn bend(frame: &str, dice: &mut SimRng) -> Vec<u8> {
     let mut text = frame.to_owned();
     if dice.chance(70)
         && let Ok(mut value) = parse(frame.as_bytes(), frame.len())
@@ -25,7 +25,7 @@ pub(super) fn bend(frame: &str, dice: &mut Dice) -> Vec<u8> {
     bytes
 }
 
-fn bend_value(value: &mut Value, dice: &mut Dice) {
+fn bend_value(value: &mut Value, dice: &mut SimRng) {
     match value {
         Value::Object(members) if !members.is_empty() && dice.chance(80) => {
             let at = dice.index(members.len()).unwrap_or(0);
@@ -49,7 +49,7 @@ fn bend_value(value: &mut Value, dice: &mut Dice) {
 }
 
 /// Returns a random edge-case value.
-fn odd(dice: &mut Dice) -> Value {
+fn odd(dice: &mut SimRng) -> Value {
     match dice.below(16) {
         0 => Value::Null,
         1 => json!(true),
@@ -72,7 +72,7 @@ fn odd(dice: &mut Dice) -> Value {
     }
 }
 
-fn bend_text(bytes: &mut Vec<u8>, dice: &mut Dice) {
+fn bend_text(bytes: &mut Vec<u8>, dice: &mut SimRng) {
     const MARKS: [&[u8]; 12] = [
         b"{",
         b"}",

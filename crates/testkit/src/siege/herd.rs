@@ -23,13 +23,13 @@ use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 
 use super::{runtime, seconds};
-use crate::dice::Dice;
+use crate::dice::SimRng;
 use crate::party::{LoadgenError, RelayWebSocket, SimTeamDevice, found, login, mail, next};
-use crate::programs::Relay;
+use crate::programs::RelayProcess;
 
 /// The parameters of a run.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct ReconnectStressPlan {
     /// The executable that can run as any of the programs.
     pub executable: PathBuf,
     /// An empty folder.
@@ -44,7 +44,7 @@ pub struct Plan {
 
 /// The results of a run.
 #[derive(Clone, Debug, Default)]
-pub struct Report {
+pub struct ReconnectStressReport {
     /// The number of clients.
     pub clients: usize,
     /// The time until the relay had welcomed the last client.
@@ -62,7 +62,7 @@ pub struct Report {
     pub violations: Vec<String>,
 }
 
-impl fmt::Display for Report {
+impl fmt::Display for ReconnectStressReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
@@ -93,7 +93,7 @@ const REDIAL: Backoff = Backoff::new(500, 30_000);
 ///
 /// Errors: the relay fails to start or refuses the mail. Invariant violations go in the report
 /// instead.
-pub fn run(plan: &Plan) -> Result<Report, LoadgenError> {
+pub fn run(plan: &ReconnectStressPlan) -> Result<ReconnectStressReport, LoadgenError> {
     let runtime = runtime()?;
     let db = plan.folder.join("relay.db");
     let mut rng = SeededRandom::new(plan.seed);
@@ -103,7 +103,7 @@ pub fn run(plan: &Plan) -> Result<Report, LoadgenError> {
     let (team, sent) = runtime.block_on(fill(&db, &machines, plan.mail, &mut rng))?;
     let sent = Arc::new(sent);
 
-    let mut relay = Relay::start(&plan.executable, &db, &[])?;
+    let mut relay = RelayProcess::start(&plan.executable, &db, &[])?;
     let dials = Arc::new(AtomicUsize::new(0));
     let start = Instant::now();
     let herd: Vec<_> = machines
@@ -111,7 +111,7 @@ pub fn run(plan: &Plan) -> Result<Report, LoadgenError> {
         .skip(WRITERS)
         .zip(0..)
         .map(|(machine, n)| {
-            let dice = Dice::stream(plan.seed, 100 + n);
+            let dice = SimRng::stream(plan.seed, 100 + n);
             let client = come_back(relay.url(), team, machine, dice, Arc::clone(&dials));
             let sent = Arc::clone(&sent);
             runtime.spawn(async move {
@@ -123,7 +123,8 @@ pub fn run(plan: &Plan) -> Result<Report, LoadgenError> {
             })
         })
         .collect();
-    let mut report = Report { clients: plan.clients, ..Report::default() };
+    let mut report =
+        ReconnectStressReport { clients: plan.clients, ..ReconnectStressReport::default() };
     let mut welcomes = Vec::new();
     for client in herd {
         let (welcomed, taken, fault) = runtime.block_on(client)?;
@@ -148,7 +149,7 @@ pub fn run(plan: &Plan) -> Result<Report, LoadgenError> {
 }
 
 /// The envelopes queued for each device, by sender and in order.
-type Waiting = BTreeMap<MachineId, BTreeMap<MachineId, VecDeque<Ulid>>>;
+type ExpectedDeliveries = BTreeMap<MachineId, BTreeMap<MachineId, VecDeque<Ulid>>>;
 
 /// Fills a store through an in-process relay with raised rate limits. Normally a device may send
 /// 600 frames per minute.
@@ -157,7 +158,7 @@ async fn fill(
     machines: &[SimTeamDevice],
     mail: usize,
     rng: &mut SeededRandom,
-) -> Result<(Hash, Waiting), LoadgenError> {
+) -> Result<(Hash, ExpectedDeliveries), LoadgenError> {
     let mut config = Config::loopback(db.to_owned());
     config.genesis = GenesisPolicy::Any;
     config.limits.frames_per_minute = 1 << 40;
@@ -172,7 +173,7 @@ async fn fill(
     let roster = found(&url, machines).await?;
     let team = *roster.team_id().ok_or("no team")?;
     let (writers, readers) = machines.split_at(WRITERS);
-    let mut waiting = Waiting::new();
+    let mut waiting = ExpectedDeliveries::new();
     for writer in writers {
         let mut socket = login(&url, &team, writer).await?;
         for _ in 0..mail / WRITERS {
@@ -191,7 +192,7 @@ async fn write_to_all(
     roster: &Roster,
     writer: &SimTeamDevice,
     readers: &[SimTeamDevice],
-    waiting: &mut Waiting,
+    waiting: &mut ExpectedDeliveries,
     rng: &mut SeededRandom,
 ) -> Result<(), LoadgenError> {
     for some in readers.chunks(64) {
@@ -220,7 +221,7 @@ async fn come_back(
     url: String,
     team: Hash,
     machine: SimTeamDevice,
-    mut dice: Dice,
+    mut dice: SimRng,
     dials: Arc<AtomicUsize>,
 ) -> (SimTeamDevice, RelayWebSocket) {
     let mut most = REDIAL.first_ms();

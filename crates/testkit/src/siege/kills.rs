@@ -22,13 +22,13 @@ use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 
 use super::{runtime, seconds};
-use crate::dice::Dice;
+use crate::dice::SimRng;
 use crate::party::{LoadgenError, SimTeamDevice, found, login, mail, next};
-use crate::programs::Relay;
+use crate::programs::RelayProcess;
 
 /// The parameters of a run.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct RelayKillTestPlan {
     /// The executable that can run as any of the programs.
     pub executable: PathBuf,
     /// An empty folder.
@@ -41,7 +41,7 @@ pub struct Plan {
 
 /// The results of a run.
 #[derive(Clone, Debug, Default)]
-pub struct Report {
+pub struct RelayKillTestReport {
     /// The number of kills.
     pub kills: u32,
     /// Envelopes that were acknowledged.
@@ -56,7 +56,7 @@ pub struct Report {
     pub took: Duration,
 }
 
-impl fmt::Display for Report {
+impl fmt::Display for RelayKillTestReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { kills, acked, again, slowest_start, violations, took } = self;
         write!(
@@ -89,14 +89,17 @@ const PROOF: usize = 8;
 ///
 /// Errors: the relay fails to start or exits on its own. Invariant violations go in the report
 /// instead.
-pub fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Result<Report, LoadgenError> {
+pub fn run(
+    plan: &RelayKillTestPlan,
+    mut tell: impl FnMut(&str),
+) -> Result<RelayKillTestReport, LoadgenError> {
     let began = Instant::now();
     let runtime = runtime()?;
-    let mut relay = Relay::start(&plan.executable, &plan.folder.join("relay.db"), &[])?;
+    let mut relay = RelayProcess::start(&plan.executable, &plan.folder.join("relay.db"), &[])?;
     let (team, taker, mut writers) = runtime.block_on(gather(&relay.url(), plan.seed))?;
-    let mut inbox = Inbox::default();
-    let mut dice = Dice::stream(plan.seed, 1);
-    let mut report = Report::default();
+    let mut inbox = KillTestInbox::default();
+    let mut dice = SimRng::stream(plan.seed, 1);
+    let mut report = RelayKillTestReport::default();
     for round in 1..=plan.rounds {
         let url = relay.url();
         let sitting = runtime.spawn(sit(url, team, Arc::clone(&taker), writers, inbox, false));
@@ -134,7 +137,7 @@ pub fn follow(
     url: &str,
     seed: u64,
     wait: impl FnOnce() + Send + 'static,
-) -> Result<Report, LoadgenError> {
+) -> Result<RelayKillTestReport, LoadgenError> {
     let (ended, end) = tokio::sync::oneshot::channel();
     std::thread::spawn(move || {
         wait();
@@ -143,10 +146,14 @@ pub fn follow(
     runtime()?.block_on(follow_until(url, seed, end))
 }
 
-async fn follow_until(url: &str, seed: u64, end: impl Future) -> Result<Report, LoadgenError> {
+async fn follow_until(
+    url: &str,
+    seed: u64,
+    end: impl Future,
+) -> Result<RelayKillTestReport, LoadgenError> {
     let began = Instant::now();
-    let mut inbox = Inbox::default();
-    let mut report = Report::default();
+    let mut inbox = KillTestInbox::default();
+    let mut report = RelayKillTestReport::default();
     let (team, taker, mut writers) = gather(url, seed).await?;
     let writing = join_all(writers.iter_mut().map(async |writer| {
         loop {
@@ -192,7 +199,7 @@ async fn follow_until(url: &str, seed: u64, end: impl Future) -> Result<Report, 
 async fn gather(
     url: &str,
     seed: u64,
-) -> Result<(Hash, Arc<SimTeamDevice>, Vec<Writer>), LoadgenError> {
+) -> Result<(Hash, Arc<SimTeamDevice>, Vec<KillTestSender>), LoadgenError> {
     let mut rng = SeededRandom::new(seed);
     let machines = (0..3)
         .map(|n| SimTeamDevice::new(n, &mut rng))
@@ -202,10 +209,10 @@ async fn gather(
     let [admin, other, taker]: [SimTeamDevice; 3] =
         machines.try_into().map_err(|_| "three machines")?;
     let taker = Arc::new(taker);
-    let writers: Vec<Writer> = [admin, other]
+    let writers: Vec<KillTestSender> = [admin, other]
         .into_iter()
         .zip(1..)
-        .map(|(machine, n)| Writer::new(machine, &taker, &roster, team, seed ^ n))
+        .map(|(machine, n)| KillTestSender::new(machine, &taker, &roster, team, seed ^ n))
         .collect();
     Ok((team, taker, writers))
 }
@@ -216,10 +223,10 @@ async fn sit(
     url: String,
     team: Hash,
     taker: Arc<SimTeamDevice>,
-    writers: Vec<Writer>,
-    mut inbox: Inbox,
+    writers: Vec<KillTestSender>,
+    mut inbox: KillTestInbox,
     last: bool,
-) -> (Vec<Writer>, Inbox) {
+) -> (Vec<KillTestSender>, KillTestInbox) {
     let writing: Vec<_> = writers
         .into_iter()
         .map(|mut writer| {
@@ -244,12 +251,12 @@ async fn sit(
     (writers, inbox)
 }
 
-fn acked_by(writers: &[Writer]) -> BTreeSet<Ulid> {
+fn acked_by(writers: &[KillTestSender]) -> BTreeSet<Ulid> {
     writers.iter().flat_map(|writer| writer.acked.iter().copied()).collect()
 }
 
-fn judge(writers: &[Writer], inbox: Inbox, report: &mut Report) {
-    let Inbox { firsts, again, violations, .. } = inbox;
+fn judge(writers: &[KillTestSender], inbox: KillTestInbox, report: &mut RelayKillTestReport) {
+    let KillTestInbox { firsts, again, violations, .. } = inbox;
     report.violations.extend(violations);
     report.again = again;
     let places: BTreeMap<Ulid, usize> = firsts.iter().copied().zip(0..).collect();
@@ -271,7 +278,7 @@ fn judge(writers: &[Writer], inbox: Inbox, report: &mut Report) {
 }
 
 /// A sending device and the state of its mail.
-struct Writer {
+struct KillTestSender {
     machine: SimTeamDevice,
     to: Arc<SimTeamDevice>,
     roster: Arc<Roster>,
@@ -285,7 +292,7 @@ struct Writer {
     violations: Vec<String>,
 }
 
-impl Writer {
+impl KillTestSender {
     fn new(
         machine: SimTeamDevice,
         to: &Arc<SimTeamDevice>,
@@ -356,7 +363,7 @@ impl Writer {
 
 /// The deliveries that the recipient has seen.
 #[derive(Default)]
-struct Inbox {
+struct KillTestInbox {
     /// First deliveries, in order.
     firsts: Vec<Ulid>,
     seen: BTreeSet<Ulid>,
@@ -366,7 +373,7 @@ struct Inbox {
     violations: Vec<String>,
 }
 
-impl Inbox {
+impl KillTestInbox {
     /// Receives envelopes until the relay dies or `all` have arrived.
     async fn take(
         &mut self,

@@ -38,11 +38,11 @@ use tokio_tungstenite::tungstenite::Message;
 
 use super::{runtime, seconds};
 use crate::party::{LoadgenError, RelayWebSocket, dial, next, now};
-use attacker::Attacker;
+use attacker::FrameFuzzClient;
 
 /// The parameters of a run.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct FrameFuzzPlan {
     /// An empty folder.
     pub folder: PathBuf,
     /// The duration of the run.
@@ -56,7 +56,7 @@ pub struct Plan {
 
 /// The results of a run.
 #[derive(Clone, Debug, Default)]
-pub struct Report {
+pub struct FrameFuzzReport {
     /// The number of mutated frames sent, by original kind.
     pub frames: BTreeMap<&'static str, u64>,
     /// The number of attacking connections.
@@ -69,7 +69,7 @@ pub struct Report {
     pub violations: Vec<String>,
 }
 
-impl fmt::Display for Report {
+impl fmt::Display for FrameFuzzReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let frames: u64 = self.frames.values().sum();
         write!(
@@ -91,7 +91,7 @@ const MEMBERS: usize = 4;
 const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A team or key directory whose relay is attacked. Members are identified by index.
-trait Realm: Send + Sync + 'static {
+trait FuzzedRealm: Send + Sync + 'static {
     /// The `hello` of a member.
     fn hello(&self, who: usize, challenge: &Challenge) -> Result<String, LoadgenError>;
 
@@ -135,7 +135,7 @@ fn presence(
 }
 
 /// An in-process relay.
-struct Target {
+struct FuzzedRelay {
     url: String,
     address: SocketAddr,
     stop: oneshot::Sender<()>,
@@ -146,7 +146,7 @@ struct Target {
 ///
 /// Errors: a relay fails to start or exits on its own. Invariant violations go in the report
 /// instead.
-pub fn run(plan: &Plan) -> Result<Report, LoadgenError> {
+pub fn run(plan: &FrameFuzzPlan) -> Result<FrameFuzzReport, LoadgenError> {
     runtime()?.block_on(async {
         let mut rng = SeededRandom::new(plan.seed);
         let (teams, team) = team::found(&plan.folder, &mut rng).await?;
@@ -162,19 +162,19 @@ pub fn run(plan: &Plan) -> Result<Report, LoadgenError> {
 }
 
 async fn siege(
-    target: Target,
-    realm: Arc<dyn Realm>,
+    target: FuzzedRelay,
+    realm: Arc<dyn FuzzedRealm>,
     until: Instant,
     (seed, kind): (u64, Option<usize>),
-) -> Result<Report, LoadgenError> {
+) -> Result<FrameFuzzReport, LoadgenError> {
     let attackers: Vec<_> = (2..MEMBERS)
         .map(|who| {
             let kind = kind.map(|first| first + who - 2);
-            let attacker = Attacker::new(who, Arc::clone(&realm), &target, (seed, kind));
+            let attacker = FrameFuzzClient::new(who, Arc::clone(&realm), &target, (seed, kind));
             tokio::spawn(attacker.attack(until))
         })
         .collect();
-    let mut report = Report::default();
+    let mut report = FrameFuzzReport::default();
     if let Err(problem) = exchange(&target.url, &*realm, until, &mut report).await {
         report.violations.push(format!("the two members: {problem}"));
     }
@@ -188,9 +188,9 @@ async fn siege(
 /// Exchanges mail between the two honest members.
 async fn exchange(
     url: &str,
-    realm: &dyn Realm,
+    realm: &dyn FuzzedRealm,
     until: Instant,
-    report: &mut Report,
+    report: &mut FrameFuzzReport,
 ) -> Result<(), LoadgenError> {
     let mut rng = SeededRandom::new(3);
     let mut from = login(url, realm, 0).await?;
@@ -225,7 +225,11 @@ async fn exchange(
     Ok(())
 }
 
-async fn login(url: &str, realm: &dyn Realm, who: usize) -> Result<RelayWebSocket, LoadgenError> {
+async fn login(
+    url: &str,
+    realm: &dyn FuzzedRealm,
+    who: usize,
+) -> Result<RelayWebSocket, LoadgenError> {
     let (mut socket, challenge) = dial(url).await?;
     socket.send(Message::text(realm.hello(who, &challenge)?)).await?;
     match next(&mut socket).await?.t() {
@@ -234,7 +238,7 @@ async fn login(url: &str, realm: &dyn Realm, who: usize) -> Result<RelayWebSocke
     }
 }
 
-impl Report {
+impl FrameFuzzReport {
     fn add(&mut self, other: Self) {
         for (kind, count) in other.frames {
             *self.frames.entry(kind).or_default() += count;
@@ -246,7 +250,7 @@ impl Report {
     }
 }
 
-impl Target {
+impl FuzzedRelay {
     async fn start(mut config: Config) -> Result<Self, LoadgenError> {
         config.limits.frames_per_minute = 1 << 40;
         config.limits.bytes_per_minute = 1 << 50;

@@ -1,6 +1,6 @@
 //! Simulated device management actions.
 
-use super::{Town, process::RELAY};
+use super::{DirectorySim, process::RELAY};
 use messaging_core::directory::{
     Authority, DeviceKind, KeysSeq, LinkDraft, LogEntry, LogHead, LogOp, StatementDraft,
     UnbindReason, sign_log_entry,
@@ -13,14 +13,14 @@ use messaging_relay_engine::ConnId;
 use serde_json::{Value, json};
 
 /// An operation by one device on another device, or on itself.
-struct Act<'a> {
+struct SimDeviceOperation<'a> {
     op: LogOp,
     about: &'a MachineId,
     authority: Authority,
     by: &'a MachineId,
 }
 
-impl Town {
+impl DirectorySim {
     /// Performs a random action as a random person.
     pub(super) fn live(&mut self) {
         let Some(at) = self.dice.index(self.citizens.len()) else { return };
@@ -38,7 +38,7 @@ impl Town {
             (45..55, Some(one), _) => {
                 let op = LogOp::Attest { label: None, kind: None };
                 let authority = self.token(&account, &one);
-                self.append(&person, Act { op, about: &one, authority, by: &one });
+                self.append(&person, SimDeviceOperation { op, about: &one, authority, by: &one });
             }
             (55..70, _, Some(other)) => self.publish(&person, &other),
             (70..80, Some(one), Some(other)) if one != other => {
@@ -46,12 +46,15 @@ impl Town {
                 let reason = self.dice.pick(&reasons).copied().unwrap_or(UnbindReason::Removed);
                 let authority = self.token(&account, &one);
                 let op = LogOp::Unbind { reason };
-                self.append(&person, Act { op, about: &other, authority, by: &one });
+                self.append(&person, SimDeviceOperation { op, about: &other, authority, by: &one });
             }
             (80..86, _, Some(other)) => {
                 let op = LogOp::Unbind { reason: UnbindReason::Itself };
                 let authority = Authority::Itself;
-                self.append(&person, Act { op, about: &other, authority, by: &other });
+                self.append(
+                    &person,
+                    SimDeviceOperation { op, about: &other, authority, by: &other },
+                );
             }
             (86..88, Some(one), _) => self.erase(at, &one),
             (88..90, ..) => {
@@ -85,7 +88,7 @@ impl Town {
         &self,
         person: &HostedPerson,
         head: Option<&LogHead>,
-        act: &Act<'_>,
+        act: &SimDeviceOperation<'_>,
     ) -> Option<LogEntry> {
         let key = self.keys.get(act.by)?;
         let done = (&act.op, act.about, act.authority.clone());
@@ -98,7 +101,7 @@ impl Town {
         let authority = self.token(account, &device);
         let Some(op) = bind_op() else { return };
         let head = self.head_of(person);
-        let act = Act { op, about: &device, authority, by: &device };
+        let act = SimDeviceOperation { op, about: &device, authority, by: &device };
         let Some(entry) = self.entry(person, head.as_ref(), &act) else { return };
         let conn = self.open();
         self.submit_entry(conn, person, "dir.bind", &entry);
@@ -120,10 +123,10 @@ impl Town {
         let Some(Ok(link)) = self.keys.get(&device).map(|key| draft.sign(key)) else { return };
         let authority = Authority::Device { approver: *approver, link: Box::new(link) };
         let op = LogOp::Bind { label: label.clone(), kind };
-        self.append(person, Act { op, about: &device, authority, by: approver });
+        self.append(person, SimDeviceOperation { op, about: &device, authority, by: approver });
     }
 
-    fn append(&mut self, person: &HostedPerson, act: Act<'_>) {
+    fn append(&mut self, person: &HostedPerson, act: SimDeviceOperation<'_>) {
         let Some(conn) = self.line_of(person, act.by) else { return };
         let head = self.head_of(person);
         let Some(entry) = self.entry(person, head.as_ref(), &act) else { return };
@@ -176,7 +179,8 @@ impl Town {
             } else {
                 (UnbindReason::Removed, self.token(&account, by))
             };
-            let act = Act { op: LogOp::Unbind { reason }, about: device, authority, by };
+            let act =
+                SimDeviceOperation { op: LogOp::Unbind { reason }, about: device, authority, by };
             let Some(entry) = self.entry(&person, head.as_ref(), &act) else { return };
             head = Some(entry.head());
             entries.extend(entry.to_value().ok());

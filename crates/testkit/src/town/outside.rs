@@ -1,7 +1,7 @@
 //! A directory's external dependencies: an account service with its keys and deletion feed, and the
 //! witness file.
 
-use crate::dice::Dice;
+use crate::dice::SimRng;
 use crate::directory;
 use messaging_core::directory::testing::Issuer;
 use messaging_core::directory::{InOrder, WitnessLine};
@@ -12,7 +12,7 @@ pub(super) use messaging_core::directory::testing::{ISSUER, RESOURCE};
 
 /// The state outside the directory's process, which survives restarts.
 #[derive(Default)]
-pub(super) struct Outside {
+pub(super) struct DirectorySimServices {
     /// Whether the account service is down.
     pub(super) down: bool,
     /// Whether writes to the witness file fail.
@@ -26,7 +26,7 @@ pub(super) struct Outside {
     renewed: usize,
 }
 
-impl Outside {
+impl DirectorySimServices {
     /// Rotates the account service's signing key.
     pub(super) fn renew_key(&mut self) {
         self.renewed += 1;
@@ -46,7 +46,7 @@ impl Outside {
     pub(super) fn run(
         &mut self,
         errand: RelayBackgroundJob,
-        dice: &mut Dice,
+        dice: &mut SimRng,
     ) -> BackgroundJobResult {
         match errand {
             RelayBackgroundJob::Keys(document) => {
@@ -65,7 +65,7 @@ impl Outside {
 
     /// Returns a page of at most two deletions. The feed may repeat entries, lose its cursor or be
     /// down.
-    fn feed(&self, cursor: Option<&str>, dice: &mut Dice) -> AccountFeedResponse {
+    fn feed(&self, cursor: Option<&str>, dice: &mut SimRng) -> AccountFeedResponse {
         let mut at: usize = cursor.and_then(|cursor| cursor.parse().ok()).unwrap_or(0);
         if self.down {
             return AccountFeedResponse::Failed;

@@ -1,7 +1,7 @@
 //! The simulated directory process: its event loop, disk, external jobs (errands) and crashes.
 
-use super::{MINUTE, SECOND, Town};
-use crate::dice::Dice;
+use super::{DirectorySim, MINUTE, SECOND};
+use crate::dice::SimRng;
 use crate::directory::{self, SimulatedDirectory};
 use messaging_core::directory::LogHead;
 use messaging_core::ids::{Hash, HostedPerson, MachineId, Nonce32};
@@ -20,15 +20,15 @@ use std::net::{IpAddr, Ipv4Addr};
 pub(super) const RELAY: &str = "wss://relay.example";
 
 /// The process, up or down.
-pub(super) struct Process {
+pub(super) struct DirectorySimProcess {
     engine: Option<TurnLoop<RelayEngine>>,
     disk: Option<SqlStore>,
     directory: SimulatedDirectory,
-    dice: Dice,
+    dice: SimRng,
     errands: Vec<(Mono, RelayBackgroundJob)>,
     /// The byte counts of sends that are not yet reported as drained.
     sent: Vec<(ConnId, usize)>,
-    pub(super) lines: BTreeMap<ConnId, Line>,
+    pub(super) lines: BTreeMap<ConnId, DirectorySimConnection>,
     conns: u64,
     /// The total number of turns, across restarts.
     pub(super) turns: u64,
@@ -37,7 +37,7 @@ pub(super) struct Process {
 }
 
 /// A connection.
-pub(super) struct Line {
+pub(super) struct DirectorySimConnection {
     preparer: FramePreparer,
     pub(super) nonce: Nonce32,
     /// The device that sent `hello` on this connection.
@@ -45,8 +45,8 @@ pub(super) struct Line {
     pub(super) said: Vec<Value>,
 }
 
-impl Process {
-    pub(super) fn new(epoch_key: SigningKey, dice: Dice) -> Self {
+impl DirectorySimProcess {
+    pub(super) fn new(epoch_key: SigningKey, dice: SimRng) -> Self {
         Self {
             engine: None,
             disk: None,
@@ -62,7 +62,7 @@ impl Process {
     }
 
     /// Makes one store write fail in a random way, after `step` more writes.
-    pub(super) fn fail_a_write(&mut self, step: u64, dice: &mut Dice) {
+    pub(super) fn fail_a_write(&mut self, step: u64, dice: &mut SimRng) {
         let ways = [
             StoreFaultMode::Lost,
             StoreFaultMode::AppliedButReportedLost,
@@ -129,7 +129,7 @@ impl Process {
     }
 }
 
-impl Town {
+impl DirectorySim {
     /// Starts the process from the state on disk. Failing to start is a violation.
     pub(super) fn start(&mut self) {
         let disk = match self.process.disk.take() {
@@ -145,7 +145,7 @@ impl Town {
             Ok(engine) => {
                 let missing = self.outside.witness.len() - witnessed;
                 self.note(&format!("the directory starts, {missing} lines were missing"));
-                let rng = Dice::stream(self.process.dice.roll(), 0);
+                let rng = SimRng::stream(self.process.dice.roll(), 0);
                 self.process.engine = Some(TurnLoop::new(disk, engine, rng));
                 self.look_at_rows();
                 self.turn(vec![RelayInput::Tick]);
@@ -305,7 +305,7 @@ impl Town {
         let nonce = Nonce32::from_bytes(&random::bytes(&mut self.dice));
         let [.., b, c, d] = self.process.conns.to_be_bytes();
         let preparer = FramePreparer::new(RELAY, nonce);
-        let line = Line { preparer, nonce, device: None, said: Vec::new() };
+        let line = DirectorySimConnection { preparer, nonce, device: None, said: Vec::new() };
         self.process.lines.insert(conn, line);
         let address = IpAddr::V4(Ipv4Addr::new(10, b, c, d));
         self.turn(vec![RelayInput::Opened { conn, address, nonce }]);

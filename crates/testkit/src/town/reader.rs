@@ -1,7 +1,7 @@
 //! An untrusting client of the directory. It verifies that each tree head extends the previous one,
 //! and that each person's log only grows.
 
-use super::{Town, outside};
+use super::{DirectorySim, outside};
 use messaging_core::bounded::List;
 use messaging_core::directory::{
     Adopted, At, CommittedPerson, DirectoryRealm, EpochProof, JellyKey, JellyKeyArchive, KeptHeads,
@@ -14,7 +14,7 @@ use messaging_relay_engine::ConnId;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-pub(super) struct Reader {
+pub(super) struct DirectorySimVerifier {
     realm: DirectoryRealm,
     epoch_key: MachineId,
     adopted: Option<(Adopted, EpochProof)>,
@@ -22,7 +22,7 @@ pub(super) struct Reader {
     persons: BTreeMap<HostedPerson, PersonState>,
 }
 
-impl Reader {
+impl DirectorySimVerifier {
     pub(super) fn new(realm: Hash, epoch_key: MachineId) -> Self {
         let issuer = outside::ISSUER.to_owned();
         let resource = outside::RESOURCE.to_owned();
@@ -102,7 +102,7 @@ fn archive(keys: &Value) -> JellyKeyArchive {
     JellyKeyArchive::new(keys)
 }
 
-impl Town {
+impl DirectorySim {
     /// Looks up a random person, over any device's connection.
     pub(super) fn read_somebody(&mut self) {
         if let Some(at) = self.dice.index(self.citizens.len()) {

@@ -12,46 +12,48 @@ use messaging_directory_client::{IssuerHttpResponse, WebRequestId};
 use messaging_ipc::request::Request;
 use messaging_store::{FaultPlan, MAX_BATCH, SqlStore, StoreReader, TurnLoop};
 
-use super::files::{Files, Write};
+use super::files::{SimFileWrite, SimHomeFiles};
 use super::relay::brief;
-use super::{ClientId, Crash, Event, Happened, Party, RELAY_URL, World};
-use crate::agenda::At;
-use crate::clock::Clock;
-use crate::network::{Arrival, Carried, End, LinkId as NetworkLink};
+use super::{
+    RELAY_URL, SimClientId, SimCrashPlan, SimObservation, SimProcessId, SimWorld, SimWorldEvent,
+};
+use crate::agenda::SimTimeMs;
+use crate::clock::SimClock;
+use crate::network::{InTransitEvent, SimLinkEnd, SimLinkId as NetworkLink, SimNetworkEvent};
 
 /// A daemon's process, up or down, and the home it runs from.
-pub struct DaemonHost {
+pub struct SimDaemon {
     engine: Option<TurnLoop<DaemonEngine>>,
     pub(super) disk: Option<SqlStore>,
     /// The home's files.
-    pub files: Files,
-    pub(super) clock: Clock,
+    pub files: SimHomeFiles,
+    pub(super) clock: SimClock,
     pub(super) life: u32,
     inbox: Vec<DaemonInput>,
     turn_due: bool,
-    tick_at: Option<At>,
-    doomed: Option<Crash>,
+    tick_at: Option<SimTimeMs>,
+    doomed: Option<SimCrashPlan>,
     faults: FaultPlan,
     /// The number of attempts to connect to the relay.
     pub dials: u32,
     link: Option<(LinkId, NetworkLink)>,
-    clients: BTreeMap<ClientId, Client>,
+    clients: BTreeMap<SimClientId, SimClientSocket>,
 }
 
 /// A client's socket, which preserves order in each direction.
-struct Client {
+struct SimClientSocket {
     /// The arrival time of the last line sent to the client.
-    busy: At,
+    busy: SimTimeMs,
     /// The arrival time of the last line sent by the client.
-    asking: At,
+    asking: SimTimeMs,
 }
 
-impl DaemonHost {
-    pub(super) fn new(clock: Clock) -> Self {
+impl SimDaemon {
+    pub(super) fn new(clock: SimClock) -> Self {
         Self {
             engine: None,
             disk: SqlStore::memory(&LAYOUT, &[]).ok(),
-            files: Files::default(),
+            files: SimHomeFiles::default(),
             clock,
             life: 0,
             inbox: Vec::new(),
@@ -85,7 +87,7 @@ impl DaemonHost {
     }
 
     /// Schedules a crash for the next turn. Returns `false` if no turn is pending.
-    pub(super) fn doom(&mut self, crash: Crash) -> bool {
+    pub(super) fn doom(&mut self, crash: SimCrashPlan) -> bool {
         if self.engine.is_some() && !self.inbox.is_empty() {
             self.doomed = Some(crash);
             return true;
@@ -93,7 +95,7 @@ impl DaemonHost {
         false
     }
 
-    pub(super) fn expects_tick(&mut self, life: u32, at: At) -> bool {
+    pub(super) fn expects_tick(&mut self, life: u32, at: SimTimeMs) -> bool {
         let expected = self.life == life && self.tick_at == Some(at) && self.engine.is_some();
         if expected {
             self.tick_at = None;
@@ -102,14 +104,14 @@ impl DaemonHost {
     }
 }
 
-impl World {
+impl SimWorld {
     /// Connects a client to a daemon's socket. Returns `None` if the daemon is down.
-    pub fn connect(&mut self, machine: usize, tier: SocketTier) -> Option<ClientId> {
+    pub fn connect(&mut self, machine: usize, tier: SocketTier) -> Option<SimClientId> {
         let daemon = self.daemons.get_mut(machine)?;
         daemon.engine.as_ref()?;
         self.clients += 1;
         let client = self.clients;
-        daemon.clients.insert(client, Client { busy: 0, asking: 0 });
+        daemon.clients.insert(client, SimClientSocket { busy: 0, asking: 0 });
         self.daemon_input(
             machine,
             DaemonInput::IpcOpened {
@@ -122,19 +124,19 @@ impl World {
     }
 
     /// Sends a line from a client, with a short delay.
-    pub fn ask(&mut self, client: ClientId, line: Vec<u8>) {
+    pub fn ask(&mut self, client: SimClientId, line: Vec<u8>) {
         let delay = self.dice.below(3);
         let at = self.asking(client, delay);
-        self.agenda.at(at, Event::Asked(client, line));
+        self.agenda.at(at, SimWorldEvent::Asked(client, line));
     }
 
     /// Disconnects a client. Lines that it already sent still arrive.
-    pub fn leave(&mut self, client: ClientId) {
+    pub fn leave(&mut self, client: SimClientId) {
         let at = self.asking(client, 0);
-        self.agenda.at(at, Event::Left(client));
+        self.agenda.at(at, SimWorldEvent::Left(client));
     }
 
-    fn asking(&mut self, client: ClientId, delay: u64) -> At {
+    fn asking(&mut self, client: SimClientId, delay: u64) -> SimTimeMs {
         let at = self.agenda.now() + delay;
         let held = self.machine_of_client(client).and_then(|machine| {
             self.daemons.get_mut(machine).and_then(|daemon| daemon.clients.get_mut(&client))
@@ -144,7 +146,7 @@ impl World {
         held.asking
     }
 
-    pub(super) fn client_asked(&mut self, client: ClientId, line: &[u8]) {
+    pub(super) fn client_asked(&mut self, client: SimClientId, line: &[u8]) {
         let Some(machine) = self.machine_of_client(client) else { return };
         self.note(|| {
             let text = String::from_utf8_lossy(line);
@@ -161,7 +163,7 @@ impl World {
         }
     }
 
-    pub(super) fn client_left(&mut self, client: ClientId) {
+    pub(super) fn client_left(&mut self, client: SimClientId) {
         if let Some(machine) = self.machine_of_client(client) {
             if let Some(daemon) = self.daemons.get_mut(machine) {
                 daemon.clients.remove(&client);
@@ -170,7 +172,7 @@ impl World {
         }
     }
 
-    fn machine_of_client(&self, client: ClientId) -> Option<usize> {
+    fn machine_of_client(&self, client: SimClientId) -> Option<usize> {
         self.daemons.iter().position(|daemon| daemon.clients.contains_key(&client))
     }
 
@@ -193,7 +195,7 @@ impl World {
         let life = daemon.life;
         let clock = daemon.clock;
         let faults = daemon.faults.clone();
-        let rng = self.rng(Party::Daemon(machine), life);
+        let rng = self.rng(SimProcessId::Daemon(machine), life);
         match DaemonEngine::start(disk, boot, clock.read(now), rng) {
             Ok((mut engine, first)) => {
                 engine.set_faults(faults);
@@ -225,9 +227,9 @@ impl World {
         let kept = self.dice.below(1 + daemon.files.pending() as u64);
         daemon.files.crash(usize::try_from(kept).unwrap_or_default());
         for (client, held) in std::mem::take(&mut daemon.clients) {
-            self.agenda.at(held.busy + 1, Event::Hung(client));
+            self.agenda.at(held.busy + 1, SimWorldEvent::Hung(client));
         }
-        self.network.died(&mut self.agenda, End::Daemon, Some(machine), silent);
+        self.network.died(&mut self.agenda, SimLinkEnd::Daemon, Some(machine), silent);
     }
 
     pub(super) fn daemon_input(&mut self, machine: usize, input: DaemonInput) {
@@ -239,13 +241,14 @@ impl World {
         if !daemon.turn_due {
             daemon.turn_due = true;
             let busy = self.dice.below(3);
-            self.agenda.after(busy, Event::Turn(Party::Daemon(machine), daemon.life));
+            self.agenda
+                .after(busy, SimWorldEvent::Turn(SimProcessId::Daemon(machine), daemon.life));
         }
     }
 
-    pub(super) fn arrives_at_daemon(&mut self, carried: Carried) {
+    pub(super) fn arrives_at_daemon(&mut self, carried: InTransitEvent) {
         let machine = carried.machine;
-        if let Arrival::Frame(text) = &carried.what {
+        if let SimNetworkEvent::Frame(text) = &carried.what {
             self.relay_drains(carried.link, text.len());
         }
         let Some(daemon) = self.daemons.get_mut(machine) else { return };
@@ -254,19 +257,19 @@ impl World {
             return;
         }
         match carried.what {
-            Arrival::Open => {
+            SimNetworkEvent::Open => {
                 self.daemon_input(machine, DaemonInput::LinkUp { link, tls_group: None })
             }
-            Arrival::Frame(text) => {
+            SimNetworkEvent::Frame(text) => {
                 self.note(|| format!("machine {machine} hears on {over}: {}", brief(&text)));
                 self.daemon_input(machine, DaemonInput::LinkFrame { link, text: text.to_string() });
             }
-            Arrival::Closed(close) => {
+            SimNetworkEvent::Closed(close) => {
                 daemon.link = None;
                 let why = RelayLinkError::Closed;
                 self.daemon_input(machine, DaemonInput::LinkDown { link, close, why });
             }
-            Arrival::Refused => {
+            SimNetworkEvent::Refused => {
                 daemon.link = None;
                 let why = RelayLinkError::Refused;
                 self.daemon_input(machine, DaemonInput::LinkDown { link, close: None, why });
@@ -296,13 +299,13 @@ impl World {
         }
     }
 
-    pub(super) fn daemon_turn(&mut self, machine: usize, life: u32) -> Happened {
+    pub(super) fn daemon_turn(&mut self, machine: usize, life: u32) -> SimObservation {
         let now = self.agenda.now();
-        let Some(daemon) = self.daemons.get_mut(machine) else { return Happened::Nothing };
+        let Some(daemon) = self.daemons.get_mut(machine) else { return SimObservation::Nothing };
         if daemon.life != life {
-            return Happened::Nothing;
+            return SimObservation::Nothing;
         }
-        let Some(engine) = &mut daemon.engine else { return Happened::Nothing };
+        let Some(engine) = &mut daemon.engine else { return SimObservation::Nothing };
         daemon.turn_due = false;
         let doomed = daemon.doomed.take();
         let take = doomed.map_or(MAX_BATCH, |crash| crash.inputs).min(daemon.inbox.len());
@@ -320,32 +323,32 @@ impl World {
             self.daemon_does(machine, out);
         }
         if let Some(crash) = doomed {
-            self.die(Party::Daemon(machine), crash.silent);
-            return Happened::Down(Party::Daemon(machine));
+            self.die(SimProcessId::Daemon(machine), crash.silent);
+            return SimObservation::Down(SimProcessId::Daemon(machine));
         }
         if exits {
-            self.die(Party::Daemon(machine), false);
-            return Happened::Down(Party::Daemon(machine));
+            self.die(SimProcessId::Daemon(machine), false);
+            return SimObservation::Down(SimProcessId::Daemon(machine));
         }
         self.daemon_goes_on(machine);
-        Happened::Nothing
+        SimObservation::Nothing
     }
 
     fn daemon_goes_on(&mut self, machine: usize) {
         let now = self.agenda.now();
         let Some(daemon) = self.daemons.get_mut(machine) else { return };
         let Some(engine) = &daemon.engine else { return };
-        let party = Party::Daemon(machine);
+        let party = SimProcessId::Daemon(machine);
         if !daemon.inbox.is_empty() && !daemon.turn_due {
             daemon.turn_due = true;
-            self.agenda.after(0, Event::Turn(party, daemon.life));
+            self.agenda.after(0, SimWorldEvent::Turn(party, daemon.life));
         }
         // Even a tick that is due immediately advances time by 1 ms.
         let tick_at = engine.deadline().map(|mono| daemon.clock.when(mono, now + 1));
         if tick_at != daemon.tick_at {
             daemon.tick_at = tick_at;
             if let Some(at) = tick_at {
-                self.agenda.at(at, Event::Tick(party, daemon.life, at));
+                self.agenda.at(at, SimWorldEvent::Tick(party, daemon.life, at));
             }
         }
     }
@@ -357,7 +360,7 @@ impl World {
                 if let Some(daemon) = self.daemons.get_mut(machine)
                     && let Some(client) = daemon.clients.remove(&conn.0)
                 {
-                    self.agenda.at(client.busy + 1, Event::Hung(conn.0));
+                    self.agenda.at(client.busy + 1, SimWorldEvent::Hung(conn.0));
                 }
             }
             DaemonEffect::Dial { link, url, .. } => {
@@ -373,26 +376,28 @@ impl World {
                     && held == link
                 {
                     daemon.link = None;
-                    self.network.close(&mut self.agenda, over, End::Daemon, Some(1000));
+                    self.network.close(&mut self.agenda, over, SimLinkEnd::Daemon, Some(1000));
                 }
             }
             DaemonEffect::SaveIdentity { token, identity } => {
-                self.save(machine, token, Write::Identity(identity.to_value()));
+                self.save(machine, token, SimFileWrite::Identity(identity.to_value()));
             }
             DaemonEffect::SavePairing { token, pairing } => {
-                self.save(machine, token, Write::Pairing(Some(pairing.to_value())));
+                self.save(machine, token, SimFileWrite::Pairing(Some(pairing.to_value())));
             }
-            DaemonEffect::ErasePairing { token } => self.save(machine, token, Write::Pairing(None)),
+            DaemonEffect::ErasePairing { token } => {
+                self.save(machine, token, SimFileWrite::Pairing(None))
+            }
             DaemonEffect::SaveConfig { token, relay, person, label, .. } => {
                 let Some(daemon) = self.daemons.get(machine) else { return };
                 let held = daemon.files.config_map();
                 let config = DaemonConfig::with_membership(held, &relay, &person, &label);
-                self.save(machine, token, Write::Config(config));
+                self.save(machine, token, SimFileWrite::Config(config));
             }
             DaemonEffect::SaveNames { token, person, label } => {
                 let Some(daemon) = self.daemons.get(machine) else { return };
                 let config = DaemonConfig::with_names(daemon.files.config_map(), &person, &label);
-                self.save(machine, token, Write::Config(config));
+                self.save(machine, token, SimFileWrite::Config(config));
             }
             // A daemon reads the saved team only after losing its database, which no scenario
             // simulates.
@@ -400,7 +405,7 @@ impl World {
             DaemonEffect::SaveRealm { token, realm } => {
                 let Some(daemon) = self.daemons.get(machine) else { return };
                 let config = DaemonConfig::with_realm(daemon.files.config_map(), &realm);
-                self.save(machine, token, Write::Config(config));
+                self.save(machine, token, SimFileWrite::Config(config));
             }
             DaemonEffect::Web { id, ask } => self.daemon_asks_web(machine, id, &ask),
             // No scenario asks a daemon to take a snapshot of its home.
@@ -439,7 +444,7 @@ impl World {
         let Some(daemon) = self.daemons.get_mut(machine) else { return };
         daemon.dials += 1;
         if let Some((_, old)) = daemon.link.replace((link, over)) {
-            self.network.close(&mut self.agenda, old, End::Daemon, Some(1000));
+            self.network.close(&mut self.agenda, old, SimLinkEnd::Daemon, Some(1000));
         }
     }
 
@@ -456,10 +461,10 @@ impl World {
         self.check_key(machine, &text);
         self.check_seal(machine, &text);
         self.record(&text);
-        self.network.send(&mut self.agenda, over, End::Daemon, text.into());
+        self.network.send(&mut self.agenda, over, SimLinkEnd::Daemon, text.into());
     }
 
-    fn line_to_client(&mut self, machine: usize, client: ClientId, line: Vec<u8>) {
+    fn line_to_client(&mut self, machine: usize, client: SimClientId, line: Vec<u8>) {
         let now = self.agenda.now();
         let delay = self.dice.below(3);
         let Ok(text) = String::from_utf8(line) else {
@@ -475,13 +480,18 @@ impl World {
         held.busy = held.busy.max(now + delay);
         let at = held.busy;
         self.note(|| format!("machine {machine} tells client {client}: {}", brief(&text)));
-        self.agenda.at(at, Event::Line(client, text));
+        self.agenda.at(at, SimWorldEvent::Line(client, text));
     }
 
-    fn save(&mut self, machine: usize, token: messaging_daemon_engine::SaveToken, write: Write) {
+    fn save(
+        &mut self,
+        machine: usize,
+        token: messaging_daemon_engine::SaveToken,
+        write: SimFileWrite,
+    ) {
         let delay = self.dice.tail(3, 200);
         let Some(daemon) = self.daemons.get_mut(machine) else { return };
         daemon.files.ask(token, write);
-        self.agenda.after(delay, Event::Written(machine, daemon.life));
+        self.agenda.after(delay, SimWorldEvent::Written(machine, daemon.life));
     }
 }

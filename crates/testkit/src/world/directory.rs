@@ -21,12 +21,12 @@ use messaging_relay_engine::{
 use messaging_store::SqlStore;
 use serde_json::json;
 
-use super::{Event, RELAY_ORIGIN, RELAY_URL, World};
-use crate::clock::Clock;
+use super::{RELAY_ORIGIN, RELAY_URL, SimWorld, SimWorldEvent};
+use crate::clock::SimClock;
 use crate::directory::{self, SimulatedDirectory};
 
 /// Everything outside of a directory's process.
-pub struct Outside {
+pub struct SimExternalServices {
     /// The account service.
     pub accounts: AccountService,
     pub(super) witness: Vec<WitnessLine>,
@@ -34,7 +34,7 @@ pub struct Outside {
     rekeyed_at: Option<Ms>,
 }
 
-impl Outside {
+impl SimExternalServices {
     fn new() -> Self {
         let accounts = AccountService::new(DevIssuerSettings::new(ISSUER, RESOURCE));
         Self { accounts, witness: Vec::new(), rekeyed_at: None }
@@ -80,13 +80,13 @@ impl Outside {
     }
 }
 
-impl World {
+impl SimWorld {
     /// A world whose relay is a key directory with an account service beside it. Nothing is up yet.
     #[must_use]
     pub fn hosted(seed: u64) -> Self {
         let mut world = Self::new(seed);
         world.relay.disk = SimulatedDirectory::at(RELAY_ORIGIN).store(None).ok();
-        world.outside = Some(Outside::new());
+        world.outside = Some(SimExternalServices::new());
         world
     }
 
@@ -124,7 +124,7 @@ impl World {
     }
 
     /// Returns the directory's external services, or `None` in a team world.
-    pub fn outside_mut(&mut self) -> Option<&mut Outside> {
+    pub fn outside_mut(&mut self) -> Option<&mut SimExternalServices> {
         self.outside.as_mut()
     }
 
@@ -139,7 +139,7 @@ impl World {
     /// Returns the true time, without any clock offset.
     #[must_use]
     pub fn true_time(&self) -> Ms {
-        Clock::default().read(self.agenda.now()).wall
+        SimClock::default().read(self.agenda.now()).wall
     }
 
     /// Loads the directory from its disk.
@@ -160,7 +160,7 @@ impl World {
         } else {
             self.dice.tail(20, 2_000)
         };
-        self.agenda.after(takes, Event::Errand(self.relay.life, Box::new(errand)));
+        self.agenda.after(takes, SimWorldEvent::Errand(self.relay.life, Box::new(errand)));
     }
 
     /// Completes an errand. The result is dropped if the requesting process has died.
@@ -189,7 +189,7 @@ impl World {
         let (takes, answer) = if takes > WEB_MS { (WEB_MS, None) } else { (takes, answer) };
         self.note(|| format!("machine {machine} asks {}", ask.url));
         let life = self.daemons.get(machine).map_or(0, |daemon| daemon.life);
-        self.agenda.after(takes, Event::Web(machine, life, id, answer));
+        self.agenda.after(takes, SimWorldEvent::Web(machine, life, id, answer));
     }
 }
 

@@ -17,25 +17,25 @@ pub enum FileFault {
 
 /// `identity.json`, `pairing.json` and `config.json`.
 #[derive(Debug, Default)]
-pub struct Files {
+pub struct SimHomeFiles {
     identity: Option<Value>,
     pairing: Option<Value>,
     config: Map<String, Value>,
     /// The writes in progress, in order.
-    pending: Vec<(SaveToken, Write)>,
+    pending: Vec<(SaveToken, SimFileWrite)>,
     /// How the next write fails.
     pub fault: Option<FileFault>,
 }
 
 /// The contents of a file write.
 #[derive(Debug)]
-pub(super) enum Write {
+pub(super) enum SimFileWrite {
     Identity(Value),
     Pairing(Option<Value>),
     Config(Map<String, Value>),
 }
 
-impl Files {
+impl SimHomeFiles {
     /// The keys, when there are any.
     #[must_use]
     pub fn identity(&self) -> Option<IdentityFile> {
@@ -82,7 +82,7 @@ impl Files {
         &self.config
     }
 
-    pub(super) fn ask(&mut self, token: SaveToken, write: Write) {
+    pub(super) fn ask(&mut self, token: SaveToken, write: SimFileWrite) {
         self.pending.push((token, write));
     }
 
@@ -118,11 +118,11 @@ impl Files {
         self.pending.len()
     }
 
-    pub(super) fn apply(&mut self, write: Write) {
+    pub(super) fn apply(&mut self, write: SimFileWrite) {
         match write {
-            Write::Identity(value) => self.identity = Some(value),
-            Write::Pairing(value) => self.pairing = value,
-            Write::Config(config) => self.config = config,
+            SimFileWrite::Identity(value) => self.identity = Some(value),
+            SimFileWrite::Pairing(value) => self.pairing = value,
+            SimFileWrite::Config(config) => self.config = config,
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Backs up and restores homes, and checks whether a home may publish a key.
 //! Spec: §8.9, §4
 
-use super::files::Write;
-use super::{Files, Mix, Sealing, World};
+use super::files::SimFileWrite;
+use super::{SealingCoverageCase, SealingKeyKind, SimHomeFiles, SimWorld};
 use messaging_core::ids::{EncKey, MachineId};
 use messaging_core::roster::Roster;
 use messaging_daemon_engine::LAYOUT;
@@ -13,7 +13,7 @@ use serde_json::Value;
 /// A backup of a home.
 pub struct HomeCopy {
     disk: SqlStore,
-    files: Files,
+    files: SimHomeFiles,
 }
 
 impl HomeCopy {
@@ -24,13 +24,15 @@ impl HomeCopy {
     }
 
     /// Returns what a restore of this backup reaches.
-    pub(crate) fn mix(&self) -> Option<Mix> {
+    pub(crate) fn mix(&self) -> Option<SealingCoverageCase> {
         let keys = self.files.identity()?;
-        Some(Mix::Restored(Sealing::of(keys.xwing.contains_key(keys.identity.enc.public()))))
+        Some(SealingCoverageCase::Restored(SealingKeyKind::of(
+            keys.xwing.contains_key(keys.identity.enc.public()),
+        )))
     }
 }
 
-impl World {
+impl SimWorld {
     /// Copies a device's home as it is on disk.
     #[must_use]
     pub fn copy_home(&self, machine: usize) -> Option<HomeCopy> {
@@ -64,7 +66,7 @@ impl World {
             && let Some(mut keys) = daemon.files.identity()
         {
             edit(&mut keys);
-            daemon.files.apply(Write::Identity(keys.to_value()));
+            daemon.files.apply(SimFileWrite::Identity(keys.to_value()));
         }
     }
 
@@ -120,7 +122,7 @@ impl World {
     }
 
     /// The key that the team's roster names for a member.
-    fn named_key(&self, member: &str) -> Option<Named> {
+    fn named_key(&self, member: &str) -> Option<RosterMemberKey> {
         let rows = self.relay.rows()?;
         let entries: Vec<String> =
             rows.rows("SELECT entry FROM roster ORDER BY seq", (), |row| row.get(0)).ok()?;
@@ -129,12 +131,12 @@ impl World {
         let roster = Roster::from_entries(&entries).ok()?;
         let member = MachineId::parse(member).ok()?;
         let is_own = roster.latest_rekey(&member).is_some_and(|rekey| rekey.by == member);
-        Some(Named { enc: roster.member(&member)?.enc, is_own })
+        Some(RosterMemberKey { enc: roster.member(&member)?.enc, is_own })
     }
 }
 
 /// A member's key, and whether the member itself published it to replace an earlier one.
-struct Named {
+struct RosterMemberKey {
     enc: EncKey,
     is_own: bool,
 }

@@ -10,11 +10,11 @@ use messaging_relay_engine::DIRECTORY_RELAY;
 use messaging_store::SqlStore;
 use serde_json::Value;
 
-use super::World;
+use super::SimWorld;
 
 /// How a directory lies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lie {
+pub enum SimMisbehaviorKind {
     /// Serves a forged key for each of a person's devices.
     Key,
     /// Omits a removal at the end of a person's log.
@@ -34,7 +34,7 @@ fn forged() -> EncSecret {
     EncSecret::from_bytes([66; 32])
 }
 
-impl World {
+impl SimWorld {
     /// Takes a snapshot of the directory.
     #[must_use]
     pub fn copy_directory(&self) -> Option<OldDirectory> {
@@ -43,38 +43,42 @@ impl World {
     }
 
     /// Makes the directory lie from now on. Alarms then no longer count as violations.
-    pub fn lie(&mut self, lie: Lie, old: Option<OldDirectory>) {
+    pub fn lie(&mut self, lie: SimMisbehaviorKind, old: Option<OldDirectory>) {
         self.note(|| format!("the directory lies: {lie:?}"));
         self.watch.lies = true;
         self.lie = Some(lie);
-        if let (Lie::History, Some(old), Some(outside)) = (lie, old, &mut self.outside) {
+        if let (SimMisbehaviorKind::History, Some(old), Some(outside)) =
+            (lie, old, &mut self.outside)
+        {
             outside.witness.truncate(old.witnessed);
-            self.die(super::Party::Relay, false);
+            self.die(super::SimProcessId::Relay, false);
             self.relay.disk = Some(old.disk);
-            self.start(super::Party::Relay, 100);
+            self.start(super::SimProcessId::Relay, 100);
         }
     }
 
     /// Applies the lie to a frame from the directory.
     pub(super) fn bend(&self, text: Arc<str>) -> Arc<str> {
-        let Some(lie) = self.lie.filter(|lie| *lie != Lie::History) else { return text };
+        let Some(lie) = self.lie.filter(|lie| *lie != SimMisbehaviorKind::History) else {
+            return text;
+        };
         if !text.contains("\"dir.persons\"") {
             return text;
         }
         let Ok(mut frame) = serde_json::from_str::<Value>(&text) else { return text };
         for person in frame["persons"].as_array_mut().into_iter().flatten() {
             match lie {
-                Lie::Key => {
+                SimMisbehaviorKind::Key => {
                     for statement in person["keys"].as_array_mut().into_iter().flatten() {
                         statement["enc"] = serde_json::json!(forged().public());
                     }
                 }
-                Lie::Removal => {
+                SimMisbehaviorKind::Removal => {
                     if let Some(log) = person["log"].as_array_mut() {
                         log.pop_if(|last| last["op"] == "unbind");
                     }
                 }
-                Lie::History => {}
+                SimMisbehaviorKind::History => {}
             }
         }
         frame.to_string().into()
@@ -82,7 +86,7 @@ impl World {
 
     /// Checks that nothing is sealed to the forged key.
     pub(super) fn check_seal(&mut self, machine: usize, text: &str) {
-        if self.lie != Some(Lie::Key) || !text.contains("\"t\":\"send\"") {
+        if self.lie != Some(SimMisbehaviorKind::Key) || !text.contains("\"t\":\"send\"") {
             return;
         }
         let Ok(mut frame) = serde_json::from_str::<Value>(text) else { return };

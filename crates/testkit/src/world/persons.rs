@@ -7,23 +7,23 @@ use messaging_store::{StoreReader, params};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::removals::Removals;
+use super::removals::DeviceRemovalTracker;
 
 /// Each device's state after its last turn, and every grant ever seen.
 #[derive(Debug, Default)]
-pub(crate) struct Persons {
-    machines: BTreeMap<usize, Kept>,
-    said: BTreeMap<(String, String), BTreeMap<Place, Said>>,
+pub(crate) struct PersonInvariantChecker {
+    machines: BTreeMap<usize, PersonStateSnapshot>,
+    said: BTreeMap<(String, String), BTreeMap<GrantMergeOrder, ObservedGrant>>,
     /// Whether persons set grants and chat in this run.
     pub(crate) are_there: bool,
 }
 
 /// A grant's position in the merge order: its time and its ID.
-pub(crate) type Place = (u64, String);
+pub(crate) type GrantMergeOrder = (u64, String);
 
 /// One grant that a person set for a subject.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Said {
+pub(crate) struct ObservedGrant {
     /// The device that first signed the grant.
     pub(crate) origin: Option<String>,
     /// The levels, as that device signed them.
@@ -34,28 +34,28 @@ pub(crate) struct Said {
 
 /// A grant, as a device stores it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Grant {
+pub(crate) struct StoredGrantSnapshot {
     raw: String,
     person: String,
-    pub(crate) place: Place,
+    pub(crate) place: GrantMergeOrder,
     pub(crate) by: String,
     resigned: bool,
     pub(crate) levels: Map<String, Value>,
 }
 
 #[derive(Debug, Default)]
-struct Kept {
+struct PersonStateSnapshot {
     own: Option<String>,
-    grants: BTreeMap<String, Grant>,
+    grants: BTreeMap<String, StoredGrantSnapshot>,
     cursors: BTreeMap<String, i64>,
     seq: i64,
     changes: BTreeMap<String, i64>,
     /// The message ID reported for each change number. Empty for a removed channel.
     told: BTreeMap<u64, String>,
-    removed: Removals,
+    removed: DeviceRemovalTracker,
 }
 
-impl Persons {
+impl PersonInvariantChecker {
     /// Discards the state recorded for a device.
     pub(super) fn forget(&mut self, machine: usize) {
         self.machines.remove(&machine);
@@ -69,7 +69,7 @@ impl Persons {
         let kept = self.machines.entry(machine).or_default();
         let mut found = Vec::new();
         kept.look_at_roster(rows);
-        let grants = Grant::all(rows);
+        let grants = StoredGrantSnapshot::all(rows);
         kept.look_at_lines(rows, &grants, &mut found);
         kept.look_at_cursors(rows, &mut found);
         if kept.grants != grants {
@@ -109,18 +109,20 @@ impl Persons {
     }
 
     /// Returns every grant ever seen, by person and subject.
-    pub(crate) fn said(&self) -> impl Iterator<Item = (&(String, String), &BTreeMap<Place, Said>)> {
+    pub(crate) fn said(
+        &self,
+    ) -> impl Iterator<Item = (&(String, String), &BTreeMap<GrantMergeOrder, ObservedGrant>)> {
         self.said.iter()
     }
 }
 
-impl Kept {
+impl PersonStateSnapshot {
     /// Checks that messages and changes are numbered consecutively, and that no message from a
     /// blocked person is stored.
     fn look_at_lines(
         &mut self,
         rows: &StoreReader<'_>,
-        grants: &BTreeMap<String, Grant>,
+        grants: &BTreeMap<String, StoredGrantSnapshot>,
         found: &mut Vec<String>,
     ) {
         let seq = number(rows, "SELECT CAST(value AS INTEGER) FROM kv WHERE key = 'chat.seq'");
@@ -164,7 +166,7 @@ impl Kept {
             }
             let subject = format!("person:{from}");
             // A grant change within the turn may have allowed the message.
-            let block = |grants: &BTreeMap<String, Grant>| {
+            let block = |grants: &BTreeMap<String, StoredGrantSnapshot>| {
                 let grant = grants.get(&subject)?;
                 (grant.levels.get("chat")? == "blocked").then(|| grant.place.clone())
             };
@@ -201,7 +203,7 @@ impl Kept {
     fn look_at_grants(
         &self,
         rows: &StoreReader<'_>,
-        grants: &BTreeMap<String, Grant>,
+        grants: &BTreeMap<String, StoredGrantSnapshot>,
         found: &mut Vec<String>,
     ) {
         for (subject, before) in &self.grants {
@@ -241,7 +243,7 @@ impl Kept {
         &self,
         rows: &StoreReader<'_>,
         subject: &str,
-        before: &Grant,
+        before: &StoredGrantSnapshot,
         found: &mut Vec<String>,
     ) {
         let (place, waits) = waiting(rows, subject);
@@ -271,7 +273,7 @@ impl Kept {
     }
 }
 
-impl Grant {
+impl StoredGrantSnapshot {
     /// Returns a device's grants, by subject.
     pub(crate) fn all(rows: &StoreReader<'_>) -> BTreeMap<String, Self> {
         let grants = rows.rows("SELECT subject, grant FROM grants", (), |row| {
@@ -310,7 +312,7 @@ pub(crate) fn restricting(levels: &Map<String, Value>) -> Map<String, Value> {
 }
 
 /// Returns the last lapsed grant for each subject.
-fn lapsed(rows: &StoreReader<'_>) -> Vec<(String, Place)> {
+fn lapsed(rows: &StoreReader<'_>) -> Vec<(String, GrantMergeOrder)> {
     rows.rows("SELECT subject, levels FROM grant_review", (), |row| {
         let said: Value = serde_json::from_str(&row.get::<_, String>(1)?).unwrap_or_default();
         Ok((row.get::<_, String>(0)?, place(&said)))
@@ -319,14 +321,14 @@ fn lapsed(rows: &StoreReader<'_>) -> Vec<(String, Place)> {
 }
 
 /// Returns the lapsed grant that awaits review for a subject, with its merge position.
-fn waiting(rows: &StoreReader<'_>, subject: &str) -> (Place, Value) {
+fn waiting(rows: &StoreReader<'_>, subject: &str) -> (GrantMergeOrder, Value) {
     let sql = "SELECT levels FROM grant_review WHERE subject = ?1";
     let waits = rows.row(sql, params![subject], |row| row.get::<_, String>(0)).ok().flatten();
     let waits = waits.and_then(|waits| serde_json::from_str(&waits).ok()).unwrap_or_default();
     (place(&waits), waits)
 }
 
-fn place(said: &Value) -> Place {
+fn place(said: &Value) -> GrantMergeOrder {
     let id = said["id"].as_str().unwrap_or_default();
     (said["ts"].as_u64().unwrap_or_default(), id.to_owned())
 }
@@ -344,17 +346,20 @@ mod tests {
     use messaging_store::SqlStore;
     use serde_json::json;
 
-    fn said(ts: u64, levels: Value) -> BTreeMap<String, Grant> {
+    fn said(ts: u64, levels: Value) -> BTreeMap<String, StoredGrantSnapshot> {
         let mut grant = json!({ "person": "alice", "ts": ts, "id": "g", "by": "m" });
         for (name, level) in levels.as_object().unwrap() {
             grant[name] = level.clone();
         }
-        [("person:bob".to_owned(), Grant::read(grant.to_string()).unwrap())].into()
+        [("person:bob".to_owned(), StoredGrantSnapshot::read(grant.to_string()).unwrap())].into()
     }
 
-    fn faults(before: BTreeMap<String, Grant>, after: &BTreeMap<String, Grant>) -> usize {
+    fn faults(
+        before: BTreeMap<String, StoredGrantSnapshot>,
+        after: &BTreeMap<String, StoredGrantSnapshot>,
+    ) -> usize {
         let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
-        let kept = Kept { grants: before, ..Kept::default() };
+        let kept = PersonStateSnapshot { grants: before, ..PersonStateSnapshot::default() };
         let mut found = Vec::new();
         kept.look_at_grants(&store.view(), after, &mut found);
         found.len()
@@ -379,7 +384,7 @@ mod tests {
 
     #[test]
     fn a_number_is_told_of_one_change() {
-        let mut persons = Persons::default();
+        let mut persons = PersonInvariantChecker::default();
         let event = |seq: u64, id: &str| json!({ "seq": seq, "id": id });
         assert_eq!(persons.told(0, &event(1, "a")), None);
         assert_eq!(persons.told(0, &event(1, "a")), None);

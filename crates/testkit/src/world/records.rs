@@ -7,26 +7,26 @@ use messaging_store::{StoreReader, params};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-use super::removals::Removals;
+use super::removals::DeviceRemovalTracker;
 
 /// Each device's state after its last turn.
 #[derive(Debug, Default)]
-pub(super) struct Records {
-    machines: BTreeMap<usize, Kept>,
+pub(super) struct RecordInvariantChecker {
+    machines: BTreeMap<usize, DaemonRecordsSnapshot>,
 }
 
 #[derive(Debug, Default)]
-struct Kept {
-    tasks: BTreeMap<(String, String), Task>,
+struct DaemonRecordsSnapshot {
+    tasks: BTreeMap<(String, String), ObservedTaskRecord>,
     /// The position of the newest inbox item seen so far.
     item: i64,
     /// The devices that are removed according to this device's roster.
-    removed: Removals,
+    removed: DeviceRemovalTracker,
 }
 
 /// The requester's or the executor's record of a task.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Task {
+struct ObservedTaskRecord {
     state: String,
     said: String,
     peer: String,
@@ -36,7 +36,7 @@ struct Task {
     pieces: Vec<(String, String)>,
 }
 
-impl Records {
+impl RecordInvariantChecker {
     /// Discards the state recorded for a device.
     pub(super) fn forget(&mut self, machine: usize) {
         self.machines.remove(&machine);
@@ -59,7 +59,7 @@ impl Records {
     }
 }
 
-impl Kept {
+impl DaemonRecordsSnapshot {
     fn look_at_tasks(&mut self, rows: &StoreReader<'_>, found: &mut Vec<String>) {
         let heads = rows.rows("SELECT id, role, updated_at FROM tasks", (), |row| {
             Ok((row.get::<_, String>(0)?, row.get::<_, String>(1)?, row.get::<_, i64>(2)?))
@@ -69,7 +69,7 @@ impl Kept {
             if self.tasks.get(&key).is_some_and(|known| known.updated == updated) {
                 continue;
             }
-            let Some(task) = Task::read(rows, &key) else { continue };
+            let Some(task) = ObservedTaskRecord::read(rows, &key) else { continue };
             let before = self.tasks.insert(key.clone(), task.clone());
             let from_removed = self.removed.hold(&task.peer);
             let mut says = |what: String| found.push(format!("task {} ({}): {what}", key.0, key.1));
@@ -101,7 +101,7 @@ impl Kept {
     }
 }
 
-impl Task {
+impl ObservedTaskRecord {
     fn read(rows: &StoreReader<'_>, (id, role): &(String, String)) -> Option<Self> {
         let sql = "SELECT state, status, peer_device, updated_at, touched_at, history, artifacts FROM tasks
                    WHERE id = ?1 AND role = ?2";
@@ -162,7 +162,7 @@ fn in_order(pieces: &[(String, String)]) -> Option<String> {
 }
 
 /// Checks a state transition, and returns a violation if it is invalid.
-fn became(before: &Task, after: &Task, role: &str) -> Option<String> {
+fn became(before: &ObservedTaskRecord, after: &ObservedTaskRecord, role: &str) -> Option<String> {
     let (Some(old), Some(new)) = (TaskState::parse(&before.state), TaskState::parse(&after.state))
     else {
         return Some("a state that is none".to_owned());
@@ -189,8 +189,8 @@ const BY_PERSON: &str = "canceled by the agent's person";
 mod tests {
     use super::*;
 
-    fn task(state: &str, said: &str) -> Task {
-        Task {
+    fn task(state: &str, said: &str) -> ObservedTaskRecord {
+        ObservedTaskRecord {
             state: format!("TASK_STATE_{state}"),
             said: said.to_owned(),
             peer: "m".to_owned(),
@@ -203,7 +203,9 @@ mod tests {
 
     #[test]
     fn a_record_that_leaves_its_end_is_found() {
-        let ok = |before: &Task, after: &Task, role| became(before, after, role).is_none();
+        let ok = |before: &ObservedTaskRecord, after: &ObservedTaskRecord, role| {
+            became(before, after, role).is_none()
+        };
         let working = task("WORKING", "");
         let done = task("COMPLETED", "done");
         for role in ["executor", "requester"] {

@@ -1,9 +1,9 @@
 //! The simulated relay process: its event loop, connections and disk.
 
-use super::{Crash, Event, Happened, Party, RELAY_ORIGIN, World};
-use crate::agenda::At;
-use crate::clock::Clock;
-use crate::network::{Arrival, Carried, End, LinkId};
+use super::{RELAY_ORIGIN, SimCrashPlan, SimObservation, SimProcessId, SimWorld, SimWorldEvent};
+use crate::agenda::SimTimeMs;
+use crate::clock::SimClock;
+use crate::network::{InTransitEvent, SimLinkEnd, SimLinkId, SimNetworkEvent};
 use messaging_core::ids::Nonce32;
 use messaging_core::random;
 use messaging_relay_engine::{
@@ -15,31 +15,31 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 
 /// The relay's process, up or down.
-pub struct RelayHost {
+pub struct SimRelay {
     engine: Option<TurnLoop<RelayEngine>>,
     pub(super) disk: Option<SqlStore>,
-    pub(super) clock: Clock,
+    pub(super) clock: SimClock,
     pub(super) life: u32,
     inbox: Vec<RelayInput>,
     turn_due: bool,
-    tick_at: Option<At>,
-    doomed: Option<Crash>,
+    tick_at: Option<SimTimeMs>,
+    doomed: Option<SimCrashPlan>,
     faults: FaultPlan,
-    connections: BTreeMap<LinkId, Connection>,
+    connections: BTreeMap<SimLinkId, SimRelayConnection>,
 }
 
-struct Connection {
+struct SimRelayConnection {
     preparer: FramePreparer,
     /// Bytes that reached the other end since they were last reported.
     drained: usize,
 }
 
-impl RelayHost {
+impl SimRelay {
     pub(super) fn new() -> Self {
         Self {
             engine: None,
             disk: SqlStore::memory(&TEAM_RELAY, &first_records(RELAY_ORIGIN)).ok(),
-            clock: Clock::default(),
+            clock: SimClock::default(),
             life: 0,
             inbox: Vec::new(),
             turn_due: false,
@@ -70,7 +70,7 @@ impl RelayHost {
     }
 
     /// Schedules a crash for the next turn. Returns `false` if no turn is pending.
-    pub(super) fn doom(&mut self, crash: Crash) -> bool {
+    pub(super) fn doom(&mut self, crash: SimCrashPlan) -> bool {
         if self.engine.is_some() && !self.inbox.is_empty() {
             self.doomed = Some(crash);
             return true;
@@ -78,7 +78,7 @@ impl RelayHost {
         false
     }
 
-    pub(super) fn expects_tick(&mut self, life: u32, at: At) -> bool {
+    pub(super) fn expects_tick(&mut self, life: u32, at: SimTimeMs) -> bool {
         let expected = self.life == life && self.tick_at == Some(at) && self.engine.is_some();
         if expected {
             self.tick_at = None;
@@ -87,7 +87,7 @@ impl RelayHost {
     }
 }
 
-impl World {
+impl SimWorld {
     pub(super) fn relay_starts(&mut self) {
         let Some(disk) = self.relay.disk.take() else { return };
         self.relay.life += 1;
@@ -104,7 +104,7 @@ impl World {
         };
         match loaded {
             Ok(engine) => {
-                let rng = self.rng(Party::Relay, self.relay.life);
+                let rng = self.rng(SimProcessId::Relay, self.relay.life);
                 let mut engine = TurnLoop::new(disk, engine, rng);
                 engine.set_faults(self.relay.faults.clone());
                 self.relay.engine = Some(engine);
@@ -125,7 +125,7 @@ impl World {
         self.relay.tick_at = None;
         self.relay.doomed = None;
         self.relay.connections.clear();
-        self.network.died(&mut self.agenda, End::Relay, None, silent);
+        self.network.died(&mut self.agenda, SimLinkEnd::Relay, None, silent);
     }
 
     pub(super) fn relay_input(&mut self, input: RelayInput) {
@@ -137,22 +137,24 @@ impl World {
             self.relay.turn_due = true;
             // Inputs that arrive while the engine is busy share its next commit.
             let busy = self.dice.below(4);
-            self.agenda.after(busy, Event::Turn(Party::Relay, self.relay.life));
+            self.agenda.after(busy, SimWorldEvent::Turn(SimProcessId::Relay, self.relay.life));
         }
     }
 
-    pub(super) fn arrives_at_relay(&mut self, carried: Carried) {
+    pub(super) fn arrives_at_relay(&mut self, carried: InTransitEvent) {
         let conn = ConnId(carried.link);
         match carried.what {
-            Arrival::Open => {
+            SimNetworkEvent::Open => {
                 let nonce = Nonce32::from_bytes(&random::bytes(&mut self.dice));
                 let host = u8::try_from(carried.machine).unwrap_or(u8::MAX);
                 let address = IpAddr::V4(Ipv4Addr::new(127, 0, 1, host));
                 let preparer = FramePreparer::new(RELAY_ORIGIN, nonce);
-                self.relay.connections.insert(carried.link, Connection { preparer, drained: 0 });
+                self.relay
+                    .connections
+                    .insert(carried.link, SimRelayConnection { preparer, drained: 0 });
                 self.relay_input(RelayInput::Opened { conn, address, nonce });
             }
-            Arrival::Frame(text) => {
+            SimNetworkEvent::Frame(text) => {
                 let Some(connection) = self.relay.connections.get_mut(&carried.link) else {
                     return;
                 };
@@ -161,7 +163,7 @@ impl World {
                 self.watch.relay_hears(carried.link, &text);
                 self.relay_input(RelayInput::Frame { conn, bytes: text.len(), frame });
             }
-            Arrival::Closed(_) | Arrival::Refused => {
+            SimNetworkEvent::Closed(_) | SimNetworkEvent::Refused => {
                 self.relay.connections.remove(&carried.link);
                 self.relay_input(RelayInput::Closed { conn });
             }
@@ -170,7 +172,7 @@ impl World {
 
     /// Records that a frame from the relay was delivered, so its bytes have left the relay's send
     /// queue.
-    pub(super) fn relay_drains(&mut self, link: LinkId, bytes: usize) {
+    pub(super) fn relay_drains(&mut self, link: SimLinkId, bytes: usize) {
         let Some(connection) = self.relay.connections.get_mut(&link) else { return };
         connection.drained += bytes;
         if connection.drained >= REPORT_BYTES {
@@ -179,12 +181,12 @@ impl World {
         }
     }
 
-    pub(super) fn relay_turn(&mut self, life: u32) -> Happened {
+    pub(super) fn relay_turn(&mut self, life: u32) -> SimObservation {
         let host = &mut self.relay;
         if host.life != life {
-            return Happened::Nothing;
+            return SimObservation::Nothing;
         }
-        let Some(engine) = &mut host.engine else { return Happened::Nothing };
+        let Some(engine) = &mut host.engine else { return SimObservation::Nothing };
         host.turn_due = false;
         let doomed = host.doomed.take();
         let take = doomed.map_or(MAX_BATCH, |crash| crash.inputs).min(host.inbox.len());
@@ -199,15 +201,15 @@ impl World {
             self.relay_does(out);
         }
         if let Some(crash) = doomed {
-            self.die(Party::Relay, crash.silent);
-            return Happened::Down(Party::Relay);
+            self.die(SimProcessId::Relay, crash.silent);
+            return SimObservation::Down(SimProcessId::Relay);
         }
         if stops {
-            self.die(Party::Relay, false);
-            return Happened::Down(Party::Relay);
+            self.die(SimProcessId::Relay, false);
+            return SimObservation::Down(SimProcessId::Relay);
         }
         self.relay_goes_on();
-        Happened::Nothing
+        SimObservation::Nothing
     }
 
     fn relay_goes_on(&mut self) {
@@ -216,14 +218,14 @@ impl World {
         let Some(engine) = &host.engine else { return };
         if !host.inbox.is_empty() && !host.turn_due {
             host.turn_due = true;
-            self.agenda.after(0, Event::Turn(Party::Relay, host.life));
+            self.agenda.after(0, SimWorldEvent::Turn(SimProcessId::Relay, host.life));
         }
         // Even a tick that is due immediately advances time by 1 ms.
         let tick_at = engine.deadline().map(|mono| host.clock.when(mono, now + 1));
         if tick_at != host.tick_at {
             host.tick_at = tick_at;
             if let Some(at) = tick_at {
-                self.agenda.at(at, Event::Tick(Party::Relay, host.life, at));
+                self.agenda.at(at, SimWorldEvent::Tick(SimProcessId::Relay, host.life, at));
             }
         }
     }
@@ -237,19 +239,19 @@ impl World {
                 }
                 self.record(&text);
                 let text = self.bend(text);
-                self.network.send(&mut self.agenda, conn.0, End::Relay, text);
+                self.network.send(&mut self.agenda, conn.0, SimLinkEnd::Relay, text);
             }
             RelayEffect::Close { conn, code } => {
                 self.note(|| format!("relay closes {}: {code}", conn.0));
                 self.relay.connections.remove(&conn.0);
                 let code = Some(code.number());
-                self.network.close(&mut self.agenda, conn.0, End::Relay, code);
+                self.network.close(&mut self.agenda, conn.0, SimLinkEnd::Relay, code);
                 // The queued frames are already in flight, so the socket can close now.
                 self.relay_input(RelayInput::Closed { conn });
             }
             RelayEffect::Terminate { conn } => {
                 self.relay.connections.remove(&conn.0);
-                self.network.close(&mut self.agenda, conn.0, End::Relay, None);
+                self.network.close(&mut self.agenda, conn.0, SimLinkEnd::Relay, None);
             }
             RelayEffect::Log(event) => {
                 self.note(|| format!("relay logs {event:?}"));

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The removals read so far from a device's roster.
 #[derive(Debug, Default)]
-pub(super) struct Removals {
+pub(super) struct DeviceRemovalTracker {
     /// The sequence number of the next entry to read.
     next: i64,
     machines: BTreeSet<String>,
@@ -18,7 +18,7 @@ pub(super) struct Removals {
     logs: BTreeMap<String, i64>,
 }
 
-impl Removals {
+impl DeviceRemovalTracker {
     /// Reads the entries added since the last call.
     pub(super) fn look(&mut self, rows: &StoreReader<'_>) {
         if self.before.len() < self.machines.len() {

@@ -6,18 +6,18 @@
 use messaging_store::{StoreReader, params};
 use serde_json::Value;
 
-use super::Watch;
+use super::InvariantChecker;
 
 /// The kind of a device's key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Sealing {
+pub enum SealingKeyKind {
     /// X25519 alone.
     Classical,
     /// X-Wing.
     Hybrid,
 }
 
-impl Sealing {
+impl SealingKeyKind {
     pub(crate) fn of(has_xwing: bool) -> Self {
         if has_xwing { Self::Hybrid } else { Self::Classical }
     }
@@ -25,18 +25,18 @@ impl Sealing {
 
 /// A combination of keys and events that a run reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Mix {
+pub enum SealingCoverageCase {
     /// An envelope went from a device of the first kind to one of the second.
-    Sent(Sealing, Sealing),
+    Sent(SealingKeyKind, SealingKeyKind),
     /// An envelope went to a device whose last rekey led from the first kind to the second.
-    Rotated(Sealing, Sealing),
+    Rotated(SealingKeyKind, SealingKeyKind),
     /// A backup with a key of this kind was restored.
-    Restored(Sealing),
+    Restored(SealingKeyKind),
     /// A sender was told that a device without its seed could not open a message.
     Unopened,
 }
 
-impl Watch {
+impl InvariantChecker {
     /// Checks an envelope that a daemon sends to the relay.
     pub(super) fn check_sealing(&mut self, machine: usize, env: &Value, rows: &StoreReader<'_>) {
         let id = &env["id"];
@@ -46,19 +46,22 @@ impl Watch {
         }
 
         let recipient = last_keys(env, "to", rows);
-        let due = recipient.first().copied().unwrap_or(Sealing::Classical);
-        let used = Sealing::of(env.get("xwing").is_some());
+        let due = recipient.first().copied().unwrap_or(SealingKeyKind::Classical);
+        let used = SealingKeyKind::of(env.get("xwing").is_some());
         if used != due {
             self.violation(format!("machine {machine} sealed {id} as {used:?}, to a {due:?} key"));
         }
 
-        self.mixes.extend(last_keys(env, "from", rows).first().map(|own| Mix::Sent(*own, used)));
-        self.mixes.extend(recipient.get(1).map(|before| Mix::Rotated(*before, used)));
+        self.mixes.extend(
+            last_keys(env, "from", rows).first().map(|own| SealingCoverageCase::Sent(*own, used)),
+        );
+        self.mixes
+            .extend(recipient.get(1).map(|before| SealingCoverageCase::Rotated(*before, used)));
     }
 }
 
 /// Returns the kinds of an end's current and previous key at the envelope's roster head, if it has one.
-fn last_keys(env: &Value, end: &str, rows: &StoreReader<'_>) -> Vec<Sealing> {
+fn last_keys(env: &Value, end: &str, rows: &StoreReader<'_>) -> Vec<SealingKeyKind> {
     let device = &env[end]["device"];
     let sql = "SELECT entry FROM roster WHERE seq <= ?1 AND instr(entry, ?2) ORDER BY seq DESC";
     let about = format!("\"machine\":{device}");
@@ -70,7 +73,7 @@ fn last_keys(env: &Value, end: &str, rows: &StoreReader<'_>) -> Vec<Sealing> {
         .iter()
         .filter(|text| text.contains("\"enc\":"))
         .filter_map(|text| serde_json::from_str::<Value>(text).ok())
-        .map(|entry| Sealing::of(entry["by"] == *device && entry["xwing"].is_string()))
+        .map(|entry| SealingKeyKind::of(entry["by"] == *device && entry["xwing"].is_string()))
         .take(2)
         .collect()
 }

@@ -1,9 +1,9 @@
 //! Per-step invariants: nothing is sent before it is on disk, and a refusal changes nothing.
 
-use super::persons::Persons;
-use super::records::Records;
-use super::sealing::Mix;
-use crate::network::LinkId;
+use super::persons::PersonInvariantChecker;
+use super::records::RecordInvariantChecker;
+use super::sealing::SealingCoverageCase;
+use crate::network::SimLinkId;
 use messaging_core::roster::Entry;
 use messaging_daemon_engine::events::{DaemonLogLevel, LogEvent};
 use messaging_relay_engine::RelayLogEvent as RelayEvent;
@@ -13,19 +13,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Checks every output of a process against that process's committed rows.
 #[derive(Debug, Default)]
-pub struct Watch {
+pub struct InvariantChecker {
     violations: Vec<String>,
     /// The device that sent `hello` on each connection.
-    machines: BTreeMap<LinkId, String>,
+    machines: BTreeMap<SimLinkId, String>,
     /// The submitted roster entries, by connection and request.
-    appended: BTreeMap<(LinkId, String), String>,
+    appended: BTreeMap<(SimLinkId, String), String>,
     /// Each device's last presence sequence number.
     presence: BTreeMap<String, u64>,
-    records: Records,
+    records: RecordInvariantChecker,
     /// The checks for grants and chat messages.
-    pub(crate) persons: Persons,
+    pub(crate) persons: PersonInvariantChecker,
     /// The combinations of classical and hybrid keys that the run has reached.
-    pub mixes: BTreeSet<Mix>,
+    pub mixes: BTreeSet<SealingCoverageCase>,
     /// Whether this run copies homes, so that a device may repeat earlier state or numbers.
     pub copies: bool,
     /// Whether the directory lies, which makes alarms legitimate.
@@ -34,7 +34,7 @@ pub struct Watch {
     pub store_faults: bool,
 }
 
-impl Watch {
+impl InvariantChecker {
     /// Records an invariant violation.
     pub fn violation(&mut self, what: impl Into<String>) {
         let what = what.into();
@@ -49,7 +49,7 @@ impl Watch {
         &self.violations
     }
 
-    pub(super) fn relay_hears(&mut self, link: LinkId, text: &str) {
+    pub(super) fn relay_hears(&mut self, link: SimLinkId, text: &str) {
         let Ok(frame) = serde_json::from_str::<Value>(text) else { return };
         match word(&frame, "t") {
             "hello" => {
@@ -65,7 +65,7 @@ impl Watch {
         }
     }
 
-    pub(super) fn relay_says(&mut self, link: LinkId, text: &str, rows: &StoreReader<'_>) {
+    pub(super) fn relay_says(&mut self, link: SimLinkId, text: &str, rows: &StoreReader<'_>) {
         let Ok(frame) = serde_json::from_str::<Value>(text) else {
             return self.violation("the relay said something that is no JSON");
         };
@@ -114,7 +114,7 @@ impl Watch {
     pub(super) fn daemon_says(
         &mut self,
         machine: usize,
-        link: LinkId,
+        link: SimLinkId,
         text: &str,
         rows: &StoreReader<'_>,
     ) {

@@ -3,11 +3,11 @@
 
 use serde_json::{Value, json};
 
-use crate::bench::Bench;
+use crate::bench::HostedWorldFixture;
 use crate::linking::linked;
 
 /// Returns a home's alerts, oldest first.
-fn alerts(bench: &mut Bench, home: usize) -> Vec<Value> {
+fn alerts(bench: &mut HostedWorldFixture, home: usize) -> Vec<Value> {
     let list = bench.ask(home, "notice.list", json!({}));
     let mut notices = list["notices"].as_array().unwrap().clone();
     notices.retain(|notice| notice["category"] == "alert");
@@ -21,7 +21,7 @@ fn texts(alerts: &[Value]) -> Vec<&str> {
 
 #[test]
 fn each_way_that_a_device_comes_and_goes_is_told_once_to_the_others() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     bench.pass(10_000);
 
@@ -68,7 +68,7 @@ fn each_way_that_a_device_comes_and_goes_is_told_once_to_the_others() {
 
 #[test]
 fn what_happened_while_a_home_was_away_is_told_when_it_is_back() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     bench.pass(10_000);
     bench.kill(home);
@@ -84,7 +84,7 @@ fn what_happened_while_a_home_was_away_is_told_when_it_is_back() {
 
 #[test]
 fn an_alert_says_how_this_device_removes_the_other() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let signs_in = bench.settled("alice");
     let host = bench.host();
     bench.bind(host, "alice");
@@ -93,7 +93,7 @@ fn an_alert_says_how_this_device_removes_the_other() {
     let new = bench.settled("alice");
     let device = bench.device(new);
     bench.pass(10_000);
-    let way = |bench: &mut Bench, home| {
+    let way = |bench: &mut HostedWorldFixture, home| {
         let told = alerts(bench, home);
         let about = told.iter().find(|alert| alert["device"]["device"] == json!(device)).unwrap();
         (about["device"]["current"].clone(), about["device"]["remove"].clone())

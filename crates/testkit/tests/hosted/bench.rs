@@ -5,32 +5,32 @@ use std::collections::BTreeMap;
 use messaging_core::code::Code;
 use messaging_core::ids::MachineId;
 use messaging_daemon_engine::SocketTier;
-use messaging_testkit::world::{ClientId, Crash, Happened, Party, World};
+use messaging_testkit::world::{SimClientId, SimCrashPlan, SimObservation, SimProcessId, SimWorld};
 use serde_json::{Value, json};
 
 /// A simulated world, with a client connected as the person to each of its homes.
-pub(crate) struct Bench {
-    pub(crate) world: World,
-    clients: BTreeMap<usize, ClientId>,
-    answers: BTreeMap<Call, Result<Value, Value>>,
+pub(crate) struct HostedWorldFixture {
+    pub(crate) world: SimWorld,
+    clients: BTreeMap<usize, SimClientId>,
+    answers: BTreeMap<SimCallId, Result<Value, Value>>,
     /// The events that each client received, oldest first.
-    events: Vec<(ClientId, Value)>,
+    events: Vec<(SimClientId, Value)>,
     calls: i64,
 }
 
 /// Identifies a call by its client and request ID.
-pub(crate) type Call = (ClientId, i64);
+pub(crate) type SimCallId = (SimClientId, i64);
 
 /// The timeout for any wait, in ms: two hours.
 const WAIT_TIMEOUT_MS: u64 = 7_200_000;
 
-impl Bench {
+impl HostedWorldFixture {
     /// Creates a bench with a running directory and no homes.
     pub(crate) fn new() -> Self {
-        let mut world = World::hosted(1);
+        let mut world = SimWorld::hosted(1);
         // Some tests restore homes, which raises alarms that would otherwise count as errors.
         world.watch.copies = true;
-        world.start(Party::Relay, 0);
+        world.start(SimProcessId::Relay, 0);
         let mut bench = Self {
             world,
             clients: Default::default(),
@@ -109,7 +109,7 @@ impl Bench {
     }
 
     pub(crate) fn start(&mut self, home: usize) {
-        self.world.start(Party::Daemon(home), 0);
+        self.world.start(SimProcessId::Daemon(home), 0);
         self.pass(1);
         let client = self.world.connect(home, SocketTier::Admin).unwrap();
         self.clients.insert(home, client);
@@ -118,10 +118,10 @@ impl Bench {
     }
 
     pub(crate) fn kill(&mut self, home: usize) {
-        let crash = Crash { inputs: 0, effects: 0, silent: false };
-        self.world.crash(Party::Daemon(home), crash);
+        let crash = SimCrashPlan { inputs: 0, effects: 0, silent: false };
+        self.world.crash(SimProcessId::Daemon(home), crash);
         // A daemon with queued input dies only in its next turn.
-        while self.world.is_up(Party::Daemon(home)) {
+        while self.world.is_up(SimProcessId::Daemon(home)) {
             self.pass(1);
         }
     }
@@ -164,7 +164,7 @@ impl Bench {
     }
 
     /// Begins a call.
-    pub(crate) fn begin(&mut self, home: usize, method: &str, params: Value) -> Call {
+    pub(crate) fn begin(&mut self, home: usize, method: &str, params: Value) -> SimCallId {
         self.calls += 1;
         let client = self.clients[&home];
         let line = json!({"jsonrpc": "2.0", "id": self.calls, "method": method, "params": params});
@@ -173,7 +173,7 @@ impl Bench {
     }
 
     /// Waits for the answer to a call.
-    pub(crate) fn end(&mut self, call: Call) -> Result<Value, Value> {
+    pub(crate) fn end(&mut self, call: SimCallId) -> Result<Value, Value> {
         self.until(|bench| bench.answers.contains_key(&call));
         self.answers.remove(&call).unwrap()
     }
@@ -224,8 +224,8 @@ impl Bench {
         }
     }
 
-    fn hear(&mut self, happened: Happened) {
-        let Happened::Line(client, text) = happened else { return };
+    fn hear(&mut self, happened: SimObservation) {
+        let SimObservation::Line(client, text) = happened else { return };
         let line: Value = serde_json::from_str(&text).unwrap();
         match line["id"].as_i64() {
             Some(id) => {
@@ -240,7 +240,7 @@ impl Bench {
     }
 }
 
-impl Drop for Bench {
+impl Drop for HostedWorldFixture {
     fn drop(&mut self) {
         if !std::thread::panicking() {
             assert_eq!(self.world.watch.violations(), [""; 0]);

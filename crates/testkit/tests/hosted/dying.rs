@@ -3,21 +3,21 @@
 //! Spec: §15.9
 
 use messaging_store::{FaultPlan, InjectedStoreFault, StoreError, StoreFaultMode};
-use messaging_testkit::world::Party;
+use messaging_testkit::world::SimProcessId;
 use serde_json::{Value, json};
 
-use crate::bench::Bench;
+use crate::bench::HostedWorldFixture;
 
 /// A fault injected in the middle of an operation.
 #[derive(Clone, Copy, Debug)]
-enum Blow {
+enum MidOperationFault {
     /// The process dies after this many ms.
     Dies(u64),
     /// The store write or commit with this index fails.
     Write(u64, StoreFaultMode),
 }
 
-impl Blow {
+impl MidOperationFault {
     /// Returns a fault for each step of a short operation.
     fn all() -> impl Iterator<Item = Self> {
         let deaths = [0, 1, 2, 3, 5, 8, 20, 60, 400, 5_100].into_iter().map(Self::Dies);
@@ -29,11 +29,11 @@ impl Blow {
     }
 
     /// Starts a call and injects the fault.
-    fn strike(self, bench: &mut Bench, home: usize, method: &str, params: Value) {
+    fn strike(self, bench: &mut HostedWorldFixture, home: usize, method: &str, params: Value) {
         if let Self::Write(step, how) = self {
             let fault =
                 InjectedStoreFault { from: step, until: step + 1, how, error: StoreError::Other };
-            bench.world.set_faults(Party::Daemon(home), FaultPlan::none().and(fault));
+            bench.world.set_faults(SimProcessId::Daemon(home), FaultPlan::none().and(fault));
         }
         bench.begin(home, method, params);
         match self {
@@ -43,7 +43,7 @@ impl Blow {
             }
             Self::Write(..) => {
                 bench.pass(30_000);
-                bench.world.set_faults(Party::Daemon(home), FaultPlan::none());
+                bench.world.set_faults(SimProcessId::Daemon(home), FaultPlan::none());
             }
         }
         bench.pass(30_000);
@@ -51,7 +51,7 @@ impl Blow {
 }
 
 /// Asserts that a home has no alarm and can send.
-fn is_whole(bench: &mut Bench, home: usize, blow: Blow) {
+fn is_whole(bench: &mut HostedWorldFixture, home: usize, blow: MidOperationFault) {
     bench.until_identity(home);
     let status = bench.ask(home, "daemon.status", json!({}));
     assert_eq!(
@@ -66,8 +66,8 @@ fn is_whole(bench: &mut Bench, home: usize, blow: Blow) {
 
 #[test]
 fn a_binding_that_is_disturbed_is_made_or_can_be_made_again() {
-    for blow in Blow::all() {
-        let mut bench = Bench::new();
+    for blow in MidOperationFault::all() {
+        let mut bench = HostedWorldFixture::new();
         bench.world.watch.store_faults = true;
         let home = bench.home();
         let device = bench.device(home);
@@ -84,8 +84,8 @@ fn a_binding_that_is_disturbed_is_made_or_can_be_made_again() {
 
 #[test]
 fn an_approval_that_is_disturbed_lets_one_device_in_or_none() {
-    for blow in Blow::all() {
-        let mut bench = Bench::new();
+    for blow in MidOperationFault::all() {
+        let mut bench = HostedWorldFixture::new();
         bench.world.watch.store_faults = true;
         let old = bench.settled("alice");
         let new = bench.home();
@@ -102,8 +102,8 @@ fn an_approval_that_is_disturbed_lets_one_device_in_or_none() {
 
 #[test]
 fn a_link_that_is_disturbed_at_the_new_device_is_taken_or_made_again() {
-    for blow in Blow::all() {
-        let mut bench = Bench::new();
+    for blow in MidOperationFault::all() {
+        let mut bench = HostedWorldFixture::new();
         bench.world.watch.store_faults = true;
         let old = bench.settled("alice");
         let new = bench.home();
@@ -121,8 +121,8 @@ fn a_link_that_is_disturbed_at_the_new_device_is_taken_or_made_again() {
 
 #[test]
 fn a_removal_that_is_disturbed_happens_or_can_be_asked_for_again() {
-    for blow in Blow::all() {
-        let mut bench = Bench::new();
+    for blow in MidOperationFault::all() {
+        let mut bench = HostedWorldFixture::new();
         bench.world.watch.store_faults = true;
         let home = bench.settled("alice");
         let other = bench.settled("alice");
@@ -147,8 +147,8 @@ fn a_removal_that_is_disturbed_happens_or_can_be_asked_for_again() {
 
 #[test]
 fn an_erasure_that_is_disturbed_takes_everything_or_nothing() {
-    for blow in Blow::all() {
-        let mut bench = Bench::new();
+    for blow in MidOperationFault::all() {
+        let mut bench = HostedWorldFixture::new();
         bench.world.watch.store_faults = true;
         let home = bench.settled("alice");
         let other = bench.settled("alice");
@@ -168,8 +168,9 @@ fn an_erasure_that_is_disturbed_takes_everything_or_nothing() {
 
 #[test]
 fn a_replacement_whose_store_fails_goes_on() {
-    for blow in Blow::all().filter(|blow| matches!(blow, Blow::Write(..))) {
-        let mut bench = Bench::new();
+    for blow in MidOperationFault::all().filter(|blow| matches!(blow, MidOperationFault::Write(..)))
+    {
+        let mut bench = HostedWorldFixture::new();
         bench.world.watch.store_faults = true;
         let home = bench.host();
         bench.bind(home, "alice");

@@ -4,12 +4,12 @@
 use messaging_core::code::Code;
 use serde_json::json;
 
-use crate::bench::Bench;
+use crate::bench::HostedWorldFixture;
 use crate::linking::linked;
 
 #[test]
 fn a_person_is_told_what_goes_and_is_erased_by_a_sign_in() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     let other = bench.settled("alice");
     bench.pass(10_000);
@@ -48,7 +48,7 @@ fn a_person_is_told_what_goes_and_is_erased_by_a_sign_in() {
 
 #[test]
 fn under_a_host_it_takes_a_token() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.host();
     bench.bind(home, "alice");
     bench.pass(10_000);
@@ -63,7 +63,7 @@ fn under_a_host_it_takes_a_token() {
 
 #[test]
 fn a_device_that_was_let_in_erases_nobody_and_neither_does_one_without_an_account() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     let linked = linked(&mut bench, home);
     let stranger = bench.home();

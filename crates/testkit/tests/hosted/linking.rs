@@ -9,10 +9,10 @@ use messaging_core::testing::SeededRandom;
 use messaging_core::ticket::TextForm as _;
 use serde_json::{Value, json};
 
-use crate::bench::Bench;
+use crate::bench::HostedWorldFixture;
 
 /// Starts a new home and links it with approval from `old`.
-pub(crate) fn linked(bench: &mut Bench, old: usize) -> usize {
+pub(crate) fn linked(bench: &mut HostedWorldFixture, old: usize) -> usize {
     let new = bench.home();
     let link = bench.ask(new, "device.link", json!({"label": "server", "kind": "server"}));
     approve(bench, old, &link).unwrap();
@@ -22,7 +22,7 @@ pub(crate) fn linked(bench: &mut Bench, old: usize) -> usize {
 
 /// Gives a home's person ten devices. The new ones are stopped, because running devices exchange
 /// presence every minute.
-pub(crate) fn fill(bench: &mut Bench, home: usize) {
+pub(crate) fn fill(bench: &mut HostedWorldFixture, home: usize) {
     for _ in 1..10 {
         // A directory binds at most ten devices per person per day.
         bench.pass(8_640_000);
@@ -31,7 +31,7 @@ pub(crate) fn fill(bench: &mut Bench, home: usize) {
     }
 }
 
-fn approve(bench: &mut Bench, old: usize, link: &Value) -> Result<Value, Value> {
+fn approve(bench: &mut HostedWorldFixture, old: usize, link: &Value) -> Result<Value, Value> {
     bench.call(old, "device.approve", json!({"link": link["link"], "sas": link["sas"]}))
 }
 
@@ -42,7 +42,7 @@ fn other_digits(link: &Value) -> &'static str {
 
 #[test]
 fn both_screens_show_digits_and_fingerprint_and_then_the_device_is_let_in() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let old = bench.settled("alice");
     let new = bench.home();
     let link = bench.ask(new, "device.link", json!({"label": "desk"}));
@@ -72,7 +72,7 @@ fn both_screens_show_digits_and_fingerprint_and_then_the_device_is_let_in() {
 
 #[test]
 fn a_link_is_made_only_by_a_device_that_never_had_an_account() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let bound = bench.settled("alice");
     let host = bench.host();
     let device = bench.device(bound);
@@ -85,7 +85,7 @@ fn a_link_is_made_only_by_a_device_that_never_had_an_account() {
 
 #[test]
 fn what_is_no_link_of_this_directory_or_too_old_is_refused_by_preview_and_approval() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let old = bench.settled("alice");
     let new = bench.home();
     let link = bench.ask(new, "device.link", json!({}));
@@ -99,7 +99,7 @@ fn what_is_no_link_of_this_directory_or_too_old_is_refused_by_preview_and_approv
     };
     let keys = Identity::generate(&mut SeededRandom::new(5));
     let elsewhere = elsewhere.sign(&keys.signing).unwrap().encode().unwrap();
-    let refuses = |bench: &mut Bench, link: &Value, expected| {
+    let refuses = |bench: &mut HostedWorldFixture, link: &Value, expected| {
         for method in ["device.approve.preview", "device.approve"] {
             let params = json!({"link": link, "sas": "123456"});
             assert_eq!(bench.refused(old, method, params), expected, "{method}");
@@ -113,7 +113,7 @@ fn what_is_no_link_of_this_directory_or_too_old_is_refused_by_preview_and_approv
 
 #[test]
 fn the_third_wrong_code_ends_a_link() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let old = bench.settled("alice");
     let new = bench.home();
     let link = bench.ask(new, "device.link", json!({}));
@@ -132,7 +132,7 @@ fn the_third_wrong_code_ends_a_link() {
 
 #[test]
 fn a_device_that_was_let_in_lets_nobody_in_and_one_without_an_account_neither() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let old = bench.settled("alice");
     let linked = linked(&mut bench, old);
     let new = bench.home();
@@ -148,7 +148,7 @@ fn a_device_that_was_let_in_lets_nobody_in_and_one_without_an_account_neither() 
 
 #[test]
 fn a_person_has_ten_devices_at_most() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let old = bench.settled("alice");
     fill(&mut bench, old);
     bench.pass(86_400_000);

@@ -4,17 +4,17 @@
 use messaging_core::code::Code;
 use serde_json::{Value, json};
 
-use crate::bench::Bench;
+use crate::bench::HostedWorldFixture;
 use crate::linking::linked;
 
 /// Subscribes to a home's notices.
-fn follow(bench: &mut Bench, home: usize) {
+fn follow(bench: &mut HostedWorldFixture, home: usize) {
     bench.ask(home, "notice.subscribe", json!({}));
 }
 
 #[test]
 fn the_page_the_code_and_the_fingerprint_are_shown_and_then_the_device_is_bound() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.home();
     follow(&mut bench, home);
 
@@ -63,7 +63,7 @@ fn the_page_the_code_and_the_fingerprint_are_shown_and_then_the_device_is_bound(
 
 #[test]
 fn a_newer_sign_in_takes_the_place_of_the_one_before_and_a_cancel_needs_none() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.home();
     follow(&mut bench, home);
     let idle = json!({"state": "idle"});
@@ -87,7 +87,7 @@ fn a_newer_sign_in_takes_the_place_of_the_one_before_and_a_cancel_needs_none() {
 
 #[test]
 fn a_look_waits_for_a_change_and_no_longer_than_it_was_told() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.home();
     bench.ask(home, "device.login", json!({}));
     let began = bench.world.now();
@@ -101,7 +101,7 @@ fn a_sign_in_that_fails_says_why() {
     for (account, code) in
         [(Some(None), "login_denied"), (None, "expired"), (Some(Some("bob")), "binding_invalid")]
     {
-        let mut bench = Bench::new();
+        let mut bench = HostedWorldFixture::new();
         let home = bench.settled("alice");
         follow(&mut bench, home);
         let start = bench.ask(home, "device.login", json!({}));
@@ -119,7 +119,7 @@ fn a_sign_in_that_fails_says_why() {
 
 #[test]
 fn what_refuses_a_sign_in_before_the_browser_is_told_to_whoever_asked() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.home();
     let host = bench.host();
     assert_eq!(bench.refused(host, "device.login", json!({})), Code::InvalidState);
@@ -131,7 +131,7 @@ fn what_refuses_a_sign_in_before_the_browser_is_told_to_whoever_asked() {
 
 #[test]
 fn a_sign_in_removes_another_device_of_the_person() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     let lost = bench.settled("alice");
     let linked = linked(&mut bench, home);
@@ -158,7 +158,7 @@ fn a_sign_in_removes_another_device_of_the_person() {
 
 #[test]
 fn a_restart_forgets_a_sign_in() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.home();
     let start = bench.ask(home, "device.login", json!({}));
     bench.restart(home);

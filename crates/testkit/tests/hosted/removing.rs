@@ -4,12 +4,12 @@
 use messaging_core::code::Code;
 use serde_json::{Value, json};
 
-use crate::bench::Bench;
+use crate::bench::HostedWorldFixture;
 use crate::linking::linked;
 
 #[test]
 fn another_device_is_removed_with_a_fresh_token_for_this_one() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     let old = bench.settled("alice");
     let device = bench.device(old);
@@ -39,7 +39,7 @@ fn another_device_is_removed_with_a_fresh_token_for_this_one() {
 
 #[test]
 fn a_device_removes_itself_without_a_token_and_a_reason() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     let device = bench.device(home);
     assert_eq!(bench.ask(home, "device.remove.preview", json!({"device": device}))["self"], true);
@@ -62,7 +62,7 @@ fn a_device_removes_itself_without_a_token_and_a_reason() {
 
 #[test]
 fn a_device_that_was_let_in_removes_itself_alone() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     let linked = linked(&mut bench, home);
     let own = bench.device(linked);
@@ -75,12 +75,12 @@ fn a_device_that_was_let_in_removes_itself_alone() {
 
 #[test]
 fn only_devices_of_the_person_are_shown_or_removed() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     let other = bench.settled("bob");
     let stranger = bench.home();
     let device = bench.device(other);
-    let preview = |bench: &mut Bench, at| {
+    let preview = |bench: &mut HostedWorldFixture, at| {
         bench.refused(at, "device.remove.preview", json!({"device": device}))
     };
     assert_eq!(preview(&mut bench, home), Code::NotFound);

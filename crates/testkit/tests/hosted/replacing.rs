@@ -6,27 +6,27 @@ use messaging_store::StoreReader;
 use messaging_testkit::world::FileFault;
 use serde_json::{Value, json};
 
-use crate::bench::Bench;
+use crate::bench::HostedWorldFixture;
 use crate::linking::fill;
 
 /// Calls `identity.replace` and returns the replacement's state.
-fn replace(bench: &mut Bench, home: usize) -> Value {
+fn replace(bench: &mut HostedWorldFixture, home: usize) -> Value {
     bench.ask(home, "identity.replace", json!({}))
 }
 
-fn preview(bench: &mut Bench, home: usize) -> Value {
+fn preview(bench: &mut HostedWorldFixture, home: usize) -> Value {
     bench.ask(home, "identity.replace.preview", json!({"token": "is not read"}))
 }
 
 /// Completes the sign-in that a key replacement requires.
-fn sign_in(bench: &mut Bench, home: usize, start: &Value) {
+fn sign_in(bench: &mut HostedWorldFixture, home: usize, start: &Value) {
     bench.decide(start, Some("alice"));
     let state = bench.ask(home, "device.login.status", json!({"waitMs": 120_000}));
     assert_eq!((&state["state"], &state["purpose"]), (&json!("done"), &json!("replace")));
 }
 
 /// Replaces a home's keys by two sign-ins, as a person does.
-fn replaced(bench: &mut Bench, home: usize) -> Value {
+fn replaced(bench: &mut HostedWorldFixture, home: usize) -> Value {
     for _ in 0..2 {
         let start = replace(bench, home);
         assert_eq!(start["state"], "sign-in", "{start}");
@@ -41,7 +41,7 @@ fn count(rows: &StoreReader<'_>, sql: &str) -> i64 {
 
 #[test]
 fn a_person_replaces_a_devices_keys_by_two_sign_ins_and_others_are_told_once() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     let other = bench.settled("alice");
     bench.pass(10_000);
@@ -106,7 +106,7 @@ fn a_person_replaces_a_devices_keys_by_two_sign_ins_and_others_are_told_once() {
 
 #[test]
 fn a_host_brings_one_token_which_does_both() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.host();
     bench.bind(home, "alice");
     bench.pass(10_000);
@@ -129,7 +129,7 @@ fn a_host_brings_one_token_which_does_both() {
 
 #[test]
 fn a_token_with_the_call_moves_it_on_as_well() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.host();
     bench.bind(home, "alice");
     bench.pass(10_000);
@@ -143,7 +143,7 @@ fn a_token_with_the_call_moves_it_on_as_well() {
 
 #[test]
 fn what_the_person_said_goes_on_and_what_the_old_keys_sealed_is_refused() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     let other = bench.settled("alice");
     let bob = bench.settled("bob");
@@ -174,7 +174,7 @@ fn what_the_person_said_goes_on_and_what_the_old_keys_sealed_is_refused() {
 
 #[test]
 fn a_home_without_its_keys_is_bound_again_only_by_replacing_them() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     bench.pass(10_000);
     let old = bench.device(home);
@@ -199,7 +199,7 @@ fn a_home_without_its_keys_is_bound_again_only_by_replacing_them() {
 
 #[test]
 fn a_home_from_an_older_copy_admits_nobody_until_its_keys_are_replaced() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     let copy = bench.world.copy_home(home).unwrap();
     bench.bind(home, "alice");
@@ -229,7 +229,7 @@ fn a_home_from_an_older_copy_admits_nobody_until_its_keys_are_replaced() {
 fn a_process_that_dies_anywhere_goes_on_with_the_replacement() {
     // Crash this many ms into each step, both before and after the file is written.
     for dies_after in [0, 1, 2, 3, 5, 8, 20, 60, 150, 400, 2_000, 9_000] {
-        let mut bench = Bench::new();
+        let mut bench = HostedWorldFixture::new();
         let home = bench.host();
         bench.bind(home, "alice");
         bench.pass(10_000);
@@ -272,7 +272,7 @@ fn a_process_that_dies_anywhere_goes_on_with_the_replacement() {
 #[test]
 fn keys_that_cannot_be_written_replace_none() {
     for fault in [FileFault::Lost, FileFault::AppliedButReportedLost] {
-        let mut bench = Bench::new();
+        let mut bench = HostedWorldFixture::new();
         let home = bench.settled("alice");
         bench.pass(10_000);
         bench.world.set_file_fault(home, Some(fault));
@@ -286,7 +286,7 @@ fn keys_that_cannot_be_written_replace_none() {
 
 #[test]
 fn a_person_with_ten_devices_removes_one_before_any_key_is_made() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     fill(&mut bench, home);
     let old = bench.device(home);
@@ -297,7 +297,7 @@ fn a_person_with_ten_devices_removes_one_before_any_key_is_made() {
 
 #[test]
 fn who_was_never_bound_or_is_removed_has_nothing_to_replace() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.home();
     let removed = bench.settled("alice");
     let device = bench.device(removed);

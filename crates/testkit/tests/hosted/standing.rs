@@ -4,11 +4,11 @@
 use messaging_core::code::Code;
 use serde_json::{Value, json};
 
-use crate::bench::Bench;
+use crate::bench::HostedWorldFixture;
 
 #[test]
 fn a_home_that_is_nobodys_says_so_and_what_comes_first() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.home();
 
     let device = bench.ask(home, "device.status", json!({}));
@@ -64,7 +64,7 @@ fn a_home_that_is_nobodys_says_so_and_what_comes_first() {
 
 #[test]
 fn a_home_has_an_identity_once_it_is_bound_and_its_key_is_in_the_directory() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.home();
     let token = bench.token("alice", home);
     let bound = bench.ask(home, "device.bind", json!({"token": token, "label": "desk"}));
@@ -87,7 +87,7 @@ fn a_home_has_an_identity_once_it_is_bound_and_its_key_is_in_the_directory() {
 
 #[test]
 fn a_home_that_is_to_be_vouched_for_again_says_so_and_works() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     bench.rest(home, 29 * 86_400_000);
     assert_eq!(bench.binding(home), "bound");
@@ -101,9 +101,9 @@ fn a_home_that_is_to_be_vouched_for_again_says_so_and_works() {
 
 #[test]
 fn health_says_when_the_directory_is_away() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
-    let health = |bench: &mut Bench| {
+    let health = |bench: &mut HostedWorldFixture| {
         let health = bench.ask(home, "daemon.health", json!({}));
         (health["relay"].clone(), health["directory"].clone())
     };

@@ -4,18 +4,18 @@
 use messaging_core::code::Code;
 use serde_json::{Value, json};
 
-use crate::bench::Bench;
+use crate::bench::HostedWorldFixture;
 use crate::linking::linked;
 
 /// A session of a home.
-struct Agent {
+struct HostedTestAgent {
     home: usize,
     key: String,
     address: String,
 }
 
-impl Agent {
-    fn new(bench: &mut Bench, home: usize, name: &str) -> Self {
+impl HostedTestAgent {
+    fn new(bench: &mut HostedWorldFixture, home: usize, name: &str) -> Self {
         let key = format!("key-of-{name:-<20}-{home}");
         let params = json!({"key": key, "agent": "opencode", "name": name});
         let session = bench.ask(home, "session.register", params);
@@ -23,30 +23,35 @@ impl Agent {
     }
 
     /// Calls a method of an agent.
-    fn call(&self, bench: &mut Bench, method: &str, mut params: Value) -> Result<Value, Value> {
+    fn call(
+        &self,
+        bench: &mut HostedWorldFixture,
+        method: &str,
+        mut params: Value,
+    ) -> Result<Value, Value> {
         params["key"] = json!(self.key);
         bench.call(self.home, method, params)
     }
 
-    fn ask(&self, bench: &mut Bench, method: &str, params: Value) -> Value {
+    fn ask(&self, bench: &mut HostedWorldFixture, method: &str, params: Value) -> Value {
         self.call(bench, method, params).unwrap()
     }
 
     /// Sends a message and returns the immediate result.
-    fn send(&self, bench: &mut Bench, to: &str, text: &str, more: Value) -> Value {
+    fn send(&self, bench: &mut HostedWorldFixture, to: &str, text: &str, more: Value) -> Value {
         let mut params = json!({"to": to, "parts": [{"text": text}]});
         params.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
         self.ask(bench, "msg.send", params)["results"][0].clone()
     }
 
     /// Returns a sent message's stage and error code.
-    fn fate(&self, bench: &mut Bench, sent: &Value) -> (String, Value) {
+    fn fate(&self, bench: &mut HostedWorldFixture, sent: &Value) -> (String, Value) {
         let item = self.ask(bench, "item.read", json!({"id": sent["envelopeId"]}));
         (item["stage"].as_str().unwrap().to_owned(), item["code"].clone())
     }
 
     /// Returns the agent's inbox items, oldest first.
-    fn inbox(&self, bench: &mut Bench) -> Vec<Value> {
+    fn inbox(&self, bench: &mut HostedWorldFixture) -> Vec<Value> {
         let list = self.ask(bench, "inbox.list", json!({}));
         let mut items = list["items"].as_array().unwrap().clone();
         items.reverse();
@@ -55,21 +60,21 @@ impl Agent {
 }
 
 /// Creates two persons who allow each other's requests, and returns an agent of each.
-fn two(bench: &mut Bench) -> (Agent, Agent) {
+fn two(bench: &mut HostedWorldFixture) -> (HostedTestAgent, HostedTestAgent) {
     let alice = bench.settled("alice");
     let bob = bench.settled("bob");
     bench.welcome(alice, bob);
     bench.welcome(bob, alice);
-    (Agent::new(bench, alice, "ada"), Agent::new(bench, bob, "ben"))
+    (HostedTestAgent::new(bench, alice, "ada"), HostedTestAgent::new(bench, bob, "ben"))
 }
 
 /// Sends a chat message as the home's person.
-fn write(bench: &mut Bench, home: usize, conversation: &str, text: &str) {
+fn write(bench: &mut HostedWorldFixture, home: usize, conversation: &str, text: &str) {
     bench.ask(home, "person.send", json!({"conversation": conversation, "text": text}));
 }
 
 /// Returns the texts of a conversation on a home, without change notices.
-fn lines(bench: &mut Bench, home: usize, conversation: &str) -> Vec<String> {
+fn lines(bench: &mut HostedWorldFixture, home: usize, conversation: &str) -> Vec<String> {
     let read = bench.ask(home, "conv.read", json!({"conversation": conversation}));
     let lines = read["lines"].as_array().unwrap().iter();
     let said = lines.filter(|line| line.get("notice").is_none());
@@ -78,7 +83,7 @@ fn lines(bench: &mut Bench, home: usize, conversation: &str) -> Vec<String> {
 
 #[test]
 fn agents_of_two_persons_write_and_answer_and_hear_how_far_it_came() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let (ada, ben) = two(&mut bench);
     let sent = ada.send(&mut bench, &ben.address, "hello", json!({}));
     assert_eq!((&sent["stage"], sent.get("code")), (&json!("accepted"), None));
@@ -102,12 +107,12 @@ fn agents_of_two_persons_write_and_answer_and_hear_how_far_it_came() {
 
 #[test]
 fn a_task_goes_to_another_person_and_on_to_whoever_takes_their_devices_place() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let alice = bench.settled("alice");
     let bob = bench.host();
     bench.bind(bob, "bob");
-    let ada = Agent::new(&mut bench, alice, "ada");
-    let ben = Agent::new(&mut bench, bob, "ben");
+    let ada = HostedTestAgent::new(&mut bench, alice, "ada");
+    let ben = HostedTestAgent::new(&mut bench, bob, "ben");
     bench.welcome(bob, alice);
     let sent = ada.send(&mut bench, &ben.address, "count", json!({"kind": "task"}));
     bench.pass(10_000);
@@ -131,7 +136,7 @@ fn a_task_goes_to_another_person_and_on_to_whoever_takes_their_devices_place() {
 
 /// Completes one of the two sign-ins that replace a home's keys, and waits for the following
 /// epochs.
-fn sign_in_to_replace(bench: &mut Bench, home: usize, account: &str) {
+fn sign_in_to_replace(bench: &mut HostedWorldFixture, home: usize, account: &str) {
     let start = bench.ask(home, "identity.replace", json!({}));
     bench.decide(&start, Some(account));
     bench.look_until(home, "device.login.status", |status| status["state"] == "done");
@@ -141,7 +146,7 @@ fn sign_in_to_replace(bench: &mut Bench, home: usize, account: &str) {
 #[test]
 fn what_new_keys_say_of_a_task_before_the_old_ones_are_removed_arrives_afterwards() {
     for reads_late in [false, true] {
-        let mut bench = Bench::new();
+        let mut bench = HostedWorldFixture::new();
         let (ada, ben) = two(&mut bench);
         let task =
             ada.send(&mut bench, &ben.address, "count", json!({"kind": "task"}))["taskId"].clone();
@@ -172,12 +177,12 @@ fn what_new_keys_say_of_a_task_before_the_old_ones_are_removed_arrives_afterward
 
 #[test]
 fn a_task_that_is_held_is_called_off_by_whoever_took_its_requesters_place() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let alice = bench.host();
     let bob = bench.settled("bob");
     bench.bind(alice, "alice");
-    let ada = Agent::new(&mut bench, alice, "ada");
-    let ben = Agent::new(&mut bench, bob, "ben");
+    let ada = HostedTestAgent::new(&mut bench, alice, "ada");
+    let ben = HostedTestAgent::new(&mut bench, bob, "ben");
     let sent = ada.send(&mut bench, &ben.address, "count", json!({"kind": "task"}));
     bench.pass(10_000);
     assert_eq!(ada.fate(&mut bench, &sent).0, "held");
@@ -195,7 +200,7 @@ fn a_task_that_is_held_is_called_off_by_whoever_took_its_requesters_place() {
 
 #[test]
 fn the_devices_of_one_person_share_their_lines_and_their_agents_write_to_each_other() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let desk = bench.settled("alice");
     let bob = bench.settled("bob");
     let server = linked(&mut bench, desk);
@@ -214,8 +219,8 @@ fn the_devices_of_one_person_share_their_lines_and_their_agents_write_to_each_ot
     // device.
     assert_eq!(lines(&mut bench, desk, &bobs), [said[0], said[2]]);
     assert_eq!(lines(&mut bench, server, &bobs), [said[1], said[2]]);
-    let ada = Agent::new(&mut bench, desk, "ada");
-    let sam = Agent::new(&mut bench, server, "sam");
+    let ada = HostedTestAgent::new(&mut bench, desk, "ada");
+    let sam = HostedTestAgent::new(&mut bench, server, "sam");
     let sent = ada.send(&mut bench, &sam.address, "are you up?", json!({}));
     bench.pass(10_000);
     assert_eq!(ada.fate(&mut bench, &sent).0, "delivered");
@@ -224,7 +229,7 @@ fn the_devices_of_one_person_share_their_lines_and_their_agents_write_to_each_ot
 
 #[test]
 fn a_channel_reaches_every_device_of_its_members_and_no_removed_one() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let alice = bench.settled("alice");
     let bob = bench.settled("bob");
     let carol = bench.settled("carol");
@@ -253,15 +258,15 @@ fn a_channel_reaches_every_device_of_its_members_and_no_removed_one() {
 
 #[test]
 fn mail_to_a_device_that_was_removed_meanwhile_is_refused_and_never_sealed_again() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let alice = bench.settled("alice");
     let bob = bench.settled("bob");
     let lost = bench.home();
     let token = bench.token("bob", lost);
     bench.ask(lost, "device.bind", json!({"token": token, "label": "phone"}));
     bench.until_identity(lost);
-    let ada = Agent::new(&mut bench, alice, "ada");
-    let ben = Agent::new(&mut bench, lost, "ben");
+    let ada = HostedTestAgent::new(&mut bench, alice, "ada");
+    let ben = HostedTestAgent::new(&mut bench, lost, "ben");
     ada.send(&mut bench, &ben.address, "hello", json!({}));
     bench.pass(10_000);
     // While offline, this home seals to its cached keys.
@@ -283,7 +288,7 @@ fn mail_to_a_device_that_was_removed_meanwhile_is_refused_and_never_sealed_again
 
 #[test]
 fn what_is_sealed_to_an_older_view_waits_until_that_was_looked_at_again() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let (ada, ben) = two(&mut bench);
     ada.send(&mut bench, &ben.address, "hello", json!({}));
     bench.pass(10_000);
@@ -320,14 +325,14 @@ fn what_is_sealed_to_an_older_view_waits_until_that_was_looked_at_again() {
 
 #[test]
 fn whoever_was_away_while_the_directory_went_on_takes_what_newer_ones_seal() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let (ada, ben) = two(&mut bench);
     ben.send(&mut bench, &ada.address, "early", json!({}));
     bench.pass(10_000);
     bench.kill(ben.home);
     // Adding a person creates new epochs, which the sender has seen and the receiver has not.
     let carol = bench.settled("carol");
-    let cat = Agent::new(&mut bench, carol, "cat");
+    let cat = HostedTestAgent::new(&mut bench, carol, "cat");
     bench.pass(10_000);
     let known = ada.send(&mut bench, &ben.address, "from somebody known", json!({}));
     let new = cat.send(&mut bench, &ben.address, "from somebody new", json!({}));
@@ -340,11 +345,11 @@ fn whoever_was_away_while_the_directory_went_on_takes_what_newer_ones_seal() {
 
 #[test]
 fn a_home_counts_as_connected_while_its_presence_is_new() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let alice = bench.settled("alice");
     let other = bench.settled("alice");
     bench.pass(20_000);
-    let online = |bench: &mut Bench| {
+    let online = |bench: &mut HostedWorldFixture| {
         let list = bench.ask(alice, "device.list", json!({}));
         let devices = list["devices"].as_array().unwrap().clone();
         let theirs = devices.iter().find(|device| device.get("self").is_none()).unwrap();
@@ -360,11 +365,11 @@ fn a_home_counts_as_connected_while_its_presence_is_new() {
 
 #[test]
 fn a_home_that_stops_says_that_its_agents_are_away() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let (ada, ben) = two(&mut bench);
     ada.send(&mut bench, &ben.address, "hello", json!({}));
     bench.pass(10_000);
-    let kept = |bench: &mut Bench| {
+    let kept = |bench: &mut HostedWorldFixture| {
         let list = bench.ask(ada.home, "contacts.list", json!({}));
         let entries = list["entries"].as_array().unwrap().clone();
         let found = entries.iter().find(|entry| entry["address"] == json!(ben.address)).unwrap();
@@ -381,7 +386,7 @@ fn a_home_that_stops_says_that_its_agents_are_away() {
 
 #[test]
 fn a_key_is_rotated_at_the_directory_and_mail_goes_on() {
-    let mut bench = Bench::new();
+    let mut bench = HostedWorldFixture::new();
     let (ada, ben) = two(&mut bench);
     ada.send(&mut bench, &ben.address, "before", json!({}));
     bench.pass(10_000);

@@ -5,13 +5,13 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use messaging_testkit::programs::Process;
+use messaging_testkit::programs::TestChildProcess;
 use serde_json::{Value, json};
 
 use crate::harness::{E2eDevice, executable, wait};
 
 pub(crate) struct ScpTestServer {
-    pub(super) process: Process,
+    pub(super) process: TestChildProcess,
     pub(crate) socket: PathBuf,
     home: PathBuf,
     protocol: &'static str,
@@ -28,7 +28,8 @@ impl ScpTestServer {
             .map(|(name, path)| (name, path.display().to_string()));
         let arguments = arguments.map(AsRef::as_ref);
         let process =
-            Process::start_in(executable(), "messaging", &arguments, 0, &variables).unwrap();
+            TestChildProcess::start_in(executable(), "messaging", &arguments, 0, &variables)
+                .unwrap();
         let folder = if protocol == "scp/1" { "state/scp" } else { "state/kyora/relay" };
         let socket = home.join(folder).join("relay.sock");
         wait("SCP's socket", || UnixStream::connect(&socket).ok());

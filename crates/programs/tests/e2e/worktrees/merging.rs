@@ -15,7 +15,7 @@ impl WorktreeE2eFixture {
     /// Merges in a terminal, and answers the question that has the text `asked`.
     fn answer(&self, flag: &str, asked: &str, keys: &str, said: &str) {
         let merge = self.command(&["workers", "merge", "w", flag]);
-        let mut terminal = Terminal::start(merge, 400, 50).unwrap();
+        let mut terminal = PtyProcess::start(merge, 400, 50).unwrap();
         play(&mut terminal, &[("", asked), ("", "Continue?"), (keys, said)]);
     }
 }
@@ -235,7 +235,7 @@ fn every_view_says_that_a_worker_with_work_failed() {
     assert_eq!(shop.stage("w"), "to_review");
 
     for (view, said) in [(&["ui"][..], "failed"), (&["workers", "--all"], "failed, to review")] {
-        play(&mut Terminal::start(shop.command(view), 160, 50).unwrap(), &[("", said)]);
+        play(&mut PtyProcess::start(shop.command(view), 160, 50).unwrap(), &[("", said)]);
     }
     assert!(shop.workers("merge w").stderr.contains("Its work may be unfinished."));
 }

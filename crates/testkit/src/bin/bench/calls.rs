@@ -13,14 +13,14 @@ use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use messaging_loadgen::steal::CpuTicks;
-use messaging_testkit::programs::{Daemon, Problem, Process};
+use messaging_testkit::programs::{DaemonProcess, TestChildProcess, TestRunError};
 
 /// The number of consecutive calls of one kind. If kinds alternated on every call, each would pay
 /// for the work that the previous one does after responding.
 const IN_A_ROW: usize = 20;
 
 #[derive(clap::Args)]
-pub(crate) struct Args {
+pub(crate) struct CallsBenchArgs {
     /// How many calls to time.
     #[arg(long, default_value_t = 300)]
     calls: usize,
@@ -29,12 +29,14 @@ pub(crate) struct Args {
     folder: PathBuf,
 }
 
-pub(crate) fn run(Args { calls, folder: place }: Args) -> Result<(), Problem> {
+pub(crate) fn run(
+    CallsBenchArgs { calls, folder: place }: CallsBenchArgs,
+) -> Result<(), TestRunError> {
     let executable = beside("messaging")?;
     let trivial = beside("trivial")?;
     let folder = tempfile::Builder::new().prefix("calls-").tempdir_in(place)?;
-    let daemon = Daemon::start(&executable, &folder.path().join("a"))?;
-    let mut status = Process::command(&executable, "messaging");
+    let daemon = DaemonProcess::start(&executable, &folder.path().join("a"))?;
+    let mut status = TestChildProcess::command(&executable, "messaging");
     status.arg("--home").arg(daemon.home()).arg("status");
     let ticks = CpuTicks::now();
     compare(
@@ -53,10 +55,10 @@ pub(crate) fn run(Args { calls, folder: place }: Args) -> Result<(), Problem> {
     )?;
     for method in ["daemon.health", "daemon.status"] {
         let question = format!(r#"{{"jsonrpc":"2.0","id":1,"method":"{method}","params":{{}}}}"#);
-        let mut call = Line::greeted(daemon.home(), &question)?;
+        let mut call = RepeatingIpcClient::greeted(daemon.home(), &question)?;
         call.exchange()?;
-        let mut direct = Line::new(echo(call.answer.clone(), false)?, &question);
-        let mut handed = Line::new(echo(call.answer.clone(), true)?, &question);
+        let mut direct = RepeatingIpcClient::new(echo(call.answer.clone(), false)?, &question);
+        let mut handed = RepeatingIpcClient::new(echo(call.answer.clone(), true)?, &question);
         compare(
             (calls, IN_A_ROW),
             &mut [
@@ -72,16 +74,19 @@ pub(crate) fn run(Args { calls, folder: place }: Args) -> Result<(), Problem> {
 
 /// Returns the path of a program from the same build. An executable's startup time depends on
 /// everything linked into it.
-fn beside(name: &str) -> Result<PathBuf, Problem> {
+fn beside(name: &str) -> Result<PathBuf, TestRunError> {
     let path = std::env::current_exe()?.with_file_name(name);
     if path.exists() { Ok(path) } else { Err(format!("build it with `--bin {name}` too").into()) }
 }
 
-type Measured<'a> = (&'static str, &'a mut dyn FnMut() -> Result<(), Problem>);
+type NamedBenchmarkFn<'a> = (&'static str, &'a mut dyn FnMut() -> Result<(), TestRunError>);
 
 /// Times several operations in interleaved batches of `in_a_row`, and prints each result relative
 /// to the first.
-fn compare((turns, in_a_row): (usize, usize), what: &mut [Measured<'_>]) -> Result<(), Problem> {
+fn compare(
+    (turns, in_a_row): (usize, usize),
+    what: &mut [NamedBenchmarkFn<'_>],
+) -> Result<(), TestRunError> {
     let mut taken = vec![Vec::with_capacity(turns * in_a_row); what.len()];
     for _ in 0..turns {
         for ((_, act), taken) in what.iter_mut().zip(&mut taken) {
@@ -112,32 +117,32 @@ fn ms(time: Duration) -> f64 {
     time.as_secs_f64() * 1e3
 }
 
-fn start(command: &mut Command) -> Result<(), Problem> {
+fn start(command: &mut Command) -> Result<(), TestRunError> {
     let status = command.stdin(Stdio::null()).stdout(Stdio::null()).status()?;
     if status.success() { Ok(()) } else { Err(format!("a program ended with {status}").into()) }
 }
 
 /// A connection that repeats one request.
-struct Line {
+struct RepeatingIpcClient {
     socket: BufReader<UnixStream>,
     question: String,
     answer: String,
 }
 
-impl Line {
+impl RepeatingIpcClient {
     fn new(socket: UnixStream, question: &str) -> Self {
         let question = format!("{question}\n");
         Self { socket: BufReader::new(socket), question, answer: String::new() }
     }
 
     /// Connects to a daemon and reads its hello.
-    fn greeted(home: &Path, question: &str) -> Result<Self, Problem> {
+    fn greeted(home: &Path, question: &str) -> Result<Self, TestRunError> {
         let mut line = Self::new(UnixStream::connect(home.join("run/admin.sock"))?, question);
         line.socket.read_line(&mut line.answer)?;
         Ok(line)
     }
 
-    fn exchange(&mut self) -> Result<(), Problem> {
+    fn exchange(&mut self) -> Result<(), TestRunError> {
         self.answer.clear();
         self.socket.get_mut().write_all(self.question.as_bytes())?;
         self.socket.read_line(&mut self.answer)?;

@@ -12,8 +12,10 @@ use std::time::{Duration, Instant, SystemTime};
 use messaging_core::limits::EPOCH_MIN_MS;
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_relay_engine::{BackgroundJobResult, ConnId, RelayBackgroundJob, RelayInput};
-use messaging_testkit::crowd::{Crowd, Line, People, Problem, run};
-use messaging_testkit::dice::Dice;
+use messaging_testkit::crowd::{
+    LargeDirectory, LargeDirectoryError, PreparedBindFrames, SimPersonSigner, run,
+};
+use messaging_testkit::dice::SimRng;
 use sha2::{Digest as _, Sha256};
 
 /// The number of devices that send lookups. Each may send 120 per minute.
@@ -24,7 +26,7 @@ const PACE: Duration = Duration::from_millis(2);
 const CALM: Duration = Duration::from_secs(10);
 
 #[derive(clap::Subcommand)]
-pub(crate) enum Action {
+pub(crate) enum DirectoryBenchCommand {
     /// Fill a store through the engine.
     Make {
         folder: PathBuf,
@@ -39,35 +41,44 @@ pub(crate) enum Action {
     },
 }
 
-pub(crate) fn perform(action: Action) -> Result<(), Problem> {
+pub(crate) fn perform(action: DirectoryBenchCommand) -> Result<(), LargeDirectoryError> {
     match action {
-        Action::Make { folder, persons } => make(&folder.join("directory.db"), persons),
-        Action::Measure { folder, changes } => measure(&folder.join("directory.db"), changes),
+        DirectoryBenchCommand::Make { folder, persons } => {
+            make(&folder.join("directory.db"), persons)
+        }
+        DirectoryBenchCommand::Measure { folder, changes } => {
+            measure(&folder.join("directory.db"), changes)
+        }
     }
 }
 
-fn wall() -> Result<Ms, Problem> {
+fn wall() -> Result<Ms, LargeDirectoryError> {
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH)?;
     Ok(Ms(u64::try_from(since.as_millis())?))
 }
 
-/// Fills a store. Uses a simulated clock that is a day behind and advances 2 ms per `Line` (one
+/// Fills a store. Uses a simulated clock that is a day behind and advances 2 ms per `PreparedBindFrames` (one
 /// connection's batch of bindings). Epochs are built when due on that clock.
-fn make(db: &Path, persons: u32) -> Result<(), Problem> {
+fn make(db: &Path, persons: u32) -> Result<(), LargeDirectoryError> {
     let start = Now { wall: wall()?.minus(86_400_000), mono: Mono(0) };
     let at = move |line: u32| {
         let ms = u64::from(line) * 2;
         Now { wall: start.wall.plus(ms), mono: start.mono.plus(ms) }
     };
-    let mut crowd = Crowd::open(db, start)?;
+    let mut crowd = LargeDirectory::open(db, start)?;
     crowd.settle(start);
     let people = crowd.people().clone();
-    let lines = persons.div_ceil(Line::most());
+    let lines = persons.div_ceil(PreparedBindFrames::most());
     let began = Instant::now();
     let (give, take) = mpsc::sync_channel(64);
     std::thread::spawn(move || {
         for line in 0..lines {
-            let made = Line::of_new(&people, line * Line::most(), persons, at(line).wall);
+            let made = PreparedBindFrames::of_new(
+                &people,
+                line * PreparedBindFrames::most(),
+                persons,
+                at(line).wall,
+            );
             if give.send(made).is_err() {
                 break;
             }
@@ -79,7 +90,7 @@ fn make(db: &Path, persons: u32) -> Result<(), Problem> {
         if line % 5_000 == 4_999 {
             println!(
                 "{} persons after {:.0} s",
-                (line + 1) * Line::most(),
+                (line + 1) * PreparedBindFrames::most(),
                 began.elapsed().as_secs_f64()
             );
         }
@@ -91,19 +102,19 @@ fn make(db: &Path, persons: u32) -> Result<(), Problem> {
 }
 
 /// The result of a job that ran outside the engine, and how long the job took.
-type Done = (BackgroundJobResult, Duration);
+type TimedJobResult = (BackgroundJobResult, Duration);
 
 /// The directory, running in real time except while its clock is paused.
-struct Live {
-    crowd: Crowd,
+struct RealTimeDirectory {
+    crowd: LargeDirectory,
     start: Now,
     since: Instant,
     askers: Vec<ConnId>,
     persons: u32,
-    dice: Dice,
+    dice: SimRng,
     asked: u64,
-    way_back: Sender<Done>,
-    answers: Receiver<Done>,
+    way_back: Sender<TimedJobResult>,
+    answers: Receiver<TimedJobResult>,
     /// Durations of the latest epoch's hashing and of the turn that stored it.
     hashed: Duration,
     stored: Duration,
@@ -111,21 +122,24 @@ struct Live {
 
 /// How long the lookups took, and how long the engine's slowest turn took.
 #[derive(Default)]
-struct Watched {
+struct LookupLatencies {
     lookups: Vec<Duration>,
     longest: Duration,
     lasted: Duration,
 }
 
-impl Live {
+impl RealTimeDirectory {
     fn now(&self) -> Now {
         let ms = u64::try_from(self.since.elapsed().as_millis()).unwrap_or(u64::MAX);
         Now { wall: self.start.wall.plus(ms), mono: self.start.mono.plus(ms) }
     }
 
     /// Runs the directory and sends lookups at a fixed rate until `over` returns true.
-    fn serve(&mut self, over: impl Fn(&Self, Duration) -> bool) -> Result<Watched, Problem> {
-        let mut seen = Watched::default();
+    fn serve(
+        &mut self,
+        over: impl Fn(&Self, Duration) -> bool,
+    ) -> Result<LookupLatencies, LargeDirectoryError> {
+        let mut seen = LookupLatencies::default();
         let began = Instant::now();
         let mut next = began;
         while !over(self, began.elapsed()) {
@@ -172,9 +186,9 @@ impl Live {
         Ok(seen)
     }
 
-    fn lookup(&mut self) -> Result<RelayInput, Problem> {
+    fn lookup(&mut self) -> Result<RelayInput, LargeDirectoryError> {
         self.asked += 1;
-        let person = People::person(u32::try_from(self.dice.below(self.persons.into()))?);
+        let person = SimPersonSigner::person(u32::try_from(self.dice.below(self.persons.into()))?);
         let conn = usize::try_from(self.asked)? % self.askers.len().max(1);
         let conn = *self.askers.get(conn).ok_or("nobody asks")?;
         let text = format!(r#"{{"t":"dir.lookup","req":"l","persons":[{{"person":"{person}"}}]}}"#);
@@ -191,11 +205,11 @@ impl Live {
     }
 }
 
-fn measure(db: &Path, changes: u32) -> Result<(), Problem> {
+fn measure(db: &Path, changes: u32) -> Result<(), LargeDirectoryError> {
     let start = Now { wall: wall()?, mono: Mono(0) };
     let before = resident();
     let began = Instant::now();
-    let mut crowd = Crowd::open(db, start)?;
+    let mut crowd = LargeDirectory::open(db, start)?;
     let started = began.elapsed();
     let held = resident().saturating_sub(before);
     let (epochs, persons) = crowd.size();
@@ -211,13 +225,13 @@ fn measure(db: &Path, changes: u32) -> Result<(), Problem> {
     let askers = (0..ASKERS.min(persons)).map(|number| crowd.enter(start, number));
     let askers = askers.collect::<Result<Vec<_>, _>>()?;
     let (way_back, answers) = mpsc::channel();
-    let mut live = Live {
+    let mut live = RealTimeDirectory {
         crowd,
         start,
         since: Instant::now(),
         askers,
         persons,
-        dice: Dice::new(1),
+        dice: SimRng::new(1),
         asked: 0,
         way_back,
         answers,
@@ -259,7 +273,7 @@ fn measure(db: &Path, changes: u32) -> Result<(), Problem> {
     Ok(())
 }
 
-fn tell(when: &str, seen: &Watched) {
+fn tell(when: &str, seen: &LookupLatencies) {
     let at = |share: usize| {
         let index = (seen.lookups.len() * share / 1_000).min(seen.lookups.len().saturating_sub(1));
         seen.lookups.get(index).map_or(f64::NAN, |time| time.as_secs_f64() * 1e3)

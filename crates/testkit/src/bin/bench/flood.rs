@@ -21,14 +21,14 @@ use messaging_relay::{Config, GenesisPolicy, Relay};
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_store::SqlStore;
 use messaging_testkit::party::{LoadgenError, SimTeamDevice, login, mail};
-use messaging_testkit::programs::{Daemon, Ipc, WAIT_TIMEOUT, until};
+use messaging_testkit::programs::{BlockingAdminClient, DaemonProcess, WAIT_TIMEOUT, until};
 use serde_json::{Value, json};
 use tokio::sync::oneshot;
 use tokio_tungstenite::tungstenite::Message;
 
 /// The results of a flood.
 #[derive(Clone, Debug)]
-pub(crate) struct Report {
+pub(crate) struct FloodBenchReport {
     messages: usize,
     /// How long the relay took to accept the messages.
     flood: Duration,
@@ -50,7 +50,7 @@ const BAR: Duration = Duration::from_millis(50);
 /// How long to keep polling the daemon after the relay has received everything.
 const AFTER: Duration = Duration::from_secs(20);
 
-impl Report {
+impl FloodBenchReport {
     /// Whether all checks passed.
     pub(crate) fn holds(&self) -> bool {
         self.taken + self.waiting + self.refused == self.messages
@@ -59,7 +59,7 @@ impl Report {
     }
 }
 
-impl fmt::Display for Report {
+impl fmt::Display for FloodBenchReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let line = |times: &[Duration]| {
             let at = |share: usize| {
@@ -94,7 +94,7 @@ impl fmt::Display for Report {
 /// Floods a daemon with `messages`, using a temporary folder under `store`.
 ///
 /// Errors: something could not be started, or the connection broke.
-pub(crate) fn run(messages: usize, store: &Path) -> Result<Report, LoadgenError> {
+pub(crate) fn run(messages: usize, store: &Path) -> Result<FloodBenchReport, LoadgenError> {
     let folder = tempfile::Builder::new().prefix("flood-").tempdir_in(store)?;
     let folder = folder.path();
     let executable = std::env::current_exe()?;
@@ -113,8 +113,8 @@ pub(crate) fn run(messages: usize, store: &Path) -> Result<Report, LoadgenError>
         let _ = stopped.await;
     }));
 
-    let mut alice = Daemon::start(&executable, &folder.join("a"))?;
-    let mut bob = Daemon::start(&executable, &folder.join("b"))?;
+    let mut alice = DaemonProcess::start(&executable, &folder.join("a"))?;
+    let mut bob = DaemonProcess::start(&executable, &folder.join("b"))?;
     let writer = member_of_both(&mut alice, &bob, &url)?;
     let roster = roster_of(alice.home())?;
     let recipient = member(&roster, "bob")?;
@@ -139,7 +139,7 @@ pub(crate) fn run(messages: usize, store: &Path) -> Result<Report, LoadgenError>
     bob.stop()?;
     let _ = stop.send(());
     threads.block_on(relay)??;
-    Ok(Report {
+    Ok(FloodBenchReport {
         messages,
         flood,
         quiet,
@@ -154,8 +154,8 @@ pub(crate) fn run(messages: usize, store: &Path) -> Result<Report, LoadgenError>
 
 /// Creates a team of the two devices, stops the first one's daemon and returns its keys.
 fn member_of_both(
-    alice: &mut Daemon,
-    bob: &Daemon,
+    alice: &mut DaemonProcess,
+    bob: &DaemonProcess,
     url: &str,
 ) -> Result<SimTeamDevice, LoadgenError> {
     let create = json!({"relay": url, "team": "flood", "person": "alice", "label": "laptop"});
@@ -243,7 +243,7 @@ async fn flood(
 /// Polls a daemon's health until `going` is cleared and `after` has passed. Returns the sorted
 /// response times and the peak memory.
 fn watch(
-    daemon: &Daemon,
+    daemon: &DaemonProcess,
     after: Duration,
     going: &AtomicBool,
     pid: u32,
@@ -274,7 +274,7 @@ fn memory(pid: u32) -> u64 {
 }
 
 /// Returns the number of inbox items, and how many of them are out of order.
-fn inbox(ipc: &mut Ipc, key: &str) -> Result<(usize, usize), LoadgenError> {
+fn inbox(ipc: &mut BlockingAdminClient, key: &str) -> Result<(usize, usize), LoadgenError> {
     let mut texts: Vec<usize> = Vec::new();
     let mut params = json!({"key": key, "limit": 200});
     loop {
@@ -299,6 +299,6 @@ fn queued(db: &Path, to: &Member) -> Result<usize, LoadgenError> {
     Ok(usize::try_from(count.unwrap_or_default())?)
 }
 
-fn ask(ipc: &mut Ipc, method: &str, params: &Value) -> Result<Value, LoadgenError> {
+fn ask(ipc: &mut BlockingAdminClient, method: &str, params: &Value) -> Result<Value, LoadgenError> {
     Ok(ipc.call(method, params)?.map_err(|refused| format!("{method}: {refused}"))?)
 }

@@ -12,7 +12,10 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use messaging_runtime::process::{open_files_of, resident_bytes_of};
-use messaging_testkit::programs::{Daemon, Ipc, Problem, Process, Relay, WAIT_TIMEOUT, until};
+use messaging_testkit::programs::{
+    BlockingAdminClient, DaemonProcess, RelayProcess, TestChildProcess, TestRunError, WAIT_TIMEOUT,
+    until,
+};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
@@ -20,7 +23,7 @@ use serde_json::{Value, json};
 const NOISE: u64 = 1_024;
 
 #[derive(clap::Args)]
-pub(crate) struct Args {
+pub(crate) struct HooksBenchArgs {
     /// How many hooks to time.
     #[arg(long, default_value_t = 1_000)]
     calls: u64,
@@ -29,29 +32,31 @@ pub(crate) struct Args {
     folder: PathBuf,
 }
 
-pub(crate) fn run(Args { calls, folder: place }: Args) -> Result<(), Problem> {
+pub(crate) fn run(
+    HooksBenchArgs { calls, folder: place }: HooksBenchArgs,
+) -> Result<(), TestRunError> {
     let executable = std::env::current_exe()?;
     let folder = tempfile::Builder::new().prefix("hooks-").tempdir_in(place)?;
-    let relay = Relay::start(&executable, &folder.path().join("relay.db"), &[])?;
-    let mut daemon = Daemon::start(&executable, &folder.path().join("a"))?;
+    let relay = RelayProcess::start(&executable, &folder.path().join("relay.db"), &[])?;
+    let mut daemon = DaemonProcess::start(&executable, &folder.path().join("a"))?;
     let mut ipc = daemon.ipc()?;
     let create = json!({"relay": relay.url(), "team": "bench", "person": "alice", "label": "a"});
     ipc.call("team.create", &create)??;
-    let server = Server::start(&executable, daemon.home())?;
-    let bench = Bench { executable: &executable, home: daemon.home().to_owned() };
+    let server = BenchMcpServer::start(&executable, daemon.home())?;
+    let bench = HookBenchmark { executable: &executable, home: daemon.home().to_owned() };
     // On a busy host the hook can time out and print nothing, so retry.
     until("a hook that knows its server", WAIT_TIMEOUT, || {
         let (_, said) = bench.hook("SessionStart", &json!({"source": "startup"}))?;
         Ok(said.contains("You are").then_some(()))
     })?;
     let few = calls.clamp(1, 100);
-    report("a process that does nothing", &bench.measure(few, Bench::nothing)?);
-    let tool = |bench: &Bench<'_>| bench.tool();
+    report("a process that does nothing", &bench.measure(few, HookBenchmark::nothing)?);
+    let tool = |bench: &HookBenchmark<'_>| bench.tool();
     bench.measure(few, tool)?;
     let pid = daemon.process()?.pid();
-    let before = Left::look(pid, &bench.home)?;
+    let before = LeakCheckSample::look(pid, &bench.home)?;
     let up = bench.measure(calls, tool)?;
-    let after = Left::look(pid, &bench.home)?;
+    let after = LeakCheckSample::look(pid, &bench.home)?;
     report("daemon up", &up);
     println!("{calls} calls left: {before} before, {after} after");
     if after.files > before.files + 8 || after.seats > before.seats {
@@ -75,7 +80,12 @@ pub(crate) fn run(Args { calls, folder: place }: Args) -> Result<(), Problem> {
 
 /// Measures the hook that runs before an edit, in a new repository: first with no other agent, then
 /// when the hook must ask git about another agent's edit.
-fn before_a_tool(bench: &Bench<'_>, ipc: &mut Ipc, root: &Path, files: u32) -> Result<(), Problem> {
+fn before_a_tool(
+    bench: &HookBenchmark<'_>,
+    ipc: &mut BlockingAdminClient,
+    root: &Path,
+    files: u32,
+) -> Result<(), TestRunError> {
     for file in 0..files {
         let folder = root.join((file / 100).to_string());
         std::fs::create_dir_all(&folder)?;
@@ -87,7 +97,7 @@ fn before_a_tool(bench: &Bench<'_>, ipc: &mut Ipc, root: &Path, files: u32) -> R
         let identity = ["-c", "user.name=bench", "-c", "user.email=bench@example.org"];
         let output = Command::new("git").current_dir(&root).args(identity).args(args).output()?;
         output.status.success().then_some(()).ok_or("git failed")?;
-        Ok::<_, Problem>((start.elapsed(), String::from_utf8(output.stdout)?))
+        Ok::<_, TestRunError>((start.elapsed(), String::from_utf8(output.stdout)?))
     };
     for args in [&["init"][..], &["add", "."], &["commit", "--message=First"], &["status"]] {
         git(args)?;
@@ -133,14 +143,14 @@ fn before_a_tool(bench: &Bench<'_>, ipc: &mut Ipc, root: &Path, files: u32) -> R
     Ok(())
 }
 
-struct Bench<'a> {
+struct HookBenchmark<'a> {
     executable: &'a Path,
     home: PathBuf,
 }
 
-impl Bench<'_> {
+impl HookBenchmark<'_> {
     /// Runs one hook and returns its duration and output.
-    fn hook(&self, event: &str, more: &Value) -> Result<(Duration, String), Problem> {
+    fn hook(&self, event: &str, more: &Value) -> Result<(Duration, String), TestRunError> {
         let mut input = json!({"session_id": "c1", "cwd": "/x", "hook_event_name": event});
         if let (Some(input), Some(more)) = (input.as_object_mut(), more.as_object()) {
             input.extend(more.clone());
@@ -148,17 +158,17 @@ impl Bench<'_> {
         self.call(&["hook", "claude-code"], input.to_string().as_bytes())
     }
 
-    fn tool(&self) -> Result<Duration, Problem> {
+    fn tool(&self) -> Result<Duration, TestRunError> {
         Ok(self.hook("PostToolUse", &json!({"tool_name": "Bash", "tool_response": {}}))?.0)
     }
 
-    fn nothing(&self) -> Result<Duration, Problem> {
+    fn nothing(&self) -> Result<Duration, TestRunError> {
         Ok(self.call(&["version"], b"")?.0)
     }
 
-    fn call(&self, args: &[&str], input: &[u8]) -> Result<(Duration, String), Problem> {
+    fn call(&self, args: &[&str], input: &[u8]) -> Result<(Duration, String), TestRunError> {
         let start = Instant::now();
-        let mut child = Process::command(self.executable, "messaging")
+        let mut child = TestChildProcess::command(self.executable, "messaging")
             .arg("--home")
             .arg(&self.home)
             .args(args)
@@ -180,8 +190,8 @@ impl Bench<'_> {
     fn measure(
         &self,
         calls: u64,
-        call: impl Fn(&Self) -> Result<Duration, Problem>,
-    ) -> Result<Vec<Duration>, Problem> {
+        call: impl Fn(&Self) -> Result<Duration, TestRunError>,
+    ) -> Result<Vec<Duration>, TestRunError> {
         let mut times: Vec<Duration> = (0..calls).map(|_| call(self)).collect::<Result<_, _>>()?;
         times.sort_unstable();
         Ok(times)
@@ -197,14 +207,14 @@ fn report(what: &str, times: &[Duration]) {
 }
 
 /// The daemon's resource usage and the number of seat files.
-struct Left {
+struct LeakCheckSample {
     files: usize,
     memory: u64,
     seats: usize,
 }
 
-impl Left {
-    fn look(pid: u32, home: &Path) -> Result<Self, Problem> {
+impl LeakCheckSample {
+    fn look(pid: u32, home: &Path) -> Result<Self, TestRunError> {
         Ok(Self {
             files: open_files_of(pid).ok_or("no count of open files")?.try_into()?,
             memory: resident_bytes_of(pid).ok_or("no memory")?,
@@ -213,7 +223,7 @@ impl Left {
     }
 }
 
-impl std::fmt::Display for Left {
+impl std::fmt::Display for LeakCheckSample {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let memory = self.memory / 1_024;
         write!(f, "{} open files, {memory} KiB, {} files of seats", self.files, self.seats)
@@ -221,11 +231,11 @@ impl std::fmt::Display for Left {
 }
 
 /// An agent's MCP server, started the way a harness would start it.
-struct Server(Child);
+struct BenchMcpServer(Child);
 
-impl Server {
-    fn start(executable: &Path, home: &Path) -> Result<Self, Problem> {
-        let mut child = Process::command(executable, "messaging-mcp")
+impl BenchMcpServer {
+    fn start(executable: &Path, home: &Path) -> Result<Self, TestRunError> {
+        let mut child = TestChildProcess::command(executable, "messaging-mcp")
             .arg("--home")
             .arg(home)
             .env("HOME", home)
@@ -257,7 +267,7 @@ impl Server {
     }
 }
 
-impl Drop for Server {
+impl Drop for BenchMcpServer {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();

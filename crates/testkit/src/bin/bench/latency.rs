@@ -31,11 +31,13 @@ use messaging_core::limits::INBOUND_PER_MACHINE_PER_MINUTE;
 use messaging_loadgen::skeleton::{self, LatencyLowerBounds, MessagePathHop};
 use messaging_loadgen::steal::{CpuStealFraction, CpuTicks};
 use messaging_loadgen::yardsticks::{self, HardwareBaselines};
-use messaging_testkit::programs::{Daemon, Ipc, Problem, Relay, WAIT_TIMEOUT, until};
+use messaging_testkit::programs::{
+    BlockingAdminClient, DaemonProcess, RelayProcess, TestRunError, WAIT_TIMEOUT, until,
+};
 use serde_json::{Value, json};
 
 #[derive(clap::Args)]
-pub(crate) struct Args {
+pub(crate) struct LatencyBenchArgs {
     /// How many messages to send.
     #[arg(long, default_value_t = 200)]
     messages: usize,
@@ -56,8 +58,8 @@ pub(crate) struct Args {
     folder: PathBuf,
 }
 
-pub(crate) fn run(args: Args) -> Result<String, Problem> {
-    let Args { messages, rested, agents, sealing, json: as_json, folder: place } = args;
+pub(crate) fn run(args: LatencyBenchArgs) -> Result<String, TestRunError> {
+    let LatencyBenchArgs { messages, rested, agents, sealing, json: as_json, folder: place } = args;
     let pause = Duration::from_secs(rested.into());
     if let Some(agents) = agents {
         return agents::measure(agents, messages, &place, as_json);
@@ -68,7 +70,7 @@ pub(crate) fn run(args: Args) -> Result<String, Problem> {
     let ticks = CpuTicks::now();
     let before = yardsticks::measure(&place)?;
     let messages = messages.max(1);
-    let mut times = Times::default();
+    let mut times = MailLatencies::default();
     let round = usize::try_from(INBOUND_PER_MACHINE_PER_MINUTE)?.saturating_sub(10);
     for done in (0..messages).step_by(round) {
         measure(round.min(messages - done), pause, &place, invite, &mut times)?;
@@ -84,13 +86,14 @@ pub(crate) fn run(args: Args) -> Result<String, Problem> {
     let after = yardsticks::measure(&place)?;
     let yardsticks = before.between(&after);
     let floors = floors(&yardsticks, percentile(&times.call, 50))?;
-    let report = Report { messages, times, yardsticks, floors, steal: ticks.steal_since() };
+    let report =
+        LatencyBenchReport { messages, times, yardsticks, floors, steal: ticks.steal_since() };
     Ok(if as_json { report.json() } else { report.text() })
 }
 
 /// Per-message latencies, as seen by the sender and by the recipient.
 #[derive(Default)]
-struct Times {
+struct MailLatencies {
     relayed: Vec<Duration>,
     /// The time until the event arrives on the recipient's socket.
     shown: Vec<Duration>,
@@ -104,7 +107,7 @@ struct Times {
 
 /// Returns lower bounds for `relayed` and `shown`: only raw commits, cryptography and one call. The
 /// target is twice the bound.
-fn floors(yardsticks: &HardwareBaselines, call: Duration) -> Result<[Duration; 2], Problem> {
+fn floors(yardsticks: &HardwareBaselines, call: Duration) -> Result<[Duration; 2], TestRunError> {
     let keys = Identity::from_secrets([1; 32], [2; 32]);
     let text = jcs::canonical(&json!("x".repeat(1_100)))?;
     let seal = median(|| black_box(EncSecret::from_bytes([3; 32])).agree(keys.enc.public()));
@@ -126,7 +129,11 @@ fn median<T>(act: impl Fn() -> T) -> Duration {
 }
 
 /// Puts both daemons into a new team.
-fn invite(relay: &Relay, sender: &mut Ipc, reader: &mut Ipc) -> Result<(), Problem> {
+fn invite(
+    relay: &RelayProcess,
+    sender: &mut BlockingAdminClient,
+    reader: &mut BlockingAdminClient,
+) -> Result<(), TestRunError> {
     let create = json!({"relay": relay.url(), "team": "bench", "person": "alice", "label": "a"});
     sender.call("team.create", &create)??;
     let invited = sender.call("team.invite", &json!({"person": "bob"}))??;
@@ -138,14 +145,18 @@ fn measure(
     messages: usize,
     pause: Duration,
     place: &Path,
-    team: impl FnOnce(&Relay, &mut Ipc, &mut Ipc) -> Result<(), Problem>,
-    times: &mut Times,
-) -> Result<(), Problem> {
+    team: impl FnOnce(
+        &RelayProcess,
+        &mut BlockingAdminClient,
+        &mut BlockingAdminClient,
+    ) -> Result<(), TestRunError>,
+    times: &mut MailLatencies,
+) -> Result<(), TestRunError> {
     let executable = std::env::current_exe()?;
     let folder = tempfile::Builder::new().prefix("latency-").tempdir_in(place)?;
-    let relay = Relay::start(&executable, &folder.path().join("relay.db"), &[])?;
-    let alice = Daemon::start(&executable, &folder.path().join("a"))?;
-    let bob = Daemon::start(&executable, &folder.path().join("b"))?;
+    let relay = RelayProcess::start(&executable, &folder.path().join("relay.db"), &[])?;
+    let alice = DaemonProcess::start(&executable, &folder.path().join("a"))?;
+    let bob = DaemonProcess::start(&executable, &folder.path().join("b"))?;
     let mut sender = alice.ipc()?;
     let mut reader = bob.ipc()?;
     team(&relay, &mut sender, &mut reader)?;
@@ -178,12 +189,12 @@ fn measure(
 }
 
 fn send_everything(
-    ipc: &mut Ipc,
+    ipc: &mut BlockingAdminClient,
     messages: usize,
     pause: Duration,
     shown: &mpsc::Receiver<Instant>,
-    times: &mut Times,
-) -> Result<(), Problem> {
+    times: &mut MailLatencies,
+) -> Result<(), TestRunError> {
     for number in 0..messages {
         let start = Instant::now();
         ipc.call("daemon.health", &json!({}))??;
@@ -203,7 +214,12 @@ fn send_everything(
 }
 
 /// Waits until an envelope reaches `stage`.
-fn reaches(ipc: &mut Ipc, id: &Value, stage: &str, start: Instant) -> Result<Duration, Problem> {
+fn reaches(
+    ipc: &mut BlockingAdminClient,
+    id: &Value,
+    stage: &str,
+    start: Instant,
+) -> Result<Duration, TestRunError> {
     loop {
         let event = ipc.event(WAIT_TIMEOUT)?.ok_or("a message did not come through")?;
         if event["type"] == "delivery" && event["envelopeId"] == *id {
@@ -218,10 +234,10 @@ fn reaches(ipc: &mut Ipc, id: &Value, stage: &str, start: Instant) -> Result<Dur
 }
 
 fn read_everything(
-    ipc: &mut Ipc,
+    ipc: &mut BlockingAdminClient,
     end: &AtomicBool,
     shown: &mpsc::Sender<Instant>,
-) -> Result<(), Problem> {
+) -> Result<(), TestRunError> {
     while !end.load(Ordering::Relaxed) {
         let Some(event) = ipc.event(Duration::from_millis(100))? else { continue };
         if event["type"] == "inbox" {
@@ -232,7 +248,7 @@ fn read_everything(
     Ok(())
 }
 
-impl Times {
+impl MailLatencies {
     /// Returns each skeleton's median over the rounds.
     fn bounds(&self) -> [LatencyLowerBounds; 2] {
         self.skeletons.each_ref().map(|rounds| {
@@ -255,15 +271,15 @@ impl Times {
     }
 }
 
-struct Report {
+struct LatencyBenchReport {
     messages: usize,
-    times: Times,
+    times: MailLatencies,
     yardsticks: HardwareBaselines,
     floors: [Duration; 2],
     steal: CpuStealFraction,
 }
 
-impl Report {
+impl LatencyBenchReport {
     /// Returns the lower bound and the skeleton timing of `relayed`, then of `shown`.
     fn least(&self) -> impl Iterator<Item = (Duration, LatencyLowerBounds)> {
         self.floors.into_iter().zip(self.times.bounds())

@@ -20,17 +20,17 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
-use messaging_testkit::programs::{self, Problem};
+use messaging_testkit::programs::{self, TestRunError};
 
 /// Measures messaging on this computer. Build it with --release.
 #[derive(Parser)]
 #[command(name = "bench")]
-enum Benchmark {
+enum BenchmarkCommand {
     /// Starting a command, and a call to the daemon. Needs `messaging` and the baseline program `trivial` from the same build.
-    Calls(calls::Args),
+    Calls(calls::CallsBenchArgs),
     /// A key directory of a million persons.
     #[command(subcommand)]
-    Directory(directory::Action),
+    Directory(directory::DirectoryBenchCommand),
     /// A daemon's answers while a teammate floods it.
     Flood {
         /// How many messages to send.
@@ -41,9 +41,9 @@ enum Benchmark {
         folder: PathBuf,
     },
     /// The cost of a hook, and what many of them leave behind.
-    Hooks(hooks::Args),
+    Hooks(hooks::HooksBenchArgs),
     /// Mail between two daemons and a relay.
-    Latency(latency::Args),
+    Latency(latency::LatencyBenchArgs),
     /// A tau spine's throughput and memory.
     Tau,
     /// The terminal interface and search, among 200,000 messages.
@@ -58,7 +58,7 @@ fn main() -> ExitCode {
     if let Some(status) = programs::stand_in(&arguments) {
         return status;
     }
-    match run(Benchmark::parse_from(arguments)) {
+    match run(BenchmarkCommand::parse_from(arguments)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(problem) => {
             eprintln!("bench: {problem}");
@@ -67,21 +67,21 @@ fn main() -> ExitCode {
     }
 }
 
-fn run(benchmark: Benchmark) -> Result<(), Problem> {
+fn run(benchmark: BenchmarkCommand) -> Result<(), TestRunError> {
     match benchmark {
-        Benchmark::Calls(args) => calls::run(args),
-        Benchmark::Directory(action) => directory::perform(action),
-        Benchmark::Flood { messages, folder } => {
+        BenchmarkCommand::Calls(args) => calls::run(args),
+        BenchmarkCommand::Directory(action) => directory::perform(action),
+        BenchmarkCommand::Flood { messages, folder } => {
             let report = flood::run(messages, &folder)?;
             println!("{report}");
             if report.holds() { Ok(()) } else { Err("the run failed its checks".into()) }
         }
-        Benchmark::Hooks(args) => hooks::run(args),
-        Benchmark::Latency(args) => {
+        BenchmarkCommand::Hooks(args) => hooks::run(args),
+        BenchmarkCommand::Latency(args) => {
             latency::run(args).map(|report| println!("{}", report.trim_end()))
         }
-        Benchmark::Tau => tau::run(),
-        Benchmark::Ui => ui::run(),
-        Benchmark::Workers => workers::run(),
+        BenchmarkCommand::Tau => tau::run(),
+        BenchmarkCommand::Ui => ui::run(),
+        BenchmarkCommand::Workers => workers::run(),
     }
 }

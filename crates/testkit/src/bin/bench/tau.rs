@@ -9,21 +9,21 @@ use std::time::Instant;
 use messaging_loadgen::yardsticks;
 use messaging_runtime::process::resident_bytes_of;
 use messaging_tau::{Address, TauPlaintext};
-use messaging_testkit::programs::{Problem, Spine, TauPeer};
+use messaging_testkit::programs::{TauPeer, TauSpineProcess, TestRunError};
 use serde_json::{Value, json};
 
 const ROUNDS: u32 = 11;
 const SENDERS: u32 = 32;
 const ENVELOPES: u32 = 960;
 
-pub(crate) fn run() -> Result<(), Problem> {
+pub(crate) fn run() -> Result<(), TestRunError> {
     let folder = tempfile::tempdir()?;
     let yardsticks = yardsticks::measure(folder.path())?;
     println!(
         "V: {:.0} signature checks/s; a bare database: {:.0} commits/s",
         yardsticks.verify, yardsticks.commit
     );
-    let mut spine = Spine::start(
+    let mut spine = TauSpineProcess::start(
         &std::env::current_exe()?,
         &folder.path().join("spine.db"),
         &[("INBOX_IP_LIMIT", "0")],
@@ -43,7 +43,7 @@ pub(crate) fn run() -> Result<(), Problem> {
     memory("after the load", &mut spine)
 }
 
-fn memory(when: &str, spine: &mut Spine) -> Result<(), Problem> {
+fn memory(when: &str, spine: &mut TauSpineProcess) -> Result<(), TestRunError> {
     let kib = resident_bytes_of(spine.process()?.pid())
         .ok_or("the system does not report memory")?
         / 1_024;
@@ -52,7 +52,7 @@ fn memory(when: &str, spine: &mut Spine) -> Result<(), Problem> {
 }
 
 /// Returns how many envelopes per second were answered with HTTP 202.
-fn round(spine: &Spine, connections: usize) -> Result<f64, Problem> {
+fn round(spine: &TauSpineProcess, connections: usize) -> Result<f64, TestRunError> {
     let peer = TauPeer::start()?;
     let content = TauPlaintext::Message { text: "x".repeat(1_000), sub: None };
     let sign = |n: u32| {
@@ -66,7 +66,7 @@ fn round(spine: &Spine, connections: usize) -> Result<f64, Problem> {
         let mut http = spine.connect()?;
         share.iter().try_for_each(|envelope| match http.post(envelope)?.status {
             202 => Ok(()),
-            status => Err(Problem::from(format!("the spine answered {status}"))),
+            status => Err(TestRunError::from(format!("the spine answered {status}"))),
         })
     };
     let start = Instant::now();

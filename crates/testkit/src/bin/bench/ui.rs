@@ -8,15 +8,15 @@ use std::time::{Duration, Instant};
 
 use messaging_daemon_engine::LAYOUT;
 use messaging_store::SqlStore;
-use messaging_testkit::programs::{Daemon, Problem, Process, Terminal};
+use messaging_testkit::programs::{DaemonProcess, PtyProcess, TestChildProcess, TestRunError};
 use serde_json::json;
 
 const ROUNDS: usize = 21;
 const IDLE: Duration = Duration::from_secs(10);
 
-pub(crate) fn run() -> Result<(), Problem> {
+pub(crate) fn run() -> Result<(), TestRunError> {
     let folder = tempfile::Builder::new().prefix("ui-").tempdir()?;
-    let mut daemon = Daemon::start(&std::env::current_exe()?, &folder.path().join("a"))?;
+    let mut daemon = DaemonProcess::start(&std::env::current_exe()?, &folder.path().join("a"))?;
     let mut ipc = daemon.ipc()?;
     ipc.call("team.createPersonal", &json!({"team": "bench", "person": "alice", "label": "a"}))??;
     let key = |name: &str| format!("the-key-of-the-benchmark-{name}");
@@ -58,10 +58,10 @@ pub(crate) fn run() -> Result<(), Problem> {
 
 /// Measures a `mail search` that finds nothing: immediately, and again after the daemon has indexed
 /// the mail.
-fn search(daemon: &Daemon) -> Result<(), Problem> {
+fn search(daemon: &DaemonProcess) -> Result<(), TestRunError> {
     let time = |words: &[&str]| {
         let start = Instant::now();
-        let output = Process::command(&std::env::current_exe()?, "messaging")
+        let output = TestChildProcess::command(&std::env::current_exe()?, "messaging")
             .arg("--home")
             .arg(daemon.home())
             .args(words)
@@ -70,7 +70,7 @@ fn search(daemon: &Daemon) -> Result<(), Problem> {
             .status
             .success()
             .then(|| start.elapsed().as_secs_f64() * 1e3)
-            .ok_or(Problem::from("a command failed"))
+            .ok_or(TestRunError::from("a command failed"))
     };
     let miss = ["mail", "search", "ordinary zebra"];
     println!("mail search among 200,000 messages, before they are indexed: {:.0} ms", time(&miss)?);
@@ -84,7 +84,7 @@ fn search(daemon: &Daemon) -> Result<(), Problem> {
 }
 
 /// Copies a table's only row under new ids.
-fn multiply(store: &SqlStore, table: &str, rows: u32) -> Result<(), Problem> {
+fn multiply(store: &SqlStore, table: &str, rows: u32) -> Result<(), TestRunError> {
     let sql = format!("SELECT name FROM pragma_table_info('{table}')");
     let columns: Vec<String> = store.view().rows(&sql, (), |row| row.get(0))?;
     let value = |column: &String| match column.as_str() {
@@ -102,15 +102,15 @@ fn multiply(store: &SqlStore, table: &str, rows: u32) -> Result<(), Problem> {
     Ok(())
 }
 
-fn measure(what: &str, daemon: &mut Daemon) -> Result<(), Problem> {
+fn measure(what: &str, daemon: &mut DaemonProcess) -> Result<(), TestRunError> {
     let mut times: [Vec<f64>; 4] = Default::default();
     let mut last = None;
     for _ in 0..ROUNDS {
         drop(last.take());
-        let mut command = Process::command(&std::env::current_exe()?, "messaging");
+        let mut command = TestChildProcess::command(&std::env::current_exe()?, "messaging");
         command.arg("--home").arg(daemon.home()).arg("ui");
         let start = Instant::now();
-        let terminal = last.insert(Terminal::start(command, 120, 40)?);
+        let terminal = last.insert(PtyProcess::start(command, 120, 40)?);
         terminal.shows("api ↔ web")?;
         times[0].push(start.elapsed().as_secs_f64() * 1e3);
         // Each key is paired with a text that appears only after that key is pressed.
@@ -127,7 +127,7 @@ fn measure(what: &str, daemon: &mut Daemon) -> Result<(), Problem> {
         times.sort_by(f64::total_cmp);
         times[ROUNDS / 2]
     });
-    let pids = [last.as_ref().map_or(0, Terminal::pid), daemon.process()?.pid()];
+    let pids = [last.as_ref().map_or(0, PtyProcess::pid), daemon.process()?.pid()];
     let before = pids.map(cpu_ms);
     std::thread::sleep(IDLE);
     let [ui, daemon] = [0, 1].map(|at| cpu_ms(pids[at]) - before[at]);

@@ -8,16 +8,16 @@ use std::process::Command;
 use std::time::Instant;
 
 use messaging_runtime::process::resident_bytes_of;
-use messaging_testkit::programs::{Daemon, Problem, Process};
+use messaging_testkit::programs::{DaemonProcess, TestChildProcess, TestRunError};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 const ROUNDS: usize = 51;
 const KEY: &str = "the-key-of-the-benchmark";
 
-pub(crate) fn run() -> Result<(), Problem> {
+pub(crate) fn run() -> Result<(), TestRunError> {
     let folder = tempfile::Builder::new().prefix("workers-").tempdir()?;
-    let mut daemon = Daemon::start(&std::env::current_exe()?, &folder.path().join("a"))?;
+    let mut daemon = DaemonProcess::start(&std::env::current_exe()?, &folder.path().join("a"))?;
     let mut ipc = daemon.ipc()?;
     let home = daemon.home().to_owned();
     let pid = daemon.process()?.pid();
@@ -71,8 +71,8 @@ pub(crate) fn run() -> Result<(), Problem> {
 }
 
 /// Starts a worker that runs a shell script.
-fn spawn(home: &Path, script: &str) -> Result<Value, Problem> {
-    let mut command = Process::command(&std::env::current_exe()?, "messaging");
+fn spawn(home: &Path, script: &str) -> Result<Value, TestRunError> {
+    let mut command = TestChildProcess::command(&std::env::current_exe()?, "messaging");
     let output = command
         .arg("--home")
         .arg(home)
@@ -84,7 +84,10 @@ fn spawn(home: &Path, script: &str) -> Result<Value, Problem> {
     Ok(serde_json::from_slice::<Value>(&output.stdout)?["worker"].take())
 }
 
-fn timed<T>(times: &mut Vec<f64>, work: impl FnOnce() -> Result<T, Problem>) -> Result<T, Problem> {
+fn timed<T>(
+    times: &mut Vec<f64>,
+    work: impl FnOnce() -> Result<T, TestRunError>,
+) -> Result<T, TestRunError> {
     let start = Instant::now();
     let result = work()?;
     times.push(start.elapsed().as_secs_f64() * 1e3);

@@ -2,10 +2,10 @@
 //! is changed sequentially is the same for everyone.
 //! Spec: §6.8 "Receiver rules", "Delivery", §6.9 "Merging", "Signers"
 
-use super::super::Scenario;
-use super::super::circle::Fate;
-use super::{Asked, Chain, texts};
-use crate::world::{Grant, restricting};
+use super::super::SimScenario;
+use super::super::circle::SimChatOutcome;
+use super::{RelayChainSnapshot, SimRequestPurpose, texts};
+use crate::world::{StoredGrantSnapshot, restricting};
 use messaging_core::limits::DIR_FRESH_FIRST_MS;
 use messaging_store::params;
 use serde_json::{Value, json};
@@ -16,11 +16,11 @@ const CALM: &str = "calm";
 
 /// Each person's view of the members of the `CALM` channel. Empty for a person who is not in the
 /// channel.
-type Views = BTreeMap<String, BTreeSet<String>>;
+type ChannelMemberViews = BTreeMap<String, BTreeSet<String>>;
 
-impl Scenario {
+impl SimScenario {
     /// Checks grants, chat messages and channels.
-    pub(super) fn verify_persons(&self, chain: &Chain, found: &mut Vec<String>) {
+    pub(super) fn verify_persons(&self, chain: &RelayChainSnapshot, found: &mut Vec<String>) {
         if self.profile.circle {
             self.verify_grants(chain, found);
             self.verify_lines(found);
@@ -29,7 +29,7 @@ impl Scenario {
     }
 
     /// Returns each person's member devices.
-    fn machines(&self, chain: &Chain) -> BTreeMap<String, Vec<usize>> {
+    fn machines(&self, chain: &RelayChainSnapshot) -> BTreeMap<String, Vec<usize>> {
         let mut machines: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for (number, seat) in self.seats.iter().enumerate() {
             if chain.is_member(seat.machine.as_deref()) {
@@ -39,13 +39,13 @@ impl Scenario {
         machines
     }
 
-    fn grants(&self, seat: usize) -> BTreeMap<String, Grant> {
-        self.rows(seat).map(|rows| Grant::all(&rows)).unwrap_or_default()
+    fn grants(&self, seat: usize) -> BTreeMap<String, StoredGrantSnapshot> {
+        self.rows(seat).map(|rows| StoredGrantSnapshot::all(&rows)).unwrap_or_default()
     }
 
     /// Checks that all of a person's devices have the same grants. The latest grant must win, but
     /// if a removed device set it, only its restrictions remain.
-    fn verify_grants(&self, chain: &Chain, found: &mut Vec<String>) {
+    fn verify_grants(&self, chain: &RelayChainSnapshot, found: &mut Vec<String>) {
         let machines = self.machines(chain);
         for (person, seats) in &machines {
             let Some(first) = seats.first().copied() else { continue };
@@ -76,7 +76,7 @@ impl Scenario {
                     found.push(format!("{person}: {subject} is let in by a removed machine"));
                 }
             }
-            let known = |said: &&crate::world::Said| {
+            let known = |said: &&crate::world::ObservedGrant| {
                 said.holders.iter().any(|seat| seats.contains(seat)) && said.origin.is_some()
             };
             let Some((place, last)) = said.iter().rev().find(|(_, said)| known(said)) else {
@@ -106,7 +106,7 @@ impl Scenario {
 
     /// Checks that refused messages are stored nowhere and confirmed messages are stored.
     fn verify_lines(&self, found: &mut Vec<String>) {
-        for line in self.circle.lines().iter().filter(|line| line.fate == Fate::Refused) {
+        for line in self.circle.lines().iter().filter(|line| line.fate == SimChatOutcome::Refused) {
             for seat in 0..self.seats.len() {
                 if self.line_at(seat, &line.token).is_some() {
                     found.push(format!("machine {seat} shows {}, which was refused", line.token));
@@ -114,7 +114,7 @@ impl Scenario {
             }
         }
         for line in self.circle.lines() {
-            let Fate::Promised(id) = &line.fate else { continue };
+            let SimChatOutcome::Promised(id) = &line.fate else { continue };
             let Some(rows) = self.rows(line.by) else { continue };
             let sql =
                 "SELECT c.device, c.state, coalesce(c.code, ''), l.room_kind FROM line_copies AS c
@@ -149,7 +149,7 @@ impl Scenario {
 
     /// Checks that every copy of a channel has the same identity, and that its members are valid
     /// and include the device's own person.
-    fn verify_channels(&self, chain: &Chain, found: &mut Vec<String>) {
+    fn verify_channels(&self, chain: &RelayChainSnapshot, found: &mut Vec<String>) {
         let machines = self.machines(chain);
         let mut known: BTreeMap<String, (String, String)> = BTreeMap::new();
         for seat in machines.values().flatten().copied() {
@@ -205,17 +205,17 @@ impl Scenario {
             self.persons.iter().filter(|name| machines.contains_key(*name)).cloned().collect();
         let [founder, second, rest @ ..] = &present[..] else { return };
         let third = rest.first().unwrap_or(second);
-        let mut views = Views::new();
-        let steps: [(&String, Step<'_>); 9] = [
-            (founder, Step::Create(second)),
-            (second, Step::Post),
-            (founder, Step::Invite(third)),
-            (third, Step::Post),
-            (founder, Step::Remove(second)),
-            (third, Step::Post),
-            (founder, Step::Post),
-            (third, Step::Leave),
-            (founder, Step::Post),
+        let mut views = ChannelMemberViews::new();
+        let steps: [(&String, ChannelTestStep<'_>); 9] = [
+            (founder, ChannelTestStep::Create(second)),
+            (second, ChannelTestStep::Post),
+            (founder, ChannelTestStep::Invite(third)),
+            (third, ChannelTestStep::Post),
+            (founder, ChannelTestStep::Remove(second)),
+            (third, ChannelTestStep::Post),
+            (founder, ChannelTestStep::Post),
+            (third, ChannelTestStep::Leave),
+            (founder, ChannelTestStep::Post),
         ];
         for (by, step) in steps {
             let blocks = self.blocked(&machines, by);
@@ -260,26 +260,31 @@ impl Scenario {
         persons.map(|(person, _)| person.clone()).collect()
     }
 
-    fn take_step(&mut self, seat: usize, step: &Step<'_>) -> Option<String> {
+    fn take_step(&mut self, seat: usize, step: &ChannelTestStep<'_>) -> Option<String> {
         let (method, params) = match step {
-            Step::Create(person) => {
+            ChannelTestStep::Create(person) => {
                 ("channel.create", json!({ "name": CALM, "persons": [person] }))
             }
-            Step::Invite(person) => {
+            ChannelTestStep::Invite(person) => {
                 ("channel.invite", json!({ "name": CALM, "persons": [person] }))
             }
-            Step::Remove(person) => {
+            ChannelTestStep::Remove(person) => {
                 ("channel.remove", json!({ "name": CALM, "persons": [person] }))
             }
-            Step::Leave => ("channel.leave", json!({ "name": CALM })),
-            Step::Post => return Some(self.write(seat, &format!("channel:{CALM}"))),
+            ChannelTestStep::Leave => ("channel.leave", json!({ "name": CALM })),
+            ChannelTestStep::Post => return Some(self.write(seat, &format!("channel:{CALM}"))),
         };
-        self.ask_at(seat, method, params, Asked::Said);
+        self.ask_at(seat, method, params, SimRequestPurpose::Said);
         None
     }
 
     /// Checks that every device's copy of the `CALM` channel matches its person's expected view.
-    fn compare(&mut self, machines: &BTreeMap<String, Vec<usize>>, views: &Views, step: &str) {
+    fn compare(
+        &mut self,
+        machines: &BTreeMap<String, Vec<usize>>,
+        views: &ChannelMemberViews,
+        step: &str,
+    ) {
         let mut found = Vec::new();
         for (person, seats) in machines {
             for seat in seats {
@@ -315,7 +320,7 @@ impl Scenario {
         machines: &BTreeMap<String, Vec<usize>>,
         (seat, by): (usize, &str),
         token: &str,
-        views: &Views,
+        views: &ChannelMemberViews,
         readers: &BTreeSet<String>,
     ) {
         let mut found = Vec::new();
@@ -350,7 +355,7 @@ impl Scenario {
 
 /// One operation on the `CALM` channel.
 #[derive(Clone, Copy, Debug)]
-enum Step<'a> {
+enum ChannelTestStep<'a> {
     Create(&'a String),
     Invite(&'a String),
     Remove(&'a String),
@@ -358,10 +363,15 @@ enum Step<'a> {
     Post,
 }
 
-impl Step<'_> {
+impl ChannelTestStep<'_> {
     /// Updates everyone's expected view. Returns `false` if `by` cannot perform this step.
-    fn apply(&self, by: &String, views: &mut Views, blocks: &BTreeSet<String>) -> bool {
-        if let Step::Create(other) = self {
+    fn apply(
+        &self,
+        by: &String,
+        views: &mut ChannelMemberViews,
+        blocks: &BTreeSet<String>,
+    ) -> bool {
+        if let ChannelTestStep::Create(other) = self {
             let members: BTreeSet<String> = [by.clone(), (*other).clone()].into();
             for person in members.iter().filter(|person| !blocks.contains(*person)) {
                 views.insert(person.clone(), members.clone());
@@ -378,8 +388,8 @@ impl Step<'_> {
         };
         let hear: Vec<&String> = members.iter().filter(hears).collect();
         match self {
-            Step::Create(_) | Step::Post => {}
-            Step::Invite(other) => {
+            ChannelTestStep::Create(_) | ChannelTestStep::Post => {}
+            ChannelTestStep::Invite(other) => {
                 if members.contains(*other) {
                     return false;
                 }
@@ -392,7 +402,7 @@ impl Step<'_> {
                     views.insert((*other).clone(), whole);
                 }
             }
-            Step::Remove(other) => {
+            ChannelTestStep::Remove(other) => {
                 if !members.contains(*other) {
                     return false;
                 }
@@ -405,7 +415,7 @@ impl Step<'_> {
                     }
                 }
             }
-            Step::Leave => {
+            ChannelTestStep::Leave => {
                 for person in hear {
                     if person == by {
                         views.remove(person);
@@ -420,7 +430,7 @@ impl Step<'_> {
 }
 
 /// Returns the persons who should store a message from `by`.
-fn readers(by: &str, views: &Views, blocks: &BTreeSet<String>) -> BTreeSet<String> {
+fn readers(by: &str, views: &ChannelMemberViews, blocks: &BTreeSet<String>) -> BTreeSet<String> {
     let Some(members) = views.get(by) else { return BTreeSet::new() };
     let reads = |person: &&String| {
         *person == by

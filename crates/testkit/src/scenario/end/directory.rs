@@ -2,24 +2,24 @@
 //! raises no alarm.
 //! Spec: §15.9
 
-use super::{Chain, has, texts};
-use crate::world::World;
+use super::{RelayChainSnapshot, has, texts};
+use crate::world::SimWorld;
 use messaging_store::StoreReader;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The directory's record of a person.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Log {
+pub(super) struct DirectoryPersonRecord {
     /// The entries, in order.
     entries: Vec<Value>,
     /// The sequence number of each current device's latest keys statement.
     keys: BTreeMap<String, u64>,
 }
 
-impl Chain {
+impl RelayChainSnapshot {
     /// Reads the directory's state. Current devices that have a key count as members.
-    pub(super) fn of_directory(world: &World) -> Self {
+    pub(super) fn of_directory(world: &SimWorld) -> Self {
         let mut chain = Self::default();
         let Some(rows) = world.relay().rows() else { return chain };
         let pairs = |sql: &str| {
@@ -55,10 +55,10 @@ impl Chain {
             let json = |text: String| serde_json::from_str::<Value>(&text).unwrap_or_default();
             Ok((row.get::<_, String>(0)?, json(row.get(1)?), json(row.get(2)?)))
         });
-        let held: BTreeMap<String, Log> = held
+        let held: BTreeMap<String, DirectoryPersonRecord> = held
             .unwrap_or_default()
             .into_iter()
-            .map(|(person, log, keys)| (person, Log::held(log, &keys)))
+            .map(|(person, log, keys)| (person, DirectoryPersonRecord::held(log, &keys)))
             .filter(|(_, log)| !log.entries.is_empty())
             .collect();
         self.logs
@@ -68,7 +68,7 @@ impl Chain {
     }
 }
 
-impl Log {
+impl DirectoryPersonRecord {
     fn held(log: Value, keys: &Value) -> Self {
         let entries = if let Value::Array(entries) = log { entries } else { Vec::new() };
         let number = |statement: &Value| {
@@ -107,7 +107,7 @@ pub(in crate::scenario) struct LyingDirectory {
 }
 
 impl LyingDirectory {
-    pub(in crate::scenario) fn read(world: &World) -> Self {
+    pub(in crate::scenario) fn read(world: &SimWorld) -> Self {
         let heads = world.relay().rows().map(|rows| texts(&rows, "SELECT sth FROM dir_epochs"));
         let heads = heads.unwrap_or_default();
         let heads = heads.iter().filter_map(|sth| serde_json::from_str::<Value>(sth).ok());

@@ -1,17 +1,17 @@
 //! Checks that messages from one agent to another arrive in send order.
 //! Spec: §7 "Delivery"
 
-use super::super::Scenario;
-use super::super::ledger::{About, Fate};
+use super::super::SimScenario;
+use super::super::ledger::{SimMessageKind, SimSendOutcome};
 use super::{sent_row, texts};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// The indices of the messages sent while a send call was pending, starting with that call's own
 /// message.
-type Call = Range<usize>;
+type SendCallRange = Range<usize>;
 
-impl Scenario {
+impl SimScenario {
     /// Checks the delivery order, with three exceptions. A message that waits for approval arrives
     /// when approved. A retry after a lost response may be reordered. A message that the relay
     /// failed to store lands after later ones that it accepted.
@@ -22,9 +22,9 @@ impl Scenario {
         if self.profile.store_faults > 0 {
             return;
         }
-        let mut written: BTreeMap<(usize, usize), Vec<(&str, Call)>> = BTreeMap::new();
+        let mut written: BTreeMap<(usize, usize), Vec<(&str, SendCallRange)>> = BTreeMap::new();
         for (number, message) in self.ledger.messages().iter().enumerate() {
-            if let (Some(to), Fate::Promised(id), About::Mail, 1) =
+            if let (Some(to), SimSendOutcome::Promised(id), SimMessageKind::Mail, 1) =
                 (message.to, &message.fate, message.about, message.tries)
             {
                 let rows = self.agents.get(message.by).and_then(|agent| self.rows(agent.seat));
@@ -40,7 +40,7 @@ impl Scenario {
             let seat = self.agents.get(to).map(|agent| agent.seat);
             let Some(rows) = seat.and_then(|seat| self.rows(seat)) else { continue };
             let arrived = texts(&rows, "SELECT id FROM inbox ORDER BY seq");
-            let calls: Vec<Call> = arrived
+            let calls: Vec<SendCallRange> = arrived
                 .iter()
                 .filter_map(|id| ids.iter().find(|(other, _)| other == id))
                 .map(|(_, call)| call.clone())
@@ -54,7 +54,7 @@ impl Scenario {
 
 /// Whether the order was kept: no message was overtaken by another that was sent after the first
 /// one's send call had returned.
-fn keeps_order(came: &[Call]) -> bool {
+fn keeps_order(came: &[SendCallRange]) -> bool {
     let mut newest = 0;
     came.iter().all(|call| {
         newest = call.start.max(newest);

@@ -1,10 +1,10 @@
 //! Checks for tasks: agents receive true updates, and both sides agree in the end.
 //! Spec: §6.1 `followUps`, §6.2, §6.3, §6.7
 
-use super::super::jobs::Job;
-use super::super::ledger::{About, Fate, rank};
-use super::super::{Asked, Scenario};
-use super::{Chain, sent_row};
+use super::super::jobs::SimTask;
+use super::super::ledger::{SimMessageKind, SimSendOutcome, rank};
+use super::super::{SimRequestPurpose, SimScenario};
+use super::{RelayChainSnapshot, sent_row};
 use crate::world::pieces;
 use messaging_core::limits::TASK_INPUT_TIMEOUT_MS;
 use messaging_store::{StoreReader, params};
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// The requester's or the executor's record of a task, as its daemon stores it.
-struct Record {
+struct StoredTaskSnapshot {
     state: String,
     status: Value,
     /// Whether the requester ended the task without confirmation from the executor.
@@ -24,7 +24,7 @@ struct Record {
     chain: Value,
 }
 
-impl Scenario {
+impl SimScenario {
     /// Checks that an agent receives each update only once.
     pub(in crate::scenario) fn check_update(&mut self, agent: usize, event: &Value) {
         let update = &event["update"];
@@ -62,20 +62,23 @@ impl Scenario {
 
     /// Checks that both sides of every task agree, and that no delegation chain is wider than its
     /// parent.
-    pub(super) fn verify_tasks(&self, chain: &Chain, found: &mut Vec<String>) {
+    pub(super) fn verify_tasks(&self, chain: &RelayChainSnapshot, found: &mut Vec<String>) {
         for (number, job) in self.jobs.all().iter().enumerate() {
             let Some(request) = self.ledger.message(job.request) else { continue };
-            let (Fate::Promised(id), Some(task)) = (&request.fate, &job.id) else { continue };
+            let (SimSendOutcome::Promised(id), Some(task)) = (&request.fate, &job.id) else {
+                continue;
+            };
             let Some(from) = self.agents.get(request.by).map(|agent| agent.seat) else { continue };
             let Some(rows) = self.rows(from) else { continue };
-            let Some(asked) = Record::read(&rows, task, "requester") else {
+            let Some(asked) = StoredTaskSnapshot::read(&rows, task, "requester") else {
                 found.push(format!("task {number} ({task}): its requester's record is gone"));
                 continue;
             };
             self.verify_chain(number, job, &asked, found);
             let to = sent_row(&rows, id).and_then(|sent| self.seat_of(&sent.to_device));
             let Some(to) = to else { continue };
-            let done = self.rows(to).and_then(|rows| Record::read(&rows, task, "executor"));
+            let done =
+                self.rows(to).and_then(|rows| StoredTaskSnapshot::read(&rows, task, "executor"));
             let Some(done) = done else {
                 if matches!(asked.state.as_str(), "TASK_STATE_WORKING" | "TASK_STATE_COMPLETED") {
                     found.push(format!(
@@ -134,7 +137,7 @@ impl Scenario {
                             client,
                             "agents.cancelTask",
                             json!({"taskId": task}),
-                            Asked::Said,
+                            SimRequestPurpose::Said,
                         );
                         canceled = true;
                     }
@@ -170,7 +173,13 @@ impl Scenario {
     }
 
     /// Checks that a delegation chain is no wider than its parent.
-    fn verify_chain(&self, number: usize, job: &Job, asked: &Record, found: &mut Vec<String>) {
+    fn verify_chain(
+        &self,
+        number: usize,
+        job: &SimTask,
+        asked: &StoredTaskSnapshot,
+        found: &mut Vec<String>,
+    ) {
         let Some(parent) = job.parent.and_then(|parent| self.jobs.get(parent)) else { return };
         let held = &parent.chain;
         let own = &asked.chain;
@@ -208,7 +217,7 @@ impl Scenario {
         &self,
         number: usize,
         (from, to): (usize, usize),
-        done: &Record,
+        done: &StoredTaskSnapshot,
         found: &mut Vec<String>,
     ) {
         let mut times: BTreeMap<&str, u32> = BTreeMap::new();
@@ -224,9 +233,9 @@ impl Scenario {
             .ledger
             .messages()
             .iter()
-            .filter(|message| message.about == About::FollowUp(number));
+            .filter(|message| message.about == SimMessageKind::FollowUp(number));
         for message in follow_ups {
-            let Fate::Promised(id) = &message.fate else { continue };
+            let SimSendOutcome::Promised(id) = &message.fate else { continue };
             let stage = self.rows(from).and_then(|rows| sent_row(&rows, id)).map(|sent| sent.stage);
             let arrived = stage.is_some_and(|stage| (2..=6).contains(&rank(&stage)));
             let holds = times.contains_key(message.token.as_str());
@@ -254,7 +263,7 @@ impl Scenario {
     }
 }
 
-impl Record {
+impl StoredTaskSnapshot {
     fn read(rows: &StoreReader<'_>, task: &str, role: &str) -> Option<Self> {
         let sql = "SELECT state, status, history, artifacts, chain, ended_here FROM tasks WHERE id = ?1 AND role = ?2";
         let read = |row: &messaging_store::Row<'_>| {

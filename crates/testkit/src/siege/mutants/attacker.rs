@@ -18,33 +18,33 @@ use tokio_tungstenite::tungstenite::protocol::frame::Frame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 
 use super::super::bend::bend;
-use super::{Realm, Report, Target, WAIT_TIMEOUT};
-use crate::dice::Dice;
+use super::{FrameFuzzReport, FuzzedRealm, FuzzedRelay, WAIT_TIMEOUT};
+use crate::dice::SimRng;
 use crate::party::{LoadgenError, RelayWebSocket, dial};
 
 /// The number of frames that one connection sends as a member.
 const FRAMES_PER_CONNECTION: u64 = 200;
 
-pub(super) struct Attacker {
+pub(super) struct FrameFuzzClient {
     who: usize,
-    realm: Arc<dyn Realm>,
+    realm: Arc<dyn FuzzedRealm>,
     url: String,
     address: SocketAddr,
     rng: SeededRandom,
-    dice: Dice,
+    dice: SimRng,
     /// The index of the next kind of frame.
     turn: usize,
     /// Whether to keep sending the same kind.
     stays: bool,
-    report: Report,
+    report: FrameFuzzReport,
 }
 
-impl Attacker {
+impl FrameFuzzClient {
     /// Creates an attacker. If `kind` is set, it sends only that kind of frame.
     pub(super) fn new(
         who: usize,
-        realm: Arc<dyn Realm>,
-        target: &Target,
+        realm: Arc<dyn FuzzedRealm>,
+        target: &FuzzedRelay,
         (seed, kind): (u64, Option<usize>),
     ) -> Self {
         let purpose = who as u64;
@@ -54,14 +54,14 @@ impl Attacker {
             url: target.url.clone(),
             address: target.address,
             rng: SeededRandom::new(seed ^ purpose),
-            dice: Dice::stream(seed, purpose),
+            dice: SimRng::stream(seed, purpose),
             turn: kind.unwrap_or(0),
             stays: kind.is_some(),
-            report: Report::default(),
+            report: FrameFuzzReport::default(),
         }
     }
 
-    pub(super) async fn attack(mut self, until: Instant) -> Report {
+    pub(super) async fn attack(mut self, until: Instant) -> FrameFuzzReport {
         while Instant::now() < until {
             self.report.connections += 1;
             // Ignore errors: the relay is expected to close an attacker's connection.

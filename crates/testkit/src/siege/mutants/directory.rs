@@ -23,18 +23,18 @@ use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_tungstenite::tungstenite::Message;
 
-use super::{MEMBERS, Realm, Target, presence};
+use super::{FuzzedRealm, FuzzedRelay, MEMBERS, presence};
 use crate::party::{LoadgenError, dial, letter, next, now};
 
-pub(super) struct Directory {
+pub(super) struct FuzzedDirectory {
     realm: Hash,
-    service: AccountService,
-    devices: Vec<Device>,
+    service: FuzzAccountService,
+    devices: Vec<FuzzedDirectoryDevice>,
     head: TreeHead,
 }
 
 /// A person's bound device.
-struct Device {
+struct FuzzedDirectoryDevice {
     identity: Identity,
     account: String,
     person: HostedPerson,
@@ -43,7 +43,7 @@ struct Device {
 }
 
 /// A mock account service that signs tokens and publishes its key.
-struct AccountService {
+struct FuzzAccountService {
     url: String,
     issuer: Issuer,
     published: JoinHandle<()>,
@@ -57,8 +57,8 @@ const HOSTED: [&str; 3] = ["hosted hello", "hosted send", "hosted presence"];
 pub(super) async fn found(
     folder: &Path,
     rng: &mut SeededRandom,
-) -> Result<(Target, Directory), LoadgenError> {
-    let service = AccountService::start().await?;
+) -> Result<(FuzzedRelay, FuzzedDirectory), LoadgenError> {
+    let service = FuzzAccountService::start().await?;
     let epoch_key = SigningKey::from_seed(&random::bytes(rng));
     let mut config = Config::loopback(folder.join("directory.db"));
     config.directory = Some(DirectorySettings {
@@ -72,10 +72,10 @@ pub(super) async fn found(
         deletion_feed: false,
         witness: folder.join("witness"),
     });
-    let target = Target::start(config).await?;
+    let target = FuzzedRelay::start(config).await?;
     let realm = directory_realm_id(&target.url, &service.url, epoch_key.machine())?;
     let (mut socket, _) = dial(&target.url).await?;
-    let mut devices: Vec<Device> = Vec::new();
+    let mut devices: Vec<FuzzedDirectoryDevice> = Vec::new();
     for n in 0..MEMBERS {
         let account = format!("m{}", n.max(1));
         let before = devices.iter().rev().find(|device| device.account == account);
@@ -86,13 +86,13 @@ pub(super) async fn found(
         ask(&mut socket, &frame).await?;
         let person = service.person(&account)?;
         let bound = entry.head();
-        devices.push(Device { identity, account, person, bound });
+        devices.push(FuzzedDirectoryDevice { identity, account, person, bound });
     }
     let head = match ask(&mut socket, &json!({"t": "dir.sth", "req": "r"})).await? {
         DirReply::SthIs(is) => is.sth,
         _ => return Err("no tree head".into()),
     };
-    Ok((target, Directory { realm, service, devices, head }))
+    Ok((target, FuzzedDirectory { realm, service, devices, head }))
 }
 
 async fn ask(
@@ -106,12 +106,12 @@ async fn ask(
     }
 }
 
-impl Directory {
-    fn device(&self, who: usize) -> Result<&Device, LoadgenError> {
+impl FuzzedDirectory {
+    fn device(&self, who: usize) -> Result<&FuzzedDirectoryDevice, LoadgenError> {
         Ok(self.devices.get(who).ok_or("no such member")?)
     }
 
-    fn end(device: &Device, agent: Option<&str>) -> Result<End, LoadgenError> {
+    fn end(device: &FuzzedDirectoryDevice, agent: Option<&str>) -> Result<End, LoadgenError> {
         let agent = agent.map(str::parse).transpose()?;
         Ok(End {
             person: PersonId::from(&device.person),
@@ -123,7 +123,7 @@ impl Directory {
     /// Signs the next entry of a device's log with the device's own key.
     fn entry(
         &self,
-        device: &Device,
+        device: &FuzzedDirectoryDevice,
         op: &LogOp,
         authority: Authority,
     ) -> Result<Value, LoadgenError> {
@@ -194,9 +194,9 @@ impl Directory {
     }
 }
 
-impl Realm for Directory {
+impl FuzzedRealm for FuzzedDirectory {
     fn hello(&self, who: usize, challenge: &Challenge) -> Result<String, LoadgenError> {
-        let Device { identity, person, .. } = self.device(who)?;
+        let FuzzedDirectoryDevice { identity, person, .. } = self.device(who)?;
         let hello = HostedHello::sign(challenge, &self.realm, person, now()?, &identity.signing)?;
         Ok(ClientFrame::HostedHello(hello).print())
     }
@@ -245,7 +245,7 @@ impl Realm for Directory {
     }
 }
 
-impl AccountService {
+impl FuzzAccountService {
     async fn start() -> Result<Self, LoadgenError> {
         let issuer = Issuer::new([70; 32], "k1");
         let key = json!({"kty": "OKP", "crv": "Ed25519", "x": issuer.public(), "kid": issuer.kid(),
@@ -294,7 +294,7 @@ impl AccountService {
     }
 }
 
-impl Drop for AccountService {
+impl Drop for FuzzAccountService {
     fn drop(&mut self) {
         self.published.abort();
     }

@@ -13,10 +13,10 @@ use messaging_relay::{Config, GenesisPolicy};
 use messaging_wire::{ClientFrame, Hello, RosterAppend, text};
 use serde_json::json;
 
-use super::{MEMBERS, Realm, Target, presence};
+use super::{FuzzedRealm, FuzzedRelay, MEMBERS, presence};
 use crate::party::{LoadgenError, SimTeamDevice, found as found_team, mail, now};
 
-pub(super) struct Team {
+pub(super) struct FuzzedTeam {
     machines: Vec<SimTeamDevice>,
     roster: Roster,
 }
@@ -25,23 +25,23 @@ pub(super) struct Team {
 pub(super) async fn found(
     folder: &Path,
     rng: &mut SeededRandom,
-) -> Result<(Target, Team), LoadgenError> {
+) -> Result<(FuzzedRelay, FuzzedTeam), LoadgenError> {
     let mut config = Config::loopback(folder.join("teams.db"));
     config.genesis = GenesisPolicy::Any;
-    let target = Target::start(config).await?;
+    let target = FuzzedRelay::start(config).await?;
     let machines: Vec<SimTeamDevice> =
         (0..MEMBERS).map(|n| SimTeamDevice::new(n, rng)).collect::<Result<_, _>>()?;
     let roster = found_team(&target.url, &machines).await?;
-    Ok((target, Team { machines, roster }))
+    Ok((target, FuzzedTeam { machines, roster }))
 }
 
-impl Team {
+impl FuzzedTeam {
     fn machine(&self, who: usize) -> Result<&SimTeamDevice, LoadgenError> {
         Ok(self.machines.get(who).ok_or("no such member")?)
     }
 }
 
-impl Realm for Team {
+impl FuzzedRealm for FuzzedTeam {
     fn hello(&self, who: usize, challenge: &Challenge) -> Result<String, LoadgenError> {
         let team = self.roster.team_id().ok_or("no team")?;
         let hello = Hello::sign(challenge, team, now()?, &self.machine(who)?.identity.signing)?;

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Instant;
 
 use messaging_loadgen::yardsticks;
-use messaging_testkit::programs::{Daemon, Ipc, Problem, Relay};
+use messaging_testkit::programs::{BlockingAdminClient, DaemonProcess, RelayProcess, TestRunError};
 use serde_json::json;
 
 /// Starts `agents` agents that each send `messages` messages, and returns the report.
@@ -15,11 +15,11 @@ pub(crate) fn measure(
     messages: usize,
     place: &Path,
     as_json: bool,
-) -> Result<String, Problem> {
+) -> Result<String, TestRunError> {
     let executable = std::env::current_exe()?;
     let folder = tempfile::Builder::new().prefix("agents-").tempdir_in(place)?;
-    let relay = Relay::start(&executable, &folder.path().join("relay.db"), &[])?;
-    let mut daemon = Daemon::start(&executable, &folder.path().join("a"))?;
+    let relay = RelayProcess::start(&executable, &folder.path().join("relay.db"), &[])?;
+    let mut daemon = DaemonProcess::start(&executable, &folder.path().join("a"))?;
     daemon.stop()?;
     let config = json!({
         "local": {"perMinute": 0, "pairLimit": 0}, "outbound": {"causalLimit": 0},
@@ -61,7 +61,12 @@ pub(crate) fn measure(
     })
 }
 
-fn send(ipc: &mut Ipc, from: usize, to: usize, messages: usize) -> Result<(), Problem> {
+fn send(
+    ipc: &mut BlockingAdminClient,
+    from: usize,
+    to: usize,
+    messages: usize,
+) -> Result<(), TestRunError> {
     let parts = json!([{"text": "x".repeat(200)}]);
     let send = json!({"key": key(from), "to": format!("alice/a{to}"), "parts": parts});
     for _ in 0..messages {

@@ -6,21 +6,29 @@ use std::path::Path;
 use std::time::Duration;
 
 use messaging_loadgen::steal::CpuTicks;
-use messaging_testkit::programs::{Daemon, Ipc, Problem, Relay, WAIT_TIMEOUT, until};
+use messaging_testkit::programs::{
+    BlockingAdminClient, DaemonProcess, RelayProcess, TestRunError, WAIT_TIMEOUT, until,
+};
 use serde_json::json;
 
-use super::{Times, measure, ms, percentile};
+use super::{MailLatencies, measure, ms, percentile};
 
 /// The messages of one round.
 const ROUND: usize = 40;
 
-pub(super) fn compare(messages: usize, pause: Duration, place: &Path) -> Result<String, Problem> {
+pub(super) fn compare(
+    messages: usize,
+    pause: Duration,
+    place: &Path,
+) -> Result<String, TestRunError> {
     let ticks = CpuTicks::now();
-    let mut classical = Times::default();
-    let mut hybrid = Times::default();
+    let mut classical = MailLatencies::default();
+    let mut hybrid = MailLatencies::default();
     for done in (0..messages).step_by(ROUND) {
         for (rotates, times) in [(false, &mut classical), (true, &mut hybrid)] {
-            let team = |relay: &Relay, sender: &mut Ipc, reader: &mut Ipc| {
+            let team = |relay: &RelayProcess,
+                        sender: &mut BlockingAdminClient,
+                        reader: &mut BlockingAdminClient| {
                 admit(relay, [sender, reader], rotates)
             };
             measure(ROUND.min(messages - done), pause, place, team, times)?;
@@ -42,9 +50,13 @@ pub(super) fn compare(messages: usize, pause: Duration, place: &Path) -> Result<
 }
 
 /// Has a third device add both daemons to its team. They are classical unless they then rotate.
-fn admit(relay: &Relay, mut ends: [&mut Ipc; 2], rotates: bool) -> Result<(), Problem> {
+fn admit(
+    relay: &RelayProcess,
+    mut ends: [&mut BlockingAdminClient; 2],
+    rotates: bool,
+) -> Result<(), TestRunError> {
     let folder = tempfile::tempdir()?;
-    let founder = Daemon::start(&std::env::current_exe()?, &folder.path().join("c"))?;
+    let founder = DaemonProcess::start(&std::env::current_exe()?, &folder.path().join("c"))?;
     let mut admin = founder.ipc()?;
     admin.call(
         "team.create",
@@ -73,7 +85,7 @@ fn admit(relay: &Relay, mut ends: [&mut Ipc; 2], rotates: bool) -> Result<(), Pr
 }
 
 /// Returns a daemon's status once it is connected.
-fn connected(ipc: &mut Ipc) -> Result<serde_json::Value, Problem> {
+fn connected(ipc: &mut BlockingAdminClient) -> Result<serde_json::Value, TestRunError> {
     until("the connection", WAIT_TIMEOUT, || {
         let status = ipc.call("daemon.status", &json!({}))??;
         Ok((status["relay"]["state"] == "connected").then_some(status))

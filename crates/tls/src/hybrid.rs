@@ -24,7 +24,7 @@ impl SupportedKxGroup for X25519MlKem768 {
         let ml_kem = DecapsulationKey::from_seed((*random::<64>()?).into());
         let x25519 = X25519.start()?;
         let share = [ml_kem.encapsulation_key().to_bytes().as_slice(), x25519.pub_key()].concat();
-        Ok(Box::new(Offer { ml_kem, x25519, share }))
+        Ok(Box::new(HybridKeyExchange { ml_kem, x25519, share }))
     }
 
     /// Answers the client's share.
@@ -57,13 +57,13 @@ impl SupportedKxGroup for X25519MlKem768 {
 }
 
 /// The client's secrets, until the server answers.
-struct Offer {
+struct HybridKeyExchange {
     ml_kem: DecapsulationKey,
     x25519: Box<dyn ActiveKeyExchange>,
     share: Vec<u8>,
 }
 
-impl ActiveKeyExchange for Offer {
+impl ActiveKeyExchange for HybridKeyExchange {
     fn complete(self: Box<Self>, share: &[u8]) -> Result<SharedSecret, Error> {
         let (ciphertext, point) = share.split_last_chunk::<X25519_BYTES>().ok_or(INVALID_SHARE)?;
         let ciphertext = Ciphertext::try_from(ciphertext).map_err(|_| INVALID_SHARE)?;

@@ -66,13 +66,13 @@ fn a_client_refuses_other_lengths_and_a_zero_secret() {
 }
 
 /// One end of a handshake.
-type End<'a> = (CryptoProvider, &'a [&'static SupportedProtocolVersion]);
+type TlsEndpointConfig<'a> = (CryptoProvider, &'a [&'static SupportedProtocolVersion]);
 
-fn ours() -> End<'static> {
+fn ours() -> TlsEndpointConfig<'static> {
     (provider(), ALL_VERSIONS)
 }
 
-fn only(group: NamedGroup) -> End<'static> {
+fn only(group: NamedGroup) -> TlsEndpointConfig<'static> {
     let mut provider = provider();
     provider.kx_groups.retain(|offered| offered.name() == group);
     (provider, ALL_VERSIONS)
@@ -90,7 +90,10 @@ fn pass(from: &mut Connection, to: &mut Connection) {
 }
 
 /// Completes a handshake, and returns what the client reports.
-fn handshake(client: End<'_>, server: End<'_>) -> (NamedGroup, HandshakeKind) {
+fn handshake(
+    client: TlsEndpointConfig<'_>,
+    server: TlsEndpointConfig<'_>,
+) -> (NamedGroup, HandshakeKind) {
     let own = rcgen::generate_simple_self_signed(["relay.test".to_owned()]).unwrap();
     let key = PrivateKeyDer::Pkcs8(own.signing_key.serialize_der().into());
     let config = ServerConfig::builder_with_provider(Arc::new(server.0))

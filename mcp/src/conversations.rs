@@ -8,13 +8,13 @@ use messaging_ipc::event::Event;
 use messaging_ipc::scalars::SessionKey;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_tools::link::AgentLink as _;
-use messaging_tools::{Options, Tools};
+use messaging_tools::{AgentTools, AgentToolsOptions};
 use tokio::sync::mpsc;
 
 use crate::link::{DaemonLink, Heard};
 
 /// The tools of one session.
-pub(crate) type SessionTools = Tools<DaemonLink, SystemRandom>;
+pub(crate) type SessionTools = AgentTools<DaemonLink, SystemRandom>;
 
 /// The capacity of the queue that carries events to the tools.
 pub(crate) const HEARD: usize = 256;
@@ -22,12 +22,12 @@ pub(crate) const HEARD: usize = 256;
 /// The server's own session, and the sessions of additional conversations that have made a call.
 pub(crate) struct Conversations {
     pub(crate) first: Arc<SessionTools>,
-    options: Options,
+    options: AgentToolsOptions,
     further: Mutex<Vec<(SessionKey, Arc<SessionTools>)>>,
 }
 
 impl Conversations {
-    pub(crate) fn new(first: Arc<SessionTools>, options: Options) -> Self {
+    pub(crate) fn new(first: Arc<SessionTools>, options: AgentToolsOptions) -> Self {
         Self { first, options, further: Mutex::default() }
     }
 
@@ -56,7 +56,7 @@ impl Conversations {
         }
         let (told, heard) = mpsc::channel(HEARD);
         let link = link.further(key.clone(), told);
-        let tools = Arc::new(Tools::new(link, SystemRandom, self.options.clone()));
+        let tools = Arc::new(AgentTools::new(link, SystemRandom, self.options.clone()));
         tokio::spawn(listen(Arc::downgrade(&tools), heard, |_| {}));
         further.push((key, Arc::clone(&tools)));
         Some(tools)

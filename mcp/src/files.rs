@@ -12,7 +12,7 @@ use messaging_core::ids::Ulid;
 use messaging_harness::attach::{AttachmentPathError, AttachmentPolicy};
 use messaging_harness::save::{SAVED, SaveFolder, defuse, plan};
 use messaging_ipc::shapes::A2aObject;
-use messaging_tools::link::{Attachment, LinkError};
+use messaging_tools::link::{LinkError, ToolAttachment};
 
 /// How long a tool call waits for an upload. MCP hosts give up on a call after a minute.
 const UPLOAD_WAIT: Duration = Duration::from_secs(20);
@@ -20,10 +20,10 @@ const UPLOAD_WAIT: Duration = Duration::from_secs(20);
 pub(crate) async fn store(
     place: Place,
     allowed: &AttachmentPolicy,
-    files: Vec<Attachment>,
+    files: Vec<ToolAttachment>,
     upload: bool,
 ) -> Result<Vec<StoredFile>, LinkError> {
-    let open = |Attachment { name, media_type, content }| {
+    let open = |ToolAttachment { name, media_type, content }| {
         let source = content
             .map(Source::Bytes)
             .or_else(|path| allowed.open(Path::new(&path)).map(Source::File).map_err(refused))?;

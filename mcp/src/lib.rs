@@ -38,7 +38,7 @@ use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::fatal;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::StopSignal;
-use messaging_tools::{Options, Tools};
+use messaging_tools::{AgentTools, AgentToolsOptions};
 use rmcp::ServiceExt as _;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -119,7 +119,7 @@ fn complain(status: u8, what: &str) -> ExitCode {
 
 /// The server's state before the first message.
 struct Prepared {
-    tools: Arc<Tools<DaemonLink, SystemRandom>>,
+    tools: Arc<AgentTools<DaemonLink, SystemRandom>>,
     server: Server,
     met: Met,
     heard: mpsc::Receiver<Heard>,
@@ -156,14 +156,14 @@ impl Prepared {
 
         let random = || b64::encode(&random::bytes::<16>(&mut SystemRandom));
         let instance = handover.instance.clone().unwrap_or_else(random);
-        let options = Options {
+        let options = AgentToolsOptions {
             channels: args.channels.clone(),
             persons: false,
             answer_bytes: args.max_answer_bytes,
             instance: instance.clone(),
         };
         let tools = Arc::new(
-            Tools::new(link, SystemRandom, options.clone()).writing_to(args.persons.clone()),
+            AgentTools::new(link, SystemRandom, options.clone()).writing_to(args.persons.clone()),
         );
         tools.recall(&handover.memory);
 
@@ -238,7 +238,7 @@ impl Prepared {
 struct Replacing {
     asks: mpsc::Receiver<Ask>,
     pipes: Arc<Pipes>,
-    tools: Arc<Tools<DaemonLink, SystemRandom>>,
+    tools: Arc<AgentTools<DaemonLink, SystemRandom>>,
     met: Met,
     instance: String,
     /// Whether a read of standard input can be cancelled without losing data.

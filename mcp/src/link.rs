@@ -25,7 +25,7 @@ use messaging_ipc::params::session::Register;
 use messaging_ipc::scalars::{Secret, SessionKey};
 use messaging_ipc::shapes::{A2aObject, SessionState, SessionTier, Worker};
 use messaging_runtime::log::{JsonLogger, LogSeverity};
-use messaging_tools::link::{AgentLink, Attachment, LinkError, Session, SpawnRequest};
+use messaging_tools::link::{AgentLink, LinkError, SpawnRequest, ToolAttachment, ToolSession};
 use serde_json::Value;
 use tokio::sync::{Mutex, Notify, mpsc, watch};
 use tokio::time::Instant;
@@ -89,7 +89,7 @@ pub(crate) struct DaemonLink {
 #[derive(Clone)]
 struct Open {
     client: Client,
-    session: Session,
+    session: ToolSession,
     tier: SessionTier,
 }
 
@@ -257,7 +257,7 @@ impl DaemonLink {
 
     /// Returns the session, registering it if possible. Meant for background work, so it never
     /// waits for this process to be replaced.
-    pub(crate) async fn greet(&self) -> Option<Session> {
+    pub(crate) async fn greet(&self) -> Option<ToolSession> {
         // Ignore errors: the next tool call retries and reports them.
         Some(self.open().await.ok()?.session)
     }
@@ -364,7 +364,7 @@ impl DaemonLink {
         if let Some(Some(seat)) = self.seat.get() {
             lock(seat).set_tier(tier);
         }
-        let session = Session { key, name: registered.name, address: registered.address };
+        let session = ToolSession { key, name: registered.name, address: registered.address };
         Ok(Open { client, session, tier })
     }
 
@@ -387,7 +387,7 @@ impl DaemonLink {
 }
 
 impl AgentLink for DaemonLink {
-    async fn session(&self) -> Result<Session, LinkError> {
+    async fn session(&self) -> Result<ToolSession, LinkError> {
         let opened = self.open().await;
         if let Err(ClientError::Mismatch(Mismatch::Release { daemon })) = &opened {
             // The call has not started yet, so a successor process can run all of it.
@@ -421,7 +421,7 @@ impl AgentLink for DaemonLink {
 
     async fn store(
         &self,
-        files: Vec<Attachment>,
+        files: Vec<ToolAttachment>,
         upload: bool,
     ) -> Result<Vec<StoredFile>, LinkError> {
         files::store(self.place.clone(), &self.wish.files, files, upload).await
@@ -443,7 +443,11 @@ impl AgentLink for DaemonLink {
         self.wish.workers
     }
 
-    async fn spawn(&self, parent: &Session, request: SpawnRequest) -> Result<Worker, LinkError> {
+    async fn spawn(
+        &self,
+        parent: &ToolSession,
+        request: SpawnRequest,
+    ) -> Result<Worker, LinkError> {
         crate::spawn::spawn(
             self.place.clone(),
             self.wish.cwd.as_deref(),

@@ -12,7 +12,7 @@ use messaging_ipc::methods::Method;
 use messaging_ipc::results::inbox::InboxPage;
 use messaging_ipc::shapes::{InboxItem, InboxStage};
 use messaging_runtime::entropy::SystemRandom;
-use messaging_tools::Tools;
+use messaging_tools::AgentTools;
 use messaging_tools::link::AgentLink as _;
 use rmcp::model::{CustomNotification, ServerNotification};
 use rmcp::service::{Peer, RoleServer};
@@ -28,7 +28,7 @@ const LOOK: u64 = 200;
 
 /// Pushes items as they arrive, until the `items` channel closes.
 pub(crate) async fn tell(
-    tools: Arc<Tools<DaemonLink, SystemRandom>>,
+    tools: Arc<AgentTools<DaemonLink, SystemRandom>>,
     mut items: mpsc::Receiver<Ulid>,
     host: Peer<RoleServer>,
 ) {
@@ -60,7 +60,7 @@ pub(crate) async fn tell(
 
 /// Returns the notification text for the items that are still unseen, and their number.
 async fn words(
-    tools: &Tools<DaemonLink, SystemRandom>,
+    tools: &AgentTools<DaemonLink, SystemRandom>,
     items: &BTreeSet<Ulid>,
 ) -> Option<(String, usize)> {
     let session = tools.link().greet().await?;

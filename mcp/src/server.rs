@@ -9,8 +9,8 @@ use messaging_core::json;
 use messaging_harness::approval;
 use messaging_harness::seat::{SessionFile, worker};
 use messaging_ipc::latest::GuardedSender;
-use messaging_tools::schema::{TOOLS, Tool as Described, WORKER_TOOLS};
-use messaging_tools::{Answer, ToolError, instructions};
+use messaging_tools::schema::{TOOLS, ToolDefinition as Described, WORKER_TOOLS};
+use messaging_tools::{ToolCallResult, ToolError, instructions};
 use messaging_worker::Preset;
 use rmcp::ErrorData;
 use rmcp::handler::server::ServerHandler;
@@ -171,7 +171,7 @@ impl ServerHandler for Server {
         let conversation = CONVERSATION.iter().find_map(|name| context.meta.get(*name)?.as_str());
         let refuse = |code, message| {
             let error = ToolError { code, message, step: None, reason: None };
-            Ok(result(Answer { result: Err(error), news: None }, None).into())
+            Ok(result(ToolCallResult { result: Err(error), news: None }, None).into())
         };
         let Some(tools) = self.conversations.tools(conversation).await else {
             return refuse(
@@ -187,7 +187,7 @@ impl ServerHandler for Server {
                 step: Some(FILES_REMEDY),
                 reason: None,
             };
-            return Ok(result(Answer { result: Err(error), news: None }, None).into());
+            return Ok(result(ToolCallResult { result: Err(error), news: None }, None).into());
         }
 
         let sender =
@@ -203,9 +203,11 @@ impl ServerHandler for Server {
                 None => match tools.link().guarded_sender().await {
                     Ok(sender) => sender,
                     Err(error) => {
-                        return Ok(
-                            result(Answer { result: Err(error.into()), news: None }, None).into()
-                        );
+                        return Ok(result(
+                            ToolCallResult { result: Err(error.into()), news: None },
+                            None,
+                        )
+                        .into());
                     }
                 },
             };
@@ -259,7 +261,7 @@ fn members(value: Value) -> Map<String, Value> {
 /// Converts an answer to an MCP result with structured content and text. The text is `compact` if
 /// given, and JSON otherwise. An error has only text, because one client validates an error's
 /// structure against the success schema, and another shows only the text.
-fn result(answer: Answer, compact: Option<String>) -> CallToolResult {
+fn result(answer: ToolCallResult, compact: Option<String>) -> CallToolResult {
     let sentence = answer.news.map(|news| ContentBlock::text(news.sentence()));
     match answer.result {
         Ok(mut value) => {
@@ -283,13 +285,13 @@ fn result(answer: Answer, compact: Option<String>) -> CallToolResult {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use messaging_tools::News;
+    use messaging_tools::UnseenItemCounts;
 
     #[test]
     fn a_result_is_structured_and_text_and_says_the_news() {
-        let answer = Answer {
+        let answer = ToolCallResult {
             result: Ok(object!({ "hits": [], "more": false })),
-            news: Some(News { unread: 2, tasks: 1 }),
+            news: Some(UnseenItemCounts { unread: 2, tasks: 1 }),
         };
         let result = object!(result(answer, None));
         assert_eq!(result["structuredContent"]["news"], object!({ "unread": 2, "tasks": 1 }));
@@ -302,7 +304,7 @@ mod tests {
     fn an_error_is_text_alone() {
         let error =
             ToolError { code: Code::Forbidden, message: "no".into(), step: None, reason: None };
-        let result = object!(result(Answer { result: Err(error), news: None }, None));
+        let result = object!(result(ToolCallResult { result: Err(error), news: None }, None));
         assert_eq!(result["isError"], true);
         assert!(result.get("structuredContent").is_none());
         let text = result["content"][0]["text"].as_str().unwrap();

@@ -60,12 +60,12 @@ impl<'de> Deserialize<'de> for ToolAddress {
 
 /// The recipients of a send.
 #[derive(Clone, Debug)]
-pub(crate) enum Recipients {
+pub(crate) enum ToolRecipients {
     One(ToolAddress),
     Group(Broadcast),
 }
 
-impl<'de> Deserialize<'de> for Recipients {
+impl<'de> Deserialize<'de> for ToolRecipients {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let text = String::deserialize(from)?;
         let group = || Broadcast::parse(&input::address(&text)).ok().map(Self::Group);
@@ -78,7 +78,7 @@ impl<'de> Deserialize<'de> for Recipients {
 
 /// An address with `me` resolved to a person.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum ResolvedToolAddress {
     /// The session's own person.
     Own(PersonId),
     /// Another person.
@@ -91,16 +91,16 @@ pub(crate) enum Place {
 
 impl ToolAddress {
     /// Resolves `me`. Returns `None` if the address uses `me` and `own` is not given.
-    pub(crate) fn place(self, own: Option<&PersonId>) -> Option<Place> {
+    pub(crate) fn place(self, own: Option<&PersonId>) -> Option<ResolvedToolAddress> {
         Some(match self {
-            Self::Me => Place::Own(own?.clone()),
+            Self::Me => ResolvedToolAddress::Own(own?.clone()),
             Self::MyAgent(session, label) => {
-                Place::Agent(Address { person: own?.clone(), session, label })
+                ResolvedToolAddress::Agent(Address { person: own?.clone(), session, label })
             }
-            Self::Person(person) if Some(&person) == own => Place::Own(person),
-            Self::Person(person) => Place::Person(person),
-            Self::Agent(address) => Place::Agent(address),
-            Self::Channel(name) => Place::Channel(name),
+            Self::Person(person) if Some(&person) == own => ResolvedToolAddress::Own(person),
+            Self::Person(person) => ResolvedToolAddress::Person(person),
+            Self::Agent(address) => ResolvedToolAddress::Agent(address),
+            Self::Channel(name) => ResolvedToolAddress::Channel(name),
         })
     }
 }
@@ -140,8 +140,8 @@ mod tests {
     fn ones_own_name_is_me() {
         let own = PersonId::parse("alice").unwrap();
         let place = |text| ToolAddress::parse(text).unwrap().place(Some(&own));
-        assert_eq!(place("me"), Some(Place::Own(own.clone())));
-        assert_eq!(place("alice"), Some(Place::Own(own.clone())));
+        assert_eq!(place("me"), Some(ResolvedToolAddress::Own(own.clone())));
+        assert_eq!(place("alice"), Some(ResolvedToolAddress::Own(own.clone())));
         assert_eq!(place("me/api"), place("alice/api"));
         assert_eq!(ToolAddress::parse("me").unwrap().place(None), None);
     }

@@ -9,15 +9,15 @@ use messaging_core::task::TaskState;
 use messaging_ipc::scalars::{Count, Email, Printable};
 use serde::{Deserialize, Deserializer};
 
-use crate::address::{Recipients, ToolAddress};
+use crate::address::{ToolAddress, ToolRecipients};
 
 const TEXT: usize = 100_000;
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Contacts {
+pub(crate) struct ContactsToolArgs {
     pub(crate) query: Option<Str<0, 128>>,
-    pub(crate) can: Option<CanAsk>,
+    pub(crate) can: Option<ContactCapabilityFilter>,
     #[serde(default)]
     pub(crate) limit: Count<1, 200, 100>,
     pub(crate) cursor: Option<Str<1, 512>>,
@@ -25,46 +25,46 @@ pub(crate) struct Contacts {
 
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum CanAsk {
+pub(crate) enum ContactCapabilityFilter {
     Ask,
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub(crate) struct Outgoing {
-    pub(crate) to: Recipients,
+pub(crate) struct SendToolArgs {
+    pub(crate) to: ToolRecipients,
     pub(crate) text: Str<1, TEXT>,
     #[serde(default)]
     pub(crate) ask: bool,
     pub(crate) require_reply: Option<bool>,
     pub(crate) reply_to: Option<Reference>,
     pub(crate) on_behalf_of: Option<Reference>,
-    pub(crate) files: Option<List<File, 0, 8>>,
+    pub(crate) files: Option<List<ToolFileArg, 0, 8>>,
     pub(crate) key: Option<Printable<1, 128>>,
-    pub(crate) request: Option<Wish>,
+    pub(crate) request: Option<ContactRequestOptions>,
     pub(crate) wait: Option<Count<1, 50, 50>>,
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Wish {
+pub(crate) struct ContactRequestOptions {
     pub(crate) contact: Email,
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub(crate) struct File {
+pub(crate) struct ToolFileArg {
     pub(crate) path: Option<Str<1, 4_096>>,
     pub(crate) name: Option<Str<1, 255>>,
     pub(crate) media_type: Option<Str<1, 127>>,
     pub(crate) content: Option<String>,
     #[serde(default)]
-    pub(crate) encoding: Encoding,
+    pub(crate) encoding: ToolFileEncoding,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Encoding {
+pub(crate) enum ToolFileEncoding {
     #[default]
     Utf8,
     Base64,
@@ -72,7 +72,7 @@ pub(crate) enum Encoding {
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Inbox {
+pub(crate) struct InboxToolArgs {
     #[serde(default = "yes")]
     pub(crate) unread: bool,
     #[serde(default)]
@@ -87,7 +87,7 @@ const fn yes() -> bool {
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Read {
+pub(crate) struct ReadToolArgs {
     pub(crate) id: Option<Reference>,
     pub(crate) with: Option<ToolAddress>,
     pub(crate) thread: Option<Ulid>,
@@ -103,7 +103,7 @@ pub(crate) struct Read {
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Search {
+pub(crate) struct SearchToolArgs {
     pub(crate) query: Str<1, 256>,
     pub(crate) with: Option<ToolAddress>,
     #[serde(default)]
@@ -112,9 +112,9 @@ pub(crate) struct Search {
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Tasks {
-    pub(crate) role: Option<Role>,
-    pub(crate) state: Option<StateWord>,
+pub(crate) struct TasksToolArgs {
+    pub(crate) role: Option<TaskRoleFilter>,
+    pub(crate) state: Option<TaskStateFilter>,
     pub(crate) with: Option<ToolAddress>,
     #[serde(default)]
     pub(crate) limit: Count<1, 100, 20>,
@@ -123,20 +123,20 @@ pub(crate) struct Tasks {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Role {
+pub(crate) enum TaskRoleFilter {
     Mine,
     Asked,
 }
 
 /// A filter on task states: one state by its short name, all open states, or all final ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum StateWord {
+pub(crate) enum TaskStateFilter {
     One(TaskState),
     Open,
     Done,
 }
 
-impl StateWord {
+impl TaskStateFilter {
     pub(crate) fn states(self) -> Vec<TaskState> {
         let all = TaskState::ALL.into_iter();
         match self {
@@ -156,7 +156,7 @@ fn state(text: &str) -> Option<TaskState> {
     TaskState::ALL.into_iter().find(|state| state_word(*state) == text)
 }
 
-impl<'de> Deserialize<'de> for StateWord {
+impl<'de> Deserialize<'de> for TaskStateFilter {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let text = String::deserialize(from)?;
         match text.as_str() {
@@ -169,9 +169,9 @@ impl<'de> Deserialize<'de> for StateWord {
 
 /// A state that an executor may report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Reported(pub(crate) TaskState);
+pub(crate) struct ReportableTaskState(pub(crate) TaskState);
 
-impl<'de> Deserialize<'de> for Reported {
+impl<'de> Deserialize<'de> for ReportableTaskState {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         state(&String::deserialize(from)?)
             .filter(|state| *state != TaskState::Submitted)
@@ -182,11 +182,11 @@ impl<'de> Deserialize<'de> for Reported {
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub(crate) struct TaskUpdate {
+pub(crate) struct TaskUpdateToolArgs {
     pub(crate) task_id: Reference,
-    pub(crate) state: Option<Reported>,
+    pub(crate) state: Option<ReportableTaskState>,
     pub(crate) text: Option<Str<1, TEXT>>,
-    pub(crate) artifact: Option<Artifact>,
+    pub(crate) artifact: Option<ToolArtifactArg>,
     #[serde(default)]
     pub(crate) append: bool,
     pub(crate) last: Option<bool>,
@@ -194,16 +194,16 @@ pub(crate) struct TaskUpdate {
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Artifact {
+pub(crate) struct ToolArtifactArg {
     pub(crate) id: Option<Printable<1, 128>>,
     pub(crate) name: Option<Str<0, 200>>,
     pub(crate) text: Option<Str<1, TEXT>>,
-    pub(crate) files: Option<List<File, 0, 8>>,
+    pub(crate) files: Option<List<ToolFileArg, 0, 8>>,
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub(crate) struct TaskCancel {
+pub(crate) struct TaskCancelToolArgs {
     pub(crate) task_id: Reference,
     pub(crate) reason: Option<Str<0, { CANCEL_REASON_CHARS / 2 }>>,
 }

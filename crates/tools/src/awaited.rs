@@ -14,13 +14,13 @@ use messaging_ipc::scalars::{Count, Printable};
 use messaging_ipc::shapes::{InboxItem, SendResult, TaskRole};
 use serde_json::{Map, Value};
 
-use crate::Tools;
+use crate::AgentTools;
 use crate::arguments::state_word;
 use crate::contacts::is_cut_off;
 use crate::fault::ToolError;
-use crate::link::{AgentLink, Session};
+use crate::link::{AgentLink, ToolSession};
 use crate::notes;
-use crate::parts::Spot;
+use crate::parts::PartReadPosition;
 use crate::shown::put;
 
 /// The maximum polling interval, in ms. It limits the delay if an event arrives between a poll and
@@ -30,7 +30,7 @@ const POLL_INTERVAL_MS: u64 = 2_000;
 const ITEMS: u64 = 200;
 
 /// A question's status at one poll.
-struct Look {
+struct AwaitedAnswerStatus {
     stage: Stage,
     code: Option<Code>,
     state: Option<TaskState>,
@@ -39,12 +39,12 @@ struct Look {
     nobody: Option<&'static str>,
 }
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Waits until a question has an outcome or the link's clock reaches `until`, and adds the
     /// outcome to `shown`, the tool's result.
     pub(crate) async fn awaited(
         &self,
-        session: &Session,
+        session: &ToolSession,
         sent: &SendResult,
         key: Option<Printable<1, 128>>,
         until: u64,
@@ -74,7 +74,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 };
                 match answer {
                     Some(answer) => {
-                        let read = self.read_id(session, &answer.id, Spot::default()).await?;
+                        let read =
+                            self.read_id(session, &answer.id, PartReadPosition::default()).await?;
                         shown.insert("answer".into(), read);
                         notes::ANSWER.to_owned()
                     }
@@ -98,7 +99,11 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         Ok(Value::Object(shown))
     }
 
-    async fn look(&self, session: &Session, sent: &SendResult) -> Result<Look, ToolError> {
+    async fn look(
+        &self,
+        session: &ToolSession,
+        sent: &SendResult,
+    ) -> Result<AwaitedAnswerStatus, ToolError> {
         let params = ReadItem { key: session.key.clone(), id: sent.envelope_id };
         let (stage, code) = match self.ask::<ItemRead>(&params).await? {
             Item::Sent { stage, code, .. } => (stage, code),
@@ -110,7 +115,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             None => None,
         };
         let state = state.map(|task| task.status.state);
-        let mut look = Look { stage, code, state, present: true, nobody: None };
+        let mut look = AwaitedAnswerStatus { stage, code, state, present: true, nobody: None };
         let seen = Seen { stage, task: state, present: true };
         if Outcome::of(seen) == Outcome::Pending {
             let listed = self.ask::<ContactsList>(&Nothing {}).await?;
@@ -127,7 +132,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     /// Finds the inbox item that replies to the sent message.
     async fn answer(
         &self,
-        session: &Session,
+        session: &ToolSession,
         sent: &SendResult,
     ) -> Result<Option<InboxItem>, ToolError> {
         let params = ListItems {

@@ -12,18 +12,18 @@ use messaging_ipc::scalars::{Broadcast, Printable, Target};
 use messaging_ipc::shapes::Part;
 use serde_json::{Value, json};
 
-use crate::address::Place;
-use crate::arguments::Outgoing;
+use crate::address::ResolvedToolAddress;
+use crate::arguments::SendToolArgs;
 use crate::fault::ToolError;
-use crate::link::{AgentLink, Session};
-use crate::{Tools, notes};
+use crate::link::{AgentLink, ToolSession};
+use crate::{AgentTools, notes};
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     pub(crate) async fn broadcast(
         &self,
-        session: &Session,
+        session: &ToolSession,
         to: Broadcast,
-        asked: Outgoing,
+        asked: SendToolArgs,
         (call, arguments): (&Value, &Value),
     ) -> Result<Value, ToolError> {
         let single = ["ask", "wait", "replyTo", "onBehalfOf", "request"];
@@ -66,8 +66,10 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                     self.remember_sent(sent.envelope_id);
                     reached |= sent.stage != Stage::Rejected;
                     context = context.or(Printable::parse(sent.context_id.as_untrusted()).ok());
-                    results
-                        .push(self.sent(&sent, &Place::Agent(address), false, false, false).into());
+                    results.push(
+                        self.sent(&sent, &ResolvedToolAddress::Agent(address), false, false, false)
+                            .into(),
+                    );
                 }
                 Err(error) if matches!(error.code, Code::DaemonUnavailable | Code::Internal) => {
                     let sent = format!(

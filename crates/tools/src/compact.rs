@@ -10,7 +10,7 @@ use messaging_core::peer_text::FenceKind;
 use messaging_core::random::Random;
 use serde_json::{Map, Value};
 
-use crate::Tools;
+use crate::AgentTools;
 use crate::link::AgentLink;
 
 /// Fields that are omitted: no tool accepts these ids, and the fences already show who wrote a
@@ -18,7 +18,7 @@ use crate::link::AgentLink;
 const LEFT_OUT: [&str; 5] = ["messageId", "contextId", "author", "titleAuthor", "statusAuthor"];
 const FENCE: &str = "<messaging-peer-";
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Formats a tool's result as compact text for a model.
     pub fn compact(&self, result: &Value) -> String {
         let mut text = String::new();

@@ -19,16 +19,16 @@ use messaging_ipc::shapes::{
 };
 use serde_json::{Map, Value, json};
 
-use crate::Tools;
-use crate::arguments::Contacts;
+use crate::AgentTools;
+use crate::arguments::ContactsToolArgs;
 use crate::fault::ToolError;
-use crate::link::{AgentLink, Session};
+use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::OutputBudget;
 use crate::shown::put;
 
 /// One person with their agents.
 #[derive(Default)]
-struct Found<'a> {
+struct PersonWithAgents<'a> {
     agents: Vec<&'a DirectoryEntry>,
     reach: Option<&'a Reach>,
     /// Set if the directory found the person for the query.
@@ -37,13 +37,13 @@ struct Found<'a> {
 
 /// A row's sort key: the session's own person comes first, then rows sort by person and by agent
 /// address. The row for a person, rather than an agent, has an empty address.
-type Row = (bool, String, String);
+type ContactSortKey = (bool, String, String);
 
-fn cursor(row: &Row) -> String {
+fn cursor(row: &ContactSortKey) -> String {
     b64::encode(format!("{}\n{}\n{}", u8::from(row.0), row.1, row.2).as_bytes())
 }
 
-fn place(cursor: &str) -> Result<Row, ToolError> {
+fn place(cursor: &str) -> Result<ContactSortKey, ToolError> {
     let wrong = || ToolError::field("cursor", "was not returned by this tool");
     let text = b64::decode(cursor).ok().and_then(|bytes| String::from_utf8(bytes).ok());
     let text = text.ok_or_else(wrong)?;
@@ -56,11 +56,11 @@ fn place(cursor: &str) -> Result<Row, ToolError> {
     }
 }
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     pub(crate) async fn contacts(
         &self,
-        session: &Session,
-        asked: Contacts,
+        session: &ToolSession,
+        asked: ContactsToolArgs,
     ) -> Result<Value, ToolError> {
         let after = asked.cursor.as_ref().map(|cursor| place(cursor)).transpose()?;
         let status = self.ask::<DaemonStatus>(&Nothing {}).await?;
@@ -150,7 +150,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         self.ask::<ContactsList>(&Nothing {}).await.is_ok_and(|listed| is_cut_off(&listed))
     }
 
-    fn person(&self, person: &PersonId, found: &Found<'_>, is_team: bool, own: &PersonId) -> Value {
+    fn person(
+        &self,
+        person: &PersonId,
+        found: &PersonWithAgents<'_>,
+        is_team: bool,
+        own: &PersonId,
+    ) -> Value {
         let mut shown = Map::new();
         shown.insert("person".into(), person.as_str().into());
         let name = found.agents.iter().find_map(|entry| entry.name.as_ref());
@@ -206,7 +212,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         Value::Object(can)
     }
 
-    fn agent(&self, entry: &DirectoryEntry, found: &Found<'_>) -> Value {
+    fn agent(&self, entry: &DirectoryEntry, found: &PersonWithAgents<'_>) -> Value {
         let from = entry.address.as_str();
         let mut shown = Map::new();
         shown.insert("address".into(), from.into());
@@ -288,8 +294,8 @@ fn by_person<'a>(
     listed: &'a Listed,
     colleagues: Option<&'a FoundContacts>,
     own: &PersonId,
-) -> BTreeMap<PersonId, Found<'a>> {
-    let mut persons: BTreeMap<PersonId, Found<'a>> = BTreeMap::new();
+) -> BTreeMap<PersonId, PersonWithAgents<'a>> {
+    let mut persons: BTreeMap<PersonId, PersonWithAgents<'a>> = BTreeMap::new();
     persons.entry(own.clone()).or_default();
     for entry in &listed.entries {
         persons.entry(entry.person.clone()).or_default().agents.push(entry);
@@ -313,10 +319,10 @@ fn by_person<'a>(
 
 /// Returns the rows that match the call, sorted.
 fn rows<'a>(
-    persons: &'a BTreeMap<PersonId, Found<'a>>,
+    persons: &'a BTreeMap<PersonId, PersonWithAgents<'a>>,
     own: &PersonId,
-    asked: &Contacts,
-) -> Vec<(Row, &'a PersonId, &'a Found<'a>, Option<&'a DirectoryEntry>)> {
+    asked: &ContactsToolArgs,
+) -> Vec<(ContactSortKey, &'a PersonId, &'a PersonWithAgents<'a>, Option<&'a DirectoryEntry>)> {
     let wanted = asked.query.as_ref().map(|query| query.to_lowercase()).unwrap_or_default();
     let holds = |text: &str| text.to_lowercase().contains(&wanted);
     let mut rows = Vec::new();

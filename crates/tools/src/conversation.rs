@@ -18,14 +18,14 @@ use messaging_ipc::scalars::{Conversation, Count, Room as Chat};
 use messaging_ipc::shapes::{ChatLine, ConvEntry, Direction, EntryCursor, PeerRef};
 use serde_json::{Map, Value, json};
 
-use crate::Tools;
-use crate::address::Place;
-use crate::arguments::{Read, state_word};
+use crate::AgentTools;
+use crate::address::ResolvedToolAddress;
+use crate::arguments::{ReadToolArgs, state_word};
 use crate::fault::ToolError;
 use crate::inbox::{cursor_of, entry_cursor};
-use crate::link::{AgentLink, Session};
+use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::OutputBudget;
-use crate::shown::{Author, from_of, put};
+use crate::shown::{TextAuthor, from_of, put};
 
 /// The number of recently sent messages to search for the previews on a page.
 const OWN: u64 = 200;
@@ -33,12 +33,12 @@ const OWN: u64 = 200;
 /// A position in a chat: a message's sequence number, and a byte offset if the message does not fit
 /// in one answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct LinePosition {
+struct ChatReadPosition {
     seq: u64,
     offset: usize,
 }
 
-impl LinePosition {
+impl ChatReadPosition {
     fn cursor(self) -> String {
         b64::encode(format!("{}.{}", self.seq, self.offset).as_bytes())
     }
@@ -53,28 +53,28 @@ impl LinePosition {
     }
 }
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     pub(crate) async fn conversation(
         &self,
-        session: &Session,
-        place: Place,
-        asked: &Read,
+        session: &ToolSession,
+        place: ResolvedToolAddress,
+        asked: &ReadToolArgs,
     ) -> Result<Value, ToolError> {
         if asked.before.is_some() && asked.after.is_some() {
             return Err(ToolError::field("after", "cannot be used with before"));
         }
         match &place {
-            Place::Agent(address) => {
+            ResolvedToolAddress::Agent(address) => {
                 if asked.thread.is_some() {
                     return Err(ToolError::field("thread", "applies only to a channel"));
                 }
                 self.agent_entries(session, &place, address, asked).await
             }
-            Place::Own(person) | Place::Person(person) => {
+            ResolvedToolAddress::Own(person) | ResolvedToolAddress::Person(person) => {
                 let name = format!("person:{person}");
                 self.lines(&place, Chat::Dm(person.clone()), name, asked).await
             }
-            Place::Channel(channel) => {
+            ResolvedToolAddress::Channel(channel) => {
                 let name = format!("channel:{channel}");
                 self.lines(&place, Chat::Channel(channel.clone()), name, asked).await
             }
@@ -83,17 +83,20 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
     async fn lines(
         &self,
-        place: &Place,
+        place: &ResolvedToolAddress,
         chat: Chat,
         name: String,
-        asked: &Read,
+        asked: &ReadToolArgs,
     ) -> Result<Value, ToolError> {
-        let after =
-            asked.after.as_ref().map(|cursor| LinePosition::parse("after", cursor)).transpose()?;
+        let after = asked
+            .after
+            .as_ref()
+            .map(|cursor| ChatReadPosition::parse("after", cursor))
+            .transpose()?;
         let before = asked
             .before
             .as_ref()
-            .map(|cursor| LinePosition::parse("before", cursor))
+            .map(|cursor| ChatReadPosition::parse("before", cursor))
             .transpose()?;
         // A cursor inside a message must fetch that message again.
         let from =
@@ -128,7 +131,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 Some((value, end)) => {
                     shown.push((line.seq, value));
                     if let Some(offset) = end {
-                        rest = Some(LinePosition { seq: line.seq, offset });
+                        rest = Some(ChatReadPosition { seq: line.seq, offset });
                         all = shown.len() == lines.len();
                         break;
                     }
@@ -145,7 +148,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
         let first = shown.first().map(|(seq, _)| *seq);
         let last = shown.last().map(|(seq, _)| *seq);
-        let at = |seq: Option<u64>| seq.map(|seq| LinePosition { seq, offset: 0 }.cursor());
+        let at = |seq: Option<u64>| seq.map(|seq| ChatReadPosition { seq, offset: 0 }.cursor());
 
         let mut answer = Map::new();
         answer.insert("kind".into(), "lines".into());
@@ -153,7 +156,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let lines: Vec<Value> = shown.into_iter().map(|(_, value)| value).collect();
         answer.insert("lines".into(), lines.into());
         put(&mut answer, "before", at(first));
-        put(&mut answer, "after", rest.map(LinePosition::cursor).or_else(|| at(last)));
+        put(&mut answer, "after", rest.map(ChatReadPosition::cursor).or_else(|| at(last)));
         answer.insert("more".into(), (more || !all || rest.is_some()).into());
         Ok(Value::Object(answer))
     }
@@ -216,8 +219,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
     fn line_text(&self, shown: &mut Map<String, Value>, line: &ChatLine, piece: &str) {
         let text = match author_of(line) {
-            Author::Ours => neutral(piece),
-            Author::Peer => self.fenced(piece, line.person.as_str(), FenceKind::Line),
+            TextAuthor::Ours => neutral(piece),
+            TextAuthor::Peer => self.fenced(piece, line.person.as_str(), FenceKind::Line),
         };
         shown.insert("text".into(), text.into());
     }
@@ -243,10 +246,10 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
     async fn agent_entries(
         &self,
-        session: &Session,
-        place: &Place,
+        session: &ToolSession,
+        place: &ResolvedToolAddress,
         address: &Address,
-        asked: &Read,
+        asked: &ReadToolArgs,
     ) -> Result<Value, ToolError> {
         let cursor = |field: &str, cursor: &Option<messaging_core::bounded::Str<1, 128>>| {
             cursor
@@ -306,7 +309,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     /// page omits them, but its list of sent items has them.
     async fn sent_previews(
         &self,
-        session: &Session,
+        session: &ToolSession,
         entries: &[ConvEntry],
     ) -> BTreeMap<Ulid, PeerText> {
         let newest = entries.iter().filter_map(|entry| match entry {
@@ -334,7 +337,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                     id: &Ulid,
                     at: u64,
                     direction: Direction,
-                    author: Author,
+                    author: TextAuthor,
                     peer: &PeerRef| {
             shown.insert("type".into(), kind.into());
             shown.insert("id".into(), id.as_str().into());
@@ -347,9 +350,11 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             ConvEntry::Mail {
                 id, at, direction, peer, preview, attachments, stage, code, ..
             } => {
-                let author = if *direction == Direction::In { Author::Peer } else { Author::Ours };
+                let author =
+                    if *direction == Direction::In { TextAuthor::Peer } else { TextAuthor::Ours };
                 head(&mut shown, "mail", id, at.0, *direction, author, peer);
-                let preview = if author == Author::Ours { own.get(id) } else { preview.as_ref() };
+                let preview =
+                    if author == TextAuthor::Ours { own.get(id) } else { preview.as_ref() };
                 let preview = preview.map(|text| {
                     self.text(text.as_untrusted(), author, from_of(peer), FenceKind::Preview)
                 });
@@ -360,7 +365,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 (EntryCursor { at: *at, id: *id }, Value::Object(shown))
             }
             ConvEntry::Task { id, at, direction, peer, title, state, .. } => {
-                let author = if *direction == Direction::Out { Author::Ours } else { Author::Peer };
+                let author =
+                    if *direction == Direction::Out { TextAuthor::Ours } else { TextAuthor::Peer };
                 head(&mut shown, "task", id, at.0, *direction, author, peer);
                 let title = self.text(title.as_untrusted(), author, from_of(peer), FenceKind::Task);
                 shown.insert("title".into(), title.into());
@@ -374,9 +380,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
 /// Returns a chat message's author. An outgoing message counts as ours, unless it is a notice from
 /// the daemon, because notices quote untrusted names.
-fn author_of(line: &ChatLine) -> Author {
+fn author_of(line: &ChatLine) -> TextAuthor {
     match line.direction {
-        Direction::Out if line.notice.is_none() => Author::Ours,
-        _ => Author::Peer,
+        Direction::Out if line.notice.is_none() => TextAuthor::Ours,
+        _ => TextAuthor::Peer,
     }
 }

@@ -17,28 +17,28 @@ use messaging_ipc::scalars::{List, Room, Target};
 use messaging_ipc::shapes::{A2aObject, Part, TaskRole};
 use serde_json::{Value, json};
 
-use crate::Tools;
-use crate::address::Place;
-use crate::arguments::{Encoding, File};
+use crate::AgentTools;
+use crate::address::ResolvedToolAddress;
+use crate::arguments::{ToolFileArg, ToolFileEncoding};
 use crate::fault::ToolError;
-use crate::link::{AgentLink, Attachment, Session};
+use crate::link::{AgentLink, ToolAttachment, ToolSession};
 
-type Parts = List<Part, 1, PARTS_PER_MESSAGE>;
+type ToolMessageParts = List<Part, 1, PARTS_PER_MESSAGE>;
 
-pub(crate) fn text_only(text: Part) -> Result<Parts, ToolError> {
+pub(crate) fn text_only(text: Part) -> Result<ToolMessageParts, ToolError> {
     List::new(vec![text]).map_err(|_| ToolError::field("text", "a text"))
 }
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Converts a text and attachments to message parts. Also returns the files that could not be
     /// sent inline and were stored separately for the recipient in `route`.
     pub(crate) async fn parts(
         &self,
         text: Option<Part>,
-        files: Option<&[File]>,
+        files: Option<&[ToolFileArg]>,
         field: &str,
         route: &FileRoute,
-    ) -> Result<(Parts, Vec<StoredFile>), ToolError> {
+    ) -> Result<(ToolMessageParts, Vec<StoredFile>), ToolError> {
         let files = files
             .unwrap_or_default()
             .iter()
@@ -103,7 +103,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 
     /// Saves the files of mail, of a task or of a chat message. It marks nothing as read.
-    pub(crate) async fn save(&self, session: &Session, id: Ulid) -> Result<Value, ToolError> {
+    pub(crate) async fn save(&self, session: &ToolSession, id: Ulid) -> Result<Value, ToolError> {
         self.link().release(id).await?;
         let (parts, from) = self.files_of(session, id).await?;
         let paths = self.link().save(id, parts).await?;
@@ -118,7 +118,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     /// and the requester gets the artifacts' parts.
     async fn files_of(
         &self,
-        session: &Session,
+        session: &ToolSession,
         id: Ulid,
     ) -> Result<(A2aObject, String), ToolError> {
         match self
@@ -145,13 +145,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
         let line = self.ask::<call::ConvLine>(&OneLine { id }).await?;
         self.admit(&match line.conversation.clone() {
-            Room::Dm(person) => Place::Person(person),
-            Room::Channel(name) => Place::Channel(name),
+            Room::Dm(person) => ResolvedToolAddress::Person(person),
+            Room::Channel(name) => ResolvedToolAddress::Channel(name),
         })?;
         Ok((line.attachments(), line.person.to_string()))
     }
 
-    fn attachment(&self, file: &File, field: &str) -> Result<Attachment, ToolError> {
+    fn attachment(&self, file: &ToolFileArg, field: &str) -> Result<ToolAttachment, ToolError> {
         let content = match (&file.path, &file.content, file.encoding) {
             (Some(path), None, _) => match self.link().file(path) {
                 Ok(bytes) => Ok(bytes),
@@ -163,8 +163,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                     ));
                 }
             },
-            (None, Some(content), Encoding::Utf8) => Ok(content.clone().into_bytes()),
-            (None, Some(content), Encoding::Base64) => Ok(b64::decode_standard(content)
+            (None, Some(content), ToolFileEncoding::Utf8) => Ok(content.clone().into_bytes()),
+            (None, Some(content), ToolFileEncoding::Base64) => Ok(b64::decode_standard(content)
                 .map_err(|_| ToolError::field(&format!("{field}.content"), "standard base64"))?),
             _ => return Err(ToolError::field(field, "either path, or name and content")),
         };
@@ -172,7 +172,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let name = name
             .filter(|name| Part::is_file_name(name))
             .ok_or_else(|| ToolError::field(&format!("{field}.name"), "a plain file name"))?;
-        Ok(Attachment {
+        Ok(ToolAttachment {
             name: name.to_owned(),
             media_type: file.media_type.as_deref().map(str::to_owned),
             content,

@@ -23,7 +23,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::link::{AgentLink, LinkError, Session};
+use crate::link::{AgentLink, LinkError, ToolSession};
 
 /// The error message for `guarded_turn`.
 pub(crate) const GUARDED: &str = "this turn is guarded: it can access only the agents, mail and tasks of the person who started it";
@@ -31,13 +31,13 @@ pub(crate) const GUARDED: &str = "this turn is guarded: it can access only the a
 const PAGES: usize = 100;
 
 /// A link to the daemon that gives access only to one person's items.
-pub(crate) struct Guarded<'a, L> {
+pub(crate) struct GuardedAgentLink<'a, L> {
     pub(crate) link: &'a L,
     pub(crate) sender: &'a GuardedSender,
 }
 
-impl<L: AgentLink> AgentLink for Guarded<'_, L> {
-    async fn session(&self) -> Result<Session, LinkError> {
+impl<L: AgentLink> AgentLink for GuardedAgentLink<'_, L> {
+    async fn session(&self) -> Result<ToolSession, LinkError> {
         self.link.session().await
     }
 
@@ -111,7 +111,7 @@ impl<L: AgentLink> AgentLink for Guarded<'_, L> {
     }
 }
 
-impl<L: AgentLink> Guarded<'_, L> {
+impl<L: AgentLink> GuardedAgentLink<'_, L> {
     async fn ask<C: Call>(&self, params: &C::Params) -> Result<C::Result, LinkError> {
         decode(&self.link.call(C::METHOD, encode(params)?).await?)
     }

@@ -16,24 +16,28 @@ use messaging_ipc::shapes::Kinship;
 use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage};
 use serde_json::{Map, Value, json};
 
-use crate::address::Place;
-use crate::arguments::{Inbox, state_word};
+use crate::address::ResolvedToolAddress;
+use crate::arguments::{InboxToolArgs, state_word};
 use crate::fault::ToolError;
-use crate::link::{AgentLink, Session};
+use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::OutputBudget;
 use crate::shown::{consent_of, from_of, lineage, put};
-use crate::{Tools, notes};
+use crate::{AgentTools, notes};
 
 /// The maximum number of daemon pages that one call searches for items from one sender.
 const PAGES: usize = 10;
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
-    pub(crate) async fn inbox(&self, session: &Session, asked: Inbox) -> Result<Value, ToolError> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
+    pub(crate) async fn inbox(
+        &self,
+        session: &ToolSession,
+        asked: InboxToolArgs,
+    ) -> Result<Value, ToolError> {
         let from = match asked.from {
             Some(from) => Some(self.place(from, session).await?),
             None => None,
         };
-        if matches!(from, Some(Place::Channel(_))) {
+        if matches!(from, Some(ResolvedToolAddress::Channel(_))) {
             return Err(ToolError::field("from", "a person or an agent"));
         }
         let mut before =
@@ -92,7 +96,11 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
     /// Acknowledges items as handed to the agent. Pass only items that a finished tool result
     /// shows.
-    pub(crate) async fn hand(&self, session: &Session, ids: Vec<Ulid>) -> Result<(), ToolError> {
+    pub(crate) async fn hand(
+        &self,
+        session: &ToolSession,
+        ids: Vec<Ulid>,
+    ) -> Result<(), ToolError> {
         for some in ids.chunks(100) {
             if let Ok(ids) = List::new(some.to_vec()) {
                 let params = Ack { key: session.key.clone(), ids, stage: AckStage::HandedToAgent };
@@ -103,7 +111,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 
     /// Marks an item as read, because the agent answered it or ended its task. Errors are ignored.
-    pub(crate) async fn dealt_with(&self, session: &Session, id: Ulid) {
+    pub(crate) async fn dealt_with(&self, session: &ToolSession, id: Ulid) {
         if let Ok(ids) = List::new(vec![id]) {
             let params = Ack { key: session.key.clone(), ids, stage: AckStage::Read };
             // The item may be gone, or never have been in this inbox.
@@ -112,7 +120,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 
     /// Renders an inbox item's fields.
-    pub(crate) fn item(&self, session: &Session, item: &InboxItem) -> Map<String, Value> {
+    pub(crate) fn item(&self, session: &ToolSession, item: &InboxItem) -> Map<String, Value> {
         let from = from_of(&item.from);
         let mut shown = Map::new();
         shown.insert("id".into(), item.id.as_str().into());
@@ -151,15 +159,17 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 }
 
-fn is_from(item: &InboxItem, from: &Place) -> bool {
+fn is_from(item: &InboxItem, from: &ResolvedToolAddress) -> bool {
     match from {
-        Place::Own(person) | Place::Person(person) => item.from.person == *person,
-        Place::Agent(address) => {
+        ResolvedToolAddress::Own(person) | ResolvedToolAddress::Person(person) => {
+            item.from.person == *person
+        }
+        ResolvedToolAddress::Agent(address) => {
             item.from.person == address.person
                 && item.from.agent.as_ref() == Some(&address.session)
                 && address.label.as_ref().is_none_or(|label| *label == item.from.label)
         }
-        Place::Channel(_) => false,
+        ResolvedToolAddress::Channel(_) => false,
     }
 }
 

@@ -7,7 +7,7 @@
 //! name and arguments and returns an answer. All text from other people is fenced before it appears
 //! in an answer.
 //!
-//! - [`Tools`] runs the tools of one session, and [`Answer`] is the result of a call.
+//! - [`AgentTools`] runs the tools of one session, and [`ToolCallResult`] is the result of a call.
 //! - [`link`] is the interface to the daemon, and [`ToolError`] is the error type.
 //! - [`schema`] describes the tools to a host, and [`instructions`] introduces them to its model.
 #![forbid(unsafe_code)]
@@ -53,14 +53,14 @@ use messaging_ipc::latest::GuardedSender;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::address::Place;
-use crate::guard::{GUARDED, Guarded};
-use crate::link::{AgentLink, Session};
-use crate::news::Changes;
-use crate::read::Progress;
+use crate::address::ResolvedToolAddress;
+use crate::guard::{GUARDED, GuardedAgentLink};
+use crate::link::{AgentLink, ToolSession};
+use crate::news::UnreportedNews;
+use crate::read::MessageReadProgress;
 
 pub use fault::{ToolError, remedy};
-pub use news::News;
+pub use news::UnseenItemCounts;
 pub use notes::{UNTRUSTED_SENTENCE, instructions};
 
 /// The default size limit of an answer's text, in bytes.
@@ -70,7 +70,7 @@ pub const LEAST_ANSWER_BYTES: usize = 16 * 1_024;
 
 /// The permissions and limits of one client's tools.
 #[derive(Clone, Debug)]
-pub struct Options {
+pub struct AgentToolsOptions {
     /// The channels that the tools may access, by local name.
     pub channels: Vec<ChannelName>,
     /// Whether the tools may access conversations with persons. Always false over MCP, which has no
@@ -84,18 +84,18 @@ pub struct Options {
 
 /// The outcome of a tool call.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Answer {
+pub struct ToolCallResult {
     /// The tool's result, or its refusal.
     pub result: Result<Value, ToolError>,
     /// Counts of the items that arrived or changed since they were last reported, if there are any.
-    pub news: Option<News>,
+    pub news: Option<UnseenItemCounts>,
 }
 
 /// The state kept between calls.
 #[derive(Debug, Default)]
-pub(crate) struct State {
-    changes: Changes,
-    progress: Progress,
+pub(crate) struct AgentToolsState {
+    changes: UnreportedNews,
+    progress: MessageReadProgress,
     /// The envelopes that this client sent, oldest first.
     sent: Vec<Ulid>,
 }
@@ -105,23 +105,23 @@ const SENT: usize = 500;
 
 /// The tools of one session.
 #[derive(Debug)]
-pub struct Tools<L, R> {
+pub struct AgentTools<L, R> {
     link: L,
     rng: Arc<Mutex<R>>,
-    options: Options,
-    state: Arc<Mutex<State>>,
+    options: AgentToolsOptions,
+    state: Arc<Mutex<AgentToolsState>>,
     /// The state of guarded turns. It is kept separately, so that a guarded turn does not mark the
     /// session's new items as already reported.
-    guarded_state: Arc<Mutex<State>>,
+    guarded_state: Arc<Mutex<AgentToolsState>>,
     is_guarded: bool,
     /// The people, besides the session's own person, to whom the agent may send chat messages. If
     /// `None`, only the options apply.
     recipients: Option<Vec<PersonId>>,
 }
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Creates the tools for a link. `rng` generates the fences' nonces.
-    pub fn new(link: L, rng: R, options: Options) -> Self {
+    pub fn new(link: L, rng: R, options: AgentToolsOptions) -> Self {
         let rng = Arc::new(Mutex::new(rng));
         Self {
             link,
@@ -148,20 +148,20 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
     /// Calls a tool by name. Returns `None` for an unknown tool. `call` is the host's call id:
     /// repeating a call with the same id and arguments sends only once.
-    pub async fn call(&self, tool: &str, arguments: Value, call: &Value) -> Option<Answer> {
+    pub async fn call(&self, tool: &str, arguments: Value, call: &Value) -> Option<ToolCallResult> {
         let optional =
             self.link.has_workers().then_some(schema::WORKER_TOOLS).into_iter().flatten();
         let known = schema::TOOLS.into_iter().chain(optional).find(|known| known.name == tool)?;
         let session = match self.link.session().await {
             Ok(session) => session,
-            Err(error) => return Some(Answer { result: Err(error.into()), news: None }),
+            Err(error) => return Some(ToolCallResult { result: Err(error.into()), news: None }),
         };
         let result = match known.unknown(&arguments) {
             Some(name) => Err(ToolError::field(name, "this tool has no such argument")),
             None => self.dispatch(&known, arguments, call, &session).await,
         };
         let news = if self.is_guarded { None } else { self.news(&session).await };
-        Some(Answer { result, news })
+        Some(ToolCallResult { result, news })
     }
 
     /// Like [`call`](Self::call), in a guarded turn that `sender` started. The call sees only that
@@ -173,11 +173,15 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         tool: &str,
         arguments: Value,
         call: &Value,
-    ) -> Option<Answer> {
-        let guarded = Tools {
-            link: Guarded { link: &self.link, sender },
+    ) -> Option<ToolCallResult> {
+        let guarded = AgentTools {
+            link: GuardedAgentLink { link: &self.link, sender },
             rng: Arc::clone(&self.rng),
-            options: Options { channels: Vec::new(), persons: false, ..self.options.clone() },
+            options: AgentToolsOptions {
+                channels: Vec::new(),
+                persons: false,
+                ..self.options.clone()
+            },
             state: Arc::clone(&self.guarded_state),
             guarded_state: Arc::clone(&self.guarded_state),
             is_guarded: true,
@@ -188,10 +192,10 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
     async fn dispatch(
         &self,
-        tool: &schema::Tool,
+        tool: &schema::ToolDefinition,
         arguments: Value,
         call: &Value,
-        session: &Session,
+        session: &ToolSession,
     ) -> Result<Value, ToolError> {
         json::check(&arguments).map_err(|_| {
             ToolError::new(
@@ -239,7 +243,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
     }
 
-    pub(crate) fn options(&self) -> &Options {
+    pub(crate) fn options(&self) -> &AgentToolsOptions {
         &self.options
     }
 
@@ -247,7 +251,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         self.options.answer_bytes.max(LEAST_ANSWER_BYTES)
     }
 
-    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+    pub(crate) fn state(&self) -> MutexGuard<'_, AgentToolsState> {
         // Each update is a single statement, so a panic elsewhere cannot leave the state
         // inconsistent.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
@@ -284,13 +288,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     pub(crate) async fn ask_at<C: Call>(
         &self,
         params: &C::Params,
-        place: &Place,
+        place: &ResolvedToolAddress,
         referring: bool,
     ) -> Result<C::Result, ToolError> {
         self.ask::<C>(params).await.map_err(|error| {
             let unknown = match error.code {
                 Code::NoRecipients => true,
-                Code::NotFound => !referring && !matches!(place, Place::Agent(_)),
+                Code::NotFound => !referring && !matches!(place, ResolvedToolAddress::Agent(_)),
                 _ => false,
             };
             if unknown { unknown_address(error) } else { error }
@@ -298,11 +302,11 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 
     /// Checks that these tools may access a conversation, before calling the daemon.
-    pub(crate) fn admit(&self, place: &Place) -> Result<(), ToolError> {
+    pub(crate) fn admit(&self, place: &ResolvedToolAddress) -> Result<(), ToolError> {
         let allowed = match place {
-            Place::Agent(_) => true,
-            Place::Own(_) | Place::Person(_) => self.options.persons,
-            Place::Channel(name) => self.options.channels.contains(name),
+            ResolvedToolAddress::Agent(_) => true,
+            ResolvedToolAddress::Own(_) | ResolvedToolAddress::Person(_) => self.options.persons,
+            ResolvedToolAddress::Channel(name) => self.options.channels.contains(name),
         };
         if allowed {
             return Ok(());
@@ -311,8 +315,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             return Err(ToolError::new(Code::GuardedTurn, GUARDED));
         }
         let (message, step) = match place {
-            Place::Channel(_) => ("this agent has no access to that channel", None),
-            Place::Own(_) => (
+            ResolvedToolAddress::Channel(_) => ("this agent has no access to that channel", None),
+            ResolvedToolAddress::Own(_) => (
                 "these tools cannot access the conversation with your person",
                 Some("tell your person in your own conversation with them."),
             ),
@@ -325,7 +329,10 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 }
 
-fn decode<T: DeserializeOwned>(tool: &schema::Tool, arguments: &Value) -> Result<T, ToolError> {
+fn decode<T: DeserializeOwned>(
+    tool: &schema::ToolDefinition,
+    arguments: &Value,
+) -> Result<T, ToolError> {
     json::decode(arguments).map_err(|misshape| match tool.rule(&misshape.path) {
         Some(rule) => ToolError::field(&misshape.path, &rule),
         None => misshape.into(),

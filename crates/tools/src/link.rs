@@ -16,7 +16,7 @@ use serde_json::Value;
 
 /// The session that the tools act for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Session {
+pub struct ToolSession {
     /// The key that identifies the session to the daemon. It is never shown to the agent.
     pub key: SessionKey,
     /// The name it was given.
@@ -25,7 +25,7 @@ pub struct Session {
     pub address: Option<SessionAddress>,
 }
 
-impl Session {
+impl ToolSession {
     /// The session's own person; `None` before the device is set up.
     pub fn person(&self) -> Option<PersonId> {
         self.address.as_ref().and_then(|address| PersonId::parse(address.person()).ok())
@@ -82,7 +82,7 @@ pub struct SpawnRequest {
 
 /// A file of a tool call.
 #[derive(Clone, Debug)]
-pub struct Attachment {
+pub struct ToolAttachment {
     /// A plain file name.
     pub name: String,
     /// Its media type.
@@ -96,7 +96,7 @@ pub trait AgentLink: Send + Sync {
     /// The registered session.
     ///
     /// Errors: `daemon_unavailable`, or any error from registration.
-    fn session(&self) -> impl Future<Output = Result<Session, LinkError>> + Send;
+    fn session(&self) -> impl Future<Output = Result<ToolSession, LinkError>> + Send;
 
     /// Returns a monotonic clock reading in milliseconds.
     fn now(&self) -> u64;
@@ -128,7 +128,7 @@ pub trait AgentLink: Send + Sync {
     /// Errors: why one of them was not stored.
     fn store(
         &self,
-        _files: Vec<Attachment>,
+        _files: Vec<ToolAttachment>,
         _upload: bool,
     ) -> impl Future<Output = Result<Vec<StoredFile>, LinkError>> + Send {
         async {
@@ -183,7 +183,7 @@ pub trait AgentLink: Send + Sync {
     /// Errors: why it was not started.
     fn spawn(
         &self,
-        _parent: &Session,
+        _parent: &ToolSession,
         _request: SpawnRequest,
     ) -> impl Future<Output = Result<Worker, LinkError>> + Send {
         async { Err(LinkError::new(Code::Forbidden, "this client does not start workers")) }

@@ -16,19 +16,19 @@ use messaging_ipc::scalars::{Count, List, SessionKey};
 use messaging_ipc::shapes::TaskRole;
 use serde_json::{Value, json};
 
-use crate::link::{AgentLink, Session};
-use crate::{Tools, notes};
+use crate::link::{AgentLink, ToolSession};
+use crate::{AgentTools, notes};
 
 /// The counts of unseen items.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct News {
+pub struct UnseenItemCounts {
     /// The number of unread items.
     pub unread: u64,
     /// The number of tasks that the other side changed since they were last shown.
     pub tasks: usize,
 }
 
-impl News {
+impl UnseenItemCounts {
     /// Formats the news as a sentence for the agent.
     pub fn sentence(self) -> String {
         format!(
@@ -40,7 +40,7 @@ impl News {
 
 /// The changes since news was last reported.
 #[derive(Debug)]
-pub(crate) struct Changes {
+pub(crate) struct UnreportedNews {
     /// Whether something arrived since the last report, or there has been no report yet.
     fresh: bool,
     /// The changed tasks, each with whether it is still under way.
@@ -50,7 +50,7 @@ pub(crate) struct Changes {
     shown: Vec<Ulid>,
 }
 
-impl Default for Changes {
+impl Default for UnreportedNews {
     fn default() -> Self {
         Self { fresh: true, tasks: BTreeMap::new(), shown: Vec::new() }
     }
@@ -63,7 +63,7 @@ fn list(key: SessionKey, limit: u64) -> ListNews {
     ListNews { key, limit: Count::clamped(limit), peer_turns: false, peer: None, at_stop: false }
 }
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Records an event for the session.
     pub fn heard(&self, event: &Event) {
         let mut state = self.state();
@@ -110,7 +110,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     /// report. Then acknowledges everything that the result shows, so that the daemon does not
     /// report it again.
     pub async fn add_undelivered(&self, result: &mut Value) {
-        let Ok(Session { key, .. }) = self.link().session().await else { return };
+        let Ok(ToolSession { key, .. }) = self.link().session().await else { return };
         // On failure, return the result without news.
         let Ok(page) = self.ask::<NewsList>(&list(key.clone(), 20)).await else { return };
         let mut ids = std::mem::take(&mut self.state().changes.shown);
@@ -135,7 +135,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 
     /// Forgets the ended and asking tasks that a hook has shown meanwhile.
-    async fn forget_shown_tasks(&self, session: &Session) {
+    async fn forget_shown_tasks(&self, session: &ToolSession) {
         if self.state().changes.tasks.values().all(|is_under_way| *is_under_way) {
             return;
         }
@@ -147,7 +147,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 
     /// Returns the news since the last report.
-    pub(crate) async fn news(&self, session: &Session) -> Option<News> {
+    pub(crate) async fn news(&self, session: &ToolSession) -> Option<UnseenItemCounts> {
         if !self.state().changes.fresh {
             return None;
         }
@@ -163,7 +163,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
         let mut state = self.state();
         state.changes.fresh = false;
-        let news = News { unread, tasks: state.changes.tasks.len() };
+        let news = UnseenItemCounts { unread, tasks: state.changes.tasks.len() };
         // Progress needs no action, so it is counted once.
         state.changes.tasks.retain(|_, is_under_way| !*is_under_way);
         (news.unread > 0 || news.tasks > 0).then_some(news)

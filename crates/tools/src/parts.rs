@@ -9,17 +9,17 @@ use messaging_core::random::Random;
 use messaging_ipc::shapes::{A2aObject, Content};
 use serde_json::{Map, Value};
 
-use crate::Tools;
+use crate::AgentTools;
 use crate::link::AgentLink;
 use crate::output_budget::OutputBudget;
-use crate::shown::Author;
+use crate::shown::TextAuthor;
 
 /// The maximum bytes of one part's content in one answer.
 const PER_PART: usize = 65_536;
 
 /// The parts from one author, with the fields shown alongside them.
-pub(crate) struct Section<'a> {
-    pub(crate) author: Author,
+pub(crate) struct AuthoredParts<'a> {
+    pub(crate) author: TextAuthor,
     pub(crate) from: &'a str,
     pub(crate) kind: FenceKind,
     /// The sender's relation to the reader, for the fence.
@@ -30,7 +30,7 @@ pub(crate) struct Section<'a> {
 
 /// A position in a list of sections: the section, the part and the byte offset.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Spot {
+pub(crate) struct PartReadPosition {
     pub(crate) section: usize,
     pub(crate) part: usize,
     pub(crate) offset: usize,
@@ -39,7 +39,7 @@ pub(crate) struct Spot {
     pub(crate) as_of: u64,
 }
 
-impl Spot {
+impl PartReadPosition {
     /// Encodes the position as a cursor.
     pub(crate) fn cursor(self) -> String {
         let Self { section, part, offset, as_of } = self;
@@ -60,83 +60,97 @@ impl Spot {
 }
 
 /// The rendered portion of a list of sections.
-pub(crate) struct Filled {
+pub(crate) struct RenderedPartsPage {
     /// The index and rendered parts of each section shown.
     pub(crate) shown: Vec<(usize, Vec<Value>)>,
     /// The position to continue at, or `None` if everything was shown.
-    pub(crate) next: Option<Spot>,
+    pub(crate) next: Option<PartReadPosition>,
 }
 
 /// A part's pageable text, and the name of the field that shows it.
-struct Body<'a> {
+struct PageablePartText<'a> {
     kind: &'static str,
     member: &'static str,
     text: std::borrow::Cow<'a, str>,
     bytes: Option<usize>,
 }
 
-fn body(content: Content<'_>) -> Body<'_> {
+fn body(content: Content<'_>) -> PageablePartText<'_> {
     use std::borrow::Cow;
     match content {
-        Content::Text(text) => {
-            Body { kind: "text", member: "text", text: Cow::Borrowed(text), bytes: None }
-        }
+        Content::Text(text) => PageablePartText {
+            kind: "text",
+            member: "text",
+            text: Cow::Borrowed(text),
+            bytes: None,
+        },
         Content::Url(url) => {
-            Body { kind: "url", member: "url", text: Cow::Borrowed(url), bytes: None }
+            PageablePartText { kind: "url", member: "url", text: Cow::Borrowed(url), bytes: None }
         }
         Content::Data(data) => {
             let text = Cow::Owned(messaging_core::json::print(data));
-            Body { kind: "data", member: "data", text, bytes: None }
+            PageablePartText { kind: "data", member: "data", text, bytes: None }
         }
         Content::Raw(raw) => {
             let bytes = b64::decode_standard(raw).unwrap_or_default();
             let length = bytes.len();
             // For binary data, show only the size.
             let text = String::from_utf8(bytes).unwrap_or_default();
-            Body { kind: "file", member: "content", text: Cow::Owned(text), bytes: Some(length) }
+            PageablePartText {
+                kind: "file",
+                member: "content",
+                text: Cow::Owned(text),
+                bytes: Some(length),
+            }
         }
     }
 }
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Renders sections from `start` until the budget runs out.
     pub(crate) fn fill(
         &self,
-        sections: &[Section<'_>],
-        start: Spot,
+        sections: &[AuthoredParts<'_>],
+        start: PartReadPosition,
         room: &mut OutputBudget,
-    ) -> Filled {
+    ) -> RenderedPartsPage {
         let mut shown = Vec::new();
         for (number, section) in sections.iter().enumerate().skip(start.section) {
             let first = if number == start.section { start.part } else { 0 };
             let mut parts = Vec::new();
             if !room.take(&Value::Object(section.beside.clone())) {
-                let next = Spot { section: number, part: first, offset: 0, ..start };
-                return Filled { shown, next: Some(next) };
+                let next = PartReadPosition { section: number, part: first, offset: 0, ..start };
+                return RenderedPartsPage { shown, next: Some(next) };
             }
             for (at, (content, members)) in section.object.parts().enumerate().skip(first) {
-                let here = Spot { section: number, part: at, offset: 0, ..start };
-                let offset = if here == (Spot { offset: 0, ..start }) { start.offset } else { 0 };
+                let here = PartReadPosition { section: number, part: at, offset: 0, ..start };
+                let offset = if here == (PartReadPosition { offset: 0, ..start }) {
+                    start.offset
+                } else {
+                    0
+                };
                 let (part, next) = match self.part(section, content, members, offset, room) {
-                    Some((part, end)) => (Some(part), end.map(|offset| Spot { offset, ..here })),
-                    None => (None, Some(Spot { offset, ..here })),
+                    Some((part, end)) => {
+                        (Some(part), end.map(|offset| PartReadPosition { offset, ..here }))
+                    }
+                    None => (None, Some(PartReadPosition { offset, ..here })),
                 };
                 parts.extend(part);
                 if let Some(next) = next {
                     shown.push((number, parts));
-                    return Filled { shown, next: Some(next) };
+                    return RenderedPartsPage { shown, next: Some(next) };
                 }
             }
             shown.push((number, parts));
         }
-        Filled { shown, next: None }
+        RenderedPartsPage { shown, next: None }
     }
 
     /// Renders one part from byte `offset`, and returns the offset to continue at. Returns `None`
     /// if none of it fits.
     fn part(
         &self,
-        section: &Section<'_>,
+        section: &AuthoredParts<'_>,
         content: Content<'_>,
         members: &Map<String, Value>,
         offset: usize,
@@ -150,7 +164,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             }
         };
         let body = match StoredFile::of_part(members) {
-            Some(file) => Body {
+            Some(file) => PageablePartText {
                 kind: "file",
                 member: "content",
                 text: "".into(),
@@ -179,7 +193,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let binary = body.bytes.is_some_and(|bytes| bytes > 0) && body.text.is_empty();
         // Omit the content of a file that this session attached to its own request.
         let own = body.bytes.is_some()
-            && section.author == Author::Ours
+            && section.author == TextAuthor::Ours
             && section.kind == FenceKind::Task;
         if binary || own {
             return Some((Value::Object(part), None));
@@ -219,10 +233,11 @@ mod tests {
 
     #[test]
     fn cursors_read_back() {
-        let spot = Spot { section: 3, part: 0, offset: 65_536, as_of: 1_766_000_000_000 };
-        assert_eq!(Spot::parse(&spot.cursor()), Some(spot));
+        let spot =
+            PartReadPosition { section: 3, part: 0, offset: 65_536, as_of: 1_766_000_000_000 };
+        assert_eq!(PartReadPosition::parse(&spot.cursor()), Some(spot));
         for bad in ["", "x", "AAAA", "MS4y"] {
-            assert_eq!(Spot::parse(bad), None, "{bad}");
+            assert_eq!(PartReadPosition::parse(bad), None, "{bad}");
         }
     }
 

@@ -10,22 +10,22 @@ use messaging_ipc::params::people::{FindContacts, PeopleQuery};
 use messaging_ipc::results::people::FoundContacts;
 use messaging_ipc::scalars::{Count, Str};
 
-use crate::Tools;
-use crate::address::{Place, ToolAddress};
+use crate::AgentTools;
+use crate::address::{ResolvedToolAddress, ToolAddress};
 use crate::fault::ToolError;
-use crate::link::{AgentLink, Session};
+use crate::link::{AgentLink, ToolSession};
 
 /// The error codes that mean the directory did not answer a search.
 const NO_ANSWER: [Code; 3] =
     [Code::DirectoryUnavailable, Code::RelayUnavailable, Code::RateLimited];
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Resolves an address: replaces `me` and, in a directory realm, a handle with the person's id.
     pub(crate) async fn place(
         &self,
         mut address: ToolAddress,
-        session: &Session,
-    ) -> Result<Place, ToolError> {
+        session: &ToolSession,
+    ) -> Result<ResolvedToolAddress, ToolError> {
         let own = session.person();
         let person = match &mut address {
             ToolAddress::Person(person) => Some(person),
@@ -43,12 +43,18 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 
     /// Whether `place` is a chat that the agent is allowed to write to.
-    pub(crate) async fn is_recipient(&self, place: &Place, session: &Session) -> bool {
+    pub(crate) async fn is_recipient(
+        &self,
+        place: &ResolvedToolAddress,
+        session: &ToolSession,
+    ) -> bool {
         let Some(names) = &self.recipients else { return false };
-        let Place::Person(person) = place else { return matches!(place, Place::Own(_)) };
+        let ResolvedToolAddress::Person(person) = place else {
+            return matches!(place, ResolvedToolAddress::Own(_));
+        };
         for name in names {
             let named = self.place(ToolAddress::Person(name.clone()), session).await;
-            if matches!(named, Ok(Place::Person(named)) if named == *person) {
+            if matches!(named, Ok(ResolvedToolAddress::Person(named)) if named == *person) {
                 return true;
             }
         }

@@ -15,18 +15,18 @@ use messaging_ipc::shapes::{A2aObject, Content, InboxStage};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::arguments::Read;
+use crate::arguments::ReadToolArgs;
 use crate::fault::ToolError;
-use crate::link::{AgentLink, Session};
+use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::{OutputBudget, head};
-use crate::parts::{Section, Spot};
-use crate::shown::{Author, from_of, put};
-use crate::{Tools, notes};
+use crate::parts::{AuthoredParts, PartReadPosition};
+use crate::shown::{TextAuthor, from_of, put};
+use crate::{AgentTools, notes};
 
 /// How much of each message part has been shown. A message read in chunks counts as read once all
 /// of it has been shown.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Progress {
+pub(crate) struct MessageReadProgress {
     messages: Vec<(Ulid, Vec<usize>)>,
 }
 
@@ -35,7 +35,7 @@ const OWN: usize = 4_000;
 /// The maximum number of messages whose progress is tracked.
 const MESSAGES: usize = 64;
 
-impl Progress {
+impl MessageReadProgress {
     /// Records that a part was shown from `start` to `end`.
     fn shown(&mut self, id: &Ulid, part: usize, start: usize, end: usize) {
         let at = self.messages.iter().position(|(known, _)| known == id);
@@ -69,8 +69,12 @@ impl Progress {
     }
 }
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
-    pub(crate) async fn read(&self, session: &Session, asked: Read) -> Result<Value, ToolError> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
+    pub(crate) async fn read(
+        &self,
+        session: &ToolSession,
+        asked: ReadToolArgs,
+    ) -> Result<Value, ToolError> {
         let paged = asked.part.is_some() || asked.offset.is_some() || asked.cursor.is_some();
         let rooms = asked.thread.is_some()
             || asked.before.is_some()
@@ -109,9 +113,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     /// Renders one item from position `start`, and updates its read state. That may guard the turn.
     pub(crate) async fn read_id(
         &self,
-        session: &Session,
+        session: &ToolSession,
         id: &Ulid,
-        start: Spot,
+        start: PartReadPosition,
     ) -> Result<Value, ToolError> {
         let rules = self.link().release(*id).await?;
         let mut shown = self.read_released(session, id, start).await?;
@@ -125,9 +129,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
     async fn read_released(
         &self,
-        session: &Session,
+        session: &ToolSession,
         id: &Ulid,
-        start: Spot,
+        start: PartReadPosition,
     ) -> Result<Value, ToolError> {
         let params = GetItem { key: session.key.clone(), id: *id, message: true };
         match self.ask::<InboxGet>(&params).await {
@@ -143,7 +147,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 let decided = self.decided(session, task.role, task.request_id).await?;
                 let shown = self.task(session, task, decided, start);
                 // A note names a request by its task, so reading the whole task reads the request.
-                let is_whole = start == Spot::default() && shown.get("cursor").is_none();
+                let is_whole =
+                    start == PartReadPosition::default() && shown.get("cursor").is_none();
                 if is_whole && task.role == TaskRole::Executor {
                     self.dealt_with(session, task.request_id).await;
                 }
@@ -199,9 +204,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
     async fn message(
         &self,
-        session: &Session,
+        session: &ToolSession,
         entry: InboxEntry,
-        start: Spot,
+        start: PartReadPosition,
     ) -> Result<Value, ToolError> {
         let item = &entry.item;
         let message = entry.message.unwrap_or_default();
@@ -222,9 +227,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
         let mut room = OutputBudget::new(self.budget());
         room.take(&Value::Object(shown.clone()));
-        let section = Section {
+        let section = AuthoredParts {
             lineage: crate::shown::lineage(item),
-            author: Author::Peer,
+            author: TextAuthor::Peer,
             from: &from,
             kind: FenceKind::Message,
             object: &message,
@@ -244,7 +249,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             .collect();
         let whole = {
             let mut state = self.state();
-            let stop = filled.next.unwrap_or(Spot { section: 1, ..Spot::default() });
+            let stop = filled
+                .next
+                .unwrap_or(PartReadPosition { section: 1, ..PartReadPosition::default() });
             for (at, length) in lengths.iter().enumerate() {
                 let first = at == start.part;
                 let reached = stop.section > 0 || at < stop.part;
@@ -282,15 +289,15 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 }
 
 /// Returns the start position that a call requests.
-fn spot(asked: &Read) -> Result<Spot, ToolError> {
+fn spot(asked: &ReadToolArgs) -> Result<PartReadPosition, ToolError> {
     let from_parts = asked.part.is_some() || asked.offset.is_some();
     match &asked.cursor {
         Some(_) if from_parts => {
             Err(ToolError::field("cursor", "cannot be used with part or offset"))
         }
-        Some(cursor) => Spot::parse(cursor)
+        Some(cursor) => PartReadPosition::parse(cursor)
             .ok_or_else(|| ToolError::field("cursor", "was not returned by this tool")),
-        None => Ok(Spot {
+        None => Ok(PartReadPosition {
             section: 0,
             part: asked.part.map_or(0, |part| part.as_usize()),
             offset: asked.offset.map_or(0, |offset| offset.as_usize()),
@@ -319,7 +326,7 @@ mod tests {
     #[test]
     fn what_was_skipped_was_not_read() {
         let id = Ulid::parse("01ARZ3NDEKTSV4RRFFQ69G5FAV").unwrap();
-        let mut progress = Progress::default();
+        let mut progress = MessageReadProgress::default();
         assert!(progress.whole(&id, &[0, 0]));
         progress.shown(&id, 0, 0, 10);
         progress.shown(&id, 1, 50, 100);
@@ -329,7 +336,7 @@ mod tests {
         progress.shown(&id, 1, 60, 100);
         assert!(progress.whole(&id, &[10, 100]));
         let memory = serde_json::to_value(&progress).unwrap();
-        let recalled: Progress = messaging_core::json::decode(&memory).unwrap();
+        let recalled: MessageReadProgress = messaging_core::json::decode(&memory).unwrap();
         assert!(recalled.whole(&id, &[10, 100]) && !recalled.whole(&id, &[11, 100]));
     }
 }

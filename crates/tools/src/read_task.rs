@@ -16,11 +16,11 @@ use serde_json::{Map, Value, json};
 
 use crate::arguments::state_word;
 use crate::fault::ToolError;
-use crate::link::{AgentLink, Session};
+use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::{OutputBudget, head};
-use crate::parts::{Section, Spot};
-use crate::shown::{Author, consent_of, from_of, put};
-use crate::{Tools, notes};
+use crate::parts::{AuthoredParts, PartReadPosition};
+use crate::shown::{TextAuthor, consent_of, from_of, put};
+use crate::{AgentTools, notes};
 
 /// The byte limit for a task's status text in its summary. Reading the task shows the complete text
 /// separately.
@@ -29,23 +29,23 @@ pub(crate) const STATUS: usize = 1_200;
 /// The authors of a task's texts. They are derived from this session's role, never from the peer's
 /// claims.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Authors {
+pub(crate) struct TaskTextAuthors {
     /// The author of the title, the request and the follow-ups.
-    pub(crate) request: Author,
+    pub(crate) request: TextAuthor,
     /// The author of the artifacts.
-    pub(crate) report: Author,
+    pub(crate) report: TextAuthor,
     /// The author of the status text.
-    pub(crate) status: Author,
+    pub(crate) status: TextAuthor,
 }
 
-impl Authors {
+impl TaskTextAuthors {
     pub(crate) const fn of(role: TaskRole, state: TaskState) -> Self {
         let (request, report) = match role {
-            TaskRole::Requester => (Author::Ours, Author::Peer),
-            TaskRole::Executor => (Author::Peer, Author::Ours),
+            TaskRole::Requester => (TextAuthor::Ours, TextAuthor::Peer),
+            TaskRole::Executor => (TextAuthor::Peer, TextAuthor::Ours),
         };
         // Fence a canceled task's status on both sides, because it may be the requester's reason.
-        let status = if matches!(state, TaskState::Canceled) { Author::Peer } else { report };
+        let status = if matches!(state, TaskState::Canceled) { TextAuthor::Peer } else { report };
         Self { request, report, status }
     }
 }
@@ -93,12 +93,12 @@ const fn was_read(stage: Stage) -> bool {
     matches!(stage, Stage::Read | Stage::Replied)
 }
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Returns the consent class that the daemon gave an incoming task's request. Returns `None` if
     /// the request is gone or this session is the requester.
     pub(crate) async fn decided(
         &self,
-        session: &Session,
+        session: &ToolSession,
         role: TaskRole,
         request: Ulid,
     ) -> Result<Option<ConsentClass>, ToolError> {
@@ -120,7 +120,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     )]
     pub(crate) fn task_head(
         &self,
-        session: &Session,
+        session: &ToolSession,
         id: &Ulid,
         role: TaskRole,
         peer: &PeerRef,
@@ -128,7 +128,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         status: &TaskStatus,
         decided: Option<ConsentClass>,
     ) -> Map<String, Value> {
-        let authors = Authors::of(role, status.state);
+        let authors = TaskTextAuthors::of(role, status.state);
         let from = from_of(peer);
         let mut shown = Map::new();
         shown.insert("taskId".into(), id.as_str().into());
@@ -160,13 +160,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     /// Renders the full view of a task, starting at position `start`.
     pub(crate) fn task(
         &self,
-        session: &Session,
+        session: &ToolSession,
         record: &TaskRecord,
         decided: Option<ConsentClass>,
-        start: Spot,
+        start: PartReadPosition,
     ) -> Value {
         self.looked_at(&record.id);
-        let authors = Authors::of(record.role, record.status.state);
+        let authors = TaskTextAuthors::of(record.role, record.status.state);
         let from = from_of(&record.peer).to_owned();
         let mut shown = self.task_head(
             session,
@@ -219,7 +219,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             beside.insert("author".into(), authors.request.as_str().into());
             beside.insert("from".into(), "requester".into());
             let kind = FenceKind::Task;
-            asked.push(Section {
+            asked.push(AuthoredParts {
                 lineage: None,
                 author: authors.request,
                 from: &from,
@@ -232,7 +232,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         for artifact in &record.artifacts {
             let beside = self.artifact(artifact, authors.report, &from);
             let kind = FenceKind::Artifact;
-            made.push(Section {
+            made.push(AuthoredParts {
                 lineage: None,
                 author: authors.report,
                 from: &from,
@@ -245,7 +245,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let is_mine = record.role == TaskRole::Requester;
         let (first, second) = if is_mine { (made, asked) } else { (asked, made) };
         let border = first.len();
-        let mut sections = vec![Section {
+        let mut sections = vec![AuthoredParts {
             lineage: None,
             author: authors.status,
             from: &from,
@@ -258,7 +258,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let beside: Vec<Map<String, Value>> =
             sections.iter().map(|section| section.beside.clone()).collect();
         let section = current_section_index(start.section, border);
-        let start = Spot { section, as_of: record.updated_at.0, ..start };
+        let start = PartReadPosition { section, as_of: record.updated_at.0, ..start };
         let filled = self.fill(&sections, start, &mut room);
         let mut history = Vec::new();
         let mut artifacts = Vec::new();
@@ -279,13 +279,14 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         shown.insert("artifacts".into(), artifacts.into());
         if let Some(next) = filled.next {
             shown.insert("truncated".into(), true.into());
-            let next = Spot { section: stable_section_number(next.section, border), ..next };
+            let next =
+                PartReadPosition { section: stable_section_number(next.section, border), ..next };
             shown.insert("cursor".into(), next.cursor().into());
         }
         Value::Object(shown)
     }
 
-    fn artifact(&self, artifact: &A2aObject, author: Author, from: &str) -> Map<String, Value> {
+    fn artifact(&self, artifact: &A2aObject, author: TextAuthor, from: &str) -> Map<String, Value> {
         let member = |name| artifact.members().get(name).and_then(Value::as_str);
         let mut shown = Map::new();
         shown.insert("author".into(), author.as_str().into());

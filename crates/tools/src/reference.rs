@@ -11,14 +11,14 @@ use messaging_ipc::results::task::TaskPage;
 use messaging_ipc::scalars::{Count, SessionKey, Str};
 use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage, TaskRole};
 
-use crate::Tools;
+use crate::AgentTools;
 use crate::fault::ToolError;
 use crate::link::AgentLink;
 
 /// The maximum number of pages to search for an id suffix.
 const PAGES: usize = 20;
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Resolves a reference to an id. `unseen` is whether the reference `last` may resolve to an
     /// item that the agent has not been shown yet.
     ///

@@ -14,7 +14,7 @@ pub use workers::WORKER_TOOLS;
 
 /// One tool.
 #[derive(Clone, Copy, Debug)]
-pub struct Tool {
+pub struct ToolDefinition {
     /// Its name.
     pub name: &'static str,
     /// The human-readable title.
@@ -30,7 +30,7 @@ pub struct Tool {
     output: fn() -> (Value, Value),
 }
 
-impl Tool {
+impl ToolDefinition {
     /// Returns the description, followed by the warning about untrusted peer text.
     pub fn description(&self) -> String {
         format!("{} {UNTRUSTED_SENTENCE}", self.what)
@@ -131,8 +131,8 @@ impl Tool {
 
 /// The eight tools, in the order in which they are listed. None of them grants permissions, adds
 /// contacts or performs administration.
-pub const TOOLS: [Tool; 8] = [
-    Tool {
+pub const TOOLS: [ToolDefinition; 8] = [
+    ToolDefinition {
         name: "messaging_contacts",
         title: "Contacts",
         what: "Lists the agents and channels you can write to.",
@@ -142,7 +142,7 @@ pub const TOOLS: [Tool; 8] = [
         input: contacts_in,
         output: contacts_out,
     },
-    Tool {
+    ToolDefinition {
         name: "messaging_send",
         title: "Send",
         what: "Sends mail to an agent or posts to a channel. ask makes it a task. replyTo answers an id or follows up \
@@ -153,7 +153,7 @@ pub const TOOLS: [Tool; 8] = [
         input: send_in,
         output: send_out,
     },
-    Tool {
+    ToolDefinition {
         name: "messaging_inbox",
         title: "Inbox",
         what: "Lists your unread mail and task requests.",
@@ -163,7 +163,7 @@ pub const TOOLS: [Tool; 8] = [
         input: inbox_in,
         output: inbox_out,
     },
-    Tool {
+    ToolDefinition {
         name: "messaging_read",
         title: "Read",
         what: "Reads mail, a task or a delivery status by id, or the conversation with an agent or #channel.",
@@ -173,7 +173,7 @@ pub const TOOLS: [Tool; 8] = [
         input: read_in,
         output: read_out,
     },
-    Tool {
+    ToolDefinition {
         name: "messaging_search",
         title: "Search",
         what: "Searches your channels.",
@@ -183,7 +183,7 @@ pub const TOOLS: [Tool; 8] = [
         input: search_in,
         output: search_out,
     },
-    Tool {
+    ToolDefinition {
         name: "messaging_tasks",
         title: "Tasks",
         what: "Lists tasks that you requested (mine) or were asked to do (asked).",
@@ -193,7 +193,7 @@ pub const TOOLS: [Tool; 8] = [
         input: tasks_in,
         output: tasks_out,
     },
-    Tool {
+    ToolDefinition {
         name: "messaging_task_update",
         title: "Update a task",
         what: "Reports the state or result of a task that you were asked to do.",
@@ -203,7 +203,7 @@ pub const TOOLS: [Tool; 8] = [
         input: task_update_in,
         output: task_update_out,
     },
-    Tool {
+    ToolDefinition {
         name: "messaging_task_cancel",
         title: "Cancel a task",
         what: "Cancels a task that you requested.",

@@ -9,18 +9,18 @@ use messaging_ipc::scalars::{Count, Room as Chat};
 use messaging_ipc::shapes::ChatLine;
 use serde_json::{Value, json};
 
-use crate::Tools;
-use crate::address::Place;
-use crate::arguments::Search;
+use crate::AgentTools;
+use crate::address::ResolvedToolAddress;
+use crate::arguments::SearchToolArgs;
 use crate::fault::ToolError;
-use crate::link::{AgentLink, Session};
+use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::OutputBudget;
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     pub(crate) async fn search(
         &self,
-        session: &Session,
-        asked: Search,
+        session: &ToolSession,
+        asked: SearchToolArgs,
     ) -> Result<Value, ToolError> {
         let places = match asked.with {
             Some(with) => {
@@ -29,7 +29,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 vec![place]
             }
             None if self.options().persons => Vec::new(),
-            None => self.options().channels.iter().cloned().map(Place::Channel).collect(),
+            None => {
+                self.options().channels.iter().cloned().map(ResolvedToolAddress::Channel).collect()
+            }
         };
         if places.is_empty() && !self.options().persons {
             return Err(ToolError::new(Code::Forbidden, "this agent has no access to any channel"));
@@ -38,9 +40,11 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let mut rooms = Vec::new();
         for place in &places {
             rooms.push(Some(match place {
-                Place::Own(person) | Place::Person(person) => Chat::Dm(person.clone()),
-                Place::Channel(name) => Chat::Channel(name.clone()),
-                Place::Agent(_) => {
+                ResolvedToolAddress::Own(person) | ResolvedToolAddress::Person(person) => {
+                    Chat::Dm(person.clone())
+                }
+                ResolvedToolAddress::Channel(name) => Chat::Channel(name.clone()),
+                ResolvedToolAddress::Agent(_) => {
                     return Err(ToolError::field(
                         "with",
                         "a channel; agents' mail is not searched",

@@ -22,31 +22,31 @@ use messaging_ipc::shapes::{
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use crate::Tools;
-use crate::address::{Place, Recipients};
-use crate::arguments::Outgoing;
+use crate::AgentTools;
+use crate::address::{ResolvedToolAddress, ToolRecipients};
+use crate::arguments::SendToolArgs;
 use crate::fault::ToolError;
 use crate::files::text_only;
-use crate::link::{AgentLink, Session};
+use crate::link::{AgentLink, ToolSession};
 use crate::notes;
-use crate::schema::Tool;
+use crate::schema::ToolDefinition;
 use crate::shown::put;
 
 /// How long a send waits for the relay's answer, ms.
 const RELAY_ANSWER_MS: u64 = 1_000;
 const POLL_MS: u64 = 10;
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Adds the recipient to the arguments of a reply that names none.
     pub(crate) async fn addressed(
         &self,
-        session: &Session,
-        tool: &Tool,
+        session: &ToolSession,
+        tool: &ToolDefinition,
         arguments: &Value,
     ) -> Result<Value, ToolError> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
-        struct Reply {
+        struct ReplyToArgument {
             reply_to: Reference,
         }
 
@@ -56,7 +56,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             return Ok(arguments);
         }
 
-        let Reply { reply_to } = crate::decode(tool, &arguments)?;
+        let ReplyToArgument { reply_to } = crate::decode(tool, &arguments)?;
         let key = session.key.clone();
         let id = self.resolve("replyTo", reply_to, &key, false).await?;
         let peer =
@@ -77,14 +77,14 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
     pub(crate) async fn send(
         &self,
-        session: &Session,
-        asked: Outgoing,
+        session: &ToolSession,
+        asked: SendToolArgs,
         call: &Value,
         arguments: &Value,
     ) -> Result<Value, ToolError> {
         let to = match asked.to.clone() {
-            Recipients::One(to) => to,
-            Recipients::Group(to) => {
+            ToolRecipients::One(to) => to,
+            ToolRecipients::Group(to) => {
                 return self.broadcast(session, to, asked, (call, arguments)).await;
             }
         };
@@ -93,12 +93,14 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             .map(|wait| self.link().now().saturating_add(wait.value().saturating_mul(1_000)));
         let place = self.place(to, session).await?;
         let target = match &place {
-            Place::Own(person) | Place::Person(person) => Target::Person(person.clone()),
-            Place::Agent(address) => Target::Agent(address.clone()),
-            Place::Channel(name) => Target::Channel(name.clone()),
+            ResolvedToolAddress::Own(person) | ResolvedToolAddress::Person(person) => {
+                Target::Person(person.clone())
+            }
+            ResolvedToolAddress::Agent(address) => Target::Agent(address.clone()),
+            ResolvedToolAddress::Channel(name) => Target::Channel(name.clone()),
         };
         let agent = match &place {
-            Place::Agent(address) => Some(address),
+            ResolvedToolAddress::Agent(address) => Some(address),
             _ => None,
         };
         if asked.ask && agent.is_none() {
@@ -110,7 +112,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         if asked.require_reply == Some(true) && agent.is_none() {
             return Err(ToolError::field("requireReply", "only an agent can be required to reply"));
         }
-        if asked.request.is_some() && !matches!(place, Place::Own(_)) {
+        if asked.request.is_some() && !matches!(place, ResolvedToolAddress::Own(_)) {
             return Err(ToolError::field("request", "only with to \"me\""));
         }
         if asked.on_behalf_of.is_some() && !asked.ask {
@@ -246,7 +248,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
     /// Returns why the relay is delaying the message just sent, if it is. In a team, it waits for the
     /// relay's answer only if a refusal is likely. Spec: §15.10
-    async fn waiting(&self, session: &Session, sent: &SendResult) -> Option<OutboxState> {
+    async fn waiting(&self, session: &ToolSession, sent: &SendResult) -> Option<OutboxState> {
         if sent.stage != Stage::Accepted {
             return None;
         }
@@ -266,12 +268,12 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     pub(crate) fn sent(
         &self,
         result: &SendResult,
-        place: &Place,
+        place: &ResolvedToolAddress,
         ask: bool,
         suggested: bool,
         is_cut_off: bool,
     ) -> Map<String, Value> {
-        let line = !matches!(place, Place::Agent(_));
+        let line = !matches!(place, ResolvedToolAddress::Agent(_));
         let mut note = match (line, suggested) {
             (true, true) => notes::SUGGESTED.to_owned(),
             (true, false) => notes::POSTED.to_owned(),
@@ -305,7 +307,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     /// Looks up the task with this id in which the session has `role`.
     pub(crate) async fn task_of(
         &self,
-        session: &Session,
+        session: &ToolSession,
         id: &Ulid,
         role: TaskRole,
     ) -> Result<Option<TaskRecord>, ToolError> {

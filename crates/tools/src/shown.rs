@@ -7,19 +7,19 @@ use messaging_core::random::Random;
 use messaging_ipc::shapes::{ConsentClass, DelegationSummary, InboxItem, PeerRef};
 use serde_json::{Map, Value, json};
 
-use crate::Tools;
-use crate::link::{AgentLink, Session};
+use crate::AgentTools;
+use crate::link::{AgentLink, ToolSession};
 
 /// The author of a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Author {
+pub(crate) enum TextAuthor {
     /// The peer. The text is fenced.
     Peer,
     /// This session, its person or its daemon. The text is sanitized but not fenced.
     Ours,
 }
 
-impl Author {
+impl TextAuthor {
     pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::Peer => "peer",
@@ -36,7 +36,7 @@ pub(crate) fn from_of(peer: &PeerRef) -> &str {
 /// Returns the consent class that the daemon recorded for a request. Without a record, another
 /// person's request is treated as guarded.
 pub(crate) fn consent_of(
-    session: &Session,
+    session: &ToolSession,
     person: &PersonId,
     recorded: Option<ConsentClass>,
 ) -> Value {
@@ -58,12 +58,18 @@ pub(crate) fn put(to: &mut Map<String, Value>, name: &str, value: Option<impl In
     }
 }
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Fences a peer's text, or sanitizes our own.
-    pub(crate) fn text(&self, text: &str, author: Author, from: &str, kind: FenceKind) -> String {
+    pub(crate) fn text(
+        &self,
+        text: &str,
+        author: TextAuthor,
+        from: &str,
+        kind: FenceKind,
+    ) -> String {
         match author {
-            Author::Peer => self.fenced(text, from, kind),
-            Author::Ours => neutral(text),
+            TextAuthor::Peer => self.fenced(text, from, kind),
+            TextAuthor::Ours => neutral(text),
         }
     }
 

@@ -16,21 +16,29 @@ use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{ConsentClass, Part, TaskListItem, TaskRole};
 use serde_json::{Map, Value, json};
 
-use crate::address::Place;
-use crate::arguments::{Role, TaskCancel, TaskUpdate, Tasks, state_word};
+use crate::address::ResolvedToolAddress;
+use crate::arguments::{
+    TaskCancelToolArgs, TaskRoleFilter, TaskUpdateToolArgs, TasksToolArgs, state_word,
+};
 use crate::fault::ToolError;
-use crate::link::{AgentLink, Session};
+use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::OutputBudget;
 use crate::read_task::reached;
 use crate::shown::{from_of, put};
-use crate::{Tools, notes};
+use crate::{AgentTools, notes};
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
-    pub(crate) async fn tasks(&self, session: &Session, asked: Tasks) -> Result<Value, ToolError> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
+    pub(crate) async fn tasks(
+        &self,
+        session: &ToolSession,
+        asked: TasksToolArgs,
+    ) -> Result<Value, ToolError> {
         let peer = match asked.with.clone() {
             None => None,
             Some(with) => match self.place(with, session).await? {
-                Place::Agent(address) => Some(self.qualified_address(&address).await?),
+                ResolvedToolAddress::Agent(address) => {
+                    Some(self.qualified_address(&address).await?)
+                }
                 _ => return Err(ToolError::field("with", "an agent")),
             },
         };
@@ -39,8 +47,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let mut params = ListTasks {
             key: session.key.clone(),
             role: asked.role.map(|role| match role {
-                Role::Mine => TaskRole::Requester,
-                Role::Asked => TaskRole::Executor,
+                TaskRoleFilter::Mine => TaskRole::Requester,
+                TaskRoleFilter::Asked => TaskRole::Executor,
             }),
             state: state.map_err(|_| ToolError::field("state", "a state"))?,
             context_id: None,
@@ -93,7 +101,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
     fn listed(
         &self,
-        session: &Session,
+        session: &ToolSession,
         task: &TaskListItem,
         decided: Option<ConsentClass>,
     ) -> Value {
@@ -131,8 +139,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
     pub(crate) async fn task_update(
         &self,
-        session: &Session,
-        asked: TaskUpdate,
+        session: &ToolSession,
+        asked: TaskUpdateToolArgs,
     ) -> Result<Value, ToolError> {
         if asked.state.is_none() && asked.artifact.is_none() {
             return Err(ToolError::field("state", "a state, an artifact or both"));
@@ -211,8 +219,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
     pub(crate) async fn task_cancel(
         &self,
-        session: &Session,
-        asked: TaskCancel,
+        session: &ToolSession,
+        asked: TaskCancelToolArgs,
     ) -> Result<Value, ToolError> {
         let reason = asked.reason.map(|reason| Str::new(reason.into_string())).transpose();
         let params = CancelParams {

@@ -17,9 +17,9 @@ use messaging_ipc::shapes::{WorkState, Worker};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::Tools;
+use crate::AgentTools;
 use crate::fault::ToolError;
-use crate::link::{AgentLink, Session, SpawnRequest};
+use crate::link::{AgentLink, SpawnRequest, ToolSession};
 use crate::output_budget::OutputBudget;
 
 /// The longest wait in a single daemon call, in ms. It must stay below 30 s, after which the link
@@ -32,8 +32,8 @@ const LIST: &str = "call messaging_workers with action list.";
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Manage {
-    action: Action,
+pub(crate) struct WorkersToolArgs {
+    action: WorkersToolAction,
     names: Option<List<SessionName, 0, 200>>,
     #[serde(default)]
     wait: Count<0, 50, 50>,
@@ -41,7 +41,7 @@ pub(crate) struct Manage {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Action {
+enum WorkersToolAction {
     List,
     Wait,
     Stop,
@@ -50,16 +50,16 @@ enum Action {
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Note {
+pub(crate) struct NoteToolArgs {
     title: Option<Str<0, 64>>,
     state: Option<WorkState>,
     now: Option<Str<0, 280>>,
 }
 
-impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     pub(crate) async fn spawn(
         &self,
-        session: &Session,
+        session: &ToolSession,
         mut request: SpawnRequest,
         (call, arguments): (&Value, &Value),
     ) -> Result<Value, ToolError> {
@@ -74,8 +74,12 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         Ok(json!({ "worker": self.worker(&worker, "", self.budget() / 4) }))
     }
 
-    pub(crate) async fn note(&self, session: &Session, note: Note) -> Result<Value, ToolError> {
-        let Note { title, state, now } = note;
+    pub(crate) async fn note(
+        &self,
+        session: &ToolSession,
+        note: NoteToolArgs,
+    ) -> Result<Value, ToolError> {
+        let NoteToolArgs { title, state, now } = note;
         let set = self
             .ask::<SessionNote>(&SetNote { key: session.key.clone(), title, state, now })
             .await?;
@@ -85,26 +89,26 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
     pub(crate) async fn workers(
         &self,
-        session: &Session,
-        asked: Manage,
+        session: &ToolSession,
+        asked: WorkersToolArgs,
     ) -> Result<Value, ToolError> {
         let key = session.key.clone();
         let names = asked.names.map(List::into_vec).unwrap_or_default();
         let wait_ms = asked.wait.value() * 1_000;
         let workers = match (asked.action, &names[..]) {
-            (Action::Peek, [name]) => return self.peek(session, name).await,
-            (Action::Peek, _) => {
+            (WorkersToolAction::Peek, [name]) => return self.peek(session, name).await,
+            (WorkersToolAction::Peek, _) => {
                 return Err(ToolError::field("names", "peek needs exactly one name"));
             }
-            (Action::Stop, []) => {
+            (WorkersToolAction::Stop, []) => {
                 return Err(ToolError::field("names", "name the workers to stop"));
             }
-            (Action::List, []) => {
+            (WorkersToolAction::List, []) => {
                 self.ask::<WorkerList>(&ListWorkers { key, all: false }).await?.workers
             }
-            (Action::List, _) => self.wait(session, names, 0).await?,
-            (Action::Wait, _) => self.wait(session, names, wait_ms).await?,
-            (Action::Stop, _) => {
+            (WorkersToolAction::List, _) => self.wait(session, names, 0).await?,
+            (WorkersToolAction::Wait, _) => self.wait(session, names, wait_ms).await?,
+            (WorkersToolAction::Stop, _) => {
                 self.ask::<WorkerStop>(&StopWorkers {
                     key,
                     names: List::first(names.clone()),
@@ -120,7 +124,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
     async fn wait(
         &self,
-        session: &Session,
+        session: &ToolSession,
         mut names: Vec<SessionName>,
         ms: u64,
     ) -> Result<Vec<Worker>, ToolError> {
@@ -141,7 +145,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
     /// Renders as many workers as fit, and acknowledges their results so that the harness's hooks
     /// do not show them again.
-    async fn listed_workers(&self, session: &Session, workers: &[Worker]) -> Value {
+    async fn listed_workers(&self, session: &ToolSession, workers: &[Worker]) -> Value {
         let mut observed = Vec::new();
         for worker in workers {
             let get = GetObserved { key: session.key.clone(), task: worker.task };
@@ -209,7 +213,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         shown
     }
 
-    async fn peek(&self, session: &Session, name: &SessionName) -> Result<Value, ToolError> {
+    async fn peek(&self, session: &ToolSession, name: &SessionName) -> Result<Value, ToolError> {
         let key = session.key.clone();
         let agent = name.clone();
         let peeked = self

@@ -3,11 +3,11 @@
 
 use serde_json::{Value, json};
 
-use super::{Tool, hint, number, object, text};
+use super::{ToolDefinition, hint, number, object, text};
 
 /// The tools that a client lists only if its person has turned workers on.
-pub const WORKER_TOOLS: [Tool; 3] = [
-    Tool {
+pub const WORKER_TOOLS: [ToolDefinition; 3] = [
+    ToolDefinition {
         name: "messaging_spawn",
         title: "Start a worker",
         what: "Starts another coding agent on a prompt, in the background. Steer it with messaging_send to me/NAME. \
@@ -18,7 +18,7 @@ pub const WORKER_TOOLS: [Tool; 3] = [
         input: spawn_in,
         output: || (json!(["worker"]), json!({ "worker": { "type": "object" } })),
     },
-    Tool {
+    ToolDefinition {
         name: "messaging_workers",
         title: "Workers",
         what: "Lists, waits for, stops or peeks at your workers. Without names, list and wait cover all running ones.",
@@ -30,7 +30,7 @@ pub const WORKER_TOOLS: [Tool; 3] = [
             (json!([]), json!({ "workers": { "type": "array" }, "agent": { "type": "string" } }))
         },
     },
-    Tool {
+    ToolDefinition {
         name: "messaging_note",
         title: "Set your status",
         what: "Sets the title and status that your person and your parent agent see.",

@@ -12,7 +12,7 @@ const SENT: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAW";
 fn asked(
     task: bool,
     at: impl Fn(usize) -> (&'static str, Option<&'static str>, &'static str) + Send + Sync + 'static,
-) -> Under {
+) -> ToolsUnderTest {
     let looks = AtomicUsize::new(0);
     tools(move |method, params| {
         let now = looks.load(Ordering::Relaxed);
@@ -60,7 +60,7 @@ fn asked(
     })
 }
 
-fn ask(tools: &Under, seconds: u64) -> Value {
+fn ask(tools: &ToolsUnderTest, seconds: u64) -> Value {
     tools.ok("send", json!({"to": "bob/api", "text": "how far?", "wait": seconds}))
 }
 

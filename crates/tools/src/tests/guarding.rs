@@ -20,7 +20,7 @@ fn owned(mut value: Value, member: &str, n: usize) -> Value {
     value
 }
 
-fn shared() -> Under {
+fn shared() -> ToolsUnderTest {
     tools(|method, params| {
         let number = |id: &Value| id.as_str().map(|id| id[16..].parse::<usize>().unwrap());
         let mail = |n| owned(item(&ulid(n), "hi"), "from", n);
@@ -69,7 +69,7 @@ fn shared() -> Under {
     })
 }
 
-fn guarded(tools: &Under, tool: &str, arguments: Value) -> Result<Value, Code> {
+fn guarded(tools: &ToolsUnderTest, tool: &str, arguments: Value) -> Result<Value, Code> {
     let bob = PersonId::parse("bob").unwrap();
     let tool = format!("messaging_{tool}");
     let answer = wait(tools.call_guarded(

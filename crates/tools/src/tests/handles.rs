@@ -9,7 +9,7 @@ fn id(letter: &str) -> String {
 }
 
 /// Alice's tools. Her device knows bob; the directory also knows bobby and two people called sam.
-fn directory(is_up: bool) -> Under {
+fn directory(is_up: bool) -> ToolsUnderTest {
     let mut tools = tools(move |method, params| match method {
         "contacts.find" if !is_up && params["local"] == false => Err(Code::DirectoryUnavailable),
         "contacts.find" => {

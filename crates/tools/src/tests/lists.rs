@@ -19,7 +19,7 @@ pub(super) fn status() -> Value {
     })
 }
 
-fn contacts(entries: Vec<Value>) -> Under {
+fn contacts(entries: Vec<Value>) -> ToolsUnderTest {
     tools(move |method, _| match method {
         "contacts.list" => Ok(json!({
             "entries": entries,
@@ -168,7 +168,7 @@ fn sixty_contacts_with_twenty_agents_each_are_read_page_by_page() {
 }
 
 /// Scripts an inbox of `count` items, newest first, paginated as the daemon would.
-fn inbox(count: usize, preview: String) -> Under {
+fn inbox(count: usize, preview: String) -> ToolsUnderTest {
     tools(move |method, params| match method {
         "inbox.list" => {
             let start = match params["before"]["id"].as_str() {

@@ -4,7 +4,7 @@
 use super::*;
 
 /// An inbox of one item that holds these parts.
-fn mail(parts: Value) -> Under {
+fn mail(parts: Value) -> ToolsUnderTest {
     tools(move |method, _| match method {
         "inbox.get" => Ok(json!({"item": item(ID, "p"), "message": {"parts": parts}})),
         "item.read" => Ok(json!({"kind": "received", "item": item(ID, "p"), "message": {}})),
@@ -97,7 +97,7 @@ fn an_id_is_looked_up_in_the_inbox_then_among_tasks_then_among_what_was_sent() {
     assert_eq!(order, ["inbox.get", "task.get", "item.read"]);
 }
 
-fn record(role: &'static str) -> Under {
+fn record(role: &'static str) -> ToolsUnderTest {
     tools(move |method, _| match method {
         "inbox.get" => Err(Code::NotFound),
         "task.get" => {
@@ -323,7 +323,7 @@ fn a_result_that_comes_in_between_two_pages_moves_none_and_is_mentioned() {
     assert_eq!(notes.iter().filter(|is_said| **is_said).count(), 1);
 }
 
-fn channel(lines: usize, text: String) -> Under {
+fn channel(lines: usize, text: String) -> ToolsUnderTest {
     tools(move |method, params| match method {
         "conv.read" => {
             let limit = params["limit"].as_u64().unwrap();

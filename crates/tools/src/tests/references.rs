@@ -7,7 +7,7 @@ const ONE: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 const TWO: &str = "01ARZ3NDEKTSV4RRFFQ69H5FAV";
 
 /// Scripts an inbox with two items and one task. The newest item is at `stage`.
-fn inbox(stage: &'static str) -> Under {
+fn inbox(stage: &'static str) -> ToolsUnderTest {
     tools(move |method, params| match method {
         "inbox.list" => {
             let mut newest = item(ONE, "new");

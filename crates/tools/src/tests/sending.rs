@@ -16,7 +16,7 @@ fn result(stage: &str, more: Value) -> Value {
     json!({"results": [result]})
 }
 
-fn mailbox(sent: Value) -> Under {
+fn mailbox(sent: Value) -> ToolsUnderTest {
     tools(move |method, params| match method {
         "msg.send" => Ok(sent.clone()),
         "task.get" => match (params["taskId"].as_str(), params["role"].as_str()) {

@@ -7,7 +7,7 @@ use std::path::Path;
 use messaging_client::Place;
 use messaging_harness::save;
 use messaging_ipc::shapes::A2aObject;
-use messaging_ui::{End, Options};
+use messaging_ui::{TuiExitReason, TuiOptions};
 
 use crate::context::CliContext;
 use crate::exit::CliExitCode;
@@ -55,7 +55,7 @@ pub(crate) fn require_terminal(context: &CliContext) -> Result<(), CliError> {
 /// Runs the interface on the context's home.
 pub(crate) async fn open(context: &CliContext) -> Result<CliOutput, CliError> {
     let mailbox = CliMailbox::of(context, None)?;
-    let options = Options {
+    let options = TuiOptions {
         home: context.home()?,
         place: context.place()?,
         mailbox: CliMailbox::registration(mailbox.key()?, mailbox.name)?,
@@ -63,8 +63,8 @@ pub(crate) async fn open(context: &CliContext) -> Result<CliOutput, CliError> {
         save: save_to,
     };
     match messaging_ui::run(options).await {
-        Ok(End::Quit) => Ok(CliOutput::printed()),
-        Ok(End::Interrupted) => {
+        Ok(TuiExitReason::Quit) => Ok(CliOutput::printed()),
+        Ok(TuiExitReason::Interrupted) => {
             Ok(CliOutput { exit: CliExitCode::Interrupted, ..CliOutput::printed() })
         }
         Err(error) => Err(CliError::local(

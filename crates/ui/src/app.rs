@@ -13,34 +13,34 @@ use messaging_core::time::{Mono, Ms, Now};
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 
-use crate::backend::Update;
-use crate::bindings::{self, Binding, Purpose, Surroundings};
-use crate::detail::Writer;
-use crate::editor::Editor;
-use crate::lists::{Builder, Lists, Subject, View};
-use crate::pane::Pane;
+use crate::backend::TuiBackendUpdate;
+use crate::bindings::{self, InputBoxPurpose, KeyBinding, TuiEnvironment};
+use crate::detail::DetailPaneWriter;
+use crate::editor::LineEditor;
+use crate::lists::{TuiListBuilder, TuiRowSubject, TuiTab, TuiTabLists};
+use crate::pane::DetailPane;
 use crate::theme::{BAD, GOOD, WARN};
 
 /// The whole state of the screen.
-pub(crate) struct App {
+pub(crate) struct TuiApp {
     pub(crate) color: bool,
     pub(crate) overview: Option<DeviceOverview>,
     /// Why the daemon cannot be used.
     pub(crate) away: Option<String>,
-    pub(crate) view: View,
+    pub(crate) view: TuiTab,
     /// The lists of each view.
-    views: [Lists; 4],
+    views: [TuiTabLists; 4],
     /// The last search and its results, while they are shown.
     pub(crate) found: Option<(String, Vec<MessageSearchHit>)>,
     /// Whether keys go to the detail pane instead of the lists.
     pub(crate) is_open: bool,
-    pub(crate) pane: Pane,
-    pub(crate) mode: Mode,
+    pub(crate) pane: DetailPane,
+    pub(crate) mode: TuiInputMode,
     /// The outcome of the last action. The next key clears it.
     pub(crate) flash: Option<(String, Style)>,
     /// Where the detail pane was last drawn, for the mouse wheel.
     pub(crate) detail_area: Rect,
-    pub(crate) around: Surroundings,
+    pub(crate) around: TuiEnvironment,
     /// The name of the worker whose prompt is being typed.
     new_name: Option<SessionName>,
     /// The content that a key selected, shown instead of the selection's details.
@@ -48,7 +48,7 @@ pub(crate) struct App {
     clock: LocalTimeFormatter,
     today: Ms,
     /// The subject that `content` and `pane` belong to.
-    shown: Option<Subject>,
+    shown: Option<TuiRowSubject>,
     content: Option<Result<LoadedContent, String>>,
     /// How many pages of the conversation are wanted, and how many are loaded.
     pages: (usize, usize),
@@ -57,14 +57,14 @@ pub(crate) struct App {
     /// When the selection last moved without a key.
     moved_at: Option<Mono>,
     /// Unsent text, by purpose.
-    pub(crate) drafts: Vec<(Purpose, Editor)>,
+    pub(crate) drafts: Vec<(InputBoxPurpose, LineEditor)>,
     /// The last mark-as-read action that was sent, so that it is not sent again.
     marked: Option<UserAction>,
     acts: Vec<UserAction>,
 }
 
 /// The input mode, which determines what keys do.
-pub(crate) enum Mode {
+pub(crate) enum TuiInputMode {
     Browse,
     Help,
     /// This action runs, and may end in a question. Keys are ignored, so that the person cannot
@@ -78,27 +78,27 @@ pub(crate) enum Mode {
     },
     Input {
         title: String,
-        purpose: Purpose,
-        editor: Box<Editor>,
+        purpose: InputBoxPurpose,
+        editor: Box<LineEditor>,
     },
     Quit,
 }
 
-impl App {
+impl TuiApp {
     pub(crate) fn new(clock: LocalTimeFormatter, color: bool) -> Self {
         Self {
             color,
             overview: None,
             away: None,
-            view: View::NeedsYou,
+            view: TuiTab::NeedsYou,
             views: Default::default(),
             found: None,
             is_open: false,
-            pane: Pane::default(),
-            mode: Mode::Browse,
+            pane: DetailPane::default(),
+            mode: TuiInputMode::Browse,
             flash: None,
             detail_area: Rect::default(),
-            around: Surroundings::default(),
+            around: TuiEnvironment::default(),
             new_name: None,
             chosen: None,
             clock,
@@ -115,26 +115,28 @@ impl App {
     }
 
     /// Applies an update from the backend.
-    pub(crate) fn update(&mut self, update: Update, now: Now) {
+    pub(crate) fn update(&mut self, update: TuiBackendUpdate, now: Now) {
         self.today = now.wall;
         match update {
-            Update::Overview(overview) => {
+            TuiBackendUpdate::Overview(overview) => {
                 let needed = self.overview.as_ref().map_or(0, |overview| overview.needs().len());
                 let is_first_need = needed == 0 && !overview.needs().is_empty();
                 self.overview = Some(*overview);
                 self.away = None;
                 self.rebuild();
-                let is_idle = matches!(self.mode, Mode::Browse) && !self.is_open;
-                if is_first_need && (is_idle || self.view != View::NeedsYou) {
-                    self.views[View::NeedsYou as usize].step(isize::MIN);
+                let is_idle = matches!(self.mode, TuiInputMode::Browse) && !self.is_open;
+                if is_first_need && (is_idle || self.view != TuiTab::NeedsYou) {
+                    self.views[TuiTab::NeedsYou as usize].step(isize::MIN);
                 }
                 if self.show_selection() {
                     self.moved_at = Some(now.mono);
                 }
                 self.drop_stale_question();
             }
-            Update::Away(why) => self.away = Some(why),
-            Update::Content(wanted, content, names) if Some(&wanted) == self.wanted().as_ref() => {
+            TuiBackendUpdate::Away(why) => self.away = Some(why),
+            TuiBackendUpdate::Content(wanted, content, names)
+                if Some(&wanted) == self.wanted().as_ref() =>
+            {
                 self.pages.1 = self.pages.0;
                 if let Some(overview) = &mut self.overview {
                     overview.names = names;
@@ -142,29 +144,29 @@ impl App {
                 self.content = Some(content);
                 self.wrapped = None;
             }
-            Update::Content(..) => {}
-            Update::Found(query, hits) => {
+            TuiBackendUpdate::Content(..) => {}
+            TuiBackendUpdate::Found(query, hits) => {
                 self.found = Some((query, hits));
                 self.flash = None;
-                self.switch(View::Conversations);
+                self.switch(TuiTab::Conversations);
                 self.lists_mut().step(isize::MIN);
                 self.show_selection();
             }
-            Update::Ask(asked, question, act) => match &self.mode {
-                Mode::Awaiting(awaited) if *awaited == asked => {
+            TuiBackendUpdate::Ask(asked, question, act) => match &self.mode {
+                TuiInputMode::Awaiting(awaited) if *awaited == asked => {
                     self.flash = None;
-                    self.mode = Mode::Confirm { question, act, is_drawn: false };
+                    self.mode = TuiInputMode::Confirm { question, act, is_drawn: false };
                 }
                 _ => self.declined(act),
             },
-            Update::Done(text) if text.is_empty() => {}
-            Update::Done(text) => {
+            TuiBackendUpdate::Done(text) if text.is_empty() => {}
+            TuiBackendUpdate::Done(text) => {
                 self.flash = Some((text, GOOD));
-                if matches!(self.mode, Mode::Awaiting(UserAction::Review(_))) {
-                    self.mode = Mode::Browse;
+                if matches!(self.mode, TuiInputMode::Awaiting(UserAction::Review(_))) {
+                    self.mode = TuiInputMode::Browse;
                 }
             }
-            Update::Failed(act, why) => self.failed(act, &why),
+            TuiBackendUpdate::Failed(act, why) => self.failed(act, &why),
         }
         self.mark_read();
     }
@@ -174,16 +176,18 @@ impl App {
         let overview = self.overview.as_ref()?;
         match self.shown.clone()? {
             _ if self.chosen.is_some() => self.chosen.clone(),
-            Subject::Agent(name) => Some(ContentRequest::Output(overview.worker(&name)?.task)),
-            Subject::Work(task) => {
+            TuiRowSubject::Agent(name) => {
+                Some(ContentRequest::Output(overview.worker(&name)?.task))
+            }
+            TuiRowSubject::Work(task) => {
                 let worker = &overview.waiting(task)?.record.worker;
                 let worktree = if worker.branch.is_some() { worker.cwd.clone() } else { None };
                 Some(worktree.map_or(ContentRequest::Output(task), ContentRequest::Diff))
             }
-            Subject::Thread(thread, before) => {
+            TuiRowSubject::Thread(thread, before) => {
                 Some(ContentRequest::Thread { thread, before, pages: self.pages.0 })
             }
-            Subject::Task(id) => Some(ContentRequest::Task(id)),
+            TuiRowSubject::Task(id) => Some(ContentRequest::Task(id)),
             _ => None,
         }
     }
@@ -194,19 +198,19 @@ impl App {
     }
 
     pub(crate) fn has_quit(&self) -> bool {
-        matches!(self.mode, Mode::Quit)
+        matches!(self.mode, TuiInputMode::Quit)
     }
 
-    pub(crate) fn lists(&self) -> &Lists {
+    pub(crate) fn lists(&self) -> &TuiTabLists {
         &self.views[self.view as usize]
     }
 
-    pub(crate) fn lists_mut(&mut self) -> &mut Lists {
+    pub(crate) fn lists_mut(&mut self) -> &mut TuiTabLists {
         &mut self.views[self.view as usize]
     }
 
     /// Lists the keys that act on the selection.
-    pub(crate) fn bindings(&self) -> Vec<Binding> {
+    pub(crate) fn bindings(&self) -> Vec<KeyBinding> {
         let message = if self.is_open { self.pane.message().map(|(id, _)| *id) } else { None };
         let selection = self.overview.as_ref().zip(self.shown.as_ref());
         let of_selection = |(overview, subject)| {
@@ -228,9 +232,11 @@ impl App {
     }
 
     /// Lists the unsent texts, including the one that is being typed.
-    pub(crate) fn unsent(&self) -> Vec<(Purpose, String)> {
+    pub(crate) fn unsent(&self) -> Vec<(InputBoxPurpose, String)> {
         let open = match &self.mode {
-            Mode::Input { purpose, editor, .. } if purpose.is_kept() && !editor.is_empty() => {
+            TuiInputMode::Input { purpose, editor, .. }
+                if purpose.is_kept() && !editor.is_empty() =>
+            {
                 Some((purpose, &**editor))
             }
             _ => None,
@@ -246,7 +252,7 @@ impl App {
         }
         let document =
             self.overview.as_ref().zip(self.shown.as_ref()).map(|(overview, subject)| {
-                Writer::new(overview, &self.clock, width).write(
+                DetailPaneWriter::new(overview, &self.clock, width).write(
                     subject,
                     self.content.as_ref(),
                     self.chosen.is_some(),
@@ -262,8 +268,8 @@ impl App {
     /// Rebuilds the lists of every view.
     fn rebuild(&mut self) {
         let Some(overview) = &self.overview else { return };
-        let builder = Builder { overview, clock: &self.clock, now: self.today };
-        for (view, lists) in View::ALL.into_iter().zip(&mut self.views) {
+        let builder = TuiListBuilder { overview, clock: &self.clock, now: self.today };
+        for (view, lists) in TuiTab::ALL.into_iter().zip(&mut self.views) {
             // A hidden list that was left at its top opens at its top.
             let stays_on_top = view != self.view && lists.selected == Some((0, 0));
             lists.replace(builder.sections(view, self.found.as_ref()));
@@ -274,7 +280,7 @@ impl App {
         self.wrapped = None;
     }
 
-    fn switch(&mut self, view: View) {
+    fn switch(&mut self, view: TuiTab) {
         self.view = view;
         self.is_open = false;
         self.moved_at = None;
@@ -299,13 +305,13 @@ impl App {
         self.chosen = wanted;
         self.content = None;
         self.wrapped = None;
-        self.pane = Pane::default();
+        self.pane = DetailPane::default();
         self.pages = (1, 0);
     }
 
     /// Closes the question about a request that was answered elsewhere, or has expired.
     fn drop_stale_question(&mut self) {
-        if let Mode::Confirm {
+        if let TuiInputMode::Confirm {
             act: UserAction::Answer(id, _) | UserAction::Allow(id, _) | UserAction::AllowAlways(id),
             ..
         } = self.mode
@@ -313,29 +319,29 @@ impl App {
                 overview.request(id).is_none() && overview.approval(id).is_none()
             })
         {
-            self.mode = Mode::Browse;
+            self.mode = TuiInputMode::Browse;
             self.flash = Some(("That request is no longer waiting.".to_owned(), WARN));
         }
     }
 
     fn failed(&mut self, act: UserAction, why: &str) {
-        if matches!(&self.mode, Mode::Awaiting(awaited) if *awaited == act) {
-            self.mode = Mode::Browse;
+        if matches!(&self.mode, TuiInputMode::Awaiting(awaited) if *awaited == act) {
+            self.mode = TuiInputMode::Browse;
         }
 
         let what = match act {
             UserAction::Send(to, text) => {
-                self.put_back(Purpose::Write(to), &text);
+                self.put_back(InputBoxPurpose::Write(to), &text);
                 "Not sent; your text is kept"
             }
             UserAction::Spawn(_, folder, _, prompt) => {
-                self.put_back(Purpose::Spawn(folder), &prompt);
+                self.put_back(InputBoxPurpose::Spawn(folder), &prompt);
                 "Not started; your text is kept"
             }
             UserAction::Review(
                 WorkerReviewStep::Write(name, text) | WorkerReviewStep::Restart { name, text, .. },
             ) => {
-                self.put_back(Purpose::Continue(name), &text);
+                self.put_back(InputBoxPurpose::Continue(name), &text);
                 "Not sent; your text is kept"
             }
             UserAction::Preview(..) => "Not answered",
@@ -355,9 +361,11 @@ impl App {
         }
     }
 
-    fn put_back(&mut self, sent: Purpose, text: &str) {
+    fn put_back(&mut self, sent: InputBoxPurpose, text: &str) {
         match &mut self.mode {
-            Mode::Input { purpose, editor, .. } if *purpose == sent => editor.put_back(text),
+            TuiInputMode::Input { purpose, editor, .. } if *purpose == sent => {
+                editor.put_back(text)
+            }
             _ => {
                 let mut editor = self.take_draft(&sent);
                 editor.put_back(text);
@@ -366,7 +374,7 @@ impl App {
         }
     }
 
-    fn take_draft(&mut self, purpose: &Purpose) -> Editor {
+    fn take_draft(&mut self, purpose: &InputBoxPurpose) -> LineEditor {
         let at = self.drafts.iter().position(|(other, _)| other == purpose);
         at.map(|at| self.drafts.swap_remove(at).1).unwrap_or_default()
     }
@@ -377,7 +385,7 @@ impl App {
             return;
         }
         let act = match (&self.shown, self.loaded()) {
-            (Some(Subject::Thread(thread, None)), Some(content)) => {
+            (Some(TuiRowSubject::Thread(thread, None)), Some(content)) => {
                 messaging_actions::action::reading(thread, content)
             }
             _ => None,

@@ -28,11 +28,11 @@ use messaging_tau_hub::{TauEnvironment, TauNode, acts};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 
-use crate::saver::Saver;
+use crate::saver::AttachmentSaver;
 
 /// An update from the backend to the screen.
 #[derive(Debug)]
-pub(crate) enum Update {
+pub(crate) enum TuiBackendUpdate {
     Overview(Box<DeviceOverview>),
     /// The daemon cannot be used, for this reason.
     Away(String),
@@ -47,17 +47,17 @@ pub(crate) enum Update {
 }
 
 /// The part of the interface that talks to the daemon.
-pub(crate) struct Backend {
+pub(crate) struct TuiBackend {
     pub(crate) feed: OverviewFeed,
-    pub(crate) actor: Actor,
+    pub(crate) actor: TuiActionRunner,
 }
 
 /// Performs the person's actions.
-pub(crate) struct Actor {
+pub(crate) struct TuiActionRunner {
     home: PathBuf,
     /// The registration of the mailbox that the person writes from.
     mailbox: Register,
-    saver: Saver,
+    saver: AttachmentSaver,
     /// The last failed send and its idempotency key. The message may have been sent, so a retry
     /// must use the same key.
     unsent: Option<(UserAction, String)>,
@@ -66,13 +66,13 @@ pub(crate) struct Actor {
 /// The shortest time between two reads of a worker's output or patch.
 const REFRESH: Duration = Duration::from_millis(500);
 
-impl Backend {
+impl TuiBackend {
     /// Serves the screen until it stops sending actions. Actions that are already queued still run.
     pub(crate) async fn serve(
         mut self,
         mut acts: mpsc::UnboundedReceiver<UserAction>,
         mut wanted: watch::Receiver<Option<ContentRequest>>,
-        updates: mpsc::UnboundedSender<Update>,
+        updates: mpsc::UnboundedSender<TuiBackendUpdate>,
     ) {
         let mut bodies = MessageBodyCache::new();
         // When to reload a worker's output or patch. They are polled because the daemon does not
@@ -94,17 +94,17 @@ impl Backend {
                     if matches!(act, UserAction::Tau(..) | UserAction::Review(_)) {
                         self.feed.invalidate();
                     }
-                    tell(done.unwrap_or_else(|ActionError { why, .. }| Update::Failed(act, why.into_owned())));
+                    tell(done.unwrap_or_else(|ActionError { why, .. }| TuiBackendUpdate::Failed(act, why.into_owned())));
                     continue;
                 }
                 Ok(()) = wanted.changed() => refresh_at = None,
                 () = sleep_until(refresh_at.unwrap_or_else(Instant::now)), if refresh_at.is_some() => {}
                 () = self.feed.changed() => tell(match self.feed.read().await {
-                    Ok(overview) => Update::Overview(Box::new(overview)),
+                    Ok(overview) => TuiBackendUpdate::Overview(Box::new(overview)),
                     Err(error) if error.code() == Code::DaemonUnavailable => {
-                        Update::Away("The daemon is not running. Start it with `messaging daemon start`.".to_owned())
+                        TuiBackendUpdate::Away("The daemon is not running. Start it with `messaging daemon start`.".to_owned())
                     }
-                    Err(error) => Update::Away(format!("Cannot use the daemon: {}.", error.message())),
+                    Err(error) => TuiBackendUpdate::Away(format!("Cannot use the daemon: {}.", error.message())),
                 }),
             }
 
@@ -127,29 +127,40 @@ impl Backend {
             // Without a daemon, the old content stays on the screen.
             if !content.as_ref().is_err_and(|failure| failure.is_daemon_away) {
                 let content = content.map_err(|failure| failure.why.into_owned());
-                tell(Update::Content(wanted, content, names.clone()));
+                tell(TuiBackendUpdate::Content(wanted, content, names.clone()));
             }
         }
     }
 }
 
-impl Actor {
-    pub(crate) fn new(home: PathBuf, mailbox: Register, saver: Saver) -> Self {
+impl TuiActionRunner {
+    pub(crate) fn new(home: PathBuf, mailbox: Register, saver: AttachmentSaver) -> Self {
         Self { home, mailbox, saver, unsent: None }
     }
 
-    async fn run(&mut self, client: &Client, act: &UserAction) -> Result<Update, ActionError> {
+    async fn run(
+        &mut self,
+        client: &Client,
+        act: &UserAction,
+    ) -> Result<TuiBackendUpdate, ActionError> {
         let done = match act {
             &UserAction::Preview(id, answer) => {
                 let params = AnswerRequest { id, answer, all: false };
                 let preview = client.call::<call::RequestAnswerPreview>(&params).await?;
                 let question = words::preview(&preview.sentence, answer);
-                return Ok(Update::Ask(act.clone(), question, UserAction::Answer(id, answer)));
+                return Ok(TuiBackendUpdate::Ask(
+                    act.clone(),
+                    question,
+                    UserAction::Answer(id, answer),
+                ));
             }
             UserAction::Search(text) => {
                 let query =
                     checked(Str::new(text.clone()), "the search has more than 256 characters")?;
-                return Ok(Update::Found(text.clone(), content::search(client, query).await?));
+                return Ok(TuiBackendUpdate::Found(
+                    text.clone(),
+                    content::search(client, query).await?,
+                ));
             }
             UserAction::Tau(address, answer) => self
                 .answer_tau(address, *answer)
@@ -182,7 +193,11 @@ impl Actor {
                 match reviewer.run(step.clone()).await? {
                     WorkerReviewOutcome::Done(text) => text,
                     WorkerReviewOutcome::Ask(question, next) => {
-                        return Ok(Update::Ask(act.clone(), question, UserAction::Review(next)));
+                        return Ok(TuiBackendUpdate::Ask(
+                            act.clone(),
+                            question,
+                            UserAction::Review(next),
+                        ));
                     }
                 }
             }
@@ -202,7 +217,7 @@ impl Actor {
             }
             other => calls::run(client, &self.mailbox, other).await?,
         };
-        Ok(Update::Done(done))
+        Ok(TuiBackendUpdate::Done(done))
     }
 
     /// Answers a contact request from the tau network. If it is accepted, the hub sends the reply.

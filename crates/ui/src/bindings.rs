@@ -15,12 +15,12 @@ use messaging_tau::Address;
 use messaging_tau_hub::acts::accept_sentence;
 use serde::{Deserialize, Serialize};
 
-use crate::lists::Subject;
-pub(crate) use agents::Surroundings;
+use crate::lists::TuiRowSubject;
+pub(crate) use agents::TuiEnvironment;
 
 /// The purpose of the text in the input box.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Purpose {
+pub(crate) enum InputBoxPurpose {
     Write(MessageDestination),
     Search,
     Save(AttachmentSource),
@@ -36,7 +36,7 @@ pub(crate) enum Purpose {
     Continue(SessionName),
 }
 
-impl Purpose {
+impl InputBoxPurpose {
     /// Whether its unsent text is kept as a draft.
     pub(crate) const fn is_kept(&self) -> bool {
         matches!(self, Self::Write(_) | Self::Spawn(_) | Self::Continue(_))
@@ -45,67 +45,67 @@ impl Purpose {
 
 /// The effect of a key.
 #[derive(Clone, Debug)]
-pub(crate) enum Intent {
+pub(crate) enum KeyAction {
     Run(UserAction),
     /// Asks this question first.
     Confirm(String, UserAction),
     /// Opens the input box with this title.
-    Type(String, Purpose),
+    Type(String, InputBoxPurpose),
     /// Shows this content in the detail pane.
     Show(ContentRequest),
 }
 
 /// A key binding that is currently available.
 #[derive(Clone, Debug)]
-pub(crate) struct Binding {
+pub(crate) struct KeyBinding {
     pub(crate) key: char,
     pub(crate) label: &'static str,
-    pub(crate) intent: Intent,
+    pub(crate) intent: KeyAction,
 }
 
 /// Lists the keys for a subject. `message` is the one under the cursor in an open conversation.
 pub(crate) fn bindings(
     overview: &DeviceOverview,
-    subject: &Subject,
+    subject: &TuiRowSubject,
     content: Option<&LoadedContent>,
     message: Option<Ulid>,
-    around: &Surroundings,
-) -> Vec<Binding> {
+    around: &TuiEnvironment,
+) -> Vec<KeyBinding> {
     match subject {
-        Subject::Approval(id) => overview
+        TuiRowSubject::Approval(id) => overview
             .approval(*id)
             .map(|approval| agents::approval(overview, approval, around))
             .unwrap_or_default(),
-        Subject::Work(task) => overview.waiting(*task).map(agents::work).unwrap_or_default(),
-        Subject::Alarm(_) => Vec::new(),
-        Subject::Alert(id) => {
-            vec![bind('d', "dismiss", Intent::Run(UserAction::Dismiss(id.clone())))]
+        TuiRowSubject::Work(task) => overview.waiting(*task).map(agents::work).unwrap_or_default(),
+        TuiRowSubject::Alarm(_) => Vec::new(),
+        TuiRowSubject::Alert(id) => {
+            vec![bind('d', "dismiss", KeyAction::Run(UserAction::Dismiss(id.clone())))]
         }
-        Subject::Request(id) => {
+        TuiRowSubject::Request(id) => {
             overview.request(*id).map(|request| answers(overview, request)).unwrap_or_default()
         }
-        Subject::Tau(address) => tau_answers(address),
-        Subject::Agent(name) => agents::agent(overview, name, around),
-        Subject::Peer(address) => {
+        TuiRowSubject::Tau(address) => tau_answers(address),
+        TuiRowSubject::Agent(name) => agents::agent(overview, name, around),
+        TuiRowSubject::Peer(address) => {
             let name = spelling::address(overview, address);
             vec![
                 write(&name, to_agent(address.as_str(), None, None)),
                 agents::give_task(&name, address.as_str()),
             ]
         }
-        Subject::Task(id) => {
+        TuiRowSubject::Task(id) => {
             overview.task(*id).map(|item| task(overview, item, content)).unwrap_or_default()
         }
-        Subject::Thread(thread, _) => conversation(overview, thread, content, message),
+        TuiRowSubject::Thread(thread, _) => conversation(overview, thread, content, message),
     }
 }
 
 /// The search key.
-pub(crate) fn search() -> Binding {
-    bind('/', "search", Intent::Type("Search messages".to_owned(), Purpose::Search))
+pub(crate) fn search() -> KeyBinding {
+    bind('/', "search", KeyAction::Type("Search messages".to_owned(), InputBoxPurpose::Search))
 }
 
-fn answers(overview: &DeviceOverview, request: &RequestView) -> Vec<Binding> {
+fn answers(overview: &DeviceOverview, request: &RequestView) -> Vec<KeyBinding> {
     let decline = ('d', "decline", Answer::Decline);
     let block = ('b', "block", Answer::Block);
     let keys: &[_] = match request {
@@ -118,13 +118,13 @@ fn answers(overview: &DeviceOverview, request: &RequestView) -> Vec<Binding> {
         RequestView::Contact { .. } => &[('a', "accept", Answer::Accept), decline, block],
         RequestView::Suggestion { .. } => &[decline],
     };
-    let preview = |answer| Intent::Run(UserAction::Preview(request.id(), answer));
+    let preview = |answer| KeyAction::Run(UserAction::Preview(request.id(), answer));
     let mut keys =
         Vec::from_iter(keys.iter().map(|&(key, label, answer)| bind(key, label, preview(answer))));
 
     // Only a request that is shown whole can become the person's instruction.
     if overview.request_texts.contains_key(&request.id()) {
-        let act = Intent::Confirm(
+        let act = KeyAction::Confirm(
             messaging_actions::words::ACT.to_owned(),
             UserAction::Instruct(request.id()),
         );
@@ -133,7 +133,7 @@ fn answers(overview: &DeviceOverview, request: &RequestView) -> Vec<Binding> {
     keys
 }
 
-fn tau_answers(address: &Address) -> Vec<Binding> {
+fn tau_answers(address: &Address) -> Vec<KeyBinding> {
     let keys = [
         ('a', "accept", Answer::Accept, accept_sentence(address)),
         (
@@ -150,7 +150,7 @@ fn tau_answers(address: &Address) -> Vec<Binding> {
         ),
     ];
     keys.map(|(key, label, answer, question)| {
-        bind(key, label, Intent::Confirm(question, UserAction::Tau(address.clone(), answer)))
+        bind(key, label, KeyAction::Confirm(question, UserAction::Tau(address.clone(), answer)))
     })
     .into()
 }
@@ -176,15 +176,15 @@ fn task(
     overview: &DeviceOverview,
     task: &TaskListItem,
     content: Option<&LoadedContent>,
-) -> Vec<Binding> {
+) -> Vec<KeyBinding> {
     let mut keys = Vec::new();
     if !task.status.state.is_terminal() {
         let is_mine = task.role == TaskRole::Requester && task.session.as_str() == MAILBOX;
         match &task.peer.address {
             Some(address) if is_mine => {
                 let title = format!("Reply to {}", spelling::peer(overview, &task.peer));
-                let to = Purpose::Write(to_agent(address.as_str(), None, Some(task.id)));
-                keys.push(bind('r', "reply", Intent::Type(title, to)));
+                let to = InputBoxPurpose::Write(to_agent(address.as_str(), None, Some(task.id)));
+                keys.push(bind('r', "reply", KeyAction::Type(title, to)));
             }
             _ => keys.extend(write_to_own(overview, &task.session)),
         }
@@ -201,7 +201,7 @@ fn conversation(
     thread: &ConversationRef,
     content: Option<&LoadedContent>,
     message: Option<Ulid>,
-) -> Vec<Binding> {
+) -> Vec<KeyBinding> {
     let (session, person, agent) = match thread {
         ConversationRef::Mail { session, person, agent } => (session, person, agent),
         ConversationRef::Room(room) => {
@@ -256,35 +256,39 @@ fn conversation(
     keys
 }
 
-fn bind(key: char, label: &'static str, intent: Intent) -> Binding {
-    Binding { key, label, intent }
+fn bind(key: char, label: &'static str, intent: KeyAction) -> KeyBinding {
+    KeyBinding { key, label, intent }
 }
 
 fn to_agent(address: &str, reply_to: Option<Ulid>, task: Option<Ulid>) -> MessageDestination {
     MessageDestination::Agent { address: address.to_owned(), reply_to, task }
 }
 
-fn write(name: &str, to: MessageDestination) -> Binding {
-    bind('i', "write", Intent::Type(format!("To {name}"), Purpose::Write(to)))
+fn write(name: &str, to: MessageDestination) -> KeyBinding {
+    bind('i', "write", KeyAction::Type(format!("To {name}"), InputBoxPurpose::Write(to)))
 }
 
-fn write_to_own(overview: &DeviceOverview, name: &SessionName) -> Option<Binding> {
+fn write_to_own(overview: &DeviceOverview, name: &SessionName) -> Option<KeyBinding> {
     let address = overview.entry(name)?.address.as_str();
     Some(write(name.as_str(), to_agent(address, None, None)))
 }
 
-fn reply(name: &str, to: MessageDestination) -> Binding {
-    bind('r', "reply", Intent::Type(format!("Reply to {name}"), Purpose::Write(to)))
+fn reply(name: &str, to: MessageDestination) -> KeyBinding {
+    bind('r', "reply", KeyAction::Type(format!("Reply to {name}"), InputBoxPurpose::Write(to)))
 }
 
-fn save(source: AttachmentSource) -> Binding {
-    bind('s', "save", Intent::Type("Save to this folder".to_owned(), Purpose::Save(source)))
+fn save(source: AttachmentSource) -> KeyBinding {
+    bind(
+        's',
+        "save",
+        KeyAction::Type("Save to this folder".to_owned(), InputBoxPurpose::Save(source)),
+    )
 }
 
-fn cancel(overview: &DeviceOverview, task: &TaskListItem) -> Binding {
+fn cancel(overview: &DeviceOverview, task: &TaskListItem) -> KeyBinding {
     let (from, to) = spelling::parties(overview, task);
     // The title is the requester's text, so it comes last and is short.
     let question =
         format!("Cancel the task that {from} gave to {to}: \"{}\"", task.title.one_line(40));
-    bind('c', "cancel task", Intent::Confirm(question, UserAction::Cancel(task.id)))
+    bind('c', "cancel task", KeyAction::Confirm(question, UserAction::Cancel(task.id)))
 }

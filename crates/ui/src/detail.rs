@@ -23,8 +23,8 @@ use messaging_ipc::shapes::{
 use ratatui::style::Style;
 use ratatui::text::{Line, Span};
 
-use crate::lists::{self, Subject};
-use crate::pane::Document;
+use crate::lists::{self, TuiRowSubject};
+use crate::pane::DetailPaneText;
 use crate::theme::{self, ACCENT, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
 
 /// The width of the label column, including its gap.
@@ -32,47 +32,47 @@ const LABEL: usize = 10;
 const BAR: &str = "│ ";
 
 /// A document that is being written.
-pub(crate) struct Writer<'a> {
+pub(crate) struct DetailPaneWriter<'a> {
     overview: &'a DeviceOverview,
     clock: &'a LocalTimeFormatter,
     width: usize,
-    document: Document,
+    document: DetailPaneText,
     /// The day of the last message.
     day: String,
 }
 
-impl<'a> Writer<'a> {
+impl<'a> DetailPaneWriter<'a> {
     pub(crate) fn new(
         overview: &'a DeviceOverview,
         clock: &'a LocalTimeFormatter,
         width: usize,
     ) -> Self {
-        Self { overview, clock, width, document: Document::default(), day: String::new() }
+        Self { overview, clock, width, document: DetailPaneText::default(), day: String::new() }
     }
 
     /// Describes a subject. `content` is `None` while it loads. With `is_alone` only the content is written.
     pub(crate) fn write(
         mut self,
-        subject: &Subject,
+        subject: &TuiRowSubject,
         content: Option<&Result<LoadedContent, String>>,
         is_alone: bool,
-    ) -> Document {
+    ) -> DetailPaneText {
         let title = match subject {
-            Subject::Alarm(text) => {
+            TuiRowSubject::Alarm(text) => {
                 self.prose(text, BAD);
                 self.blank();
                 self.prose("Run `messaging doctor` for the next step.", PLAIN);
                 "Alarm".to_owned()
             }
-            Subject::Alert(id) => self.alert(id),
-            Subject::Request(id) => self.request(*id).to_owned(),
-            Subject::Approval(id) => self.approval(*id),
-            Subject::Work(task) => self.work(*task),
-            Subject::Tau(address) => self.tau_request(address),
-            Subject::Agent(name) => self.agent(name),
-            Subject::Peer(address) => self.peer(address),
-            Subject::Thread(thread, _) => self.overview.title(thread),
-            Subject::Task(_) => "Task".to_owned(),
+            TuiRowSubject::Alert(id) => self.alert(id),
+            TuiRowSubject::Request(id) => self.request(*id).to_owned(),
+            TuiRowSubject::Approval(id) => self.approval(*id),
+            TuiRowSubject::Work(task) => self.work(*task),
+            TuiRowSubject::Tau(address) => self.tau_request(address),
+            TuiRowSubject::Agent(name) => self.agent(name),
+            TuiRowSubject::Peer(address) => self.peer(address),
+            TuiRowSubject::Thread(thread, _) => self.overview.title(thread),
+            TuiRowSubject::Task(_) => "Task".to_owned(),
         };
 
         if is_alone {
@@ -89,14 +89,14 @@ impl<'a> Writer<'a> {
             }
             (
                 Some(Ok(LoadedContent::Mail { entries, more })),
-                Subject::Thread(ConversationRef::Mail { session, .. }, _),
+                TuiRowSubject::Thread(ConversationRef::Mail { session, .. }, _),
             ) => {
                 self.start(entries.is_empty(), *more);
                 entries.iter().for_each(|(entry, bodies)| self.mail(session, entry, bodies));
             }
             _ => {}
         }
-        Document { title: line(&title), ..self.document }
+        DetailPaneText { title: line(&title), ..self.document }
     }
 
     fn alert(&mut self, id: &str) -> String {

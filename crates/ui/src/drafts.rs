@@ -5,19 +5,19 @@ use std::path::{Path, PathBuf};
 
 use messaging_runtime::files;
 
-use crate::bindings::Purpose;
-use crate::editor::Editor;
+use crate::bindings::InputBoxPurpose;
+use crate::editor::LineEditor;
 
 fn path(home: &Path) -> PathBuf {
     home.join("drafts.json")
 }
 
 /// Reads the drafts. An unreadable file counts as empty.
-pub(crate) fn load(home: &Path) -> Vec<(Purpose, Editor)> {
+pub(crate) fn load(home: &Path) -> Vec<(InputBoxPurpose, LineEditor)> {
     let bytes = std::fs::read(path(home)).unwrap_or_default();
-    let drafts: Vec<(Purpose, String)> = serde_json::from_slice(&bytes).unwrap_or_default();
-    let editing = |(purpose, text): (Purpose, String)| {
-        let mut editor = Editor::default();
+    let drafts: Vec<(InputBoxPurpose, String)> = serde_json::from_slice(&bytes).unwrap_or_default();
+    let editing = |(purpose, text): (InputBoxPurpose, String)| {
+        let mut editor = LineEditor::default();
         editor.put_back(&text);
         (purpose, editor)
     };
@@ -25,7 +25,7 @@ pub(crate) fn load(home: &Path) -> Vec<(Purpose, Editor)> {
 }
 
 /// Replaces the drafts, in a file that only this user can read.
-pub(crate) fn save(home: &Path, drafts: &[(Purpose, String)]) -> io::Result<()> {
+pub(crate) fn save(home: &Path, drafts: &[(InputBoxPurpose, String)]) -> io::Result<()> {
     match (drafts, path(home)) {
         ([], path) if path.exists() => std::fs::remove_file(path),
         ([], _) => Ok(()),

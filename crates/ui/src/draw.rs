@@ -11,9 +11,9 @@ use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
 use ratatui::widgets::{Block, BorderType, Clear, Padding, Paragraph};
 
-use crate::app::{App, Mode};
-use crate::bindings::{self, Purpose};
-use crate::lists::{Lists, Section, View};
+use crate::app::{TuiApp, TuiInputMode};
+use crate::bindings::{self, InputBoxPurpose};
+use crate::lists::{TuiListSection, TuiTab, TuiTabLists};
 use crate::theme::{ACCENT, BAD, DIM, GOOD, KEY, PLAIN, SELECTED, STRONG, WARN};
 
 /// The smallest terminal that is usable.
@@ -45,7 +45,7 @@ const HELP: [(&str, &str); 18] = [
 ];
 
 /// Draws the whole screen.
-pub(crate) fn frame(app: &mut App, frame: &mut Frame<'_>) {
+pub(crate) fn frame(app: &mut TuiApp, frame: &mut Frame<'_>) {
     let area = frame.area();
     if area.width < SMALLEST.0 || area.height < SMALLEST.1 {
         return frame.render_widget("The terminal is too small.", area);
@@ -56,7 +56,7 @@ pub(crate) fn frame(app: &mut App, frame: &mut Frame<'_>) {
     let [top, body, prompt, below, bottom] = Layout::vertical(rows).areas(area);
     header(app, frame, top);
     let (lists, detail_area) = split(app.view, app.lists(), body);
-    let has_focus = !app.is_open && matches!(app.mode, Mode::Browse);
+    let has_focus = !app.is_open && matches!(app.mode, TuiInputMode::Browse);
     table::lists(app.lists_mut(), has_focus, frame, &lists);
     if app.overview.is_some() {
         detail(app, frame, detail_area);
@@ -64,7 +64,7 @@ pub(crate) fn frame(app: &mut App, frame: &mut Frame<'_>) {
     draw_prompt(&mut app.mode, frame, prompt);
     frame.render_widget(Paragraph::new(notes), below);
     frame.render_widget(hints(app, usize::from(area.width)), bottom);
-    if matches!(app.mode, Mode::Help) {
+    if matches!(app.mode, TuiInputMode::Help) {
         help(frame, body);
     }
     if !app.color {
@@ -73,20 +73,26 @@ pub(crate) fn frame(app: &mut App, frame: &mut Frame<'_>) {
 }
 
 /// Divides the body among the lists and the detail pane.
-fn split(view: View, Lists { sections, selected, .. }: &Lists, body: Rect) -> (Vec<Rect>, Rect) {
-    let needed = |section: &Section| {
+fn split(
+    view: TuiTab,
+    TuiTabLists { sections, selected, .. }: &TuiTabLists,
+    body: Rect,
+) -> (Vec<Rect>, Rect) {
+    let needed = |section: &TuiListSection| {
         rows(section.rows.len().max(1) + usize::from(!section.header.is_empty()) + 2)
     };
     let needed: Vec<u16> = sections.iter().map(needed).collect();
     let [lists, detail] = match view {
-        View::NeedsYou if body.width >= WIDE => Layout::horizontal([Fill(1), Fill(1)]).areas(body),
-        View::NeedsYou | View::Conversations => {
+        TuiTab::NeedsYou if body.width >= WIDE => {
+            Layout::horizontal([Fill(1), Fill(1)]).areas(body)
+        }
+        TuiTab::NeedsYou | TuiTab::Conversations => {
             Layout::horizontal([Length((body.width * 9 / 20).min(48)), Fill(1)]).areas(body)
         }
-        View::Agents | View::Tasks => {
+        TuiTab::Agents | TuiTab::Tasks => {
             let all = needed.iter().fold(0, |sum: u16, rows| sum.saturating_add(*rows));
             let most =
-                if view == View::Agents { body.height * 7 / 10 } else { body.height * 2 / 5 };
+                if view == TuiTab::Agents { body.height * 7 / 10 } else { body.height * 2 / 5 };
             Layout::vertical([Length(all.min(most)), Fill(1)]).areas(body)
         }
     };
@@ -107,7 +113,7 @@ fn split(view: View, Lists { sections, selected, .. }: &Lists, body: Rect) -> (V
     (Layout::vertical(heights.into_iter().map(Length)).split(lists).to_vec(), detail)
 }
 
-fn header(app: &App, frame: &mut Frame<'_>, area: Rect) {
+fn header(app: &TuiApp, frame: &mut Frame<'_>, area: Rect) {
     let overview = app.overview.as_ref();
     let (link, style) = match overview.map(|overview| &overview.status) {
         _ if app.away.is_some() => ("daemon away", BAD),
@@ -118,11 +124,11 @@ fn header(app: &App, frame: &mut Frame<'_>, area: Rect) {
     };
 
     let mut tabs = Line::default();
-    for (view, number) in View::ALL.into_iter().zip(1..) {
+    for (view, number) in TuiTab::ALL.into_iter().zip(1..) {
         let count = overview.map_or(0, |overview| match view {
-            View::NeedsYou => overview.needs().len() as u64,
-            View::Conversations => overview.counts.unread + overview.counts.mail,
-            View::Agents | View::Tasks => 0,
+            TuiTab::NeedsYou => overview.needs().len() as u64,
+            TuiTab::Conversations => overview.counts.unread + overview.counts.mail,
+            TuiTab::Agents | TuiTab::Tasks => 0,
         });
         let name = if area.width < 72 && view != app.view {
             String::new()
@@ -133,7 +139,7 @@ fn header(app: &App, frame: &mut Frame<'_>, area: Rect) {
             " {number}{name}{} ",
             if count == 0 { String::new() } else { format!(" ({count})") }
         );
-        let idle = if count > 0 && view == View::NeedsYou { WARN } else { PLAIN };
+        let idle = if count > 0 && view == TuiTab::NeedsYou { WARN } else { PLAIN };
         tabs.push_span(Span::styled(
             text,
             if view == app.view { SELECTED.patch(STRONG) } else { idle },
@@ -154,13 +160,13 @@ fn header(app: &App, frame: &mut Frame<'_>, area: Rect) {
     frame.render_widget(Line::from(right).right_aligned(), area);
 }
 
-fn detail(app: &mut App, frame: &mut Frame<'_>, area: Rect) {
+fn detail(app: &mut TuiApp, frame: &mut Frame<'_>, area: Rect) {
     app.detail_area = area;
     let inner = panel("", PLAIN, area).padding(Padding::horizontal(1)).inner(area);
     app.wrap(usize::from(inner.width));
     let visible = app.pane.fit(usize::from(inner.height));
     let document = &app.pane.document;
-    let has_focus = app.is_open && matches!(app.mode, Mode::Browse);
+    let has_focus = app.is_open && matches!(app.mode, TuiInputMode::Browse);
     let mut block = panel(&document.title, if has_focus { ACCENT } else { DIM }, area);
     if visible.end < document.lines.len() {
         block = block.title_bottom(Line::styled(" more ↓ ", DIM).right_aligned());
@@ -185,10 +191,10 @@ fn panel(title: &str, border: Style, area: Rect) -> Block<'static> {
     block.title(Span::styled(format!(" {title} "), STRONG.remove_modifier(DIM.add_modifier)))
 }
 
-fn prompt_height(mode: &Mode, room: usize) -> u16 {
+fn prompt_height(mode: &TuiInputMode, room: usize) -> u16 {
     match mode {
-        Mode::Confirm { question, .. } => rows(behind(room, "", "", question).len() + 2),
-        Mode::Input { editor, .. } => {
+        TuiInputMode::Confirm { question, .. } => rows(behind(room, "", "", question).len() + 2),
+        TuiInputMode::Input { editor, .. } => {
             let lines = editor.widget().lines().iter().take(INPUT_ROWS);
             let wrapped: usize = lines.map(|text| behind(room - 1, "", "", text).len()).sum();
             rows(wrapped.min(INPUT_ROWS) + 2)
@@ -199,10 +205,10 @@ fn prompt_height(mode: &Mode, room: usize) -> u16 {
 
 /// Draws the question or the input box. Both span the full width of the screen, which no peer's
 /// text can do.
-fn draw_prompt(mode: &mut Mode, frame: &mut Frame<'_>, area: Rect) {
+fn draw_prompt(mode: &mut TuiInputMode, frame: &mut Frame<'_>, area: Rect) {
     let padding = Padding::horizontal(1);
     match mode {
-        Mode::Confirm { question, is_drawn, .. } => {
+        TuiInputMode::Confirm { question, is_drawn, .. } => {
             let block =
                 panel("Continue?", WARN, area).border_type(BorderType::Double).padding(padding);
             let lines = behind(usize::from(block.inner(area).width), "", "", question);
@@ -212,7 +218,7 @@ fn draw_prompt(mode: &mut Mode, frame: &mut Frame<'_>, area: Rect) {
                 area,
             );
         }
-        Mode::Input { title, editor, .. } => {
+        TuiInputMode::Input { title, editor, .. } => {
             let block = panel(title, ACCENT, area).padding(padding);
             let inner = block.inner(area);
             frame.render_widget(editor.widget(), inner);
@@ -231,7 +237,7 @@ fn draw_prompt(mode: &mut Mode, frame: &mut Frame<'_>, area: Rect) {
 
 /// Returns the lines above the hints: an unreachable daemon or relay, and the outcome of the last
 /// action.
-fn notes(app: &App, room: usize) -> Vec<Line<'static>> {
+fn notes(app: &TuiApp, room: usize) -> Vec<Line<'static>> {
     let status = app.overview.as_ref().map(|overview| &overview.status);
     let is_offline = status.is_some_and(|status| status.is_offline() && status.relay.url.is_some());
     let relay = is_offline
@@ -249,21 +255,24 @@ fn notes(app: &App, room: usize) -> Vec<Line<'static>> {
 
 /// Lists the currently available keys. Help and quit are always shown, and other keys are dropped
 /// if space runs out.
-fn hints(app: &App, room: usize) -> Line<'static> {
+fn hints(app: &TuiApp, room: usize) -> Line<'static> {
     let mut keys: Vec<(String, &str)> = Vec::new();
     let always: &[(&str, &str)] = match &app.mode {
-        Mode::Confirm { .. } => &[("y", "yes"), ("n", "no")],
-        Mode::Awaiting(_) => &[("Esc", "back")],
-        Mode::Input { purpose: Purpose::Write(_) | Purpose::Continue(_), .. } => {
-            &[("Enter", "send"), ("Alt-Enter", "new line"), ("Esc", "close")]
-        }
-        Mode::Input { purpose: Purpose::Spawn(_), .. } => {
+        TuiInputMode::Confirm { .. } => &[("y", "yes"), ("n", "no")],
+        TuiInputMode::Awaiting(_) => &[("Esc", "back")],
+        TuiInputMode::Input {
+            purpose: InputBoxPurpose::Write(_) | InputBoxPurpose::Continue(_),
+            ..
+        } => &[("Enter", "send"), ("Alt-Enter", "new line"), ("Esc", "close")],
+        TuiInputMode::Input { purpose: InputBoxPurpose::Spawn(_), .. } => {
             &[("Enter", "start"), ("Tab", "other harness"), ("Esc", "close")]
         }
-        Mode::Input { purpose: Purpose::Deny(_), .. } => &[("Enter", "deny"), ("Esc", "cancel")],
-        Mode::Input { .. } => &[("Enter", "go"), ("Esc", "cancel")],
-        Mode::Help | Mode::Quit => &[("Any key", "close")],
-        Mode::Browse => {
+        TuiInputMode::Input { purpose: InputBoxPurpose::Deny(_), .. } => {
+            &[("Enter", "deny"), ("Esc", "cancel")]
+        }
+        TuiInputMode::Input { .. } => &[("Enter", "go"), ("Esc", "cancel")],
+        TuiInputMode::Help | TuiInputMode::Quit => &[("Any key", "close")],
+        TuiInputMode::Browse => {
             keys.extend(
                 app.bindings().into_iter().map(|binding| (binding.key.to_string(), binding.label)),
             );

@@ -7,7 +7,7 @@ use ratatui_textarea::{CursorMove, TextArea, WrapMode};
 
 /// The result of a key that ends the input.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Typed {
+pub enum LineEditorOutcome {
     /// Enter, with the text. The editor is now empty.
     Line(String),
     /// Ctrl-D in an empty editor.
@@ -16,11 +16,11 @@ pub enum Typed {
 
 /// The text that is being typed.
 #[derive(Clone, Debug)]
-pub struct Editor {
+pub struct LineEditor {
     area: TextArea<'static>,
 }
 
-impl Default for Editor {
+impl Default for LineEditor {
     fn default() -> Self {
         let mut area = TextArea::default();
         area.set_cursor_line_style(Style::new());
@@ -29,9 +29,9 @@ impl Default for Editor {
     }
 }
 
-impl Editor {
+impl LineEditor {
     /// Applies a key or a paste. A pasted line break never sends.
-    pub fn handle(&mut self, event: &Event) -> Option<Typed> {
+    pub fn handle(&mut self, event: &Event) -> Option<LineEditorOutcome> {
         let key = match event {
             Event::Key(key) if key.kind != KeyEventKind::Release => *key,
             Event::Paste(text) => {
@@ -44,13 +44,13 @@ impl Editor {
             // A terminal reports a line feed as Ctrl-J.
             (KeyCode::Enter, KeyModifiers::NONE) | (KeyCode::Char('j'), KeyModifiers::CONTROL) => {
                 let text = std::mem::take(self).text();
-                return Some(Typed::Line(text.trim_end_matches('\n').to_owned()));
+                return Some(LineEditorOutcome::Line(text.trim_end_matches('\n').to_owned()));
             }
             (KeyCode::Enter, _) | (KeyCode::Char('o'), KeyModifiers::CONTROL) => {
                 self.area.insert_newline()
             }
             (KeyCode::Char('d'), KeyModifiers::CONTROL) if self.is_empty() => {
-                return Some(Typed::End);
+                return Some(LineEditorOutcome::End);
             }
             // Delete to the start of the line, as in a shell. The library binds this key to undo.
             (KeyCode::Char('u'), KeyModifiers::CONTROL) => _ = self.area.delete_line_by_head(),
@@ -109,8 +109,8 @@ mod tests {
     use super::*;
     use crate::tests::keys;
 
-    fn typed(script: &str) -> (Editor, Vec<Typed>) {
-        let mut editor = Editor::default();
+    fn typed(script: &str) -> (LineEditor, Vec<LineEditorOutcome>) {
+        let mut editor = LineEditor::default();
         let typed = keys(script).iter().filter_map(|event| editor.handle(event)).collect();
         (editor, typed)
     }
@@ -128,7 +128,7 @@ mod tests {
             let (editor, typed) = typed(script);
             assert_eq!(
                 (typed, editor.is_empty()),
-                (vec![Typed::Line(sent.to_owned())], true),
+                (vec![LineEditorOutcome::Line(sent.to_owned())], true),
                 "{script}"
             );
         }
@@ -136,14 +136,14 @@ mod tests {
 
     #[test]
     fn a_paste_keeps_its_lines_and_sends_nothing() {
-        let mut editor = Editor::default();
+        let mut editor = LineEditor::default();
         assert_eq!(editor.handle(&Event::Paste("a\r\n\tb\rc\u{1b}[2J\n".to_owned())), None);
         assert_eq!(editor.text(), "a\n\tb\nc[2J\n");
     }
 
     #[test]
     fn ctrl_d_ends_only_an_empty_input() {
-        assert_eq!(typed("<c-d>").1, [Typed::End]);
+        assert_eq!(typed("<c-d>").1, [LineEditorOutcome::End]);
         assert_eq!(typed("a<c-d>").1, []);
     }
 

@@ -20,7 +20,7 @@ use tokio::time::Interval;
 
 /// How much of the terminal the program controls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mode {
+pub enum TerminalMode {
     /// Cooked mode: the terminal echoes and edits each line itself.
     Lines,
     /// Raw mode with bracketed paste. Output then needs `\r\n`.
@@ -31,7 +31,7 @@ pub enum Mode {
 
 /// What the keyboard reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Input {
+pub enum KeyboardInput {
     /// A key, a paste, the mouse or a new size. `FocusGained` follows a suspension, and asks for a redraw.
     Event(Event),
     /// Ctrl-C, or a signal that asks the program to end.
@@ -42,10 +42,10 @@ pub enum Input {
 
 /// An open keyboard reader. Dropping it restores the terminal.
 #[derive(Debug)]
-pub struct Keyboard {
+pub struct KeyboardReader {
     events: mpsc::Receiver<Event>,
     signals: TerminationSignals,
-    mode: Mode,
+    mode: TerminalMode,
     jobs: JobControl,
     checks: Interval,
 }
@@ -58,11 +58,11 @@ const CHECK: Duration = Duration::from_millis(500);
 static IS_RAW: AtomicBool = AtomicBool::new(false);
 static IS_SCREEN: AtomicBool = AtomicBool::new(false);
 
-impl Keyboard {
+impl KeyboardReader {
     /// Takes over the terminal. Needs a Tokio runtime.
     ///
     /// Errors: the terminal cannot be set up.
-    pub fn open(mode: Mode) -> io::Result<Self> {
+    pub fn open(mode: TerminalMode) -> io::Result<Self> {
         let (send, events) = mpsc::channel(256);
         // Create the keyboard before changing the terminal, so that an early return drops it and
         // restores the terminal.
@@ -75,7 +75,7 @@ impl Keyboard {
             checks,
         };
         // A read from a terminal cannot be cancelled, so these threads end with the process.
-        if mode == Mode::Lines {
+        if mode == TerminalMode::Lines {
             std::thread::spawn(move || {
                 let lines = io::stdin().lines().map_while(Result::ok);
                 let mut events =
@@ -102,25 +102,25 @@ impl Keyboard {
     }
 
     /// Waits for input. Cancelling the wait loses none.
-    pub async fn next(&mut self) -> Input {
+    pub async fn next(&mut self) -> KeyboardInput {
         loop {
             return tokio::select! {
                 event = self.events.recv() => match event {
-                    Some(Event::Key(key)) if key.code == KeyCode::Char('c') && key.modifiers == KeyModifiers::CONTROL => Input::Interrupt,
-                    Some(event) => Input::Event(event),
-                    None => Input::End,
+                    Some(Event::Key(key)) if key.code == KeyCode::Char('c') && key.modifiers == KeyModifiers::CONTROL => KeyboardInput::Interrupt,
+                    Some(event) => KeyboardInput::Event(event),
+                    None => KeyboardInput::End,
                 },
-                () = self.signals.next() => Input::Interrupt,
+                () = self.signals.next() => KeyboardInput::Interrupt,
                 () = self.jobs.resumed(restore) => {
                     // SIGSTOP gives no chance to restore the terminal before stopping, and the
                     // shell has changed its settings since, so set it up again.
                     restore();
-                    take_over(self.mode).map_or(Input::End, |()| Input::Event(Event::FocusGained))
+                    take_over(self.mode).map_or(KeyboardInput::End, |()| KeyboardInput::Event(Event::FocusGained))
                 }
                 // crossterm reads a closed terminal in an endless loop, and SIGHUP may never come.
-                _ = self.checks.tick(), if self.mode != Mode::Lines => match io::stdin().is_terminal() {
+                _ = self.checks.tick(), if self.mode != TerminalMode::Lines => match io::stdin().is_terminal() {
                     true => continue,
-                    false => Input::End,
+                    false => KeyboardInput::End,
                 },
             };
         }
@@ -132,21 +132,21 @@ impl Keyboard {
     }
 }
 
-impl Drop for Keyboard {
+impl Drop for KeyboardReader {
     fn drop(&mut self) {
         restore();
     }
 }
 
 /// Sets the terminal up for a mode.
-fn take_over(mode: Mode) -> io::Result<()> {
-    if mode == Mode::Lines {
+fn take_over(mode: TerminalMode) -> io::Result<()> {
+    if mode == TerminalMode::Lines {
         return Ok(());
     }
     terminal::enable_raw_mode()?;
     IS_RAW.store(true, Ordering::SeqCst);
     execute!(stdout(), EnableBracketedPaste)?;
-    if mode == Mode::Screen {
+    if mode == TerminalMode::Screen {
         IS_SCREEN.store(true, Ordering::SeqCst);
         execute!(stdout(), EnterAlternateScreen, EnableMouseCapture)?;
     }

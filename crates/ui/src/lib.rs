@@ -27,4 +27,4 @@ mod saver;
 mod tests;
 mod theme;
 
-pub use run::{End, Options, Save, run};
+pub use run::{SaveAttachmentsFn, TuiExitReason, TuiOptions, run};

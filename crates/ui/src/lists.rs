@@ -20,7 +20,7 @@ use crate::theme::{self, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
 
 /// A tab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum View {
+pub(crate) enum TuiTab {
     NeedsYou,
     Agents,
     Conversations,
@@ -30,7 +30,7 @@ pub(crate) enum View {
 /// The item that a row represents. The selection tracks a subject, not a position, so new rows
 /// never move it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Subject {
+pub(crate) enum TuiRowSubject {
     Alarm(String),
     Alert(String),
     Request(Ulid),
@@ -50,30 +50,30 @@ pub(crate) enum Subject {
 
 /// One framed list.
 #[derive(Debug)]
-pub(crate) struct Section {
+pub(crate) struct TuiListSection {
     pub(crate) title: String,
     pub(crate) header: &'static [&'static str],
     /// The text that is shown when there is no row.
     pub(crate) empty: &'static str,
-    pub(crate) rows: Vec<Row>,
+    pub(crate) rows: Vec<TuiListRow>,
 }
 
 /// One row. Each cell is a single line that is safe to print to a terminal.
 #[derive(Debug)]
-pub(crate) struct Row {
-    pub(crate) subject: Subject,
+pub(crate) struct TuiListRow {
+    pub(crate) subject: TuiRowSubject,
     pub(crate) cells: Vec<Span<'static>>,
 }
 
 /// The data from which lists are built.
 #[derive(Clone, Copy)]
-pub(crate) struct Builder<'a> {
+pub(crate) struct TuiListBuilder<'a> {
     pub(crate) overview: &'a DeviceOverview,
     pub(crate) clock: &'a LocalTimeFormatter,
     pub(crate) now: Ms,
 }
 
-impl View {
+impl TuiTab {
     pub(crate) const ALL: [Self; 4] =
         [Self::NeedsYou, Self::Agents, Self::Conversations, Self::Tasks];
 
@@ -95,18 +95,22 @@ const BRIEF: usize = 6;
 const NO_AGENTS: &str = "None is running.";
 const NO_CONVERSATIONS: &str = "No conversations yet.";
 
-impl Builder<'_> {
+impl TuiListBuilder<'_> {
     /// Builds the lists of a view. Search results replace the list of conversations.
     pub(crate) fn sections(
         self,
-        view: View,
+        view: TuiTab,
         found: Option<&(String, Vec<MessageSearchHit>)>,
-    ) -> Vec<Section> {
-        let section =
-            |title: &str, header, empty, rows| Section { title: line(title), header, empty, rows };
+    ) -> Vec<TuiListSection> {
+        let section = |title: &str, header, empty, rows| TuiListSection {
+            title: line(title),
+            header,
+            empty,
+            rows,
+        };
         let threads = self.overview.threads.iter();
         match (view, found) {
-            (View::NeedsYou, _) => {
+            (TuiTab::NeedsYou, _) => {
                 let recent = threads.filter(|listed| listed.last_at.is_some());
                 vec![
                     section("Needs you", &[], "Nothing needs you.", self.needs_you()),
@@ -119,14 +123,14 @@ impl Builder<'_> {
                     ),
                 ]
             }
-            (View::Agents, _) => {
+            (TuiTab::Agents, _) => {
                 const OTHERS: &[&str] = &["AGENT", "STATUS", "SEES MAIL", "BRANCH", "DOING"];
                 vec![
                     section("Your agents", &AGENT_COLUMNS, NO_AGENTS, self.agents(usize::MAX)),
                     section("On other devices", OTHERS, "None.", self.peers()),
                 ]
             }
-            (View::Conversations, None) => {
+            (TuiTab::Conversations, None) => {
                 vec![section(
                     "Conversations",
                     &[],
@@ -134,11 +138,11 @@ impl Builder<'_> {
                     threads.map(|thread| self.thread(thread)).collect(),
                 )]
             }
-            (View::Conversations, Some((query, hits))) => {
+            (TuiTab::Conversations, Some((query, hits))) => {
                 let rows = hits.iter().map(|hit| self.hit(hit)).collect();
                 vec![section(&format!("Search: {query}"), &[], "Nothing found.", rows)]
             }
-            (View::Tasks, _) => {
+            (TuiTab::Tasks, _) => {
                 vec![section(
                     "Tasks",
                     &["STATE", "FROM", "TO", "CHANGED", "TASK"],
@@ -149,33 +153,33 @@ impl Builder<'_> {
         }
     }
 
-    fn needs_you(self) -> Vec<Row> {
+    fn needs_you(self) -> Vec<TuiListRow> {
         let row = |need: AttentionItem<'_>| {
             let mut summary = need.summary(self.overview);
             let (subject, style) = match need {
-                AttentionItem::Alarm(text) => (Subject::Alarm(text.to_owned()), BAD),
-                AttentionItem::Permission(approval) => (Subject::Approval(approval.id), WARN),
-                AttentionItem::Request(request) => (Subject::Request(request.id()), WARN),
-                AttentionItem::Tau(contact) => (Subject::Tau(contact.address.clone()), WARN),
+                AttentionItem::Alarm(text) => (TuiRowSubject::Alarm(text.to_owned()), BAD),
+                AttentionItem::Permission(approval) => (TuiRowSubject::Approval(approval.id), WARN),
+                AttentionItem::Request(request) => (TuiRowSubject::Request(request.id()), WARN),
+                AttentionItem::Tau(contact) => (TuiRowSubject::Tau(contact.address.clone()), WARN),
                 AttentionItem::Question(item) | AttentionItem::Unseen(item) => {
-                    (Subject::Thread(thread_of(item)?, None), WARN)
+                    (TuiRowSubject::Thread(thread_of(item)?, None), WARN)
                 }
                 AttentionItem::Stopped(agent, _) | AttentionItem::Blocked(agent) => {
-                    (Subject::Agent(agent.agent.clone()), WARN)
+                    (TuiRowSubject::Agent(agent.agent.clone()), WARN)
                 }
-                AttentionItem::Input(task) => (Subject::Task(task.id), WARN),
-                AttentionItem::Stuck(_) => (Subject::Alarm(summary.line()), WARN),
+                AttentionItem::Input(task) => (TuiRowSubject::Task(task.id), WARN),
+                AttentionItem::Stuck(_) => (TuiRowSubject::Alarm(summary.line()), WARN),
                 AttentionItem::Review(waiting) if failure(&waiting.record.worker).is_some() => {
                     summary.kind = "failed";
-                    (Subject::Work(waiting.record.worker.task), BAD)
+                    (TuiRowSubject::Work(waiting.record.worker.task), BAD)
                 }
                 AttentionItem::Review(waiting) => {
                     let style = if waiting.stage == Stage::ToReview { GOOD } else { WARN };
-                    (Subject::Work(waiting.record.worker.task), style)
+                    (TuiRowSubject::Work(waiting.record.worker.task), style)
                 }
-                AttentionItem::Alert(notice) => (Subject::Alert(notice.id.clone()), WARN),
+                AttentionItem::Alert(notice) => (TuiRowSubject::Alert(notice.id.clone()), WARN),
             };
-            Some(Row {
+            Some(TuiListRow {
                 subject,
                 cells: vec![cell(summary.kind, style), cell(&summary.line(), PLAIN)],
             })
@@ -183,7 +187,7 @@ impl Builder<'_> {
         self.overview.needs().into_iter().filter_map(row).collect()
     }
 
-    fn agents(self, columns: usize) -> Vec<Row> {
+    fn agents(self, columns: usize) -> Vec<TuiListRow> {
         let mut agents: Vec<&AgentView> = self.overview.agents().collect();
         agents.sort_by_key(|agent| &agent.agent);
         let is_root = |agent: &&&AgentView| {
@@ -225,16 +229,16 @@ impl Builder<'_> {
                 peer(agent.folder.as_ref()),
             ];
             cells.truncate(columns);
-            Row { subject: Subject::Agent(agent.agent.clone()), cells }
+            TuiListRow { subject: TuiRowSubject::Agent(agent.agent.clone()), cells }
         };
         tree.into_iter().map(row).collect()
     }
 
-    fn peers(self) -> Vec<Row> {
+    fn peers(self) -> Vec<TuiListRow> {
         let is_agent =
             |entry: &&DirectoryEntry| entry.own.is_none() && entry.client.as_str() != MAILBOX;
-        let row = |entry: &DirectoryEntry| Row {
-            subject: Subject::Peer(entry.address.clone()),
+        let row = |entry: &DirectoryEntry| TuiListRow {
+            subject: TuiRowSubject::Peer(entry.address.clone()),
             cells: vec![
                 cell(&spelling::address(self.overview, &entry.address), PLAIN),
                 presence(entry),
@@ -246,26 +250,26 @@ impl Builder<'_> {
         self.overview.directory.iter().filter(is_agent).map(row).collect()
     }
 
-    fn thread(self, listed: &ConversationListEntry) -> Row {
+    fn thread(self, listed: &ConversationListEntry) -> TuiListRow {
         let name = cell(
             &self.overview.title(&listed.thread),
             if listed.unread > 0 { STRONG } else { PLAIN },
         );
         let at = listed.last_at.map(|at| self.when(at)).unwrap_or_default();
-        Row {
-            subject: Subject::Thread(listed.thread.clone(), None),
+        TuiListRow {
+            subject: TuiRowSubject::Thread(listed.thread.clone(), None),
             cells: vec![name, count(listed.unread), at],
         }
     }
 
-    fn hit(self, hit: &MessageSearchHit) -> Row {
-        Row {
-            subject: Subject::Thread(hit.thread.clone(), Some(hit.before.clone())),
+    fn hit(self, hit: &MessageSearchHit) -> TuiListRow {
+        TuiListRow {
+            subject: TuiRowSubject::Thread(hit.thread.clone(), Some(hit.before.clone())),
             cells: vec![cell(&self.overview.title(&hit.thread), STRONG), peer(Some(&hit.text))],
         }
     }
 
-    fn tasks(self) -> Vec<Row> {
+    fn tasks(self) -> Vec<TuiListRow> {
         let rows = self.overview.tasks.iter().map(|task| {
             let (from, to) = spelling::parties(self.overview, task);
             let state = words::progress(task.status.state, task.delivery.as_ref());
@@ -276,7 +280,7 @@ impl Builder<'_> {
                 self.when(task.updated_at),
                 peer(Some(&task.title)),
             ];
-            Row { subject: Subject::Task(task.id), cells }
+            TuiListRow { subject: TuiRowSubject::Task(task.id), cells }
         });
         rows.collect()
     }
@@ -338,23 +342,23 @@ fn count(unread: u64) -> Span<'static> {
 
 /// The lists of one view, and the selected row.
 #[derive(Debug, Default)]
-pub(crate) struct Lists {
-    pub(crate) sections: Vec<Section>,
+pub(crate) struct TuiTabLists {
+    pub(crate) sections: Vec<TuiListSection>,
     /// The selected section and row.
     pub(crate) selected: Option<(usize, usize)>,
     /// The first visible row of each section.
     pub(crate) offsets: [usize; 3],
 }
 
-impl Lists {
+impl TuiTabLists {
     /// Returns the selected subject.
-    pub(crate) fn subject(&self) -> Option<&Subject> {
+    pub(crate) fn subject(&self) -> Option<&TuiRowSubject> {
         let (section, row) = self.selected?;
         Some(&self.sections.get(section)?.rows.get(row)?.subject)
     }
 
     /// Replaces the rows. The selection stays on its subject, or moves to the nearest row if the subject is gone.
-    pub(crate) fn replace(&mut self, sections: Vec<Section>) {
+    pub(crate) fn replace(&mut self, sections: Vec<TuiListSection>) {
         let subject = self.subject().cloned();
         let (section, row) = self.selected.unwrap_or_default();
         self.sections = sections;

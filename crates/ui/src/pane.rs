@@ -7,7 +7,7 @@ use ratatui::text::Line;
 
 /// Text that is wrapped to the pane's width.
 #[derive(Debug, Default)]
-pub(crate) struct Document {
+pub(crate) struct DetailPaneText {
     pub(crate) title: String,
     pub(crate) lines: Vec<Line<'static>>,
     /// Each message of a conversation, with its lines.
@@ -16,8 +16,8 @@ pub(crate) struct Document {
 
 /// A document and the visible part of it.
 #[derive(Debug, Default)]
-pub(crate) struct Pane {
-    pub(crate) document: Document,
+pub(crate) struct DetailPane {
+    pub(crate) document: DetailPaneText,
     /// The first visible line.
     pub(crate) top: usize,
     /// A line of the selected message. `None` follows the newest message.
@@ -27,9 +27,9 @@ pub(crate) struct Pane {
     pub(crate) has_shown_end: bool,
 }
 
-impl Pane {
+impl DetailPane {
     /// Replaces the document. The selected message keeps its place on the screen.
-    pub(crate) fn replace(&mut self, document: Document) {
+    pub(crate) fn replace(&mut self, document: DetailPaneText) {
         let before = self.cursor.and(self.message().cloned());
         self.document = document;
         let Some((id, old)) = before else { return };

@@ -17,21 +17,21 @@ use ratatui::crossterm::event::{Event, MouseEventKind};
 use tokio::sync::{mpsc, watch};
 use tokio::time::MissedTickBehavior;
 
-use crate::app::App;
-use crate::backend::{Actor, Backend};
-use crate::bindings::Surroundings;
-use crate::keyboard::{Input, Keyboard, Mode};
-use crate::saver::Saver;
+use crate::app::TuiApp;
+use crate::backend::{TuiActionRunner, TuiBackend};
+use crate::bindings::TuiEnvironment;
+use crate::keyboard::{KeyboardInput, KeyboardReader, TerminalMode};
+use crate::saver::AttachmentSaver;
 use crate::{drafts, draw};
 
 /// Saves a message's parts to a folder, reports its progress as text, and returns the file names or
 /// an error message. It may block.
-pub type Save =
+pub type SaveAttachmentsFn =
     fn(&Place, &Path, &A2aObject, &mut dyn FnMut(String)) -> Result<Vec<String>, String>;
 
 /// What the interface needs from its program.
 #[derive(Debug)]
-pub struct Options {
+pub struct TuiOptions {
     /// The home folder, for tau's contact requests.
     pub home: PathBuf,
     /// Where the daemon's sockets are.
@@ -41,12 +41,12 @@ pub struct Options {
     /// Whether to use colour.
     pub color: bool,
     /// Saves attachments.
-    pub save: Save,
+    pub save: SaveAttachmentsFn,
 }
 
 /// Why the interface closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
+pub enum TuiExitReason {
     /// The person quit.
     Quit,
     /// Ctrl-C or a signal.
@@ -59,27 +59,27 @@ const LAST_ACTS: Duration = Duration::from_secs(2);
 /// Runs the interface until the person quits. The caller checks that the person runs it, and not an agent.
 ///
 /// Errors: the terminal cannot be set up or written to.
-pub async fn run(options: Options) -> io::Result<End> {
+pub async fn run(options: TuiOptions) -> io::Result<TuiExitReason> {
     let (acts, queued) = mpsc::unbounded_channel();
     let (want, wanted) = watch::channel(None);
     let (tell, mut updates) = mpsc::unbounded_channel();
-    let backend = Backend {
+    let backend = TuiBackend {
         feed: OverviewFeed::new(options.home.clone(), options.place.clone()),
-        actor: Actor::new(
+        actor: TuiActionRunner::new(
             options.home.clone(),
             options.mailbox,
-            Saver { save: options.save, place: options.place, updates: tell.clone() },
+            AttachmentSaver { save: options.save, place: options.place, updates: tell.clone() },
         ),
     };
     let backend = tokio::spawn(backend.serve(queued, wanted, tell));
 
-    let mut keyboard = Keyboard::open(Mode::Screen)?;
+    let mut keyboard = KeyboardReader::open(TerminalMode::Screen)?;
     // Buffered, so that a frame is one write and does not flicker.
     let mut terminal =
         Terminal::new(CrosstermBackend::new(io::BufWriter::with_capacity(1 << 16, io::stdout())))?;
     let clock = SystemClock::start();
-    let mut app = App::new(LocalTimeFormatter::local(), options.color);
-    app.around = Surroundings {
+    let mut app = TuiApp::new(LocalTimeFormatter::local(), options.color);
+    app.around = TuiEnvironment {
         folder: workers::here(),
         harnesses: workers::installed(),
         tmux: workers::tmux_socket(),
@@ -105,15 +105,15 @@ pub async fn run(options: Options) -> io::Result<End> {
             want.send_replace(wanted);
         }
         if app.has_quit() {
-            break Ok(End::Quit);
+            break Ok(TuiExitReason::Quit);
         }
         tokio::select! {
             biased;
             input = keyboard.next() => match input {
-                Input::Event(Event::Mouse(mouse)) if mouse.kind == MouseEventKind::Moved => continue,
-                Input::Event(Event::FocusGained) => drop(terminal.size().and_then(|size| terminal.resize(size.into()))),
-                Input::Event(event) => app.handle(&event, clock.now()),
-                Input::Interrupt | Input::End => break Ok(End::Interrupted),
+                KeyboardInput::Event(Event::Mouse(mouse)) if mouse.kind == MouseEventKind::Moved => continue,
+                KeyboardInput::Event(Event::FocusGained) => drop(terminal.size().and_then(|size| terminal.resize(size.into()))),
+                KeyboardInput::Event(event) => app.handle(&event, clock.now()),
+                KeyboardInput::Interrupt | KeyboardInput::End => break Ok(TuiExitReason::Interrupted),
             },
             update = updates.recv() => match update {
                 Some(update) => app.update(update, clock.now()),

@@ -7,18 +7,18 @@ use messaging_client::Place;
 use messaging_ipc::shapes::A2aObject;
 use tokio::sync::mpsc;
 
-use crate::backend::Update;
-use crate::run::Save;
+use crate::backend::TuiBackendUpdate;
+use crate::run::SaveAttachmentsFn;
 
 /// Starts saves, which report to the screen themselves.
 #[derive(Clone)]
-pub(crate) struct Saver {
-    pub(crate) save: Save,
+pub(crate) struct AttachmentSaver {
+    pub(crate) save: SaveAttachmentsFn,
     pub(crate) place: Place,
-    pub(crate) updates: mpsc::UnboundedSender<Update>,
+    pub(crate) updates: mpsc::UnboundedSender<TuiBackendUpdate>,
 }
 
-impl Saver {
+impl AttachmentSaver {
     /// Runs an action on a new thread, and shows the text that it returns.
     pub(crate) fn run(
         &self,
@@ -28,7 +28,10 @@ impl Saver {
         let updates = self.updates.clone();
         std::thread::spawn(move || {
             updates
-                .send(work().map_or_else(|why| Update::Failed(act, why.to_string()), Update::Done))
+                .send(work().map_or_else(
+                    |why| TuiBackendUpdate::Failed(act, why.to_string()),
+                    TuiBackendUpdate::Done,
+                ))
                 .is_ok()
         });
     }
@@ -39,12 +42,14 @@ impl Saver {
             let mut shown = String::new();
             let mut tell = |text: String| {
                 if std::mem::replace(&mut shown, text.clone()) != text {
-                    let _ = updates.send(Update::Done(text));
+                    let _ = updates.send(TuiBackendUpdate::Done(text));
                 }
             };
             let _ = updates.send(match save(&place, Path::new(&folder), &message, &mut tell) {
-                Ok(names) => Update::Done(format!("Saved {} in {folder}.", names.join(", "))),
-                Err(why) => Update::Failed(act, why),
+                Ok(names) => {
+                    TuiBackendUpdate::Done(format!("Saved {} in {folder}.", names.join(", ")))
+                }
+                Err(why) => TuiBackendUpdate::Failed(act, why),
             });
         });
     }

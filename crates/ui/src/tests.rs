@@ -18,8 +18,8 @@ use ratatui::backend::TestBackend;
 use ratatui::buffer::Buffer;
 use ratatui::crossterm::event::{Event, KeyCode, KeyEvent, KeyModifiers};
 
-use crate::app::App;
-use crate::backend::Update;
+use crate::app::TuiApp;
+use crate::backend::TuiBackendUpdate;
 use crate::draw;
 
 /// Reads a script such as `ab<enter><c-d>`. `c-` is Ctrl and `a-` is Alt.
@@ -49,18 +49,18 @@ pub(crate) fn keys(mut script: &str) -> Vec<Event> {
 }
 
 /// The interface on a terminal in memory. Content is loaded from the scene at once.
-struct Rig {
-    app: App,
+struct ScreenFixture {
+    app: TuiApp,
     terminal: Terminal<TestBackend>,
     now: Now,
 }
 
-impl Rig {
+impl ScreenFixture {
     /// Opens the scene, and lets its selection settle.
     fn new(columns: u16, rows: u16) -> Self {
         let terminal = Terminal::new(TestBackend::new(columns, rows)).unwrap();
         let now = Now { wall: scene::NOW, mono: Mono(0) };
-        let mut rig = Self { app: App::new(LocalTimeFormatter::utc(), true), terminal, now };
+        let mut rig = Self { app: TuiApp::new(LocalTimeFormatter::utc(), true), terminal, now };
         rig.show(scene::overview());
         rig.pass(1_000);
         rig
@@ -71,11 +71,11 @@ impl Rig {
     }
 
     fn show(&mut self, overview: DeviceOverview) {
-        self.update(Update::Overview(Box::new(overview)));
+        self.update(TuiBackendUpdate::Overview(Box::new(overview)));
         self.load();
     }
 
-    fn update(&mut self, update: Update) {
+    fn update(&mut self, update: TuiBackendUpdate) {
         self.app.update(update, self.now);
         self.draw();
     }
@@ -83,7 +83,7 @@ impl Rig {
     fn load(&mut self) {
         if let Some(wanted) = self.app.wanted() {
             let content = scene::content(&wanted);
-            self.update(Update::Content(wanted, Ok(content), DisplayNames::default()));
+            self.update(TuiBackendUpdate::Content(wanted, Ok(content), DisplayNames::default()));
         }
     }
 

@@ -14,8 +14,8 @@ use messaging_ipc::params::conv::{PersonSend, Subscribe};
 use messaging_ipc::scalars::{Printable, Room, Str};
 use messaging_ipc::shapes::{ChatLine, ConversationView, LineState};
 use messaging_runtime::entropy::SystemRandom;
-use messaging_ui::editor::{Editor, Typed};
-use messaging_ui::keyboard::{self, Input, Keyboard, Mode};
+use messaging_ui::editor::{LineEditor, LineEditorOutcome};
+use messaging_ui::keyboard::{self, KeyboardInput, KeyboardReader, TerminalMode};
 use serde_json::{Value, json};
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -62,7 +62,7 @@ fn slash_command(line: &str) -> Option<String> {
 enum ChatOutputMode {
     Json,
     Pipe(ChatRenderer),
-    Terminal(Box<LiveChatView>, Box<Editor>),
+    Terminal(Box<LiveChatView>, Box<LineEditor>),
 }
 
 /// Why the loop ends.
@@ -92,7 +92,7 @@ impl From<std::io::Error> for ChatFollowEnd {
 /// An input to the event loop.
 enum ChatFollowInput {
     Event(Option<Box<Event>>),
-    Keys(Input),
+    Keys(KeyboardInput),
     Look,
 }
 
@@ -122,10 +122,11 @@ impl ChatFollower {
         limit: Option<u64>,
     ) -> Result<CliOutput, CliError> {
         let screen = &self.context.screen;
-        let mode = if self.context.environment.dumb { Mode::Lines } else { Mode::Keys };
-        let open = || Keyboard::open(mode).ok();
+        let mode =
+            if self.context.environment.dumb { TerminalMode::Lines } else { TerminalMode::Keys };
+        let open = || KeyboardReader::open(mode).ok();
         let mut keyboard = can_type(&self.context).then(open).flatten();
-        let drawn = keyboard.is_some() && mode == Mode::Keys;
+        let drawn = keyboard.is_some() && mode == TerminalMode::Keys;
         let mut stage = if self.context.globals.json {
             ChatOutputMode::Json
         } else if screen.tty {
@@ -155,7 +156,7 @@ impl ChatFollower {
         &mut self,
         context: &CliContext,
         stage: &mut ChatOutputMode,
-        keyboard: &mut Option<Keyboard>,
+        keyboard: &mut Option<KeyboardReader>,
         limit: Option<u64>,
     ) -> Result<(), ChatFollowEnd> {
         let mut link = Some(context.connect().await?);
@@ -178,11 +179,13 @@ impl ChatFollower {
                     self.told(link, stage, &event).await
                 }
                 (ChatFollowInput::Event(None), _) => Err(away()),
-                (ChatFollowInput::Keys(Input::Event(key)), link) => {
+                (ChatFollowInput::Keys(KeyboardInput::Event(key)), link) => {
                     self.typed(link.as_ref(), stage, &key).await
                 }
-                (ChatFollowInput::Keys(Input::Interrupt), _) => Err(ChatFollowEnd::Interrupted),
-                (ChatFollowInput::Keys(Input::End), _) => Err(ChatFollowEnd::Done),
+                (ChatFollowInput::Keys(KeyboardInput::Interrupt), _) => {
+                    Err(ChatFollowEnd::Interrupted)
+                }
+                (ChatFollowInput::Keys(KeyboardInput::End), _) => Err(ChatFollowEnd::Done),
                 (ChatFollowInput::Look, _) => match context.connect().await {
                     Ok(found) => match self.again(&found, stage).await {
                         Ok(()) => {
@@ -340,8 +343,8 @@ impl ChatFollower {
         let typed = editor.handle(key);
         write(&live.typing(editor))?;
         let text = match typed {
-            Some(Typed::End) => return Err(ChatFollowEnd::Done),
-            Some(Typed::Line(text)) if !text.trim().is_empty() => text,
+            Some(LineEditorOutcome::End) => return Err(ChatFollowEnd::Done),
+            Some(LineEditorOutcome::Line(text)) if !text.trim().is_empty() => text,
             _ => return Ok(()),
         };
         match slash_command(&text).as_deref() {
@@ -516,9 +519,9 @@ async fn event(link: &mut Option<DaemonLink<'_>>) -> Option<Box<Event>> {
 }
 
 /// Returns the next keyboard input, or the end of input without a keyboard.
-async fn keys(keyboard: &mut Option<Keyboard>) -> Input {
+async fn keys(keyboard: &mut Option<KeyboardReader>) -> KeyboardInput {
     match keyboard {
         Some(keyboard) => keyboard.next().await,
-        None => Input::End,
+        None => KeyboardInput::End,
     }
 }

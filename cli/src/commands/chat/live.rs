@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use messaging_core::ids::Ulid;
 use messaging_ipc::shapes::{ChatLine, LineState};
-use messaging_ui::editor::Editor;
+use messaging_ui::editor::LineEditor;
 
 use super::transcript::{ChatRenderer, MARK, mark};
 use crate::context::DaemonLink;
@@ -65,7 +65,7 @@ impl LiveChatView {
     }
 
     /// Renders a chat message, and redraws the input line below it.
-    pub(super) fn line(&mut self, line: &ChatLine, editor: &Editor) -> String {
+    pub(super) fn line(&mut self, line: &ChatLine, editor: &LineEditor) -> String {
         let above = self.transcript.above(&self.screen, line);
         let rows = self.transcript.rows(&self.screen, line);
         if line.state.is_some_and(is_open) {
@@ -76,7 +76,7 @@ impl LiveChatView {
     }
 
     /// Updates the delivery mark of the person's own message in place, and prints a refusal below.
-    pub(super) fn state(&mut self, of: &ChatLine, height: u64, editor: &Editor) -> String {
+    pub(super) fn state(&mut self, of: &ChatLine, height: u64, editor: &LineEditor) -> String {
         let row = match of.state.is_some_and(is_open) {
             true => self.open.get(&of.id).copied(),
             false => self.open.remove(&of.id),
@@ -102,14 +102,14 @@ impl LiveChatView {
     }
 
     /// Renders a status message in one row.
-    pub(super) fn say(&mut self, text: &str, style: TextStyle, editor: &Editor) -> String {
+    pub(super) fn say(&mut self, text: &str, style: TextStyle, editor: &LineEditor) -> String {
         let row = cut(&line(&format!("-- {text} --")), self.screen.width);
         let row = self.screen.paint(style, &row);
         self.show([row], editor)
     }
 
     /// Redraws the input line.
-    pub(super) fn typing(&self, editor: &Editor) -> String {
+    pub(super) fn typing(&self, editor: &LineEditor) -> String {
         let Some(prompt) = &self.prompt else { return String::new() };
         let head = format!("{prompt}> ");
         let room = self.screen.width.saturating_sub(width(&head)).max(1);
@@ -118,7 +118,7 @@ impl LiveChatView {
         format!("{CLEAR}{head}{before}{HERE}{after}{THERE}")
     }
 
-    fn show(&mut self, rows: impl IntoIterator<Item = String>, editor: &Editor) -> String {
+    fn show(&mut self, rows: impl IntoIterator<Item = String>, editor: &LineEditor) -> String {
         let mut out = String::new();
         if self.prompt.is_some() {
             out += CLEAR;
@@ -152,7 +152,7 @@ mod tests {
     #[test]
     fn lines_go_above_what_is_being_typed() {
         let mut live = live(Some("bob"));
-        let mut editor = Editor::default();
+        let mut editor = LineEditor::default();
         editor.put_back("half a li");
         let shown = live.line(&line(1, "hello", json!({})), &editor);
         let rows: Vec<&str> = shown.split("\r\n").collect();
@@ -166,7 +166,7 @@ mod tests {
     #[test]
     fn a_mark_is_set_where_its_line_stands() {
         let mut live = live(Some("bob"));
-        let editor = Editor::default();
+        let editor = LineEditor::default();
         let own = |state: &str| line(2, "two\nrows", json!({"direction": "out", "state": state}));
         live.line(&line(1, "hello", json!({})), &editor);
         live.line(&own("sent"), &editor);
@@ -182,7 +182,7 @@ mod tests {
 
     #[test]
     fn a_mark_that_is_out_of_sight_is_not_set_and_a_refusal_is_told_all_the_same() {
-        let editor = Editor::default();
+        let editor = LineEditor::default();
         let own =
             |state: &str| line(2, "a\u{1b}[2Jb\nc", json!({"direction": "out", "state": state}));
         let mut small = live(Some("bob"));
@@ -199,7 +199,7 @@ mod tests {
     #[test]
     fn without_a_prompt_rows_only_follow_each_other() {
         let mut live = live(None);
-        let editor = Editor::default();
+        let editor = LineEditor::default();
         let own = |state: &str| line(2, "a", json!({"direction": "out", "state": state}));
         let shown = live.line(&own("sent"), &editor) + &live.state(&own("delivered"), 24, &editor);
         assert!(!shown.contains('\r') && !shown.contains('\u{1b}'), "{shown:?}");

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use messaging_testkit::programs::PtyProcess;
-use messaging_ui::keyboard::{Keyboard, Mode};
+use messaging_ui::keyboard::{KeyboardReader, TerminalMode};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, waitid};
 use serde_json::json;
 
@@ -229,7 +229,7 @@ fn a_panic_is_printed_on_the_restored_terminal() {
         let runtime = tokio::runtime::Runtime::new().unwrap();
         let _entered = runtime.enter();
         // Skip the destructor, as happens in a release build, which aborts on panic.
-        std::mem::forget(Keyboard::open(Mode::Screen).unwrap());
+        std::mem::forget(KeyboardReader::open(TerminalMode::Screen).unwrap());
         panic!("on purpose");
     }
     let mut again = Command::new(std::env::current_exe().unwrap());

@@ -10,10 +10,10 @@ use ratatui::crossterm::event::{
     Event, KeyCode, KeyEvent, KeyEventKind, KeyModifiers, MouseEvent, MouseEventKind,
 };
 
-use super::{App, Mode};
-use crate::bindings::{self, Intent, Purpose};
-use crate::editor::Typed;
-use crate::lists::{Subject, View};
+use super::{TuiApp, TuiInputMode};
+use crate::bindings::{self, InputBoxPurpose, KeyAction};
+use crate::editor::LineEditorOutcome;
+use crate::lists::{TuiRowSubject, TuiTab};
 use crate::theme::{DIM, WARN};
 
 /// How long action keys are ignored after the selection moved by itself. A key within that time was meant for the row
@@ -22,15 +22,15 @@ const SETTLE_MS: u64 = 500;
 /// The lines that one notch of the wheel scrolls.
 const WHEEL: isize = 3;
 
-impl App {
+impl TuiApp {
     /// Applies an event from the terminal.
     pub(crate) fn handle(&mut self, event: &Event, now: Now) {
         match (event, &self.mode) {
             (Event::Mouse(mouse), _) => self.wheel(*mouse),
             (Event::Key(key), _) if key.kind == KeyEventKind::Release => {}
-            (Event::Key(_) | Event::Paste(_), Mode::Input { .. }) => self.edit(event),
-            (Event::Key(key), Mode::Browse) => self.browse(*key, now),
-            (Event::Key(_), Mode::Help) => self.mode = Mode::Browse,
+            (Event::Key(_) | Event::Paste(_), TuiInputMode::Input { .. }) => self.edit(event),
+            (Event::Key(key), TuiInputMode::Browse) => self.browse(*key, now),
+            (Event::Key(_), TuiInputMode::Help) => self.mode = TuiInputMode::Browse,
             (Event::Key(key), _) => self.answer(*key),
             _ => {}
         }
@@ -44,7 +44,7 @@ impl App {
     fn browse(&mut self, key: KeyEvent, now: Now) {
         self.flash = None;
         let page = self.pane.page();
-        let turn = |by: usize| View::ALL[(self.view as usize + by) % View::ALL.len()];
+        let turn = |by: usize| TuiTab::ALL[(self.view as usize + by) % TuiTab::ALL.len()];
 
         if key.modifiers.intersects(KeyModifiers::CONTROL | KeyModifiers::ALT) {
             return match key.code {
@@ -55,13 +55,13 @@ impl App {
         }
 
         match key.code {
-            KeyCode::Char('q') => self.mode = Mode::Quit,
-            KeyCode::Char('?') => self.mode = Mode::Help,
+            KeyCode::Char('q') => self.mode = TuiInputMode::Quit,
+            KeyCode::Char('?') => self.mode = TuiInputMode::Help,
             KeyCode::Char(digit @ '1'..='4') => {
-                self.switch(View::ALL[digit as usize - '1' as usize])
+                self.switch(TuiTab::ALL[digit as usize - '1' as usize])
             }
             KeyCode::Tab => self.switch(turn(1)),
-            KeyCode::BackTab => self.switch(turn(View::ALL.len() - 1)),
+            KeyCode::BackTab => self.switch(turn(TuiTab::ALL.len() - 1)),
             KeyCode::Down | KeyCode::Char('j') if self.is_open => self.pane.step(true),
             KeyCode::Up | KeyCode::Char('k') if self.is_open => self.pane.step(false),
             KeyCode::Down | KeyCode::Char('j') => self.go(1),
@@ -87,7 +87,7 @@ impl App {
                 };
                 // Never ignore a key that opens an input box. The box shows its recipient anyway,
                 // and without the box the words typed next would act as shortcuts.
-                let is_input = matches!(binding.intent, Intent::Type(..));
+                let is_input = matches!(binding.intent, KeyAction::Type(..));
                 if !is_input && self.moved_at.is_some_and(|at| now.mono.since(at) < SETTLE_MS) {
                     let text =
                         "The selection has just changed. Check it, then press the key again.";
@@ -120,7 +120,7 @@ impl App {
         };
         if self.detail_area.contains((mouse.column, mouse.row).into()) {
             self.pane.scroll(direction * WHEEL);
-        } else if matches!(self.mode, Mode::Browse) {
+        } else if matches!(self.mode, TuiInputMode::Browse) {
             self.lists_mut().step(direction);
         }
     }
@@ -136,17 +136,17 @@ impl App {
         }
     }
 
-    fn start(&mut self, intent: Intent) {
+    fn start(&mut self, intent: KeyAction) {
         match intent {
-            Intent::Run(act) => self.run(act),
-            Intent::Show(wanted) => self.choose(Some(wanted)),
-            Intent::Confirm(_, UserAction::Allow(..) | UserAction::AllowAlways(_))
+            KeyAction::Run(act) => self.run(act),
+            KeyAction::Show(wanted) => self.choose(Some(wanted)),
+            KeyAction::Confirm(_, UserAction::Allow(..) | UserAction::AllowAlways(_))
                 if !self.pane.has_shown_end =>
             {
                 self.is_open = true;
                 self.flash = Some(("Scroll to the end of the input first.".to_owned(), WARN));
             }
-            Intent::Confirm(mut question, act) => {
+            KeyAction::Confirm(mut question, act) => {
                 if let UserAction::Allow(id, _) | UserAction::AllowAlways(id) = act
                     && self.pane.top > 0
                     && let Some(approval) =
@@ -154,23 +154,25 @@ impl App {
                 {
                     question = format!("{question}\n{}", permission::reminder(approval));
                 }
-                self.mode = Mode::Confirm { question, act, is_drawn: false }
+                self.mode = TuiInputMode::Confirm { question, act, is_drawn: false }
             }
-            Intent::Type(title, purpose) => {
+            KeyAction::Type(title, purpose) => {
                 self.new_name = None;
                 let mut editor = Box::new(self.take_draft(&purpose));
                 match purpose {
-                    Purpose::Save(AttachmentSource::Mail(id) | AttachmentSource::Task(id))
-                        if editor.is_empty() =>
-                    {
+                    InputBoxPurpose::Save(
+                        AttachmentSource::Mail(id) | AttachmentSource::Task(id),
+                    ) if editor.is_empty() => {
                         editor.put_back(&format!("messaging-{id}"));
                     }
-                    Purpose::Write(_) if matches!(self.shown, Some(Subject::Thread(..))) => {
+                    InputBoxPurpose::Write(_)
+                        if matches!(self.shown, Some(TuiRowSubject::Thread(..))) =>
+                    {
                         self.is_open = true
                     }
                     _ => {}
                 }
-                self.mode = Mode::Input { title, purpose, editor };
+                self.mode = TuiInputMode::Input { title, purpose, editor };
             }
         }
     }
@@ -178,13 +180,13 @@ impl App {
     /// Handles a key while a question is open.
     fn answer(&mut self, key: KeyEvent) {
         let is_yes = match (key.code, &self.mode) {
-            (KeyCode::Char('y' | 'Y'), Mode::Confirm { is_drawn: true, .. }) => true,
+            (KeyCode::Char('y' | 'Y'), TuiInputMode::Confirm { is_drawn: true, .. }) => true,
             (KeyCode::Esc | KeyCode::Char('n' | 'N' | 'q'), _) => false,
             _ => return,
         };
-        match std::mem::replace(&mut self.mode, Mode::Browse) {
-            Mode::Confirm { act, .. } if is_yes => self.run(act),
-            Mode::Confirm { act, .. } => self.declined(act),
+        match std::mem::replace(&mut self.mode, TuiInputMode::Browse) {
+            TuiInputMode::Confirm { act, .. } if is_yes => self.run(act),
+            TuiInputMode::Confirm { act, .. } => self.declined(act),
             _ => {}
         }
     }
@@ -194,15 +196,15 @@ impl App {
             self.flash = Some(("Working…".to_owned(), DIM));
         }
         if matches!(act, UserAction::Preview(..) | UserAction::Review(_)) {
-            self.mode = Mode::Awaiting(act.clone());
+            self.mode = TuiInputMode::Awaiting(act.clone());
         }
         self.acts.push(act);
     }
 
     fn edit(&mut self, event: &Event) {
         self.flash = None;
-        let Mode::Input { title, purpose, editor } = &mut self.mode else { return };
-        if let (Purpose::Spawn(folder), Event::Key(KeyEvent { code: KeyCode::Tab, .. })) =
+        let TuiInputMode::Input { title, purpose, editor } = &mut self.mode else { return };
+        if let (InputBoxPurpose::Spawn(folder), Event::Key(KeyEvent { code: KeyCode::Tab, .. })) =
             (&purpose, event)
         {
             self.around.harnesses.rotate_left(1);
@@ -211,59 +213,60 @@ impl App {
         }
 
         let is_escape = matches!(event, Event::Key(key) if key.code == KeyCode::Esc);
-        let typed = if is_escape { Some(Typed::End) } else { editor.handle(event) };
+        let typed = if is_escape { Some(LineEditorOutcome::End) } else { editor.handle(event) };
         match (typed, purpose.clone()) {
             (None, _) => return,
-            (Some(Typed::Line(text)), Purpose::Deny(id)) => {
+            (Some(LineEditorOutcome::Line(text)), InputBoxPurpose::Deny(id)) => {
                 let approval = self.overview.as_ref().and_then(|overview| overview.approval(id));
                 let done =
                     approval.map(|approval| words::answered(approval, false)).unwrap_or_default();
                 self.acts.push(UserAction::Deny(id, text.trim().to_owned(), done));
             }
-            (Some(Typed::Line(text)), _) if text.trim().is_empty() => return,
-            (Some(Typed::End), purpose) if purpose.is_kept() && !editor.is_empty() => {
+            (Some(LineEditorOutcome::Line(text)), _) if text.trim().is_empty() => return,
+            (Some(LineEditorOutcome::End), purpose) if purpose.is_kept() && !editor.is_empty() => {
                 self.drafts.push((purpose, std::mem::take(editor)));
             }
-            (Some(Typed::End), _) => {}
-            (Some(Typed::Line(text)), Purpose::Answers(id)) => {
+            (Some(LineEditorOutcome::End), _) => {}
+            (Some(LineEditorOutcome::Line(text)), InputBoxPurpose::Answers(id)) => {
                 self.acts.push(UserAction::AnswerQuestions(id, text));
             }
-            (Some(Typed::Line(text)), Purpose::Spawn(folder)) => {
+            (Some(LineEditorOutcome::Line(text)), InputBoxPurpose::Spawn(folder)) => {
                 let name = self.new_name.take();
                 let preset = self.around.harnesses.first();
                 self.acts
                     .extend(preset.map(|preset| UserAction::Spawn(*preset, folder, name, text)));
             }
-            (Some(Typed::Line(text)), Purpose::Name(folder)) => {
+            (Some(LineEditorOutcome::Line(text)), InputBoxPurpose::Name(folder)) => {
                 let Ok(name) = SessionName::parse(&text.trim().to_lowercase()) else {
                     editor.put_back(&text);
                     let rule = "A name has 1 to 64 characters of a-z, 0-9, '.', '_' and '-'.";
                     return self.flash = Some((rule.to_owned(), WARN));
                 };
                 let title = self.around.spawn_title(&folder, Some(&name)).unwrap_or_default();
-                self.start(Intent::Type(title, Purpose::Spawn(folder)));
+                self.start(KeyAction::Type(title, InputBoxPurpose::Spawn(folder)));
                 return self.new_name = Some(name);
             }
-            (Some(Typed::Line(text)), Purpose::Continue(name)) => {
+            (Some(LineEditorOutcome::Line(text)), InputBoxPurpose::Continue(name)) => {
                 return self.run(UserAction::Review(WorkerReviewStep::Write(name, text)));
             }
-            (Some(Typed::Line(text)), Purpose::Write(to @ MessageDestination::Task(_))) => {
-                self.acts.push(UserAction::Send(to, text))
-            }
-            (Some(Typed::Line(text)), Purpose::Write(to)) => {
+            (
+                Some(LineEditorOutcome::Line(text)),
+                InputBoxPurpose::Write(to @ MessageDestination::Task(_)),
+            ) => self.acts.push(UserAction::Send(to, text)),
+            (Some(LineEditorOutcome::Line(text)), InputBoxPurpose::Write(to)) => {
                 self.acts.push(UserAction::Send(to, text));
                 self.pane.scroll(isize::MAX);
                 // Keep the box open, or further typing would be treated as shortcuts.
                 return;
             }
-            (Some(Typed::Line(text)), Purpose::Search) => {
+            (Some(LineEditorOutcome::Line(text)), InputBoxPurpose::Search) => {
                 self.acts.push(UserAction::Search(text.trim().to_owned()));
                 self.flash = Some(("Searching…".to_owned(), DIM));
             }
-            (Some(Typed::Line(text)), Purpose::Save(source)) => {
+            (Some(LineEditorOutcome::Line(text)), InputBoxPurpose::Save(source)) => {
                 self.acts.push(UserAction::Save(source, text.trim().to_owned()))
             }
         }
-        self.mode = Mode::Browse;
+        self.mode = TuiInputMode::Browse;
     }
 }

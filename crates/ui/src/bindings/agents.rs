@@ -12,13 +12,13 @@ use messaging_ipc::shapes::Worker;
 use messaging_worker::{Preset, Stage, Waiting};
 
 use super::{
-    Binding, Intent, MessageDestination, Purpose, UserAction, bind, cancel, open_tasks,
-    write_to_own,
+    InputBoxPurpose, KeyAction, KeyBinding, MessageDestination, UserAction, bind, cancel,
+    open_tasks, write_to_own,
 };
 
 /// The environment that the interface runs in.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Surroundings {
+pub(crate) struct TuiEnvironment {
     pub(crate) folder: PathBuf,
     /// The installed harnesses. A new worker runs the first.
     pub(crate) harnesses: Vec<Preset>,
@@ -26,14 +26,17 @@ pub(crate) struct Surroundings {
     pub(crate) tmux: Option<String>,
 }
 
-impl Surroundings {
+impl TuiEnvironment {
     /// Returns the keys that start a worker: in the selected agent's folder, or else here.
-    pub(crate) fn spawn(&self, folder: Option<&str>) -> Vec<Binding> {
+    pub(crate) fn spawn(&self, folder: Option<&str>) -> Vec<KeyBinding> {
         let folder = folder.map_or(self.folder.clone(), PathBuf::from);
         let Some(title) = self.spawn_title(&folder, None) else { return Vec::new() };
-        let name = Intent::Type("Name of the new worker".to_owned(), Purpose::Name(folder.clone()));
+        let name = KeyAction::Type(
+            "Name of the new worker".to_owned(),
+            InputBoxPurpose::Name(folder.clone()),
+        );
         vec![
-            bind('n', "new worker", Intent::Type(title, Purpose::Spawn(folder))),
+            bind('n', "new worker", KeyAction::Type(title, InputBoxPurpose::Spawn(folder))),
             bind('N', "named worker", name),
         ]
     }
@@ -49,8 +52,8 @@ impl Surroundings {
 pub(super) fn approval(
     overview: &DeviceOverview,
     approval: &Approval,
-    around: &Surroundings,
-) -> Vec<Binding> {
+    around: &TuiEnvironment,
+) -> Vec<KeyBinding> {
     let id = &approval.id;
     let agent = approval.asker();
     let caveats = String::from_iter(permission::caveats(approval).map(|text| format!(" {text}")));
@@ -59,24 +62,24 @@ pub(super) fn approval(
         true => bind(
             'o',
             "allow once",
-            Intent::Confirm(question, UserAction::Allow(*id, words::answered(approval, true))),
+            KeyAction::Confirm(question, UserAction::Allow(*id, words::answered(approval, true))),
         ),
         false => bind(
             'o',
             "answer",
-            Intent::Type(permission::HOW_TO_ANSWER.to_owned(), Purpose::Answers(*id)),
+            KeyAction::Type(permission::HOW_TO_ANSWER.to_owned(), InputBoxPurpose::Answers(*id)),
         ),
     };
     let deny = bind(
         'd',
         "deny",
-        Intent::Type(
+        KeyAction::Type(
             format!("Deny the call of {agent}; the reason is optional"),
-            Purpose::Deny(*id),
+            InputBoxPurpose::Deny(*id),
         ),
     );
     let lasting = permission::always_question(approval) + &caveats;
-    let always = bind('a', "always", Intent::Confirm(lasting, UserAction::AllowAlways(*id)));
+    let always = bind('a', "always", KeyAction::Confirm(lasting, UserAction::AllowAlways(*id)));
     let answers = [
         approval.can_allow.then_some(allow),
         approval.can_always.then_some(always),
@@ -90,15 +93,15 @@ pub(super) fn approval(
 pub(super) fn agent(
     overview: &DeviceOverview,
     name: &SessionName,
-    around: &Surroundings,
-) -> Vec<Binding> {
+    around: &TuiEnvironment,
+) -> Vec<KeyBinding> {
     let mut keys = Vec::from_iter(write_to_own(overview, name));
     let session = overview.session(name);
     let is_worker = session.is_some_and(|agent| agent.worker.is_some());
     if is_worker {
         keys.extend(overview.worker(name).into_iter().flat_map(views));
         let question = format!("Stop the worker {name}, and every worker that it started.");
-        keys.push(bind('x', "stop", Intent::Confirm(question, UserAction::Stop(name.clone()))));
+        keys.push(bind('x', "stop", KeyAction::Confirm(question, UserAction::Stop(name.clone()))));
     } else {
         keys.extend(
             overview.entry(name).map(|entry| give_task(name.as_str(), entry.address.as_str())),
@@ -108,15 +111,19 @@ pub(super) fn agent(
     keys.extend(open_tasks(overview, name).next().map(|task| cancel(overview, task)));
     let folder = if is_worker { None } else { session.and_then(|agent| agent.folder.as_ref()) };
     keys.extend(around.spawn(folder.map(|folder| folder.as_untrusted())));
-    let all = Purpose::Write(MessageDestination::All);
-    keys.push(bind('B', "broadcast", Intent::Type("To all your running agents".to_owned(), all)));
+    let all = InputBoxPurpose::Write(MessageDestination::All);
+    keys.push(bind(
+        'B',
+        "broadcast",
+        KeyAction::Type("To all your running agents".to_owned(), all),
+    ));
     keys
 }
 
-pub(super) fn work(Waiting { record, stage, .. }: &Waiting) -> Vec<Binding> {
+pub(super) fn work(Waiting { record, stage, .. }: &Waiting) -> Vec<KeyBinding> {
     let worker = &record.worker;
     let name = record.handle();
-    let run = |step| Intent::Run(UserAction::Review(step));
+    let run = |step| KeyAction::Run(UserAction::Review(step));
 
     let mut keys = Vec::new();
     if *stage == Stage::Conflict {
@@ -132,7 +139,7 @@ pub(super) fn work(Waiting { record, stage, .. }: &Waiting) -> Vec<Binding> {
     keys.push(bind(
         'x',
         "discard",
-        Intent::Confirm(
+        KeyAction::Confirm(
             discard_question(record),
             UserAction::Review(WorkerReviewStep::Discard(worker.task)),
         ),
@@ -141,37 +148,44 @@ pub(super) fn work(Waiting { record, stage, .. }: &Waiting) -> Vec<Binding> {
     keys
 }
 
-pub(super) fn follow_up(name: SessionName) -> Binding {
+pub(super) fn follow_up(name: SessionName) -> KeyBinding {
     bind(
         'i',
         "write",
-        Intent::Type(format!("To {name}, which then continues"), Purpose::Continue(name)),
-    )
-}
-
-pub(super) fn give_task(name: &str, address: &str) -> Binding {
-    bind(
-        't',
-        "task",
-        Intent::Type(
-            format!("Task for {name}"),
-            Purpose::Write(MessageDestination::Task(address.to_owned())),
+        KeyAction::Type(
+            format!("To {name}, which then continues"),
+            InputBoxPurpose::Continue(name),
         ),
     )
 }
 
-fn views(worker: &Worker) -> Vec<Binding> {
-    let mut keys = vec![bind('w', "output", Intent::Show(ContentRequest::Output(worker.task)))];
+pub(super) fn give_task(name: &str, address: &str) -> KeyBinding {
+    bind(
+        't',
+        "task",
+        KeyAction::Type(
+            format!("Task for {name}"),
+            InputBoxPurpose::Write(MessageDestination::Task(address.to_owned())),
+        ),
+    )
+}
+
+fn views(worker: &Worker) -> Vec<KeyBinding> {
+    let mut keys = vec![bind('w', "output", KeyAction::Show(ContentRequest::Output(worker.task)))];
     if worker.branch.is_some()
         && let Some(cwd) = &worker.cwd
     {
-        keys.push(bind('v', "diff", Intent::Show(ContentRequest::Diff(cwd.clone()))));
+        keys.push(bind('v', "diff", KeyAction::Show(ContentRequest::Diff(cwd.clone()))));
     }
     keys
 }
 
-fn jump(overview: &DeviceOverview, name: &SessionName, around: &Surroundings) -> Option<Binding> {
+fn jump(
+    overview: &DeviceOverview,
+    name: &SessionName,
+    around: &TuiEnvironment,
+) -> Option<KeyBinding> {
     let pane = overview.attention.panes.get(name)?;
     (around.tmux.as_deref() == Some(pane.socket.as_str()))
-        .then(|| bind('p', "pane", Intent::Run(UserAction::Jump(pane.clone()))))
+        .then(|| bind('p', "pane", KeyAction::Run(UserAction::Jump(pane.clone()))))
 }

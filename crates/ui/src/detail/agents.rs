@@ -6,7 +6,7 @@ use messaging_core::ids::{SessionName, Ulid};
 use messaging_ipc::shapes::{Activity, TurnRole};
 use messaging_worker::{Record, Waiting};
 
-use super::{BAR, Writer};
+use super::{BAR, DetailPaneWriter};
 use crate::bindings::open_tasks;
 use crate::lists;
 use crate::theme::{ACCENT, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
@@ -14,7 +14,7 @@ use crate::theme::{ACCENT, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
 /// The number of lines of a worker's output that are shown below its details.
 const LAST_LINES: usize = 12;
 
-impl Writer<'_> {
+impl DetailPaneWriter<'_> {
     pub(super) fn agent(&mut self, name: &SessionName) -> String {
         let overview = self.overview;
         let Some(agent) = overview.session(name) else { return name.to_string() };

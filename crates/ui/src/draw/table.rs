@@ -7,7 +7,7 @@ use ratatui::style::Style;
 use ratatui::text::{Line, Span};
 
 use super::panel;
-use crate::lists::{Lists, Section};
+use crate::lists::{TuiListSection, TuiTabLists};
 use crate::theme::{ACCENT, DIM, PLAIN, SELECTED, STRONG};
 
 /// The gap between two cells, in terminal columns.
@@ -17,7 +17,12 @@ const LEAST: usize = 11;
 const KEPT: usize = 3;
 
 /// Draws each section in its area, scrolled so that the selected row is visible.
-pub(super) fn lists(lists: &mut Lists, has_focus: bool, frame: &mut Frame<'_>, areas: &[Rect]) {
+pub(super) fn lists(
+    lists: &mut TuiTabLists,
+    has_focus: bool,
+    frame: &mut Frame<'_>,
+    areas: &[Rect],
+) {
     let sections = lists.sections.iter().zip(&mut lists.offsets).zip(areas);
     for (at, ((section, offset), area)) in sections.enumerate() {
         let selected = lists.selected.filter(|(section, _)| *section == at).map(|(_, row)| row);
@@ -69,7 +74,7 @@ pub(super) fn lists(lists: &mut Lists, has_focus: bool, frame: &mut Frame<'_>, a
 }
 
 /// Gives each column the width of its content, drops the last ones that would be unreadable, and narrows the widest until all fit.
-fn widths(section: &Section, room: usize) -> Vec<usize> {
+fn widths(section: &TuiListSection, room: usize) -> Vec<usize> {
     let mut widths: Vec<usize> = section.header.iter().map(|name| width(name)).collect();
     for row in &section.rows {
         widths.resize(widths.len().max(row.cells.len()), 0);

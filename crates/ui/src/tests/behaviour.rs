@@ -12,8 +12,8 @@ use ratatui::crossterm::event::{Event, KeyModifiers, MouseEvent, MouseEventKind}
 use serde_json::json;
 
 use super::scene::{self, id, of};
-use super::{Rig, keys};
-use crate::backend::Update;
+use super::{ScreenFixture, keys};
+use crate::backend::TuiBackendUpdate;
 
 fn with_requests(numbers: &[u64]) -> DeviceOverview {
     let requests = numbers.iter().map(|number| of(scene::request(*number, "text"))).collect();
@@ -24,13 +24,17 @@ fn bob() -> Room {
     of(json!("dm:bob"))
 }
 
-fn load_lines(rig: &mut Rig, lines: impl Iterator<Item = serde_json::Value>) {
+fn load_lines(rig: &mut ScreenFixture, lines: impl Iterator<Item = serde_json::Value>) {
     let content = LoadedContent::Lines { lines: lines.map(of).collect(), more: true };
-    rig.update(Update::Content(rig.app.wanted().unwrap(), Ok(content), DisplayNames::default()));
+    rig.update(TuiBackendUpdate::Content(
+        rig.app.wanted().unwrap(),
+        Ok(content),
+        DisplayNames::default(),
+    ));
 }
 
-fn preview(answer: Answer, sentence: &str) -> Update {
-    Update::Ask(
+fn preview(answer: Answer, sentence: &str) -> TuiBackendUpdate {
+    TuiBackendUpdate::Ask(
         UserAction::Preview(id(1), answer),
         sentence.to_owned(),
         UserAction::Answer(id(1), answer),
@@ -42,7 +46,7 @@ fn each_answer_needs_its_sentence_on_the_screen_first() {
     for (key, answer) in
         [("o", Answer::Once), ("a", Answer::Always), ("d", Answer::Decline), ("b", Answer::Block)]
     {
-        let mut rig = Rig::new(80, 24);
+        let mut rig = ScreenFixture::new(80, 24);
         assert_eq!(rig.press(&format!("{key}yy")), [UserAction::Preview(id(1), answer)]);
         rig.app.update(preview(answer, "The sentence."), rig.now);
         rig.app.handle(&keys("y")[0], rig.now);
@@ -55,7 +59,7 @@ fn each_answer_needs_its_sentence_on_the_screen_first() {
 #[test]
 fn an_arriving_request_never_takes_a_key() {
     // A new request arrives above the selected one, which stays selected.
-    let mut rig = Rig::new(80, 24);
+    let mut rig = ScreenFixture::new(80, 24);
     rig.show(with_requests(&[2, 1]));
     assert_eq!(rig.press("o"), [UserAction::Preview(id(1), Answer::Once)]);
     // A new request replaces the one that is being confirmed.
@@ -66,7 +70,7 @@ fn an_arriving_request_never_takes_a_key() {
     // list was empty.
     let calm = DeviceOverview { sessions: Vec::new(), tasks: Vec::new(), ..with_requests(&[]) };
     for before in [with_requests(&[1]), calm] {
-        let mut rig = Rig::new(80, 24);
+        let mut rig = ScreenFixture::new(80, 24);
         rig.show(before);
         rig.pass(1_000);
         rig.show(with_requests(&[2]));
@@ -80,14 +84,14 @@ fn an_arriving_request_never_takes_a_key() {
 
 #[test]
 fn a_paste_outside_the_input_box_is_not_keys() {
-    let mut rig = Rig::new(80, 24);
+    let mut rig = ScreenFixture::new(80, 24);
     rig.app.handle(&Event::Paste("ayq".to_owned()), rig.now);
     assert!(rig.app.take_acts().is_empty() && !rig.app.has_quit());
 }
 
 #[test]
 fn only_the_persons_own_open_conversations_are_marked_read() {
-    let mut rig = Rig::new(80, 24);
+    let mut rig = ScreenFixture::new(80, 24);
     assert_eq!(rig.press("3"), [], "a preview");
     assert_eq!(rig.press("<enter>kj"), [UserAction::ReadRoom(bob(), 23)]);
     assert_eq!(rig.press("hj<enter>kj"), [], "an agent's mail");
@@ -96,7 +100,7 @@ fn only_the_persons_own_open_conversations_are_marked_read() {
 
 #[test]
 fn a_reply_names_the_selected_message() {
-    let mut rig = Rig::new(80, 24);
+    let mut rig = ScreenFixture::new(80, 24);
     let sent = rig.press("3<enter>krYes<enter>").pop();
     assert_eq!(
         sent,
@@ -118,7 +122,7 @@ fn a_reply_names_the_selected_message() {
 
 #[test]
 fn stopping_and_canceling_ask_first() {
-    let mut rig = Rig::new(80, 24);
+    let mut rig = ScreenFixture::new(80, 24);
     assert_eq!(rig.press("2xy"), [], "api is not a worker");
     assert_eq!(rig.press("jjjxnxy"), [UserAction::Stop(of(json!("tests")))]);
     assert_eq!(rig.press("c<esc>cy"), [UserAction::Cancel(id(13))]);
@@ -126,10 +130,10 @@ fn stopping_and_canceling_ask_first() {
 
 #[test]
 fn typed_text_survives_leaving_the_box_and_a_failed_send() {
-    let mut rig = Rig::new(80, 24);
+    let mut rig = ScreenFixture::new(80, 24);
     let send = rig.press("2iHalf<esc>1232i done<enter><esc>").pop().unwrap();
     assert!(matches!(&send, UserAction::Send(_, text) if text == "Half done"));
-    rig.update(Update::Failed(send.clone(), "no daemon".to_owned()));
+    rig.update(TuiBackendUpdate::Failed(send.clone(), "no daemon".to_owned()));
     assert_eq!(rig.press("i<enter>"), [send]);
 }
 
@@ -138,7 +142,7 @@ fn a_scrolled_conversation_stays_put_and_loads_older_pages() {
     let numbered = |range: std::ops::Range<u64>| {
         range.map(|seq| scene::line(seq, &format!("number {seq}"), None))
     };
-    let mut rig = Rig::new(80, 24);
+    let mut rig = ScreenFixture::new(80, 24);
     rig.press("3<enter>");
     load_lines(&mut rig, numbered(100..150));
     let wheel = MouseEvent {
@@ -179,7 +183,7 @@ fn a_peers_text_cannot_leave_its_place() {
         overview.tasks.iter_mut().for_each(|task| task.title = PeerText::new(hostile.clone()));
 
         for script in ["", "j", "2", "2G", "3", "4", "4jc"] {
-            let mut rig = Rig::new(80, 24);
+            let mut rig = ScreenFixture::new(80, 24);
             rig.show(overview.clone());
             rig.press(script);
             if script == "3" {

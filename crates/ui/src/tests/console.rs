@@ -8,17 +8,17 @@ use messaging_worker::Preset;
 use ratatui::backend::Backend as _;
 use serde_json::json;
 
-use super::{Rig, scene};
-use crate::bindings::Surroundings;
+use super::{ScreenFixture, scene};
+use crate::bindings::TuiEnvironment;
 use crate::drafts;
 
-impl Rig {
+impl ScreenFixture {
     /// Opens the busy scene under tmux, with its permission prompt selected.
     pub(super) fn busy(columns: u16, rows: u16, command: &str) -> Self {
         let mut rig = Self::new(columns, rows);
         let harnesses = vec![Preset::ClaudeCode, Preset::Codex];
         rig.app.around =
-            Surroundings { folder: "/shop".into(), harnesses, tmux: Some("/tmp/tmux".into()) };
+            TuiEnvironment { folder: "/shop".into(), harnesses, tmux: Some("/tmp/tmux".into()) };
         rig.show(scene::busy(command));
         rig.press("g");
         rig
@@ -27,7 +27,8 @@ impl Rig {
 
 #[test]
 fn a_prompt_is_allowed_only_after_its_whole_input_was_shown_and_only_while_it_waits() {
-    let mut rig = Rig::busy(80, 24, &format!("ls\u{1b}[2K\u{202e}{}rm -rf ~", ":\n".repeat(40)));
+    let mut rig =
+        ScreenFixture::busy(80, 24, &format!("ls\u{1b}[2K\u{202e}{}rm -rf ~", ":\n".repeat(40)));
     assert!(rig.text().contains("ls[U+001B][2K[U+202E]"));
     rig.press("o");
     assert!(rig.text().contains("Scroll to the end") && !rig.text().contains("rm -rf"));
@@ -56,10 +57,10 @@ fn a_prompt_is_allowed_only_after_its_whole_input_was_shown_and_only_while_it_wa
 
 #[test]
 fn always_needs_a_prompt_that_accepts_it_and_its_whole_input_shown() {
-    assert_eq!(Rig::busy(80, 24, "ls").press("ay"), []);
+    assert_eq!(ScreenFixture::busy(80, 24, "ls").press("ay"), []);
 
     let long = ":\n".repeat(40);
-    let mut rig = Rig::busy(80, 24, &long);
+    let mut rig = ScreenFixture::busy(80, 24, &long);
     let mut of_worker = scene::busy(&long);
     of_worker.approvals.approvals[0].can_always = true;
     rig.show(of_worker);
@@ -90,7 +91,7 @@ fn different_inputs_never_give_the_same_screen() {
         for input in &inputs {
             let mut overview = scene::busy("ls");
             overview.approvals.approvals[0].input = input.clone();
-            let mut rig = Rig::busy(columns, 24, "ls");
+            let mut rig = ScreenFixture::busy(columns, 24, "ls");
             rig.show(overview);
             assert_eq!(screens.insert(rig.text(), input), None, "{input} at {columns}");
         }
@@ -99,7 +100,7 @@ fn different_inputs_never_give_the_same_screen() {
 
 #[test]
 fn keys_answer_a_question_review_work_and_reach_agents() {
-    let mut rig = Rig::busy(160, 50, "ls");
+    let mut rig = ScreenFixture::busy(160, 50, "ls");
     assert!(matches!(rig.press("p")[..], [UserAction::Jump(_)]));
     let acts = rig.press("jjrYes.<enter><esc><esc>");
     let is_reply = |act: &UserAction| matches!(act, UserAction::Send(MessageDestination::Agent { reply_to, .. }, _) if *reply_to == Some(scene::id(32)));
@@ -132,10 +133,10 @@ fn keys_answer_a_question_review_work_and_reach_agents() {
 #[test]
 fn drafts_outlive_the_interface_whether_open_or_closed() {
     let home = tempfile::tempdir().unwrap();
-    let mut rig = Rig::busy(80, 24, "ls");
+    let mut rig = ScreenFixture::busy(80, 24, "ls");
     rig.press("nfor a worker<esc>2ihalf<a-enter>typed");
     drafts::save(home.path(), &rig.app.unsent()).unwrap();
-    let mut later = Rig::busy(80, 24, "ls");
+    let mut later = ScreenFixture::busy(80, 24, "ls");
     later.app.drafts = drafts::load(home.path());
     assert!(
         matches!(&later.press("n<enter>")[..], [UserAction::Spawn(.., text)] if text == "for a worker")
@@ -150,7 +151,7 @@ fn drafts_outlive_the_interface_whether_open_or_closed() {
 #[test]
 fn at_every_size_the_selected_row_shows_and_the_cursor_stays_in_the_input() {
     for (columns, rows) in [(40, 12), (60, 15), (80, 24), (160, 50)] {
-        let mut rig = Rig::new(columns, rows);
+        let mut rig = ScreenFixture::new(columns, rows);
         rig.press("2i世界ab<left>");
         rig.show(scene::busy("ls"));
         let text = rig.text();

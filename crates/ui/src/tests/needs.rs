@@ -6,7 +6,7 @@ use messaging_actions::watch::OverviewWatcher;
 use messaging_web::page;
 use serde_json::{Value, json};
 
-use super::Rig;
+use super::ScreenFixture;
 use super::scene::{self, NOW, id, of};
 
 /// Returns a scene with one need of each kind.
@@ -43,7 +43,7 @@ fn every_view_reports_the_same_needs_and_states() {
         OverviewWatcher::default().next(Some(&overview)).into_iter().map(|event| event.json);
     let events: Vec<Value> = events.collect();
     let page = json!(page::State::of(&overview, NOW));
-    let mut rig = Rig::new(240, 70);
+    let mut rig = ScreenFixture::new(240, 70);
     rig.show(overview.clone());
     let screen = rig.text();
 

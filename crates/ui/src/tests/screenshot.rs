@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use ratatui::buffer::{Buffer, Cell};
 use ratatui::style::Modifier;
 
-use super::Rig;
+use super::ScreenFixture;
 use crate::theme;
 
 /// The size of a cell, in pixels.
@@ -68,7 +68,7 @@ fn svg(buffer: &Buffer) -> String {
 #[test]
 fn the_screenshot_is_current() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/ui.svg");
-    let drawn = svg(&Rig::busy(124, 24, "npm run migrate -- --env staging").draw());
+    let drawn = svg(&ScreenFixture::busy(124, 24, "npm run migrate -- --env staging").draw());
     if std::env::var_os("UPDATE_DOCS").is_some() {
         std::fs::write(path, &drawn).unwrap();
     }

@@ -2,7 +2,7 @@
 
 use ratatui::style::Color;
 
-use super::Rig;
+use super::ScreenFixture;
 
 const SCREENS: [(&str, &str); 8] = [
     ("needs_you", ""),
@@ -19,7 +19,7 @@ const SCREENS: [(&str, &str); 8] = [
 fn each_view_at_two_sizes() {
     for (name, script) in SCREENS {
         let frames = [(80, 24), (120, 32)].map(|(columns, rows)| {
-            let mut rig = Rig::new(columns, rows);
+            let mut rig = ScreenFixture::new(columns, rows);
             rig.press(script);
             rig.text()
         });
@@ -31,7 +31,7 @@ fn each_view_at_two_sizes() {
 fn every_size_can_be_drawn() {
     for (_, script) in SCREENS {
         for (columns, rows) in [(1, 1), (39, 30), (40, 12), (41, 13), (300, 12), (40, 80)] {
-            let mut rig = Rig::new(columns, rows);
+            let mut rig = ScreenFixture::new(columns, rows);
             rig.press(script);
             let text = rig.text();
             assert_eq!(text.contains('╭'), columns >= 40, "{text}");
@@ -41,8 +41,8 @@ fn every_size_can_be_drawn() {
 
 #[test]
 fn without_colour_the_text_is_the_same() {
-    let mut rig = Rig::new(80, 24);
-    let has_colour = |rig: &mut Rig| {
+    let mut rig = ScreenFixture::new(80, 24);
+    let has_colour = |rig: &mut ScreenFixture| {
         rig.draw().content.iter().any(|cell| (cell.fg, cell.bg) != (Color::Reset, Color::Reset))
     };
     let coloured = rig.text();

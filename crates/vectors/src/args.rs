@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 
 /// Why an operation gave no result.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Refusal {
+pub enum VectorOpError {
     /// The input under test was refused with this code.
     Code(Code),
     /// The input was refused with a code of another protocol.
@@ -15,33 +15,33 @@ pub enum Refusal {
     Case(&'static str),
 }
 
-impl From<Code> for Refusal {
+impl From<Code> for VectorOpError {
     fn from(code: Code) -> Self {
-        Refusal::Code(code)
+        VectorOpError::Code(code)
     }
 }
 
-impl From<Failure> for Refusal {
+impl From<Failure> for VectorOpError {
     fn from(failure: Failure) -> Self {
-        Refusal::Code(failure.code)
+        VectorOpError::Code(failure.code)
     }
 }
 
 /// The result of an operation: a value to compare, or the refusal.
-pub type Outcome = Result<Value, Refusal>;
+pub type VectorOpResult = Result<Value, VectorOpError>;
 
 /// The arguments of one case, with `$shared` references resolved.
 ///
-/// The accessors fail with [`Refusal::Case`]. An argument of the wrong type is a bug in the vector,
+/// The accessors fail with [`VectorOpError::Case`]. An argument of the wrong type is a bug in the vector,
 /// and must not be mistaken for the `invalid_request` that a case may expect. The input under test
 /// is instead parsed by the operation, using the core crate.
 #[derive(Debug, Clone, Copy)]
-pub struct Args<'a>(&'a Map<String, Value>);
+pub struct VectorCaseArgs<'a>(&'a Map<String, Value>);
 
-impl<'a> Args<'a> {
+impl<'a> VectorCaseArgs<'a> {
     /// Wraps the arguments in `input`. Its `op` member is ignored.
     pub fn new(input: &'a Map<String, Value>) -> Self {
-        Args(input)
+        VectorCaseArgs(input)
     }
 
     /// Returns an optional argument.
@@ -50,55 +50,55 @@ impl<'a> Args<'a> {
     }
 
     /// Returns a required argument.
-    pub fn value(&self, name: &'static str) -> Result<&'a Value, Refusal> {
-        self.opt(name).ok_or(Refusal::Case(name))
+    pub fn value(&self, name: &'static str) -> Result<&'a Value, VectorOpError> {
+        self.opt(name).ok_or(VectorOpError::Case(name))
     }
 
     /// Returns a string argument.
-    pub fn text(&self, name: &'static str) -> Result<&'a str, Refusal> {
-        self.value(name)?.as_str().ok_or(Refusal::Case(name))
+    pub fn text(&self, name: &'static str) -> Result<&'a str, VectorOpError> {
+        self.value(name)?.as_str().ok_or(VectorOpError::Case(name))
     }
 
     /// Returns an array argument.
-    pub fn list(&self, name: &'static str) -> Result<&'a [Value], Refusal> {
-        let list = self.value(name)?.as_array().ok_or(Refusal::Case(name))?;
+    pub fn list(&self, name: &'static str) -> Result<&'a [Value], VectorOpError> {
+        let list = self.value(name)?.as_array().ok_or(VectorOpError::Case(name))?;
         Ok(list)
     }
 
     /// Returns an object argument.
-    pub fn object(&self, name: &'static str) -> Result<Args<'a>, Refusal> {
-        self.value(name)?.as_object().map(Args).ok_or(Refusal::Case(name))
+    pub fn object(&self, name: &'static str) -> Result<VectorCaseArgs<'a>, VectorOpError> {
+        self.value(name)?.as_object().map(VectorCaseArgs).ok_or(VectorOpError::Case(name))
     }
 
     /// Returns a non-negative integer argument.
-    pub fn int(&self, name: &'static str) -> Result<u64, Refusal> {
-        self.value(name)?.as_u64().ok_or(Refusal::Case(name))
+    pub fn int(&self, name: &'static str) -> Result<u64, VectorOpError> {
+        self.value(name)?.as_u64().ok_or(VectorOpError::Case(name))
     }
 
     /// Returns an optional non-negative integer argument.
-    pub fn opt_int(&self, name: &'static str) -> Result<Option<u64>, Refusal> {
+    pub fn opt_int(&self, name: &'static str) -> Result<Option<u64>, VectorOpError> {
         match self.opt(name) {
             None => Ok(None),
-            Some(value) => value.as_u64().map(Some).ok_or(Refusal::Case(name)),
+            Some(value) => value.as_u64().map(Some).ok_or(VectorOpError::Case(name)),
         }
     }
 
     /// Returns a boolean argument, which defaults to false.
-    pub fn flag(&self, name: &'static str) -> Result<bool, Refusal> {
+    pub fn flag(&self, name: &'static str) -> Result<bool, VectorOpError> {
         match self.opt(name) {
             None => Ok(false),
-            Some(value) => value.as_bool().ok_or(Refusal::Case(name)),
+            Some(value) => value.as_bool().ok_or(VectorOpError::Case(name)),
         }
     }
 
     /// Decodes a hexadecimal argument.
-    pub fn hex(&self, name: &'static str) -> Result<Vec<u8>, Refusal> {
-        hex_decode(self.text(name)?).ok_or(Refusal::Case(name))
+    pub fn hex(&self, name: &'static str) -> Result<Vec<u8>, VectorOpError> {
+        hex_decode(self.text(name)?).ok_or(VectorOpError::Case(name))
     }
 
     /// Decodes a base64url argument of exactly `N` bytes.
-    pub fn bytes<const N: usize>(&self, name: &'static str) -> Result<[u8; N], Refusal> {
-        messaging_core::b64::decode_array(self.text(name)?).map_err(|_| Refusal::Case(name))
+    pub fn bytes<const N: usize>(&self, name: &'static str) -> Result<[u8; N], VectorOpError> {
+        messaging_core::b64::decode_array(self.text(name)?).map_err(|_| VectorOpError::Case(name))
     }
 }
 
@@ -148,10 +148,10 @@ mod tests {
     #[test]
     fn an_argument_of_another_type_is_the_fault_of_the_case() {
         let input = json!({"n": "1", "t": 1});
-        let args = Args::new(input.as_object().unwrap());
-        assert_eq!(args.int("n"), Err(Refusal::Case("n")));
-        assert_eq!(args.text("t"), Err(Refusal::Case("t")));
-        assert_eq!(args.text("absent"), Err(Refusal::Case("absent")));
+        let args = VectorCaseArgs::new(input.as_object().unwrap());
+        assert_eq!(args.int("n"), Err(VectorOpError::Case("n")));
+        assert_eq!(args.text("t"), Err(VectorOpError::Case("t")));
+        assert_eq!(args.text("absent"), Err(VectorOpError::Case("absent")));
         assert_eq!(args.opt_int("absent"), Ok(None));
     }
 }

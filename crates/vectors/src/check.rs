@@ -6,24 +6,24 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::args::{Args, Refusal};
-use crate::file::{Case, Expect, FileFault, VectorFile, same_json};
+use crate::args::{VectorCaseArgs, VectorOpError};
+use crate::file::{VectorCase, VectorExpectation, VectorFile, VectorFileError, same_json};
 use crate::ops;
 
 /// The results of running one file.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Report {
+pub struct VectorFileReport {
     /// The number of cases that passed.
     pub passed: usize,
     /// The cases that failed, in file order.
-    pub failed: Vec<FailedCase>,
+    pub failed: Vec<FailedVectorCase>,
     /// The number of cases of each unknown kind.
     pub unknown: BTreeMap<String, usize>,
 }
 
 /// A case whose result differs from the expected one.
 #[derive(Debug, Clone, PartialEq)]
-pub struct FailedCase {
+pub struct FailedVectorCase {
     /// The case's name.
     pub name: String,
     /// The expected result, as written in the file.
@@ -32,7 +32,7 @@ pub struct FailedCase {
     pub got: Value,
 }
 
-impl Report {
+impl VectorFileReport {
     /// Returns the number of cases of unknown kinds.
     pub fn unknown_cases(&self) -> usize {
         self.unknown.values().sum()
@@ -40,8 +40,8 @@ impl Report {
 }
 
 /// Runs the cases of one file.
-pub fn run(file: &VectorFile) -> Report {
-    let mut report = Report::default();
+pub fn run(file: &VectorFile) -> VectorFileReport {
+    let mut report = VectorFileReport::default();
     for case in &file.cases {
         match ops::lookup(&case.op) {
             None => *report.unknown.entry(case.op.clone()).or_default() += 1,
@@ -55,36 +55,38 @@ pub fn run(file: &VectorFile) -> Report {
 }
 
 /// Runs one case and returns its failure, if any.
-fn judge(case: &Case, op: ops::Op) -> Option<FailedCase> {
-    let outcome = op(&Args::new(&case.input));
+fn judge(case: &VectorCase, op: ops::VectorOpFn) -> Option<FailedVectorCase> {
+    let outcome = op(&VectorCaseArgs::new(&case.input));
     let passed = match (&case.expect, &outcome) {
-        (Expect::Ok(Value::Bool(true)), Ok(got)) => *got != false,
-        (Expect::Ok(expected), Ok(got)) => same_json(expected, got),
-        (Expect::Error(expected), Err(Refusal::Code(got))) => expected == got.as_str(),
-        (Expect::Error(expected), Err(Refusal::Named(got))) => expected == got,
+        (VectorExpectation::Ok(Value::Bool(true)), Ok(got)) => *got != false,
+        (VectorExpectation::Ok(expected), Ok(got)) => same_json(expected, got),
+        (VectorExpectation::Error(expected), Err(VectorOpError::Code(got))) => {
+            expected == got.as_str()
+        }
+        (VectorExpectation::Error(expected), Err(VectorOpError::Named(got))) => expected == got,
         _ => false,
     };
     if passed {
         return None;
     }
-    Some(FailedCase {
+    Some(FailedVectorCase {
         name: case.name.clone(),
         expected: match &case.expect {
-            Expect::Ok(value) => json!({"ok": value}),
-            Expect::Error(code) => json!({"error": code}),
+            VectorExpectation::Ok(value) => json!({"ok": value}),
+            VectorExpectation::Error(code) => json!({"error": code}),
         },
         got: match outcome {
             Ok(value) => json!({"ok": value}),
-            Err(Refusal::Code(code)) => json!({"error": code.as_str()}),
-            Err(Refusal::Named(code)) => json!({"error": code}),
-            Err(Refusal::Case(argument)) => json!({"broken": argument}),
+            Err(VectorOpError::Code(code)) => json!({"error": code.as_str()}),
+            Err(VectorOpError::Named(code)) => json!({"error": code}),
+            Err(VectorOpError::Case(argument)) => json!({"broken": argument}),
         },
     })
 }
 
 /// How to treat cases of an unknown kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum UnknownKinds {
+pub enum UnknownCasePolicy {
     /// Fail the run.
     Fail,
     /// Skip and count them.
@@ -93,30 +95,30 @@ pub enum UnknownKinds {
 
 /// An error that aborts checking a folder.
 #[derive(Debug)]
-pub enum CheckError {
+pub enum VectorCheckError {
     /// Reading the folder or a file failed, or writing the report did.
     Io(io::Error),
     /// This file is not a valid vector file.
-    File(String, FileFault),
+    File(String, VectorFileError),
     /// The folder contains no vector files.
     Empty,
 }
 
-impl std::fmt::Display for CheckError {
+impl std::fmt::Display for VectorCheckError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            CheckError::Io(fault) => write!(f, "{fault}"),
-            CheckError::File(name, fault) => write!(f, "{name}: {fault}"),
-            CheckError::Empty => f.write_str("the folder holds no .json file"),
+            VectorCheckError::Io(fault) => write!(f, "{fault}"),
+            VectorCheckError::File(name, fault) => write!(f, "{name}: {fault}"),
+            VectorCheckError::Empty => f.write_str("the folder holds no .json file"),
         }
     }
 }
 
-impl std::error::Error for CheckError {}
+impl std::error::Error for VectorCheckError {}
 
-impl From<io::Error> for CheckError {
+impl From<io::Error> for VectorCheckError {
     fn from(fault: io::Error) -> Self {
-        CheckError::Io(fault)
+        VectorCheckError::Io(fault)
     }
 }
 
@@ -124,23 +126,23 @@ impl From<io::Error> for CheckError {
 /// by its failed cases. Returns whether everything passed.
 pub fn folder(
     folder: &Path,
-    unknown: UnknownKinds,
+    unknown: UnknownCasePolicy,
     out: &mut impl Write,
-) -> Result<bool, CheckError> {
+) -> Result<bool, VectorCheckError> {
     let mut good = true;
     let mut skipped: BTreeMap<String, usize> = BTreeMap::new();
     for (name, file) in read_folder(folder)? {
         let report = run(&file);
         write_report(&name, &report, unknown, out)?;
         good &= report.failed.is_empty();
-        good &= report.unknown.is_empty() || unknown == UnknownKinds::Skip;
+        good &= report.unknown.is_empty() || unknown == UnknownCasePolicy::Skip;
         for (kind, cases) in report.unknown {
             *skipped.entry(kind).or_default() += cases;
         }
     }
     if !skipped.is_empty() {
         let cases: usize = skipped.values().sum();
-        let verb = if unknown == UnknownKinds::Skip { "skipped" } else { "not run" };
+        let verb = if unknown == UnknownCasePolicy::Skip { "skipped" } else { "not run" };
         let kinds: Vec<String> =
             skipped.iter().map(|(kind, cases)| format!("{kind} ({cases})")).collect();
         writeln!(out, "{verb}: {cases} cases of unknown kinds: {}", kinds.join(", "))?;
@@ -149,7 +151,7 @@ pub fn folder(
 }
 
 /// Reads every `*.json` of `folder`, in file-name order.
-pub fn read_folder(folder: &Path) -> Result<Vec<(String, VectorFile)>, CheckError> {
+pub fn read_folder(folder: &Path) -> Result<Vec<(String, VectorFile)>, VectorCheckError> {
     let mut names = Vec::new();
     for entry in std::fs::read_dir(folder)? {
         let name = entry?.file_name();
@@ -159,7 +161,7 @@ pub fn read_folder(folder: &Path) -> Result<Vec<(String, VectorFile)>, CheckErro
         }
     }
     if names.is_empty() {
-        return Err(CheckError::Empty);
+        return Err(VectorCheckError::Empty);
     }
     names.sort_unstable();
     names
@@ -168,7 +170,7 @@ pub fn read_folder(folder: &Path) -> Result<Vec<(String, VectorFile)>, CheckErro
             let text = std::fs::read(folder.join(&name))?;
             match VectorFile::parse(&text) {
                 Ok(file) => Ok((name, file)),
-                Err(fault) => Err(CheckError::File(name, fault)),
+                Err(fault) => Err(VectorCheckError::File(name, fault)),
             }
         })
         .collect()
@@ -176,15 +178,15 @@ pub fn read_folder(folder: &Path) -> Result<Vec<(String, VectorFile)>, CheckErro
 
 fn write_report(
     name: &str,
-    report: &Report,
-    unknown: UnknownKinds,
+    report: &VectorFileReport,
+    unknown: UnknownCasePolicy,
     out: &mut impl Write,
 ) -> io::Result<()> {
     write!(out, "{name}: {} passed, {} failed", report.passed, report.failed.len())?;
     match (report.unknown_cases(), unknown) {
         (0, _) => writeln!(out)?,
-        (cases, UnknownKinds::Skip) => writeln!(out, ", {cases} skipped")?,
-        (cases, UnknownKinds::Fail) => writeln!(out, ", {cases} of unknown kinds")?,
+        (cases, UnknownCasePolicy::Skip) => writeln!(out, ", {cases} skipped")?,
+        (cases, UnknownCasePolicy::Fail) => writeln!(out, ", {cases} of unknown kinds")?,
     }
     for case in &report.failed {
         writeln!(out, "  {}", case.name)?;
@@ -234,7 +236,7 @@ mod tests {
             {"name": "u", "input": {"op": "no_such_kind"}, "expect": {"ok": true}},
         ])));
         let mut out = Vec::new();
-        write_report("f.json", &report, UnknownKinds::Skip, &mut out).unwrap();
+        write_report("f.json", &report, UnknownCasePolicy::Skip, &mut out).unwrap();
         assert_eq!(
             String::from_utf8(out).unwrap(),
             "f.json: 0 passed, 1 failed, 1 skipped\n  n\n    expected {\"ok\":{\"text\":\"AA\"}}\n    \

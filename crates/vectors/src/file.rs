@@ -9,12 +9,12 @@ pub struct VectorFile {
     /// A one-sentence description of the file.
     pub about: String,
     /// The cases, in file order.
-    pub cases: Vec<Case>,
+    pub cases: Vec<VectorCase>,
 }
 
 /// One case: an operation, its arguments and the expected result.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Case {
+pub struct VectorCase {
     /// The name, unique in its file.
     pub name: String,
     /// The kind of the operation.
@@ -22,12 +22,12 @@ pub struct Case {
     /// The arguments, `op` included.
     pub input: Map<String, Value>,
     /// The expected result.
-    pub expect: Expect,
+    pub expect: VectorExpectation,
 }
 
 /// What a case expects.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Expect {
+pub enum VectorExpectation {
     /// This result; `true` accepts every result.
     Ok(Value),
     /// A refusal with the code of this name.
@@ -36,7 +36,7 @@ pub enum Expect {
 
 /// Why a text is not a valid vector file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum FileFault {
+pub enum VectorFileError {
     /// The text is not JSON, or a required member is missing or has the wrong type.
     Shape(String),
     /// A case names a shared value that the file does not have.
@@ -45,37 +45,40 @@ pub enum FileFault {
     SameName(String),
 }
 
-impl std::fmt::Display for FileFault {
+impl std::fmt::Display for VectorFileError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            FileFault::Shape(what) => write!(f, "not a vector file: {what}"),
-            FileFault::UnknownShared(name) => write!(f, "no shared value named {name:?}"),
-            FileFault::SameName(name) => write!(f, "two cases named {name:?}"),
+            VectorFileError::Shape(what) => write!(f, "not a vector file: {what}"),
+            VectorFileError::UnknownShared(name) => write!(f, "no shared value named {name:?}"),
+            VectorFileError::SameName(name) => write!(f, "two cases named {name:?}"),
         }
     }
 }
 
-impl std::error::Error for FileFault {}
+impl std::error::Error for VectorFileError {}
 
 impl VectorFile {
     /// Reads a vector file.
-    pub fn parse(text: &[u8]) -> Result<VectorFile, FileFault> {
-        let raw: RawFile =
-            serde_json::from_slice(text).map_err(|fault| FileFault::Shape(fault.to_string()))?;
+    pub fn parse(text: &[u8]) -> Result<VectorFile, VectorFileError> {
+        let raw: RawVectorFile = serde_json::from_slice(text)
+            .map_err(|fault| VectorFileError::Shape(fault.to_string()))?;
         let mut names = std::collections::BTreeSet::new();
         let mut cases = Vec::with_capacity(raw.cases.len());
         for case in raw.cases {
             if !names.insert(case.name.clone()) {
-                return Err(FileFault::SameName(case.name));
+                return Err(VectorFileError::SameName(case.name));
             }
-            cases.push(Case::from_raw(case, &raw.shared)?);
+            cases.push(VectorCase::from_raw(case, &raw.shared)?);
         }
         Ok(VectorFile { about: raw.about, cases })
     }
 }
 
-impl Case {
-    fn from_raw(raw: RawCase, shared: &Map<String, Value>) -> Result<Case, FileFault> {
+impl VectorCase {
+    fn from_raw(
+        raw: RawVectorCase,
+        shared: &Map<String, Value>,
+    ) -> Result<VectorCase, VectorFileError> {
         let mut input = raw.input;
         for value in input.values_mut() {
             put_shared(value, shared)?;
@@ -83,25 +86,30 @@ impl Case {
         let op = input
             .get("op")
             .and_then(Value::as_str)
-            .ok_or_else(|| FileFault::Shape(format!("case {:?} has no op", raw.name)))?
+            .ok_or_else(|| VectorFileError::Shape(format!("case {:?} has no op", raw.name)))?
             .to_owned();
         let expect = match (raw.expect.ok, raw.expect.error) {
-            (Some(value), None) => Expect::Ok(value),
-            (None, Some(code)) => Expect::Error(code),
+            (Some(value), None) => VectorExpectation::Ok(value),
+            (None, Some(code)) => VectorExpectation::Error(code),
             _ => {
                 let what = format!("case {:?} expects neither ok nor error", raw.name);
-                return Err(FileFault::Shape(what));
+                return Err(VectorFileError::Shape(what));
             }
         };
-        Ok(Case { name: raw.name, op, input, expect })
+        Ok(VectorCase { name: raw.name, op, input, expect })
     }
 }
 
 /// Replaces every `{"$shared": NAME}` below `value`, at any depth.
-pub(crate) fn put_shared(value: &mut Value, shared: &Map<String, Value>) -> Result<(), FileFault> {
+pub(crate) fn put_shared(
+    value: &mut Value,
+    shared: &Map<String, Value>,
+) -> Result<(), VectorFileError> {
     if let Some(name) = shared_name(value) {
-        *value =
-            shared.get(name).cloned().ok_or_else(|| FileFault::UnknownShared(name.to_owned()))?;
+        *value = shared
+            .get(name)
+            .cloned()
+            .ok_or_else(|| VectorFileError::UnknownShared(name.to_owned()))?;
         return Ok(());
     }
     match value {
@@ -134,22 +142,22 @@ pub fn same_json(a: &Value, b: &Value) -> bool {
 }
 
 #[derive(Deserialize)]
-struct RawFile {
+struct RawVectorFile {
     about: String,
     #[serde(default)]
     shared: Map<String, Value>,
-    cases: Vec<RawCase>,
+    cases: Vec<RawVectorCase>,
 }
 
 #[derive(Deserialize)]
-struct RawCase {
+struct RawVectorCase {
     name: String,
     input: Map<String, Value>,
-    expect: RawExpect,
+    expect: RawVectorExpectation,
 }
 
 #[derive(Deserialize)]
-struct RawExpect {
+struct RawVectorExpectation {
     #[serde(default, deserialize_with = "present")]
     ok: Option<Value>,
     error: Option<String>,
@@ -165,7 +173,7 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn file(shared: Value, cases: Value) -> Result<VectorFile, FileFault> {
+    fn file(shared: Value, cases: Value) -> Result<VectorFile, VectorFileError> {
         let text = json!({"about": "x", "shared": shared, "cases": cases}).to_string();
         VectorFile::parse(text.as_bytes())
     }
@@ -184,25 +192,28 @@ mod tests {
             json!({"op": "x", "entries": [{"n": 1}, {"deep": {"n": 1}}],
                    "other": {"$shared": "e", "more": 1}}),
         );
-        assert_eq!(read.cases[0].expect, Expect::Ok(Value::Null));
+        assert_eq!(read.cases[0].expect, VectorExpectation::Ok(Value::Null));
     }
 
     #[test]
     fn a_broken_file_is_refused() {
         let case = json!({"name": "a", "input": {"op": "x"}, "expect": {"ok": true}});
-        assert_eq!(file(json!({}), json!([case, case])), Err(FileFault::SameName("a".to_owned())));
+        assert_eq!(
+            file(json!({}), json!([case, case])),
+            Err(VectorFileError::SameName("a".to_owned()))
+        );
         let unknown = json!({"name": "a", "input": {"op": "x", "v": {"$shared": "z"}},
                              "expect": {"ok": true}});
         assert_eq!(
             file(json!({}), json!([unknown])),
-            Err(FileFault::UnknownShared("z".to_owned()))
+            Err(VectorFileError::UnknownShared("z".to_owned()))
         );
         for bad in [
             json!({"name": "a", "input": {}, "expect": {"ok": true}}),
             json!({"name": "a", "input": {"op": "x"}, "expect": {}}),
             json!({"name": "a", "input": {"op": "x"}, "expect": {"ok": 1, "error": "e"}}),
         ] {
-            assert!(matches!(file(json!({}), json!([bad])), Err(FileFault::Shape(_))));
+            assert!(matches!(file(json!({}), json!([bad])), Err(VectorFileError::Shape(_))));
         }
     }
 

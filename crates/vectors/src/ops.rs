@@ -1,6 +1,6 @@
 //! The operations that test cases can run: one function per kind of case, looked up by name.
 
-use crate::args::{Args, Outcome};
+use crate::args::{VectorCaseArgs, VectorOpResult};
 
 mod bindings;
 mod connection;
@@ -20,12 +20,12 @@ mod tau;
 mod views;
 
 /// The implementation of one kind. It maps arguments to a result or a refusal.
-pub type Op = fn(&Args<'_>) -> Outcome;
+pub type VectorOpFn = fn(&VectorCaseArgs<'_>) -> VectorOpResult;
 
 /// The operation of this kind, if it is known.
 ///
 /// Each module of `ops/` owns the kinds of one topic and lists them in its own `lookup`.
-pub fn lookup(kind: &str) -> Option<Op> {
+pub fn lookup(kind: &str) -> Option<VectorOpFn> {
     encodings::lookup(kind)
         .or_else(|| keys::lookup(kind))
         .or_else(|| primitives::lookup(kind))

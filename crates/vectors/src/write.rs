@@ -25,17 +25,17 @@ mod signature;
 mod wire;
 mod xwing;
 
-pub use book::{Book, WriteError};
+pub use book::{VectorFileBuilder, VectorWriteError};
 
 /// A file of `spec-vectors/`: its name, and its text.
-pub type Written = (&'static str, String);
+pub type GeneratedVectorFile = (&'static str, String);
 
 /// Generates every file.
 ///
 /// Errors: a case did not have its expected outcome.
-pub fn all() -> Result<Vec<Written>, WriteError> {
+pub fn all() -> Result<Vec<GeneratedVectorFile>, VectorWriteError> {
     [
-        ("binding.json", binding::book as fn() -> Result<Book, WriteError>),
+        ("binding.json", binding::book as fn() -> Result<VectorFileBuilder, VectorWriteError>),
         ("cards.json", cards::book),
         ("delegation.json", delegation::book),
         ("directory.json", directory::book),

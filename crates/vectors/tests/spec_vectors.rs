@@ -23,6 +23,6 @@ fn writing_again_gives_the_same_bytes() {
 #[test]
 fn every_case_passes() {
     let mut report = Vec::new();
-    let good = check::folder(folder(), check::UnknownKinds::Fail, &mut report).unwrap();
+    let good = check::folder(folder(), check::UnknownCasePolicy::Fail, &mut report).unwrap();
     assert!(good, "{}", String::from_utf8(report).unwrap());
 }

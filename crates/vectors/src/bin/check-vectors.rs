@@ -4,7 +4,7 @@ use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use messaging_vectors::check::{self, UnknownKinds};
+use messaging_vectors::check::{self, UnknownCasePolicy};
 
 const USAGE: &str = "usage: check-vectors DIR [--allow-unknown]
 
@@ -17,10 +17,10 @@ DIR could not be read.
 
 fn main() -> ExitCode {
     let mut folder = None;
-    let mut unknown = UnknownKinds::Fail;
+    let mut unknown = UnknownCasePolicy::Fail;
     for argument in std::env::args_os().skip(1) {
         match argument.to_str() {
-            Some("--allow-unknown") => unknown = UnknownKinds::Skip,
+            Some("--allow-unknown") => unknown = UnknownCasePolicy::Skip,
             Some("-h" | "--help") => return say(&mut std::io::stdout(), USAGE, 0),
             Some(flag) if flag.starts_with('-') => return say(&mut std::io::stderr(), USAGE, 2),
             _ if folder.is_none() => folder = Some(PathBuf::from(argument)),

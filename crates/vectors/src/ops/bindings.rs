@@ -11,10 +11,10 @@ use messaging_core::time::Ms;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use super::Op;
-use crate::args::{Args, Outcome, Refusal};
+use super::VectorOpFn;
+use crate::args::{VectorCaseArgs, VectorOpError, VectorOpResult};
 
-pub(super) fn lookup(kind: &str) -> Option<Op> {
+pub(super) fn lookup(kind: &str) -> Option<VectorOpFn> {
     Some(match kind {
         "jelly_token_verify" => jelly_token_verify,
         "link_decode" => link_decode,
@@ -27,9 +27,9 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
 }
 
 /// Parses the `jellyKeys` argument as a key archive.
-fn archive(args: &Args<'_>) -> Result<JellyKeyArchive, Refusal> {
+fn archive(args: &VectorCaseArgs<'_>) -> Result<JellyKeyArchive, VectorOpError> {
     #[derive(Deserialize)]
-    struct Key {
+    struct ArchivedIssuerKeyArg {
         kid: String,
         x: MachineId,
         nbf: Option<u64>,
@@ -45,8 +45,8 @@ fn archive(args: &Args<'_>) -> Result<JellyKeyArchive, Refusal> {
         if let Some(members) = key.as_object_mut() {
             members.retain(|_, value| !value.is_null());
         }
-        let Key { kid, x, nbf, retired_at, revoked_at } =
-            json::decode(&key).map_err(|_| Refusal::Case("jellyKeys"))?;
+        let ArchivedIssuerKeyArg { kid, x, nbf, retired_at, revoked_at } =
+            json::decode(&key).map_err(|_| VectorOpError::Case("jellyKeys"))?;
         let has_window = nbf.is_some() || retired_at.is_some() || revoked_at.is_some();
         let window = KeyWindow { nbf: nbf.unwrap_or(0), retired_at, revoked_at };
         archive.insert(&kid, JellyKey::new(x, has_window.then_some(window)));
@@ -54,7 +54,7 @@ fn archive(args: &Args<'_>) -> Result<JellyKeyArchive, Refusal> {
     Ok(archive)
 }
 
-fn jelly_token_verify(args: &Args<'_>) -> Outcome {
+fn jelly_token_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let realm = DirectoryRealm {
         realm: Hash::from_bytes(&[0; 32]),
         issuer: args.text("issuer")?.to_owned(),
@@ -62,9 +62,9 @@ fn jelly_token_verify(args: &Args<'_>) -> Outcome {
     };
     let device = match args.opt("device") {
         None => None,
-        Some(_) => {
-            Some(MachineId::parse(args.text("device")?).map_err(|_| Refusal::Case("device"))?)
-        }
+        Some(_) => Some(
+            MachineId::parse(args.text("device")?).map_err(|_| VectorOpError::Case("device"))?,
+        ),
     };
     let token = JellyToken::decode(args.text("token")?)?;
     let now = args.opt_int("now")?.map(Ms);
@@ -72,21 +72,21 @@ fn jelly_token_verify(args: &Args<'_>) -> Outcome {
     Ok(token.raw_claims().clone())
 }
 
-fn told(link: &LinkRequest) -> Result<Map<String, Value>, Refusal> {
+fn told(link: &LinkRequest) -> Result<Map<String, Value>, VectorOpError> {
     let mut told = Map::new();
     told.insert("sas".to_owned(), json!(link.sas()?));
     Ok(told)
 }
 
-fn link_decode(args: &Args<'_>) -> Outcome {
+fn link_decode(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let link = LinkRequest::decode(args.text("text")?)?;
     let mut told = told(&link)?;
     told.insert("link".to_owned(), json!(link));
     Ok(Value::Object(told))
 }
 
-fn link_verify(args: &Args<'_>) -> Outcome {
-    let realm = Hash::parse(args.text("realm")?).map_err(|_| Refusal::Case("realm"))?;
+fn link_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let realm = Hash::parse(args.text("realm")?).map_err(|_| VectorOpError::Case("realm"))?;
     let link = LinkRequest::read(args.value("link")?)?;
     link.verify(&realm, Ms(args.int("now")?))?;
     let mut told = told(&link)?;
@@ -95,16 +95,16 @@ fn link_verify(args: &Args<'_>) -> Outcome {
 }
 
 /// A log's `realm` argument: the context for verifying its entries, and the log's person.
-pub(super) struct Context {
+pub(super) struct DeviceLogRealmArg {
     realm: DirectoryRealm,
     keys: JellyKeyArchive,
     epoch_keys: Vec<MachineId>,
     pub(super) person: HostedPerson,
 }
 
-impl Context {
-    pub(super) fn read(args: &Args<'_>) -> Result<Self, Refusal> {
-        let broken = |_| Refusal::Case("realm");
+impl DeviceLogRealmArg {
+    pub(super) fn read(args: &VectorCaseArgs<'_>) -> Result<Self, VectorOpError> {
+        let broken = |_| VectorOpError::Case("realm");
         let realm = args.object("realm")?;
         Ok(Self {
             realm: DirectoryRealm {
@@ -114,7 +114,7 @@ impl Context {
             },
             keys: archive(&realm)?,
             epoch_keys: json::decode(realm.value("epochKeys")?)
-                .map_err(|_| Refusal::Case("realm"))?,
+                .map_err(|_| VectorOpError::Case("realm"))?,
             person: HostedPerson::parse(realm.text("person")?).map_err(broken)?,
         })
     }
@@ -124,9 +124,9 @@ impl Context {
     }
 
     /// Builds a log from entries that must be valid.
-    pub(super) fn log(&self, entries: &[Value]) -> Result<DeviceLog, Refusal> {
+    pub(super) fn log(&self, entries: &[Value]) -> Result<DeviceLog, VectorOpError> {
         DeviceLog::from_entries(self.person.clone(), entries, &self.rules())
-            .map_err(|_| Refusal::Case("log"))
+            .map_err(|_| VectorOpError::Case("log"))
     }
 }
 
@@ -148,28 +148,28 @@ pub(super) fn state(log: &DeviceLog) -> Value {
     })
 }
 
-fn device_log_append(args: &Args<'_>) -> Outcome {
-    let context = Context::read(args)?;
+fn device_log_append(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let context = DeviceLogRealmArg::read(args)?;
     let mut log = context.log(args.list("log")?)?;
     let before = log.clone();
     let now = args.opt_int("now")?.map(Ms);
     match log.append(args.value("entry")?, &context.rules(), now).map(drop) {
         Ok(()) => Ok(state(&log)),
-        Err(_) if log != before => Err(Refusal::Case("a failed append changed the log")),
+        Err(_) if log != before => Err(VectorOpError::Case("a failed append changed the log")),
         Err(failure) => Err(failure.into()),
     }
 }
 
-fn keys_statement_verify(args: &Args<'_>) -> Outcome {
-    let log = Context::read(args)?.log(args.list("log")?)?;
+fn keys_statement_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let log = DeviceLogRealmArg::read(args)?.log(args.list("log")?)?;
     let statement = KeysStatement::read(args.value("statement")?)?;
     statement.verify(&log)?;
     Ok(json!({"hash": statement.hash()?}))
 }
 
-fn keys_statement_publish(args: &Args<'_>) -> Outcome {
-    let log = Context::read(args)?.log(args.list("log")?)?;
-    let held = KeysStatement::read(args.value("held")?).map_err(|_| Refusal::Case("held"))?;
+fn keys_statement_publish(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let log = DeviceLogRealmArg::read(args)?.log(args.list("log")?)?;
+    let held = KeysStatement::read(args.value("held")?).map_err(|_| VectorOpError::Case("held"))?;
     let statement = KeysStatement::read(args.value("statement")?)?;
     statement.verify_newer(&log, Some(&held))?;
     Ok(json!({"hash": statement.hash()?}))

@@ -10,10 +10,10 @@ use messaging_core::time::Ms;
 use messaging_core::url;
 use serde_json::json;
 
-use super::{Op, keys};
-use crate::args::{Args, Outcome, Refusal};
+use super::{VectorOpFn, keys};
+use crate::args::{VectorCaseArgs, VectorOpError, VectorOpResult};
 
-pub(super) fn lookup(kind: &str) -> Option<Op> {
+pub(super) fn lookup(kind: &str) -> Option<VectorOpFn> {
     Some(match kind {
         "url_origin" => url_origin,
         "relay_url_allowed" => relay_url_allowed,
@@ -27,12 +27,12 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
     })
 }
 
-fn url_origin(args: &Args<'_>) -> Outcome {
+fn url_origin(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let origin = url::origin(args.text("url")?).ok_or(Failure::invalid("url"))?;
     Ok(json!(origin))
 }
 
-fn relay_url_allowed(args: &Args<'_>) -> Outcome {
+fn relay_url_allowed(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     if url::is_allowed_relay_url(args.text("url")?) {
         Ok(json!(true))
     } else {
@@ -40,12 +40,12 @@ fn relay_url_allowed(args: &Args<'_>) -> Outcome {
     }
 }
 
-fn challenge(args: &Args<'_>) -> Result<Challenge, Refusal> {
-    let nonce = Nonce32::parse(args.text("nonce")?).map_err(|_| Refusal::Case("nonce"))?;
+fn challenge(args: &VectorCaseArgs<'_>) -> Result<Challenge, VectorOpError> {
+    let nonce = Nonce32::parse(args.text("nonce")?).map_err(|_| VectorOpError::Case("nonce"))?;
     Ok(Challenge { relay: args.text("relay")?.to_owned(), nonce })
 }
 
-fn roster_hello_sign(args: &Args<'_>) -> Outcome {
+fn roster_hello_sign(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let challenge = challenge(args)?;
     let key = keys::seed(args)?;
     let team = Hash::parse(args.text("team")?)?;
@@ -55,7 +55,7 @@ fn roster_hello_sign(args: &Args<'_>) -> Outcome {
     Ok(json!({"signed": keys::signed(Domain::RelayAuth, &text)?, "sig": hello.sig}))
 }
 
-fn hosted_hello_sign(args: &Args<'_>) -> Outcome {
+fn hosted_hello_sign(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let challenge = challenge(args)?;
     let key = keys::seed(args)?;
     let realm = Hash::parse(args.text("realm")?)?;
@@ -66,7 +66,7 @@ fn hosted_hello_sign(args: &Args<'_>) -> Outcome {
     Ok(json!({"signed": keys::signed(Domain::RelayAuth, &text)?, "sig": hello.sig}))
 }
 
-fn roster_hello_verify(args: &Args<'_>) -> Outcome {
+fn roster_hello_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let hello = Hello::read(args.value("hello")?)?;
     match hello {
         Hello::Roster(_) => verify(&hello, args),
@@ -74,7 +74,7 @@ fn roster_hello_verify(args: &Args<'_>) -> Outcome {
     }
 }
 
-fn hosted_hello_verify(args: &Args<'_>) -> Outcome {
+fn hosted_hello_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let hello = Hello::read(args.value("hello")?)?;
     match hello {
         Hello::Hosted(_) => verify(&hello, args),
@@ -82,12 +82,12 @@ fn hosted_hello_verify(args: &Args<'_>) -> Outcome {
     }
 }
 
-fn verify(hello: &Hello, args: &Args<'_>) -> Outcome {
+fn verify(hello: &Hello, args: &VectorCaseArgs<'_>) -> VectorOpResult {
     hello.verify(&challenge(args)?, Ms(args.int("now")?))?;
     Ok(json!(true))
 }
 
-fn dir_read_sign(args: &Args<'_>) -> Outcome {
+fn dir_read_sign(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let challenge = challenge(args)?;
     let key = keys::seed(args)?;
     let realm = Hash::parse(args.text("realm")?)?;
@@ -96,7 +96,7 @@ fn dir_read_sign(args: &Args<'_>) -> Outcome {
     Ok(json!({"signed": keys::signed(Domain::DirRead, &text)?, "sig": proof.sig}))
 }
 
-fn dir_read_verify(args: &Args<'_>) -> Outcome {
+fn dir_read_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let proof: DirReadProof = json::decode(args.value("proof")?).map_err(Failure::from)?;
     proof.verify(&challenge(args)?, &Hash::parse(args.text("realm")?)?)?;
     Ok(json!(true))

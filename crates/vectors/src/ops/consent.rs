@@ -16,10 +16,10 @@ use messaging_core::time::Ms;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::{Op, keys};
-use crate::args::{Args, Outcome, Refusal};
+use super::{VectorOpFn, keys};
+use crate::args::{VectorCaseArgs, VectorOpError, VectorOpResult};
 
-pub(super) fn lookup(kind: &str) -> Option<Op> {
+pub(super) fn lookup(kind: &str) -> Option<VectorOpFn> {
     Some(match kind {
         "grant_sign" => grant_sign,
         "grant_verify" => grant_verify,
@@ -35,62 +35,66 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
 }
 
 /// An argument that is not under test.
-fn given<T: DeserializeOwned>(args: &Args<'_>, name: &'static str) -> Result<T, Refusal> {
-    json::decode(args.value(name)?).map_err(|_| Refusal::Case(name))
+fn given<T: DeserializeOwned>(
+    args: &VectorCaseArgs<'_>,
+    name: &'static str,
+) -> Result<T, VectorOpError> {
+    json::decode(args.value(name)?).map_err(|_| VectorOpError::Case(name))
 }
 
-fn now(args: &Args<'_>) -> Result<Ms, Refusal> {
+fn now(args: &VectorCaseArgs<'_>) -> Result<Ms, VectorOpError> {
     Ok(Ms(args.int("now")?))
 }
 
-fn grant_sign(args: &Args<'_>) -> Outcome {
+fn grant_sign(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let grant = sign_grant(args.value("fields")?.clone(), &keys::seed(args)?)?;
     let text = jcs::canonical_without(grant.raw(), "sig")?;
     Ok(json!({"signed": keys::signed(Domain::Grant, &text)?, "grant": grant.raw()}))
 }
 
-fn grant_verify(args: &Args<'_>) -> Outcome {
+fn grant_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let realm: Hash = given(args, "realm")?;
     let person: PersonId = given(args, "person")?;
     let grant = verify_grant(args.value("grant")?.clone(), &realm, &person)?;
     Ok(grant.raw().clone())
 }
 
-fn grant_merge(args: &Args<'_>) -> Outcome {
+fn grant_merge(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let current: BTreeSet<MachineId> = given(args, "currentDevices")?;
     let copies = args.list("copies")?.iter().map(|raw| VerifiedGrant::held(raw.clone()));
     let copies = copies.collect::<Result<Vec<_>, Failure>>()?;
-    let counts = merge(&copies, |by| current.contains(by)).ok_or(Refusal::Case("copies"))?;
+    let counts = merge(&copies, |by| current.contains(by)).ok_or(VectorOpError::Case("copies"))?;
     Ok(counts.raw().clone())
 }
 
-fn grant_resign(args: &Args<'_>) -> Outcome {
+fn grant_resign(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let grant = VerifiedGrant::held(args.value("grant")?.clone())?;
     let again = resign(&grant, &keys::seed(args)?, now(args)?, args.flag("all")?)?;
     Ok(again.grant.map_or(Value::Null, |grant| grant.raw().clone()))
 }
 
 /// The arguments that both policy kinds share.
-struct Policy {
+struct ConsentPolicyInputs {
     relation: Relation,
     grant: Option<ConsentGrant>,
     channels: Vec<ConsentGrant>,
     now: Ms,
 }
 
-impl Policy {
-    fn read(args: &Args<'_>) -> Result<Self, Refusal> {
+impl ConsentPolicyInputs {
+    fn read(args: &VectorCaseArgs<'_>) -> Result<Self, VectorOpError> {
         let relation = match args.text("relation")? {
             "self" => Relation::Own,
             "org" => Relation::Org,
             "contact" => Relation::Contact,
             "stranger" => Relation::Stranger,
-            _ => return Err(Refusal::Case("relation")),
+            _ => return Err(VectorOpError::Case("relation")),
         };
         // Grant validity is not under test here, so a grant that fails to parse is a bug in the
         // case.
-        let read =
-            |name| move |raw: &Value| ConsentGrant::read(raw).map_err(|_| Refusal::Case(name));
+        let read = |name| {
+            move |raw: &Value| ConsentGrant::read(raw).map_err(|_| VectorOpError::Case(name))
+        };
         let grant = args.opt("grant").map(read("grant")).transpose()?;
         let channels = match args.opt("channelGrants") {
             None => Vec::new(),
@@ -108,15 +112,15 @@ impl Policy {
     }
 }
 
-fn consent_effective(args: &Args<'_>) -> Outcome {
-    let policy = Policy::read(args)?.effective();
+fn consent_effective(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let policy = ConsentPolicyInputs::read(args)?.effective();
     Ok(json!({
         "chat": policy.chat, "agentMail": policy.agent_mail, "ask": policy.ask, "trusted": policy.trusted
     }))
 }
 
-fn consent_decide(args: &Args<'_>) -> Outcome {
-    let policy = Policy::read(args)?;
+fn consent_decide(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let policy = ConsentPolicyInputs::read(args)?;
     let person: PersonId = given(args, "sender")?;
     let receiver: PersonId = given(args, "receiver")?;
     let what = args.object("what")?;
@@ -131,7 +135,7 @@ fn consent_decide(args: &Args<'_>) -> Outcome {
         "change" => Arrived::Change,
         "ask" => Arrived::Ask { chain: &chain },
         "request" => Arrived::Request,
-        _ => return Err(Refusal::Case("what")),
+        _ => return Err(VectorOpError::Case("what")),
     };
     let sender = Sender {
         relation: policy.relation,
@@ -147,13 +151,13 @@ fn consent_decide(args: &Args<'_>) -> Outcome {
     })
 }
 
-fn card_sign(args: &Args<'_>) -> Outcome {
+fn card_sign(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let card = sign_card(args.value("fields")?.clone(), &keys::seed(args)?)?;
     let text = jcs::canonical_without(card.raw(), "sig")?;
     Ok(json!({"signed": keys::signed(Domain::Card, &text)?, "card": card.raw()}))
 }
 
-fn card_verify(args: &Args<'_>) -> Outcome {
+fn card_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let realm: Hash = given(args, "realm")?;
     let from: PersonId = given(args, "sender")?;
     let to: PersonId = given(args, "receiver")?;
@@ -161,7 +165,7 @@ fn card_verify(args: &Args<'_>) -> Outcome {
     Ok(card.raw().clone())
 }
 
-fn can(args: &Args<'_>) -> Outcome {
-    let policy = Policy::read(args)?;
+fn can(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let policy = ConsentPolicyInputs::read(args)?;
     Ok(json!(card_can(policy.relation, policy.grant.as_ref(), policy.now)))
 }

@@ -10,11 +10,11 @@ use messaging_core::time::Ms;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::envelope::View;
-use super::{Op, keys};
-use crate::args::{Args, Outcome, Refusal};
+use super::envelope::VectorRealmView;
+use super::{VectorOpFn, keys};
+use crate::args::{VectorCaseArgs, VectorOpError, VectorOpResult};
 
-pub(super) fn lookup(kind: &str) -> Option<Op> {
+pub(super) fn lookup(kind: &str) -> Option<VectorOpFn> {
     Some(match kind {
         "delegation_create" => delegation_create,
         "delegation_verify" => delegation_verify,
@@ -25,7 +25,7 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
 /// The fields of a grant that its creator chooses.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Fields {
+struct DelegationGrantFields {
     realm: Hash,
     task: Ulid,
     from: SessionAddress,
@@ -37,8 +37,9 @@ struct Fields {
     scope: Option<Vec<ScopeLabel>>,
 }
 
-fn delegation_create(args: &Args<'_>) -> Outcome {
-    let fields: Fields = json::decode(args.value("fields")?).map_err(Failure::from)?;
+fn delegation_create(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let fields: DelegationGrantFields =
+        json::decode(args.value("fields")?).map_err(Failure::from)?;
     let key = keys::seed(args)?;
     if fields.by != *key.machine() {
         return Err(Failure::invalid("by").into());
@@ -61,17 +62,18 @@ fn delegation_create(args: &Args<'_>) -> Outcome {
 }
 
 #[derive(Deserialize)]
-struct HopArgument {
+struct DelegationHopArg {
     device: MachineId,
     from: SessionAddress,
     to: SessionAddress,
     task: Ulid,
 }
 
-fn delegation_verify(args: &Args<'_>) -> Outcome {
-    let hop: HopArgument = json::decode(args.value("hop")?).map_err(|_| Refusal::Case("hop"))?;
+fn delegation_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let hop: DelegationHopArg =
+        json::decode(args.value("hop")?).map_err(|_| VectorOpError::Case("hop"))?;
     let hop = Hop { device: &hop.device, from: &hop.from, to: &hop.to, task: &hop.task };
-    let now = json::decode::<Ms>(args.value("now")?).map_err(|_| Refusal::Case("now"))?;
+    let now = json::decode::<Ms>(args.value("now")?).map_err(|_| VectorOpError::Case("now"))?;
     let chain = args.value("chain")?;
-    View::read(args)?.with(|view| Ok(json!(verify_chain(chain, view, &hop, now)?)))
+    VectorRealmView::read(args)?.with(|view| Ok(json!(verify_chain(chain, view, &hop, now)?)))
 }

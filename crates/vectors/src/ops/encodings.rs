@@ -8,10 +8,10 @@ use messaging_core::json;
 use messaging_core::time::Ms;
 use serde_json::json;
 
-use super::Op;
-use crate::args::{Args, Outcome, Refusal, hex_encode};
+use super::VectorOpFn;
+use crate::args::{VectorCaseArgs, VectorOpError, VectorOpResult, hex_encode};
 
-pub(super) fn lookup(kind: &str) -> Option<Op> {
+pub(super) fn lookup(kind: &str) -> Option<VectorOpFn> {
     Some(match kind {
         "canonicalize_text" => canonicalize_text,
         "parse_wire_text" => parse_wire_text,
@@ -24,31 +24,34 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
     })
 }
 
-fn canonicalize_text(args: &Args<'_>) -> Outcome {
+fn canonicalize_text(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let text = canonical_of_text(args, usize::MAX)?;
     Ok(json!({"canonical": text.as_str(), "hash": text.hash()}))
 }
 
-fn parse_wire_text(args: &Args<'_>) -> Outcome {
+fn parse_wire_text(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let max_bytes = match args.opt_int("maxBytes")? {
         None => usize::MAX,
-        Some(max) => usize::try_from(max).map_err(|_| Refusal::Case("maxBytes"))?,
+        Some(max) => usize::try_from(max).map_err(|_| VectorOpError::Case("maxBytes"))?,
     };
     let text = canonical_of_text(args, max_bytes)?;
     Ok(json!({"canonical": text.as_str()}))
 }
 
 /// Canonicalizes the JSON in `text`, or in `bytes` for input that a string cannot represent.
-fn canonical_of_text(args: &Args<'_>, max_bytes: usize) -> Result<Canonical, Refusal> {
+fn canonical_of_text(
+    args: &VectorCaseArgs<'_>,
+    max_bytes: usize,
+) -> Result<Canonical, VectorOpError> {
     let bytes = match args.opt("bytes") {
         None => args.text("text")?.as_bytes().to_vec(),
-        Some(_) => b64::decode(args.text("bytes")?).map_err(|_| Refusal::Case("bytes"))?,
+        Some(_) => b64::decode(args.text("bytes")?).map_err(|_| VectorOpError::Case("bytes"))?,
     };
     let value = json::parse(&bytes, max_bytes)?;
     Ok(jcs::canonical(&value)?)
 }
 
-fn base64url_decode(args: &Args<'_>) -> Outcome {
+fn base64url_decode(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let bytes = b64::decode(args.text("text")?)?;
     match args.opt_int("size")? {
         Some(size) if usize::try_from(size) != Ok(bytes.len()) => {
@@ -58,20 +61,20 @@ fn base64url_decode(args: &Args<'_>) -> Outcome {
     }
 }
 
-fn base64url_encode(args: &Args<'_>) -> Outcome {
+fn base64url_encode(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     Ok(json!({"text": b64::encode(&args.hex("hex")?)}))
 }
 
-fn ulid_make(args: &Args<'_>) -> Outcome {
-    let random = args.hex("random")?.try_into().map_err(|_| Refusal::Case("random"))?;
+fn ulid_make(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let random = args.hex("random")?.try_into().map_err(|_| VectorOpError::Case("random"))?;
     Ok(json!({"ulid": Ulid::try_from_parts(Ms(args.int("ms")?), random)?}))
 }
 
-fn ulid_time(args: &Args<'_>) -> Outcome {
+fn ulid_time(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     Ok(json!({"ms": Ulid::parse(args.text("ulid")?)?.time()}))
 }
 
-fn address_parse(args: &Args<'_>) -> Outcome {
+fn address_parse(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let address = Address::parse(args.text("text")?)?;
     let mut parts = json!({"person": address.person, "session": address.session});
     if let (Some(label), Some(parts)) = (address.label, parts.as_object_mut()) {

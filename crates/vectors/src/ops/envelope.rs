@@ -16,10 +16,10 @@ use messaging_core::xwing::{XWingKey, XWingSecret};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Op, keys, roster};
-use crate::args::{Args, Outcome, Refusal};
+use super::{VectorOpFn, keys, roster};
+use crate::args::{VectorCaseArgs, VectorOpError, VectorOpResult};
 
-pub(super) fn lookup(kind: &str) -> Option<Op> {
+pub(super) fn lookup(kind: &str) -> Option<VectorOpFn> {
     Some(match kind {
         "envelope_seal" => envelope_seal,
         "envelope_verify" => envelope_verify,
@@ -38,7 +38,7 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
 /// The header fields that the sender chooses.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Fields {
+struct EnvelopeHeaderFields {
     id: Ulid,
     #[serde(rename = "type")]
     kind: String,
@@ -52,8 +52,12 @@ struct Fields {
 }
 
 /// Reads a request to seal, and hands it to `then`.
-fn requested(args: &Args<'_>, then: impl FnOnce(&SealRequest<'_>) -> Outcome) -> Outcome {
-    let fields: Fields = json::decode(args.value("fields")?).map_err(Failure::from)?;
+fn requested(
+    args: &VectorCaseArgs<'_>,
+    then: impl FnOnce(&SealRequest<'_>) -> VectorOpResult,
+) -> VectorOpResult {
+    let fields: EnvelopeHeaderFields =
+        json::decode(args.value("fields")?).map_err(Failure::from)?;
     let identity = keys::seed(args)?;
     let recipient = args.opt("recipientEnc").ok_or(Failure::invalid("recipientEnc"))?;
     let request = SealRequest {
@@ -73,7 +77,7 @@ fn requested(args: &Args<'_>, then: impl FnOnce(&SealRequest<'_>) -> Outcome) ->
     then(&request)
 }
 
-fn envelope_seal(args: &Args<'_>) -> Outcome {
+fn envelope_seal(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     requested(args, |request| {
         let ephemeral = args.bytes("ephemeral")?;
         let nonce = args.bytes("nonce")?;
@@ -88,23 +92,23 @@ fn envelope_seal(args: &Args<'_>) -> Outcome {
     })
 }
 
-fn padded_length(args: &Args<'_>) -> Outcome {
-    let length = usize::try_from(args.int("length")?).map_err(|_| Refusal::Case("length"))?;
+fn padded_length(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let length = usize::try_from(args.int("length")?).map_err(|_| VectorOpError::Case("length"))?;
     Ok(json!(padded_len(length)))
 }
 
-fn padded_seal(args: &Args<'_>) -> Outcome {
+fn padded_seal(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     requested(args, |request| {
         let sealed = seal_padded(request, args.bytes("ephemeral")?, args.bytes("nonce")?)?;
         Ok(json!({"envelope": sealed.envelope}))
     })
 }
 
-fn xwing_public(args: &Args<'_>) -> Outcome {
+fn xwing_public(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     Ok(json!(XWingSecret::from_seed(args.bytes("xwingKey")?).public().encode()))
 }
 
-fn xwing_seal(args: &Args<'_>) -> Outcome {
+fn xwing_seal(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let recipient = XWingKey::parse(args.text("recipientXwing")?)?;
     requested(args, |request| {
         let (sealed, key) =
@@ -113,7 +117,7 @@ fn xwing_seal(args: &Args<'_>) -> Outcome {
     })
 }
 
-fn xwing_open(args: &Args<'_>) -> Outcome {
+fn xwing_open(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let checked = Checked::read(args.value("envelope")?.clone())?;
     let keys = secrets(args, "keys", EncSecret::from_bytes)?;
     let seeds = secrets(args, "xwingKeys", XWingSecret::from_seed)?;
@@ -121,59 +125,64 @@ fn xwing_open(args: &Args<'_>) -> Outcome {
 }
 
 /// The receiver's verified view of the realm, from the `view` argument.
-pub(super) enum View {
+pub(super) enum VectorRealmView {
     Roster(Roster),
     Table(TableView),
 }
 
-impl View {
-    pub(super) fn read(args: &Args<'_>) -> Result<Self, Refusal> {
+impl VectorRealmView {
+    pub(super) fn read(args: &VectorCaseArgs<'_>) -> Result<Self, VectorOpError> {
         let view = args.object("view")?;
         match view.text("kind")? {
             "roster" => Ok(Self::Roster(roster::roster(&view)?)),
-            "directory" => Ok(Self::Table(table(&view).ok_or(Refusal::Case("view"))?)),
-            _ => Err(Refusal::Case("view.kind")),
+            "directory" => Ok(Self::Table(table(&view).ok_or(VectorOpError::Case("view"))?)),
+            _ => Err(VectorOpError::Case("view.kind")),
         }
     }
 
     /// Calls `then` with the view.
     pub(super) fn with<T>(
         &self,
-        then: impl FnOnce(&dyn RealmView) -> Result<T, Refusal>,
-    ) -> Result<T, Refusal> {
+        then: impl FnOnce(&dyn RealmView) -> Result<T, VectorOpError>,
+    ) -> Result<T, VectorOpError> {
         match self {
-            Self::Roster(roster) => then(&RosterView::new(roster).ok_or(Refusal::Case("view"))?),
+            Self::Roster(roster) => {
+                then(&RosterView::new(roster).ok_or(VectorOpError::Case("view"))?)
+            }
             Self::Table(table) => then(table),
         }
     }
 }
 
 #[derive(Deserialize)]
-struct Device {
+struct VectorRealmDevice {
     device: MachineId,
     person: PersonId,
     label: Label,
 }
 
-fn table(view: &Args<'_>) -> Option<TableView> {
+fn table(view: &VectorCaseArgs<'_>) -> Option<TableView> {
     let realm = json::decode(view.value("realm").ok()?).ok()?;
     let anchor = json::decode(view.value("anchor").ok()?).ok()?;
-    let devices: Vec<Device> = json::decode(view.value("devices").ok()?).ok()?;
-    let devices = devices.into_iter().map(|Device { device, person, label }| {
+    let devices: Vec<VectorRealmDevice> = json::decode(view.value("devices").ok()?).ok()?;
+    let devices = devices.into_iter().map(|VectorRealmDevice { device, person, label }| {
         (device, DeviceView { person, label, enc: None, role: None })
     });
     Some(TableView::new(realm, anchor, devices))
 }
 
 /// Verifies the argument `envelope` and hands it to `then`.
-fn verified(args: &Args<'_>, then: impl FnOnce(Verified<'_>) -> Outcome) -> Outcome {
+fn verified(
+    args: &VectorCaseArgs<'_>,
+    then: impl FnOnce(Verified<'_>) -> VectorOpResult,
+) -> VectorOpResult {
     let now: Ms = json::decode(args.value("now")?).map_err(Failure::from)?;
     let checked = Checked::read(args.value("envelope")?.clone())?;
     let own: Option<MachineId> = match args.opt("self") {
-        Some(own) => Some(json::decode(own).map_err(|_| Refusal::Case("self"))?),
+        Some(own) => Some(json::decode(own).map_err(|_| VectorOpError::Case("self"))?),
         None => None,
     };
-    View::read(args)?.with(|view| {
+    VectorRealmView::read(args)?.with(|view| {
         let Some(device) = &own else { return then(verify(&checked, view, now, None, None)?) };
         match view.device(device) {
             Some(DeviceView { person, .. }) => {
@@ -189,33 +198,33 @@ fn verified(args: &Args<'_>, then: impl FnOnce(Verified<'_>) -> Outcome) -> Outc
     })
 }
 
-fn envelope_verify(args: &Args<'_>) -> Outcome {
+fn envelope_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     verified(args, |verified| Ok(verified.checked().raw().clone()))
 }
 
 /// The private keys of the argument `name`, in order.
 fn secrets<T>(
-    args: &Args<'_>,
+    args: &VectorCaseArgs<'_>,
     name: &'static str,
     read: fn([u8; 32]) -> T,
-) -> Result<Vec<T>, Refusal> {
+) -> Result<Vec<T>, VectorOpError> {
     args.list(name)?
         .iter()
         .map(|key| {
             let bytes = key.as_str().and_then(|text| b64::decode_array(text).ok());
-            bytes.map(read).ok_or(Refusal::Case(name))
+            bytes.map(read).ok_or(VectorOpError::Case(name))
         })
         .collect()
 }
 
-fn envelope_open(args: &Args<'_>) -> Outcome {
+fn envelope_open(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let checked = Checked::read(args.value("envelope")?.clone())?;
     let secrets = secrets(args, "keys", EncSecret::from_bytes)?;
     let keys: Vec<&EncSecret> = secrets.iter().collect();
     Ok(open_unverified(&checked, &keys)?.raw)
 }
 
-fn envelope_receive(args: &Args<'_>) -> Outcome {
+fn envelope_receive(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let secrets = secrets(args, "keys", EncSecret::from_bytes)?;
     verified(args, |verified| {
         if verified.presence()?.is_some() {
@@ -226,7 +235,7 @@ fn envelope_receive(args: &Args<'_>) -> Outcome {
     })
 }
 
-fn signed_head(args: &Args<'_>) -> Outcome {
-    let realm = Hash::parse(args.text("realm")?).map_err(|_| Refusal::Case("realm"))?;
+fn signed_head(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let realm = Hash::parse(args.text("realm")?).map_err(|_| VectorOpError::Case("realm"))?;
     Ok(json!(head_of(args.value("envelope")?, &realm)))
 }

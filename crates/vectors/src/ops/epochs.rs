@@ -14,10 +14,10 @@ use serde_json::{Value, json};
 
 use super::map::FALSE;
 use super::persons::shape;
-use super::{Op, keys};
-use crate::args::{Args, Outcome, Refusal, hex_decode};
+use super::{VectorOpFn, keys};
+use crate::args::{VectorCaseArgs, VectorOpError, VectorOpResult, hex_decode};
 
-pub(super) fn lookup(kind: &str) -> Option<Op> {
+pub(super) fn lookup(kind: &str) -> Option<VectorOpFn> {
     Some(match kind {
         "merkle_root" => merkle_root,
         "merkle_prove_inclusion" => prove_inclusion,
@@ -34,58 +34,57 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
 }
 
 /// Converts a verifier's result to an outcome. Both false and malformed input become a refusal.
-pub(super) fn holds(answer: Result<bool, Refusal>) -> Outcome {
+pub(super) fn holds(answer: Result<bool, VectorOpError>) -> VectorOpResult {
     match answer {
         Ok(true) => Ok(json!(true)),
-        Ok(false) | Err(Refusal::Code(_)) => Err(FALSE.into()),
+        Ok(false) | Err(VectorOpError::Code(_)) => Err(FALSE.into()),
         Err(broken) => Err(broken),
     }
 }
 
-fn log(args: &Args<'_>) -> Result<MerkleLog, Refusal> {
+fn log(args: &VectorCaseArgs<'_>) -> Result<MerkleLog, VectorOpError> {
     let mut log = MerkleLog::new();
     for leaf in args.list("leaves")? {
-        let data = leaf.as_str().and_then(hex_decode).ok_or(Refusal::Case("leaves"))?;
+        let data = leaf.as_str().and_then(hex_decode).ok_or(VectorOpError::Case("leaves"))?;
         log.push(leaf_hash(&data));
     }
     Ok(log)
 }
 
-fn merkle_root(args: &Args<'_>) -> Outcome {
+fn merkle_root(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     Ok(json!(Hash::from_bytes(&log(args)?.root())))
 }
 
-fn path(hashes: Option<Vec<[u8; 32]>>) -> Outcome {
+fn path(hashes: Option<Vec<[u8; 32]>>) -> VectorOpResult {
     let hashes = hashes.ok_or(FALSE)?;
     Ok(hashes.iter().map(|hash| json!(Hash::from_bytes(hash))).collect())
 }
 
-fn prove_inclusion(args: &Args<'_>) -> Outcome {
+fn prove_inclusion(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let log = log(args)?;
     path(log.prove_inclusion(args.int("index")?, log.size()))
 }
 
-fn prove_consistency(args: &Args<'_>) -> Outcome {
+fn prove_consistency(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let log = log(args)?;
     path(log.prove_consistency(args.int("first")?, log.size()))
 }
 
-fn hash(args: &Args<'_>, name: &'static str) -> Result<[u8; 32], Refusal> {
+fn hash(args: &VectorCaseArgs<'_>, name: &'static str) -> Result<[u8; 32], VectorOpError> {
     Ok(Hash::parse(args.text(name)?)?.to_bytes())
 }
 
-fn proof(args: &Args<'_>) -> Result<Vec<[u8; 32]>, Refusal> {
-    let hashes = args
-        .list("proof")?
-        .iter()
-        .map(|hash| Ok(Hash::parse(hash.as_str().ok_or(Refusal::Case("proof"))?)?.to_bytes()));
+fn proof(args: &VectorCaseArgs<'_>) -> Result<Vec<[u8; 32]>, VectorOpError> {
+    let hashes = args.list("proof")?.iter().map(|hash| {
+        Ok(Hash::parse(hash.as_str().ok_or(VectorOpError::Case("proof"))?)?.to_bytes())
+    });
     hashes.collect()
 }
 
-fn inclusion(args: &Args<'_>) -> Outcome {
+fn inclusion(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let index = args.int("index")?;
     let size = args.int("size")?;
-    let answer = || -> Result<bool, Refusal> {
+    let answer = || -> Result<bool, VectorOpError> {
         let leaf = hash(args, "leafHash")?;
         let root = hash(args, "root")?;
         Ok(verify_inclusion(index, size, &leaf, &proof(args)?, &root))
@@ -93,10 +92,10 @@ fn inclusion(args: &Args<'_>) -> Outcome {
     holds(answer())
 }
 
-fn consistency(args: &Args<'_>) -> Outcome {
+fn consistency(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let first = args.int("size1")?;
     let second = args.int("size2")?;
-    let answer = || -> Result<bool, Refusal> {
+    let answer = || -> Result<bool, VectorOpError> {
         let old = hash(args, "root1")?;
         let new = hash(args, "root2")?;
         Ok(verify_consistency(first, second, &old, &new, &proof(args)?))
@@ -104,21 +103,21 @@ fn consistency(args: &Args<'_>) -> Outcome {
     holds(answer())
 }
 
-fn epoch_leaf_hash(args: &Args<'_>) -> Outcome {
+fn epoch_leaf_hash(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let leaf: EpochLeaf = shape(json::decode(args.value("leaf")?), "leaf")?;
     let data = leaf.data()?;
     Ok(json!({"data": data.as_str(), "hash": Hash::from_bytes(&leaf.hash()?)}))
 }
 
-fn sth_sign(args: &Args<'_>) -> Outcome {
+fn sth_sign(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let realm = Hash::parse(args.text("realm")?)?;
     let root = Hash::parse(args.text("root")?)?;
-    let size = NonZeroU64::new(args.int("size")?).ok_or(Refusal::Case("size"))?;
+    let size = NonZeroU64::new(args.int("size")?).ok_or(VectorOpError::Case("size"))?;
     let ts = Ms(args.int("ts")?);
     Ok(json!(TreeHead::sign(&realm, size, &root, ts, &keys::seed(args)?)?))
 }
 
-fn sth_verify(args: &Args<'_>) -> Outcome {
+fn sth_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let key = MachineId::parse(args.text("key")?);
     match (TreeHead::read(args.value("sth")?), key) {
         (Ok(sth), Ok(key)) if sth.is_signed_by(&key) => Ok(json!(true)),
@@ -126,16 +125,16 @@ fn sth_verify(args: &Args<'_>) -> Outcome {
     }
 }
 
-fn epoch_proof_verify(args: &Args<'_>) -> Outcome {
-    let sth = TreeHead::read(args.value("sth")?).map_err(|_| Refusal::Case("sth"))?;
+fn epoch_proof_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let sth = TreeHead::read(args.value("sth")?).map_err(|_| VectorOpError::Case("sth"))?;
     EpochProof::read(args.value("proof")?)?.verify(&sth)?;
     Ok(json!(true))
 }
 
-fn adopt_sth(args: &Args<'_>) -> Outcome {
-    let realm = Hash::parse(args.text("realm")?).map_err(|_| Refusal::Case("realm"))?;
-    let trusted =
-        MachineId::parse(args.text("trustedKey")?).map_err(|_| Refusal::Case("trustedKey"))?;
+fn adopt_sth(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let realm = Hash::parse(args.text("realm")?).map_err(|_| VectorOpError::Case("realm"))?;
+    let trusted = MachineId::parse(args.text("trustedKey")?)
+        .map_err(|_| VectorOpError::Case("trustedKey"))?;
     let held = args.opt("held").map(TreeHead::read).transpose()?;
     let sth = TreeHead::read(args.value("sth")?)?;
     let consistency: Option<Path> =
@@ -143,7 +142,7 @@ fn adopt_sth(args: &Args<'_>) -> Outcome {
     let rotations: Result<Vec<KeyRotation>, _> = match args.opt("rotations") {
         None => Ok(Vec::new()),
         Some(Value::Array(rotations)) => rotations.iter().map(KeyRotation::read).collect(),
-        Some(_) => return Err(Refusal::Case("rotations")),
+        Some(_) => return Err(VectorOpError::Case("rotations")),
     };
     let adopted =
         adopt_tree_head(&realm, &trusted, held.as_ref(), &sth, consistency.as_ref(), &rotations?)?;

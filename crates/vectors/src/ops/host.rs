@@ -9,10 +9,10 @@ use messaging_core::time::Ms;
 use messaging_ipc::methods::{Class, Method, Scope};
 use serde_json::json;
 
-use super::Op;
-use crate::args::{Args, Outcome, Refusal};
+use super::VectorOpFn;
+use crate::args::{VectorCaseArgs, VectorOpError, VectorOpResult};
 
-pub(super) fn lookup(kind: &str) -> Option<Op> {
+pub(super) fn lookup(kind: &str) -> Option<VectorOpFn> {
     Some(match kind {
         "params_digest" => digest,
         "action_class" => action_class,
@@ -23,7 +23,7 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
     })
 }
 
-fn digest(args: &Args<'_>) -> Outcome {
+fn digest(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let params = args.opt("params");
     let canonical = jcs::canonical(params.unwrap_or(&json!({})))?;
     Ok(json!({"canonical": canonical.as_str(), "in": params_digest(params)?}))
@@ -38,48 +38,55 @@ fn class(method: &str) -> &'static str {
     }
 }
 
-fn action_class(args: &Args<'_>) -> Outcome {
+fn action_class(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     Ok(json!(class(args.text("method")?)))
 }
 
-fn action_key(args: &Args<'_>) -> Outcome {
+fn action_key(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let text = args.text("text")?.as_bytes();
     ActionKey::read(text)?;
     Ok(json::parse(text, text.len())?)
 }
 
-fn key(args: &Args<'_>) -> Result<ActionKey, Refusal> {
-    let x = MachineId::parse(args.text("key")?).map_err(|_| Refusal::Case("key"))?;
+fn key(args: &VectorCaseArgs<'_>) -> Result<ActionKey, VectorOpError> {
+    let x = MachineId::parse(args.text("key")?).map_err(|_| VectorOpError::Case("key"))?;
     let kid = match args.opt("kid") {
         None => None,
         Some(_) => Some(args.text("kid")?.to_owned()),
     };
-    ActionKey::new(&x, kid).map_err(|_| Refusal::Case("key"))
+    ActionKey::new(&x, kid).map_err(|_| VectorOpError::Case("key"))
 }
 
 /// Returns an optional string argument.
-fn maybe<'a>(args: &Args<'a>, name: &'static str) -> Result<Option<&'a str>, Refusal> {
+fn maybe<'a>(
+    args: &VectorCaseArgs<'a>,
+    name: &'static str,
+) -> Result<Option<&'a str>, VectorOpError> {
     args.opt(name).map(|_| args.text(name)).transpose()
 }
 
-fn action_grant_verify(args: &Args<'_>) -> Outcome {
+fn action_grant_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let key = key(args)?;
     let mut ledger = GrantLedger::default();
-    let mut last = Err(Refusal::Case("calls"));
+    let mut last = Err(VectorOpError::Case("calls"));
     for call in args.list("calls")? {
-        let call = Args::new(call.as_object().ok_or(Refusal::Case("calls"))?);
+        let call = VectorCaseArgs::new(call.as_object().ok_or(VectorOpError::Case("calls"))?);
         // Every call before the last must succeed.
         if let Err(refusal) = &last
-            && *refusal != Refusal::Case("calls")
+            && *refusal != VectorOpError::Case("calls")
         {
-            return Err(Refusal::Case("an earlier call"));
+            return Err(VectorOpError::Case("an earlier call"));
         }
         last = one_call(&key, &call, &mut ledger);
     }
     last
 }
 
-fn one_call<'a>(key: &ActionKey, args: &Args<'a>, ledger: &mut GrantLedger<&'a str>) -> Outcome {
+fn one_call<'a>(
+    key: &ActionKey,
+    args: &VectorCaseArgs<'a>,
+    ledger: &mut GrantLedger<&'a str>,
+) -> VectorOpResult {
     let method = args.text("method")?;
     let now = Ms(args.int("now")?);
     let in_host_scope =
@@ -91,7 +98,7 @@ fn one_call<'a>(key: &ActionKey, args: &Args<'a>, ledger: &mut GrantLedger<&'a s
     Ok(json!({"scope": grant.scope}))
 }
 
-fn session_ticket_verify(args: &Args<'_>) -> Outcome {
+fn session_ticket_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let ticket = key(args)?.verify_ticket(
         maybe(args, "ticket")?,
         maybe(args, "name")?,

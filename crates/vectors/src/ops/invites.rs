@@ -9,10 +9,10 @@ use messaging_core::keys::PublicKey;
 use messaging_core::ticket::{InviteTicket, TextForm as _};
 use serde_json::json;
 
-use super::{Op, keys};
-use crate::args::{Args, Outcome};
+use super::{VectorOpFn, keys};
+use crate::args::{VectorCaseArgs, VectorOpResult};
 
-pub(super) fn lookup(kind: &str) -> Option<Op> {
+pub(super) fn lookup(kind: &str) -> Option<VectorOpFn> {
     Some(match kind {
         "redeem_proof" => redeem_proof,
         "join_proof" => join_proof,
@@ -23,7 +23,7 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
     })
 }
 
-fn redeem_proof(args: &Args<'_>) -> Outcome {
+fn redeem_proof(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let team = Hash::parse(args.text("team")?)?;
     let id = Ulid::parse(args.text("inviteId")?)?;
     let member = args.value("member")?;
@@ -34,7 +34,7 @@ fn redeem_proof(args: &Args<'_>) -> Outcome {
     }))
 }
 
-fn join_proof(args: &Args<'_>) -> Outcome {
+fn join_proof(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let relay = args.text("relay")?;
     let team = Hash::parse(args.text("team")?)?;
     let id = Ulid::parse(args.text("inviteId")?)?;
@@ -47,7 +47,7 @@ fn join_proof(args: &Args<'_>) -> Outcome {
 }
 
 /// Verifies a join proof. Every invalid proof gives `invite_invalid`.
-fn join_proof_verify(args: &Args<'_>) -> Outcome {
+fn join_proof_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let relay = args.text("relay")?;
     let team = Hash::parse(args.text("team")?)?;
     let id = Ulid::parse(args.text("inviteId")?)?;
@@ -62,11 +62,11 @@ fn join_proof_verify(args: &Args<'_>) -> Outcome {
     }
 }
 
-fn ticket_encode(args: &Args<'_>) -> Outcome {
+fn ticket_encode(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let ticket: InviteTicket = json::decode(args.value("ticket")?).map_err(Failure::from)?;
     Ok(json!(ticket.encode()?))
 }
 
-fn ticket_decode(args: &Args<'_>) -> Outcome {
+fn ticket_decode(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     Ok(InviteTicket::decode_raw(args.text("text")?)?.1)
 }

@@ -9,10 +9,10 @@ use messaging_core::jcs;
 use messaging_core::keys::{EncSecret, Identity, PublicKey, SigningKey, fingerprint, signed_text};
 use serde_json::json;
 
-use super::Op;
-use crate::args::{Args, Outcome, Refusal};
+use super::VectorOpFn;
+use crate::args::{VectorCaseArgs, VectorOpError, VectorOpResult};
 
-pub(super) fn lookup(kind: &str) -> Option<Op> {
+pub(super) fn lookup(kind: &str) -> Option<VectorOpFn> {
     Some(match kind {
         "sign_value" => sign_value,
         "verify_value" => verify_value,
@@ -27,24 +27,24 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
 }
 
 /// The signing key of the argument `seed`.
-pub(super) fn seed(args: &Args<'_>) -> Result<SigningKey, Refusal> {
+pub(super) fn seed(args: &VectorCaseArgs<'_>) -> Result<SigningKey, VectorOpError> {
     Ok(SigningKey::from_seed(&args.bytes("seed")?))
 }
 
 /// Returns the text that a signature under `domain` covers.
-pub(super) fn signed(domain: Domain, text: &jcs::Canonical) -> Result<String, Refusal> {
-    String::from_utf8(signed_text(domain, text)).map_err(|_| Refusal::Code(Code::Internal))
+pub(super) fn signed(domain: Domain, text: &jcs::Canonical) -> Result<String, VectorOpError> {
+    String::from_utf8(signed_text(domain, text)).map_err(|_| VectorOpError::Code(Code::Internal))
 }
 
-fn domain(args: &Args<'_>) -> Result<Option<Domain>, Refusal> {
+fn domain(args: &VectorCaseArgs<'_>) -> Result<Option<Domain>, VectorOpError> {
     let prefix = args.text("prefix")?;
     Ok(Domain::ALL.iter().copied().find(|domain| domain.prefix() == prefix))
 }
 
-fn sign_value(args: &Args<'_>) -> Outcome {
+fn sign_value(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let key = seed(args)?;
     let value = args.value("value")?;
-    let domain = domain(args)?.ok_or(Refusal::Case("prefix"))?;
+    let domain = domain(args)?.ok_or(VectorOpError::Case("prefix"))?;
     let text = jcs::canonical(value)?;
     Ok(json!({
         "public": key.machine(),
@@ -55,7 +55,7 @@ fn sign_value(args: &Args<'_>) -> Outcome {
 
 /// Verifies a signed value. Any problem with the key, prefix, value or signature gives
 /// `bad_signature`.
-fn verify_value(args: &Args<'_>) -> Outcome {
+fn verify_value(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let key = args.text("key")?;
     let value = args.value("value")?;
     let sig = args.text("sig")?;
@@ -67,7 +67,7 @@ fn verify_value(args: &Args<'_>) -> Outcome {
     if holds() == Some(true) { Ok(json!(true)) } else { Err(Code::BadSignature.into()) }
 }
 
-fn usable_key(args: &Args<'_>) -> Outcome {
+fn usable_key(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let id = MachineId::parse(args.text("key")?)?;
     match PublicKey::of(&id) {
         Some(key) if key.id() == id => Ok(json!(true)),
@@ -75,15 +75,15 @@ fn usable_key(args: &Args<'_>) -> Outcome {
     }
 }
 
-fn signing_key(args: &Args<'_>) -> Outcome {
+fn signing_key(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     Ok(json!({"public": seed(args)?.machine()}))
 }
 
-fn encryption_key(args: &Args<'_>) -> Outcome {
+fn encryption_key(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     Ok(json!({"public": EncSecret::from_bytes(args.bytes("private")?).public()}))
 }
 
-fn key_exchange(args: &Args<'_>) -> Outcome {
+fn key_exchange(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let public = EncKey::parse(args.text("public")?)?;
     let shared = EncSecret::from_bytes(args.bytes("private")?)
         .agree(&public)
@@ -91,7 +91,7 @@ fn key_exchange(args: &Args<'_>) -> Outcome {
     Ok(json!({"shared": b64::encode(shared.as_ref())}))
 }
 
-fn import_identity(args: &Args<'_>) -> Outcome {
+fn import_identity(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let file = args.object("identity")?;
     let identity = Identity::import(
         &MachineId::parse(file.text("machine")?)?,
@@ -102,6 +102,6 @@ fn import_identity(args: &Args<'_>) -> Outcome {
     Ok(json!({"machine": identity.machine(), "enc": identity.enc.public()}))
 }
 
-fn key_fingerprint(args: &Args<'_>) -> Outcome {
+fn key_fingerprint(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     Ok(json!(fingerprint(&MachineId::parse(args.text("key")?)?)))
 }

@@ -9,11 +9,11 @@ use messaging_core::ids::{Hash, HostedPerson};
 use messaging_core::json;
 use serde_json::{Value, json};
 
-use super::Op;
+use super::VectorOpFn;
 use super::persons::shape;
-use crate::args::{Args, Outcome, Refusal};
+use crate::args::{VectorCaseArgs, VectorOpError, VectorOpResult};
 
-pub(super) fn lookup(kind: &str) -> Option<Op> {
+pub(super) fn lookup(kind: &str) -> Option<VectorOpFn> {
     Some(match kind {
         "empty_subtree" => empty,
         "map_value" => value,
@@ -25,60 +25,60 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
     })
 }
 
-fn empty(args: &Args<'_>) -> Outcome {
-    let height = usize::try_from(args.int("height")?).map_err(|_| Refusal::Case("height"))?;
+fn empty(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let height = usize::try_from(args.int("height")?).map_err(|_| VectorOpError::Case("height"))?;
     Ok(json!(Hash::from_bytes(empty_subtree(height))))
 }
 
 /// Returns the digest of a person's value, which is given as its preimage or as `"tombstone"`.
-fn digest(value: &Value) -> Result<[u8; 32], Refusal> {
+fn digest(value: &Value) -> Result<[u8; 32], VectorOpError> {
     if value.as_str() == Some("tombstone") {
         return Ok(tombstone());
     }
     Ok(shape(json::decode::<MapValue>(value), "value")?.digest()?)
 }
 
-fn value(args: &Args<'_>) -> Outcome {
+fn value(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     Ok(json!(Hash::from_bytes(&digest(args.value("value")?)?)))
 }
 
-fn map(args: &Args<'_>) -> Result<PersonMap, Refusal> {
-    let values = args.value("values")?.as_object().ok_or(Refusal::Case("values"))?;
+fn map(args: &VectorCaseArgs<'_>) -> Result<PersonMap, VectorOpError> {
+    let values = args.value("values")?.as_object().ok_or(VectorOpError::Case("values"))?;
     let mut map = PersonMap::new();
     // Insert the persons one at a time, to check that the insertion order does not affect the map.
     for (person, value) in values {
-        let person = HostedPerson::parse(person).map_err(|_| Refusal::Case("values"))?;
+        let person = HostedPerson::parse(person).map_err(|_| VectorOpError::Case("values"))?;
         map = map.update([(MapKey::of(&person), digest(value)?)]).map;
     }
     Ok(map)
 }
 
-fn root(args: &Args<'_>) -> Outcome {
+fn root(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     Ok(json!(map(args)?.root()))
 }
 
-fn person(args: &Args<'_>) -> Result<HostedPerson, Refusal> {
+fn person(args: &VectorCaseArgs<'_>) -> Result<HostedPerson, VectorOpError> {
     Ok(HostedPerson::parse(args.text("person")?)?)
 }
 
-fn prove(args: &Args<'_>) -> Outcome {
+fn prove(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     Ok(json!(map(args)?.prove(&MapKey::of(&person(args)?))))
 }
 
-fn leaf(args: &Args<'_>) -> Result<MapLeaf, Refusal> {
+fn leaf(args: &VectorCaseArgs<'_>) -> Result<MapLeaf, VectorOpError> {
     args.opt("value").map_or(Ok(MapLeaf::Absent), |value| digest(value).map(MapLeaf::Holds))
 }
 
-fn proof(args: &Args<'_>) -> Result<MapProof, Refusal> {
+fn proof(args: &VectorCaseArgs<'_>) -> Result<MapProof, VectorOpError> {
     shape(json::decode(args.value("proof")?), "proof")
 }
 
-fn root_from_proof(args: &Args<'_>) -> Outcome {
+fn root_from_proof(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     Ok(json!(map_root_from_proof(&person(args)?, leaf(args)?, &proof(args)?)))
 }
 
-fn verify(args: &Args<'_>) -> Outcome {
-    let holds = || -> Result<bool, Refusal> {
+fn verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let holds = || -> Result<bool, VectorOpError> {
         let root = Hash::parse(args.text("root")?)?;
         Ok(verify_map_proof(&root, &person(args)?, leaf(args)?, &proof(args)?))
     };

@@ -9,10 +9,10 @@ use messaging_core::keys::PublicKey;
 use serde_json::json;
 use sha2::Sha256;
 
-use super::Op;
-use crate::args::{Args, Outcome, Refusal, hex_encode};
+use super::VectorOpFn;
+use crate::args::{VectorCaseArgs, VectorOpError, VectorOpResult, hex_encode};
 
-pub(super) fn lookup(kind: &str) -> Option<Op> {
+pub(super) fn lookup(kind: &str) -> Option<VectorOpFn> {
     Some(match kind {
         "ed25519_sign" => ed25519_sign,
         "ed25519_verify" => ed25519_verify,
@@ -22,14 +22,14 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
 }
 
 /// Signs raw bytes directly, because core always signs with a prefix.
-fn ed25519_sign(args: &Args<'_>) -> Outcome {
+fn ed25519_sign(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let key = ed25519_dalek::SigningKey::from_bytes(&args.bytes("seed")?);
     let sig = key.sign(&args.hex("message")?).to_bytes();
     let public = b64::encode(key.verifying_key().as_bytes());
     Ok(json!({"public": public, "sig": b64::encode(&sig)}))
 }
 
-fn ed25519_verify(args: &Args<'_>) -> Outcome {
+fn ed25519_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let key = MachineId::parse(args.text("key")?)?;
     let sig = Sig::parse(args.text("sig")?)?;
     let message = args.hex("message")?;
@@ -39,14 +39,14 @@ fn ed25519_verify(args: &Args<'_>) -> Outcome {
     }
 }
 
-fn hkdf_sha256(args: &Args<'_>) -> Outcome {
+fn hkdf_sha256(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let ikm = args.hex("ikm")?;
     let salt = args.hex("salt")?;
     let info = args.hex("info")?;
-    let size = usize::try_from(args.int("size")?).map_err(|_| Refusal::Case("size"))?;
+    let size = usize::try_from(args.int("size")?).map_err(|_| VectorOpError::Case("size"))?;
     let mut okm = vec![0; size];
     Hkdf::<Sha256>::new(Some(&salt), &ikm)
         .expand(&info, &mut okm)
-        .map_err(|_| Refusal::Case("size"))?;
+        .map_err(|_| VectorOpError::Case("size"))?;
     Ok(json!({"okm": hex_encode(&okm)}))
 }

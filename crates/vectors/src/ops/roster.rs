@@ -9,10 +9,10 @@ use messaging_core::roster::{HeadRelation, Invite, Live, Roster, RosterHead};
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::{Op, keys};
-use crate::args::{Args, Outcome, Refusal};
+use super::{VectorOpFn, keys};
+use crate::args::{VectorCaseArgs, VectorOpError, VectorOpResult};
 
-pub(super) fn lookup(kind: &str) -> Option<Op> {
+pub(super) fn lookup(kind: &str) -> Option<VectorOpFn> {
     Some(match kind {
         "roster_apply" => roster_apply,
         "roster_replay" => roster_replay,
@@ -25,26 +25,26 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
 }
 
 /// Builds a roster from `entries`, which must be valid. An empty list gives the empty roster.
-pub(super) fn roster(args: &Args<'_>) -> Result<Roster, Refusal> {
+pub(super) fn roster(args: &VectorCaseArgs<'_>) -> Result<Roster, VectorOpError> {
     match args.list("entries")? {
         [] => Ok(Roster::new()),
-        entries => Roster::from_entries(entries).map_err(|_| Refusal::Case("entries")),
+        entries => Roster::from_entries(entries).map_err(|_| VectorOpError::Case("entries")),
     }
 }
 
-fn roster_apply(args: &Args<'_>) -> Outcome {
+fn roster_apply(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let mut roster = roster(args)?;
     let before = roster.clone();
     match roster.apply(args.value("entry")?, live(args)?) {
         Ok(_) => Ok(state(&roster)),
-        Err(_) if roster != before => Err(Refusal::Case("a failed apply changed the roster")),
+        Err(_) if roster != before => Err(VectorOpError::Case("a failed apply changed the roster")),
         Err(failure) => Err(failure.into()),
     }
 }
 
 /// Reads the arguments for checking a newly received entry's timestamp: `now` and an optional
 /// `skewMs`.
-fn live(args: &Args<'_>) -> Result<Option<Live>, Refusal> {
+fn live(args: &VectorCaseArgs<'_>) -> Result<Option<Live>, VectorOpError> {
     let integer = |name: &'static str| match args.opt(name) {
         None => Ok(None),
         Some(value) => json::decode::<u64>(value).map(Some).map_err(|_| Failure::invalid(name)),
@@ -53,7 +53,7 @@ fn live(args: &Args<'_>) -> Result<Option<Live>, Refusal> {
     Ok(integer("now")?.map(|now| Live { now: Ms(now), skew_ms }))
 }
 
-fn roster_replay(args: &Args<'_>) -> Outcome {
+fn roster_replay(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     Ok(state(&Roster::from_entries(args.list("entries")?)?))
 }
 
@@ -68,28 +68,32 @@ fn state(roster: &Roster) -> Value {
     })
 }
 
-fn roster_check_at(args: &Args<'_>) -> Outcome {
+fn roster_check_at(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     roster(args)?.check_at(args.value("entry")?)?;
     Ok(json!(true))
 }
 
-fn roster_sign(args: &Args<'_>) -> Outcome {
+fn roster_sign(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let mut entry = args.value("fields")?.clone();
     let key = keys::seed(args)?;
     let signed = keys::signed(Domain::Roster, &jcs::canonical(&entry)?)?;
     let sig = key.sign_value(Domain::Roster, &entry)?;
-    entry.as_object_mut().ok_or(Refusal::Case("fields"))?.insert("sig".to_owned(), json!(sig));
+    entry
+        .as_object_mut()
+        .ok_or(VectorOpError::Case("fields"))?
+        .insert("sig".to_owned(), json!(sig));
     let hash = jcs::canonical(&entry)?.hash();
     Ok(json!({"signed": signed, "entry": entry, "hash": hash}))
 }
 
-fn xwing_select(args: &Args<'_>) -> Outcome {
-    let machine = args.text("machine")?.parse().map_err(|_| Refusal::Case("machine"))?;
+fn xwing_select(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let machine = args.text("machine")?.parse().map_err(|_| VectorOpError::Case("machine"))?;
     Ok(json!({"xwing": roster(args)?.xwing_key(&machine).map(|key| key.encode())}))
 }
 
-fn head_relation(args: &Args<'_>) -> Outcome {
-    let head: RosterHead = json::decode(args.value("head")?).map_err(|_| Refusal::Case("head"))?;
+fn head_relation(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let head: RosterHead =
+        json::decode(args.value("head")?).map_err(|_| VectorOpError::Case("head"))?;
     Ok(json!(match roster(args)?.relation(&head) {
         HeadRelation::Ahead => "ahead",
         HeadRelation::Consistent => "consistent",

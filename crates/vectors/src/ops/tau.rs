@@ -9,10 +9,10 @@ use messaging_tau::{
 use serde::Deserialize;
 use serde_json::json;
 
-use super::Op;
-use crate::args::{Args, Outcome, Refusal};
+use super::VectorOpFn;
+use crate::args::{VectorCaseArgs, VectorOpError, VectorOpResult};
 
-pub(super) fn lookup(kind: &str) -> Option<Op> {
+pub(super) fn lookup(kind: &str) -> Option<VectorOpFn> {
     Some(match kind {
         "identity" => identity,
         "base_url" => |args| {
@@ -28,19 +28,22 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
     })
 }
 
-impl From<TauFormatError> for Refusal {
+impl From<TauFormatError> for VectorOpError {
     fn from(_: TauFormatError) -> Self {
         Self::Named("bad_request")
     }
 }
 
 /// Reads an argument that is not under test.
-fn given<'a, T: Deserialize<'a>>(args: &Args<'a>, name: &'static str) -> Result<T, Refusal> {
+fn given<'a, T: Deserialize<'a>>(
+    args: &VectorCaseArgs<'a>,
+    name: &'static str,
+) -> Result<T, VectorOpError> {
     T::deserialize(args.opt(name).unwrap_or(&serde_json::Value::Null))
-        .map_err(|_| Refusal::Case(name))
+        .map_err(|_| VectorOpError::Case(name))
 }
 
-fn identity(args: &Args<'_>) -> Outcome {
+fn identity(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let identity = match args.opt("file") {
         Some(_) => TauIdentity::from_file(args.text("file")?.as_bytes())?,
         None => TauIdentity::from_variable(args.text("variable")?)?,
@@ -48,47 +51,48 @@ fn identity(args: &Args<'_>) -> Outcome {
     Ok(json!({"sign_key": identity.sign_key(), "box_key": identity.box_key()}))
 }
 
-fn sign(args: &Args<'_>) -> Outcome {
-    let payload = b64u::decode(args.text("payload")?).ok_or(Refusal::Case("payload"))?;
+fn sign(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let payload = b64u::decode(args.text("payload")?).ok_or(VectorOpError::Case("payload"))?;
     Ok(json!(b64u::encode(
         &TauIdentity::from_seeds(&args.bytes("sign_seed")?, &[0; 32]).sign(&payload)
     )))
 }
 
-fn verify(args: &Args<'_>) -> Outcome {
+fn verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let envelope = TauEnvelope::parse(args.value("envelope")?)?;
     if !envelope.verifies(&TauPublicKey(args.bytes("sign_key")?)) {
-        return Err(Refusal::Named("bad_signature"));
+        return Err(VectorOpError::Named("bad_signature"));
     }
     let mut fields = json!(envelope.header);
     fields["v"] = json!(1);
     Ok(fields)
 }
 
-fn seal(args: &Args<'_>) -> Outcome {
-    struct Scripted(std::vec::IntoIter<u8>);
-    impl Random for Scripted {
+fn seal(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    struct FixedBytesRng(std::vec::IntoIter<u8>);
+    impl Random for FixedBytesRng {
         fn fill(&mut self, bytes: &mut [u8]) {
             bytes.fill_with(|| self.0.next().unwrap_or(0));
         }
     }
-    let mut rng =
-        Scripted([&args.bytes::<32>("esk")?[..], &args.bytes::<12>("nonce")?].concat().into_iter());
+    let mut rng = FixedBytesRng(
+        [&args.bytes::<32>("esk")?[..], &args.bytes::<12>("nonce")?].concat().into_iter(),
+    );
     let plaintext = args.text("plaintext")?.as_bytes();
     let to = TauPublicKey(args.bytes("box_key")?);
     let sealed = TauSealedBox::seal(plaintext, given(args, "header")?, &to, &mut rng);
-    Ok(json!(sealed.map_err(|_| Refusal::Named("unusable_key"))?))
+    Ok(json!(sealed.map_err(|_| VectorOpError::Named("unusable_key"))?))
 }
 
-fn open(args: &Args<'_>) -> Outcome {
+fn open(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let sealed: TauSealedBox = given(args, "box")?;
     let binding: TauBoxAssociatedData<'_> = given(args, "header")?;
     let content =
         sealed.open(binding, &TauIdentity::from_seeds(&[0; 32], &args.bytes("box_seed")?));
-    Ok(json!(content.ok_or(Refusal::Named("unopenable"))?))
+    Ok(json!(content.ok_or(VectorOpError::Named("unopenable"))?))
 }
 
-fn frame(args: &Args<'_>) -> Outcome {
+fn frame(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let own_sub: Option<Sub> = given(args, "own_sub")?;
     let peer_sub: Option<Sub> = given(args, "peer_sub")?;
     let frame = TauAutoReplyPrompt {

@@ -8,11 +8,11 @@ use messaging_core::directory::{
 };
 use serde_json::{Value, json};
 
-use super::Op;
-use super::bindings::{Context, state};
-use crate::args::{Args, Outcome, Refusal};
+use super::VectorOpFn;
+use super::bindings::{DeviceLogRealmArg, state};
+use crate::args::{VectorCaseArgs, VectorOpError, VectorOpResult};
 
-pub(super) fn lookup(kind: &str) -> Option<Op> {
+pub(super) fn lookup(kind: &str) -> Option<VectorOpFn> {
     Some(match kind {
         "person_view_verify" => person_view_verify,
         "person_head_verify" => person_head_verify,
@@ -22,27 +22,30 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
 }
 
 /// Parses a client's cached state: `{log, keys}`, both optional, or `{erased: true}`.
-fn held(context: &Context, held: &Args<'_>) -> Result<PersonState, Refusal> {
+fn held(
+    context: &DeviceLogRealmArg,
+    held: &VectorCaseArgs<'_>,
+) -> Result<PersonState, VectorOpError> {
     if held.flag("erased")? {
         return Ok(PersonState::Erased);
     }
     let log = context.log(if held.opt("log").is_some() { held.list("log")? } else { &[] })?;
     let mut keys = BTreeMap::new();
     for raw in if held.opt("keys").is_some() { held.list("keys")? } else { &[] } {
-        let statement = KeysStatement::read(raw).map_err(|_| Refusal::Case("keys"))?;
-        statement.verify(&log).map_err(|_| Refusal::Case("keys"))?;
+        let statement = KeysStatement::read(raw).map_err(|_| VectorOpError::Case("keys"))?;
+        statement.verify(&log).map_err(|_| VectorOpError::Case("keys"))?;
         keys.insert(statement.device, statement);
     }
     Ok(PersonState::Live(Box::new(VerifiedPerson { log, keys })))
 }
 
-fn at(args: &Args<'_>) -> Result<(TreeHead, EpochProof), Refusal> {
-    let sth = TreeHead::read(args.value("sth")?).map_err(|_| Refusal::Case("sth"))?;
+fn at(args: &VectorCaseArgs<'_>) -> Result<(TreeHead, EpochProof), VectorOpError> {
+    let sth = TreeHead::read(args.value("sth")?).map_err(|_| VectorOpError::Case("sth"))?;
     Ok((sth, EpochProof::read(args.value("head")?)?))
 }
 
-fn person_view_verify(args: &Args<'_>) -> Outcome {
-    let context = Context::read(args)?;
+fn person_view_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let context = DeviceLogRealmArg::read(args)?;
     let held = match args.opt("held") {
         None => None,
         Some(_) => Some(held(&context, &args.object("held")?)?),
@@ -53,7 +56,7 @@ fn person_view_verify(args: &Args<'_>) -> Outcome {
     let at = At { sth: &sth, head: &head, kept: &kept };
     let rules = context.rules();
     let verified = verify_person_view(&view, &context.person, at, held.as_ref(), &rules)
-        .map_err(|refused| Refusal::from(refused.failure))?;
+        .map_err(|refused| VectorOpError::from(refused.failure))?;
     Ok(match verified {
         PersonState::Erased => json!({"erased": true}),
         PersonState::Live(person) => {
@@ -63,7 +66,7 @@ fn person_view_verify(args: &Args<'_>) -> Outcome {
     })
 }
 
-fn person_head_verify(args: &Args<'_>) -> Outcome {
+fn person_head_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let (sth, head) = at(args)?;
     let person = PersonHead::read(args.value("personHead")?)?;
     let kept = KeptHeads::new();
@@ -74,10 +77,10 @@ fn person_head_verify(args: &Args<'_>) -> Outcome {
     })
 }
 
-fn person_succession(args: &Args<'_>) -> Outcome {
-    let context = Context::read(args)?;
+fn person_succession(args: &VectorCaseArgs<'_>) -> VectorOpResult {
+    let context = DeviceLogRealmArg::read(args)?;
     let earlier = held(&context, &args.object("earlier")?)?;
     let later = held(&context, &args.object("later")?)?;
-    check_succession(&earlier, &later).map_err(|refused| Refusal::from(refused.failure))?;
+    check_succession(&earlier, &later).map_err(|refused| VectorOpError::from(refused.failure))?;
     Ok(json!(true))
 }

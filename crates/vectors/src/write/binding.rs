@@ -13,10 +13,10 @@ use messaging_core::limits::{CLOCK_SKEW_MS, LINK_TTL_MS};
 use messaging_core::ticket::TextForm as _;
 use serde_json::{Value, json};
 
-use super::book::{Book, WriteError, Writing, made};
+use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
 
-pub(super) fn book() -> Result<Book, WriteError> {
-    let mut book = Book::new(
+pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+    let mut book = VectorFileBuilder::new(
         "Tokens that bind devices, link requests, a person's device log, and keys statements \
          (sections 15.2 to 15.4).",
     );
@@ -44,13 +44,17 @@ pub(super) fn context(realm: &Realm, account: &str) -> Value {
 }
 
 /// The entries of an account's log up to number `last`.
-pub(super) fn entries(realm: &Realm, account: &str, last: u64) -> Result<Vec<Value>, WriteError> {
+pub(super) fn entries(
+    realm: &Realm,
+    account: &str,
+    last: u64,
+) -> Result<Vec<Value>, VectorWriteError> {
     let log = realm.state_of(account).log;
     let held = log.entries().iter().filter(|logged| logged.entry.seq() <= LogSeq(last));
     held.map(|logged| made("an entry", logged.entry.to_value())).collect()
 }
 
-fn links(book: &mut Book) -> Writing {
+fn links(book: &mut VectorFileBuilder) -> VectorWriteResult {
     let realm = Realm::new();
     let label = made("a label", Label::parse("phone"))?;
     let draft = LinkDraft {
@@ -97,7 +101,7 @@ fn links(book: &mut Book) -> Writing {
     book.pins("the fingerprint of a key", "key_fingerprint", json!({"key": device(4)}))
 }
 
-fn statements(book: &mut Book) -> Writing {
+fn statements(book: &mut VectorFileBuilder) -> VectorWriteResult {
     let mut realm = Realm::new();
     realm.bind("ada", 1);
     realm.bind("ada", 2);
@@ -112,7 +116,7 @@ fn statements(book: &mut Book) -> Writing {
     };
     let good = made("a statement", draft.sign(&key(1)))?;
 
-    let input = |statement: &Value| -> Result<Value, WriteError> {
+    let input = |statement: &Value| -> Result<Value, VectorWriteError> {
         let log = entries(&realm, "ada", u64::MAX)?;
         Ok(json!({"realm": context(&realm, "ada"), "log": log, "statement": statement}))
     };

@@ -7,33 +7,33 @@ use messaging_core::keys::{EncSecret, Identity, SigningKey};
 use messaging_core::testing::SeededRandom;
 use serde_json::{Map, Value, json};
 
-use crate::args::{Args, Outcome, Refusal};
+use crate::args::{VectorCaseArgs, VectorOpError, VectorOpResult};
 use crate::file::{put_shared, same_json};
 use crate::ops;
 
 /// A case that did not have its expected outcome.
 #[derive(Debug, Clone, PartialEq)]
-pub struct WriteError {
+pub struct VectorWriteError {
     /// The case's name.
     pub case: String,
     /// A description of the failure.
     pub fault: String,
 }
 
-impl std::fmt::Display for WriteError {
+impl std::fmt::Display for VectorWriteError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}: {}", self.case, self.fault)
     }
 }
 
-impl std::error::Error for WriteError {}
+impl std::error::Error for VectorWriteError {}
 
 /// The result of writing part of a vector file.
-pub(super) type Writing = Result<(), WriteError>;
+pub(super) type VectorWriteResult = Result<(), VectorWriteError>;
 
 /// A vector file while it is being written.
 #[derive(Debug, Default)]
-pub struct Book {
+pub struct VectorFileBuilder {
     about: &'static str,
     signing_keys: Vec<(String, Value)>,
     encryption_keys: Vec<(String, Value)>,
@@ -41,9 +41,9 @@ pub struct Book {
     cases: Vec<Value>,
 }
 
-impl Book {
+impl VectorFileBuilder {
     pub(super) fn new(about: &'static str) -> Self {
-        Book { about, ..Book::default() }
+        VectorFileBuilder { about, ..VectorFileBuilder::default() }
     }
 
     /// Creates a party whose two keys derive from `number`, and lists them under `name`.
@@ -75,7 +75,12 @@ impl Book {
     }
 
     /// Adds a case that must succeed, and records its actual result as the expected one.
-    pub(super) fn pins(&mut self, name: impl Into<String>, op: &str, input: Value) -> Writing {
+    pub(super) fn pins(
+        &mut self,
+        name: impl Into<String>,
+        op: &str,
+        input: Value,
+    ) -> VectorWriteResult {
         let name = name.into();
         match self.run(&name, op, &input)? {
             Ok(result) => self.add(name, op, input, json!({"ok": result})),
@@ -90,7 +95,7 @@ impl Book {
         op: &str,
         input: Value,
         expected: Value,
-    ) -> Writing {
+    ) -> VectorWriteResult {
         let name = name.into();
         match self.run(&name, op, &input)? {
             Ok(result) if same_json(&result, &expected) => {
@@ -107,29 +112,29 @@ impl Book {
         op: &str,
         input: Value,
         code: Code,
-    ) -> Writing {
+    ) -> VectorWriteResult {
         let name = name.into();
         match self.run(&name, op, &input)? {
-            Err(Refusal::Code(got)) if got == code => {
+            Err(VectorOpError::Code(got)) if got == code => {
                 self.add(name, op, input, json!({"error": code.as_str()}))
             }
             other => fault(name, format!("gave {other:?}, not {code}")),
         }
     }
 
-    fn run(&self, name: &str, op: &str, input: &Value) -> Result<Outcome, WriteError> {
+    fn run(&self, name: &str, op: &str, input: &Value) -> Result<VectorOpResult, VectorWriteError> {
         let mut input = input.clone();
         if let Err(missing) = put_shared(&mut input, &self.shared) {
             return fault(name, missing.to_string());
         }
         match (ops::lookup(op), input.as_object()) {
-            (Some(run), Some(input)) => Ok(run(&Args::new(input))),
+            (Some(run), Some(input)) => Ok(run(&VectorCaseArgs::new(input))),
             (None, _) => fault(name, format!("no kind {op}")),
             (_, None) => fault(name, "the input is no object"),
         }
     }
 
-    fn add(&mut self, name: String, op: &str, input: Value, expect: Value) -> Writing {
+    fn add(&mut self, name: String, op: &str, input: Value, expect: Value) -> VectorWriteResult {
         if self.cases.iter().any(|case| case["name"] == name.as_str()) {
             return fault(name, "this name is taken");
         }
@@ -182,8 +187,8 @@ fn members<'a>(
     out.push_str("  },\n");
 }
 
-fn fault<T>(case: impl Into<String>, fault: impl Into<String>) -> Result<T, WriteError> {
-    Err(WriteError { case: case.into(), fault: fault.into() })
+fn fault<T>(case: impl Into<String>, fault: impl Into<String>) -> Result<T, VectorWriteError> {
+    Err(VectorWriteError { case: case.into(), fault: fault.into() })
 }
 
 /// Bytes in base64url.
@@ -191,11 +196,11 @@ pub(super) fn text(bytes: &[u8]) -> String {
     messaging_core::b64::encode(bytes)
 }
 
-/// Converts an error that the core crate returned while building a value to a `WriteError`.
+/// Converts an error that the core crate returned while building a value to a `VectorWriteError`.
 pub(super) fn made<T, E: std::fmt::Display>(
     what: &str,
     result: Result<T, E>,
-) -> Result<T, WriteError> {
+) -> Result<T, VectorWriteError> {
     result.or_else(|cause| fault(what, cause.to_string()))
 }
 
@@ -206,7 +211,7 @@ mod tests {
 
     #[test]
     fn what_is_printed_reads_back() {
-        let mut book = Book::new("x");
+        let mut book = VectorFileBuilder::new("x");
         let _ = book.party("ada", 1);
         let hex = book.share("bytes", json!("00ff"));
         book.pins("pinned", "base64url_encode", json!({"hex": hex})).unwrap();
@@ -219,7 +224,7 @@ mod tests {
 
     #[test]
     fn a_case_that_gives_anything_else_is_not_written() {
-        let mut book = Book::new("x");
+        let mut book = VectorFileBuilder::new("x");
         let good = json!({"hex": "00"});
         assert!(book.gives("a", "base64url_encode", good.clone(), json!({"text": "AB"})).is_err());
         assert!(book.refuses("b", "base64url_encode", good.clone(), Code::Expired).is_err());

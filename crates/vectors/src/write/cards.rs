@@ -7,15 +7,15 @@ use messaging_core::jcs;
 use messaging_core::limits::CARD_BYTES;
 use serde_json::{Value, json};
 
-use super::book::{Book, WriteError, Writing, made, text};
+use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
 use super::cast::{HOSTED_ADA, HOSTED_BEN, NOW, edited};
-use super::grants::{Story, signed};
+use super::grants::{GrantVectorFixture, signed};
 
-pub(super) fn book() -> Result<Book, WriteError> {
-    let mut book = Book::new(
+pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+    let mut book = VectorFileBuilder::new(
         "Contact cards: signing, verifying, and what a card says of a grant (section 6.9).",
     );
-    let story = Story::new(&mut book);
+    let story = GrantVectorFixture::new(&mut book);
     holds(&mut book, &story)?;
     refused(&mut book, &story)?;
     can(&mut book, &story)?;
@@ -23,22 +23,25 @@ pub(super) fn book() -> Result<Book, WriteError> {
 }
 
 /// Ben's card for Ada, before it is signed.
-fn fields(story: &Story) -> Value {
+fn fields(story: &GrantVectorFixture) -> Value {
     json!({
         "v": "messaging/1", "realm": story.realm, "from": "ben", "to": "ada", "by": story.desk.machine(),
         "seq": NOW, "ts": NOW, "can": {"chat": true, "agentMail": false, "ask": "request"}
     })
 }
 
-fn input(story: &Story, card: &Value) -> Value {
+fn input(story: &GrantVectorFixture, card: &Value) -> Value {
     json!({"card": card, "realm": story.realm, "sender": "ben", "receiver": "ada"})
 }
 
-fn card(story: &Story, edits: &[(&str, Option<Value>)]) -> Result<Value, WriteError> {
+fn card(
+    story: &GrantVectorFixture,
+    edits: &[(&str, Option<Value>)],
+) -> Result<Value, VectorWriteError> {
     signed(edited(&fields(story), edits)?, &story.desk, Domain::Card)
 }
 
-fn holds(book: &mut Book, story: &Story) -> Writing {
+fn holds(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
     let trust =
         json!({"chat": true, "agentMail": true, "ask": "open", "trustedUntil": NOW.plus(1)});
     for (name, edits) in [
@@ -69,7 +72,7 @@ fn holds(book: &mut Book, story: &Story) -> Writing {
     book.pins("verifying a hosted person's card", "card_verify", hosted_input)
 }
 
-fn refused(book: &mut Book, story: &Story) -> Writing {
+fn refused(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
     let op = "card_verify";
     for name in [
         "v",
@@ -150,7 +153,7 @@ fn refused(book: &mut Book, story: &Story) -> Writing {
     book.refuses("signing for another device", "card_sign", sign(other), InvalidRequest)
 }
 
-fn can(book: &mut Book, story: &Story) -> Writing {
+fn can(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
     let trusted = json!({"chat": "muted", "ask": "open", "trustedUntil": NOW.plus(1)});
     for (name, relation, said, now, expected) in [
         ("org", "org", None, NOW, json!({"chat": true, "agentMail": true, "ask": "request"})),

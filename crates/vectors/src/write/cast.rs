@@ -13,15 +13,15 @@ use messaging_core::testing::SeededRandom;
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::book::{Book, WriteError, made, text};
-use crate::args::Args;
+use super::book::{VectorFileBuilder, VectorWriteError, made, text};
+use crate::args::VectorCaseArgs;
 use crate::ops;
 
 /// When everything in these files is sent and received.
 pub(super) const NOW: Ms = Ms(1_790_000_600_000);
 
 /// Ada and Ben, Ben's phone, the removed member Dan, and the stranger Eve.
-pub(super) struct Cast {
+pub(super) struct EnvelopeVectorFixture {
     pub(super) ada: Identity,
     pub(super) ben: Identity,
     pub(super) phone: Identity,
@@ -48,9 +48,9 @@ pub(super) struct Cast {
 pub(super) const HOSTED_ADA: &str = "p_adaadaadaadaadaadaadaadaad";
 pub(super) const HOSTED_BEN: &str = "p_benbenbenbenbenbenbenbenbe";
 
-impl Cast {
+impl EnvelopeVectorFixture {
     /// Creates the team. Each file creates its own, from the same keys.
-    pub(super) fn new(book: &mut Book) -> Result<Self, WriteError> {
+    pub(super) fn new(book: &mut VectorFileBuilder) -> Result<Self, VectorWriteError> {
         let ada = book.party("ada", 31);
         let ben = book.party("ben", 32);
         let phone = book.party("ben's phone", 33);
@@ -141,21 +141,23 @@ impl Cast {
     }
 
     /// Seals an envelope from these arguments.
-    pub(super) fn sealed(&self, input: &Value) -> Result<Value, WriteError> {
+    pub(super) fn sealed(&self, input: &Value) -> Result<Value, VectorWriteError> {
         Self::sealed_by("envelope_seal", input)
     }
 
     /// Seals an envelope with the operation `op`.
-    pub(super) fn sealed_by(op: &str, input: &Value) -> Result<Value, WriteError> {
+    pub(super) fn sealed_by(op: &str, input: &Value) -> Result<Value, VectorWriteError> {
         let arguments = made("input", input.as_object().ok_or("no object"))?;
         let seal = made("kind", ops::lookup(op).ok_or("no such kind"))?;
-        let result =
-            made("seal", seal(&Args::new(arguments)).map_err(|refusal| format!("{refusal:?}")))?;
+        let result = made(
+            "seal",
+            seal(&VectorCaseArgs::new(arguments)).map_err(|refusal| format!("{refusal:?}")),
+        )?;
         Ok(result["envelope"].clone())
     }
 
     /// Mail from Ben's agent to Ada's, sealed.
-    pub(super) fn mail(&mut self) -> Result<Value, WriteError> {
+    pub(super) fn mail(&mut self) -> Result<Value, VectorWriteError> {
         let fields = self.fields("message", Some("builder"), Some("reviewer"));
         let input = self.seal_input(fields, mail(json!([{"text": "hi"}])), &self.ada.clone());
         self.sealed(&input)
@@ -167,7 +169,7 @@ impl Cast {
         &mut self,
         fields: Value,
         plaintext: Vec<u8>,
-    ) -> Result<Value, WriteError> {
+    ) -> Result<Value, VectorWriteError> {
         let mut header = fields;
         header["v"] = json!("messaging/1");
         header["enc"] = json!("x25519-aes256gcm");
@@ -197,7 +199,7 @@ impl Cast {
     }
 
     /// Ben's presence.
-    pub(super) fn presence(&mut self, body: Value) -> Result<Value, WriteError> {
+    pub(super) fn presence(&mut self, body: Value) -> Result<Value, VectorWriteError> {
         let mut fields = self.fields("presence", None, None);
         fields["v"] = json!("messaging/1");
         fields["to"] = json!({"team": true});
@@ -208,17 +210,20 @@ impl Cast {
 }
 
 /// Signs `envelope` as `who`, replacing any existing signature.
-pub(super) fn signed(mut envelope: Value, who: &Identity) -> Result<Value, WriteError> {
+pub(super) fn signed(mut envelope: Value, who: &Identity) -> Result<Value, VectorWriteError> {
     let text = made("envelope", jcs::canonical_without(&envelope, "sig"))?;
     envelope["sig"] = json!(who.signing.sign(Domain::Envelope, &text));
     Ok(envelope)
 }
 
 /// An edit to a value: a JSON pointer and the new member. `None` removes the member.
-pub(super) type Edit<'a> = (&'a str, Option<Value>);
+pub(super) type JsonPointerEdit<'a> = (&'a str, Option<Value>);
 
 /// Returns `value` with the edits applied.
-pub(super) fn edited(value: &Value, edits: &[Edit<'_>]) -> Result<Value, WriteError> {
+pub(super) fn edited(
+    value: &Value,
+    edits: &[JsonPointerEdit<'_>],
+) -> Result<Value, VectorWriteError> {
     let mut value = value.clone();
     for (pointer, to) in edits {
         let (parent, name) = pointer.rsplit_once('/').unwrap_or(("", pointer));
@@ -256,7 +261,12 @@ pub(super) fn conv(parts: Value, conv: Value) -> Value {
     payload
 }
 
-fn member(who: &Identity, person: &str, label: &str, role: Role) -> Result<Member, WriteError> {
+fn member(
+    who: &Identity,
+    person: &str,
+    label: &str,
+    role: Role,
+) -> Result<Member, VectorWriteError> {
     Ok(Member {
         machine: *who.machine(),
         enc: *who.enc.public(),

@@ -9,9 +9,9 @@ use messaging_core::limits::{CLOCK_SKEW_MS, DELEGATION_BYTES, TTL_MS};
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::book::{Book, WriteError, Writing, made, text};
-use super::cast::{Cast, HOSTED_ADA, HOSTED_BEN, NOW, edited};
-use crate::args::Args;
+use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::cast::{EnvelopeVectorFixture, HOSTED_ADA, HOSTED_BEN, NOW, edited};
+use crate::args::VectorCaseArgs;
 use crate::ops;
 
 mod refused;
@@ -19,13 +19,13 @@ mod refused;
 /// The expiry time of root grants in these files.
 const END: Ms = NOW.plus(7_200_000);
 
-pub(super) fn book() -> Result<Book, WriteError> {
-    let mut book = Book::new(
+pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+    let mut book = VectorFileBuilder::new(
         "Delegation: grants and their hashes, chains of one to four grants with what is kept of \
          them, and chains that are refused (section 6.7).",
     );
-    let mut cast = Cast::new(&mut book)?;
-    let story = Story::new(&mut cast)?;
+    let mut cast = EnvelopeVectorFixture::new(&mut book)?;
+    let story = DelegationVectorFixture::new(&mut cast)?;
     create(&mut book, &story)?;
     holds(&mut book, &story)?;
     directory(&mut book, &story)?;
@@ -35,14 +35,14 @@ pub(super) fn book() -> Result<Book, WriteError> {
 
 /// The delegation sequence: Ada's lead asks Ben's builder, which asks the phone, which asks Ada's
 /// helper, and so on.
-struct Story<'a> {
-    cast: &'a Cast,
+struct DelegationVectorFixture<'a> {
+    cast: &'a EnvelopeVectorFixture,
     sessions: [&'static str; 5],
     tasks: [Ulid; 4],
 }
 
-impl<'a> Story<'a> {
-    fn new(cast: &'a mut Cast) -> Result<Self, WriteError> {
+impl<'a> DelegationVectorFixture<'a> {
+    fn new(cast: &'a mut EnvelopeVectorFixture) -> Result<Self, VectorWriteError> {
         let tasks = [cast.id(), cast.id(), cast.id(), cast.id()];
         let sessions = [
             "ada/lead@laptop",
@@ -96,16 +96,22 @@ impl<'a> Story<'a> {
     }
 
     /// The grant of a hop under `parent`.
-    fn grant(&self, hop: usize, more: &Value, parent: Option<&Value>) -> Result<Value, WriteError> {
+    fn grant(
+        &self,
+        hop: usize,
+        more: &Value,
+        parent: Option<&Value>,
+    ) -> Result<Value, VectorWriteError> {
         let input = self.create_input(hop, &self.fields(hop, more), parent);
         let arguments = made("input", input.as_object().ok_or("no object"))?;
         let create = made("kind", ops::lookup("delegation_create").ok_or("no such kind"))?;
-        let result = create(&Args::new(arguments)).map_err(|refusal| format!("{refusal:?}"));
+        let result =
+            create(&VectorCaseArgs::new(arguments)).map_err(|refusal| format!("{refusal:?}"));
         Ok(made("grant", result)?["grant"].clone())
     }
 
     /// Builds a chain with one grant per element of `hops`, which gives the grant's extra members.
-    fn chain(&self, hops: &[Value]) -> Result<Vec<Value>, WriteError> {
+    fn chain(&self, hops: &[Value]) -> Result<Vec<Value>, VectorWriteError> {
         let mut chain: Vec<Value> = Vec::new();
         for (hop, more) in hops.iter().enumerate() {
             chain.push(self.grant(hop, more, chain.last())?);
@@ -119,7 +125,7 @@ impl<'a> Story<'a> {
         hop: usize,
         grant: &Value,
         edits: &[(&str, Option<Value>)],
-    ) -> Result<Value, WriteError> {
+    ) -> Result<Value, VectorWriteError> {
         signed(edited(grant, edits)?, self.signer(hop))
     }
 
@@ -134,13 +140,13 @@ impl<'a> Story<'a> {
 }
 
 /// Signs `grant` as `who`, replacing any existing signature.
-fn signed(mut grant: Value, who: &Identity) -> Result<Value, WriteError> {
+fn signed(mut grant: Value, who: &Identity) -> Result<Value, VectorWriteError> {
     let text = made("grant", jcs::canonical_without(&grant, "sig"))?;
     grant["sig"] = json!(who.signing.sign(Domain::Delegation, &text));
     Ok(grant)
 }
 
-fn create(book: &mut Book, story: &Story<'_>) -> Writing {
+fn create(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> VectorWriteResult {
     let op = "delegation_create";
     let mut plain = story.fields(0, &json!({}));
     if let Some(fields) = plain.as_object_mut() {
@@ -197,7 +203,7 @@ fn create(book: &mut Book, story: &Story<'_>) -> Writing {
 }
 
 /// Adds valid chains and the data retained from them.
-fn holds(book: &mut Book, story: &Story<'_>) -> Writing {
+fn holds(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> VectorWriteResult {
     let op = "delegation_verify";
     let none = json!({});
     for hops in 1..=4 {
@@ -277,7 +283,10 @@ fn holds(book: &mut Book, story: &Story<'_>) -> Writing {
 }
 
 /// Adds cases for the same rules in a directory realm.
-fn directory(book: &mut Book, story: &Story<'_>) -> Writing {
+fn directory(
+    book: &mut VectorFileBuilder,
+    story: &DelegationVectorFixture<'_>,
+) -> VectorWriteResult {
     let op = "delegation_verify";
     let cast = story.cast;
     let from = format!("{HOSTED_ADA}/lead@laptop");

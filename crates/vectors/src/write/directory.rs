@@ -5,10 +5,10 @@ mod log;
 mod map;
 mod persons;
 
-use super::book::{Book, WriteError};
+use super::book::{VectorFileBuilder, VectorWriteError};
 
-pub(super) fn book() -> Result<Book, WriteError> {
-    let mut book = Book::new(
+pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+    let mut book = VectorFileBuilder::new(
         "Persons and realms of a key directory, the map of persons, the epoch log at odd sizes, \
          tree heads, and chains of rotations (section 15).",
     );

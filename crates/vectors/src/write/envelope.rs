@@ -3,15 +3,15 @@
 mod edges;
 mod kinds;
 
-use super::book::{Book, WriteError};
-use super::cast::Cast;
+use super::book::{VectorFileBuilder, VectorWriteError};
+use super::cast::EnvelopeVectorFixture;
 
-pub(super) fn book() -> Result<Book, WriteError> {
-    let mut book = Book::new(
+pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+    let mut book = VectorFileBuilder::new(
         "Envelopes of every kind: sealed with fixed randomness, received, opened with a replaced \
          key, and the heads they commit to (section 5).",
     );
-    let mut cast = Cast::new(&mut book)?;
+    let mut cast = EnvelopeVectorFixture::new(&mut book)?;
     kinds::write(&mut book, &mut cast)?;
     edges::write(&mut book, &mut cast)?;
     Ok(book)

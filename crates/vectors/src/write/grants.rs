@@ -10,11 +10,11 @@ use messaging_core::keys::Identity;
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::book::{Book, WriteError, Writing, made, text};
+use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
 use super::cast::{NOW, edited};
 
 /// The parties: Ben's desk and lost phone, and the other persons Ada and Dan.
-pub(super) struct Story {
+pub(super) struct GrantVectorFixture {
     pub(super) desk: Identity,
     pub(super) phone: Identity,
     pub(super) ada: Identity,
@@ -23,8 +23,8 @@ pub(super) struct Story {
     pub(super) channel: Ulid,
 }
 
-impl Story {
-    pub(super) fn new(book: &mut Book) -> Self {
+impl GrantVectorFixture {
+    pub(super) fn new(book: &mut VectorFileBuilder) -> Self {
         Self {
             desk: book.party("ben's desk", 41),
             phone: book.party("ben's phone", 42),
@@ -48,12 +48,12 @@ impl Story {
     }
 
     /// A grant of Ben's about Ada.
-    pub(super) fn grant(&self, by: &Identity, levels: &Value) -> Result<Value, WriteError> {
+    pub(super) fn grant(&self, by: &Identity, levels: &Value) -> Result<Value, VectorWriteError> {
         signed(self.fields(by, &json!({"person": "ada"}), levels), by, Domain::Grant)
     }
 
     /// A grant of Ben's about a channel.
-    pub(super) fn of_channel(&self, levels: &Value) -> Result<Value, WriteError> {
+    pub(super) fn of_channel(&self, levels: &Value) -> Result<Value, VectorWriteError> {
         let subject = json!({"channel": self.channel});
         signed(self.fields(&self.desk, &subject, levels), &self.desk, Domain::Grant)
     }
@@ -68,18 +68,18 @@ pub(super) fn signed(
     mut value: Value,
     who: &Identity,
     domain: Domain,
-) -> Result<Value, WriteError> {
+) -> Result<Value, VectorWriteError> {
     let text = made("value", jcs::canonical_without(&value, "sig"))?;
     value["sig"] = json!(who.signing.sign(domain, &text));
     Ok(value)
 }
 
-pub(super) fn book() -> Result<Book, WriteError> {
-    let mut book = Book::new(
+pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+    let mut book = VectorFileBuilder::new(
         "Consent grants: signing, verifying, merging, signing anew, the policy they make and what \
          it decides (section 6.9).",
     );
-    let story = Story::new(&mut book);
+    let story = GrantVectorFixture::new(&mut book);
     verify::write(&mut book, &story)?;
     merging(&mut book, &story)?;
     resigning(&mut book, &story)?;
@@ -88,7 +88,7 @@ pub(super) fn book() -> Result<Book, WriteError> {
 }
 
 /// Adds cases that merge two or three grants for one subject, in both orders.
-fn merging(book: &mut Book, story: &Story) -> Writing {
+fn merging(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
     let (low, high) = if story.desk.machine() < story.phone.machine() {
         (&story.desk, &story.phone)
     } else {
@@ -148,7 +148,7 @@ fn merging(book: &mut Book, story: &Story) -> Writing {
 }
 
 /// Adds cases in which the desk re-signs the grants of the lost phone.
-fn resigning(book: &mut Book, story: &Story) -> Writing {
+fn resigning(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
     let when: Ms = NOW.plus(3_600_000);
     let until = json!(NOW.plus(7_200_000));
     let input = |grant: &Value, all: bool| {

@@ -8,15 +8,15 @@ use messaging_core::host_grant::params_digest;
 use messaging_core::keys::SigningKey;
 use serde_json::{Value, json};
 
-use super::book::{Book, WriteError, Writing, made, text};
+use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
 
 const NOW: u64 = 1_790_000_000;
 const AUDIENCE: &str = "@joe-broadhead/opencode-messaging#service";
 
 /// The host's key.
-struct Host(SigningKey);
+struct VectorHostSigner(SigningKey);
 
-impl Host {
+impl VectorHostSigner {
     fn sign(&self, header: &Value, claims: &Value) -> String {
         let segment = |value: &Value| text(value.to_string().as_bytes());
         let signed = format!("{}.{}", segment(header), segment(claims));
@@ -33,12 +33,12 @@ impl Host {
     }
 }
 
-pub(super) fn book() -> Result<Book, WriteError> {
-    let mut book = Book::new(
+pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+    let mut book = VectorFileBuilder::new(
         "What a supervising host signs: grants for one call, grants of host scope, session \
          tickets, and the key they are signed with (section 8.11).",
     );
-    let host = Host(book.party("host", 31).signing);
+    let host = VectorHostSigner(book.party("host", 31).signing);
     key_files(&mut book, &host)?;
     classes(&mut book)?;
     method_grants(&mut book, &host)?;
@@ -47,7 +47,7 @@ pub(super) fn book() -> Result<Book, WriteError> {
     Ok(book)
 }
 
-fn key_files(book: &mut Book, host: &Host) -> Writing {
+fn key_files(book: &mut VectorFileBuilder, host: &VectorHostSigner) -> VectorWriteResult {
     let file = json!({"kty": "OKP", "crv": "Ed25519", "x": host.0.machine(), "kid": "h"});
     book.gives("a key file", "action_key", json!({"text": file.to_string()}), file.clone())?;
     for (name, member, value) in [
@@ -64,7 +64,7 @@ fn key_files(book: &mut Book, host: &Host) -> Writing {
     Ok(())
 }
 
-fn classes(book: &mut Book) -> Writing {
+fn classes(book: &mut VectorFileBuilder) -> VectorWriteResult {
     for (method, class) in [
         ("person.send", "chat"),
         ("conv.list", "view"),
@@ -80,13 +80,13 @@ fn classes(book: &mut Book) -> Writing {
     book.pins("the digest of no params", "params_digest", json!({}))
 }
 
-fn ask(host: &Host, calls: &Value) -> Value {
+fn ask(host: &VectorHostSigner, calls: &Value) -> Value {
     json!({"key": host.0.machine(), "kid": "h", "calls": calls})
 }
 
 const VERIFY: &str = "action_grant_verify";
 
-fn method_grants(book: &mut Book, host: &Host) -> Writing {
+fn method_grants(book: &mut VectorFileBuilder, host: &VectorHostSigner) -> VectorWriteResult {
     let params = json!({"conversation": "dm:ada", "text": "hi"});
     let digest = made("a digest", params_digest(Some(&params)))?;
     let claims = json!({"aud": AUDIENCE, "act": "person.send", "cls": "chat", "in": digest,
@@ -141,7 +141,7 @@ fn method_grants(book: &mut Book, host: &Host) -> Writing {
     Ok(())
 }
 
-fn host_scope(book: &mut Book, host: &Host) -> Writing {
+fn host_scope(book: &mut VectorFileBuilder, host: &VectorHostSigner) -> VectorWriteResult {
     let claims = json!({"aud": AUDIENCE, "act": "host", "iat": NOW, "exp": NOW + 600, "jti": "2"});
     let grant = host.grant(&claims);
     let call = |method: &str, at: u64, on: &str| json!({"method": method, "grant": grant, "now": at * 1_000, "connection": on});
@@ -161,7 +161,7 @@ fn host_scope(book: &mut Book, host: &Host) -> Writing {
     Ok(())
 }
 
-fn tickets(book: &mut Book, host: &Host) -> Writing {
+fn tickets(book: &mut VectorFileBuilder, host: &VectorHostSigner) -> VectorWriteResult {
     let claims = json!({"aud": AUDIENCE, "agt": "agt_1", "name": "builder", "iat": NOW,
         "exp": NOW + 604_800});
     let asked = |ticket: Option<&str>, name: Option<&str>, at: u64| {
@@ -201,12 +201,12 @@ fn tickets(book: &mut Book, host: &Host) -> Writing {
 }
 
 fn refused_or(
-    book: &mut Book,
+    book: &mut VectorFileBuilder,
     name: String,
     kind: &str,
     ask: Value,
     code: Option<Code>,
-) -> Writing {
+) -> VectorWriteResult {
     match code {
         None => book.pins(name, kind, ask),
         Some(code) => book.refuses(name, kind, ask, code),

@@ -5,12 +5,12 @@ use messaging_core::random::{self};
 use messaging_core::testing::SeededRandom;
 use serde_json::json;
 
-use super::book::{Book, WriteError, Writing};
+use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult};
 
 const KIND: &str = "canonicalize_text";
 
-pub(super) fn book() -> Result<Book, WriteError> {
-    let mut book = Book::new(
+pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+    let mut book = VectorFileBuilder::new(
         "Canonical forms (RFC 8785) of JSON texts, under the I-JSON and depth rules of section 2.",
     );
     structure(&mut book)?;
@@ -20,7 +20,7 @@ pub(super) fn book() -> Result<Book, WriteError> {
     Ok(book)
 }
 
-fn structure(book: &mut Book) -> Writing {
+fn structure(book: &mut VectorFileBuilder) -> VectorWriteResult {
     for (name, text) in [
         ("an empty object", "{}"),
         ("an empty array", "[]"),
@@ -53,7 +53,7 @@ fn structure(book: &mut Book) -> Writing {
     Ok(())
 }
 
-fn strings(book: &mut Book) -> Writing {
+fn strings(book: &mut VectorFileBuilder) -> VectorWriteResult {
     let controls: String = (0..0x20).map(|unit| format!("\\u{unit:04X}")).collect();
     for (name, text) in [
         ("every control character, escaped in capitals", format!("\"{controls}\"")),
@@ -77,7 +77,7 @@ fn strings(book: &mut Book) -> Writing {
     Ok(())
 }
 
-fn numbers(book: &mut Book) -> Writing {
+fn numbers(book: &mut VectorFileBuilder) -> VectorWriteResult {
     for (text, expected) in [
         ("0", "0"),
         ("-0", "0"),
@@ -154,7 +154,7 @@ fn made_hash(canonical: &str) -> messaging_core::ids::Hash {
     messaging_core::ids::Hash::from_bytes(&sha2::Sha256::digest(canonical.as_bytes()).into())
 }
 
-fn depth(book: &mut Book) -> Writing {
+fn depth(book: &mut VectorFileBuilder) -> VectorWriteResult {
     let arrays =
         |depth: usize, inner: &str| format!("{}{inner}{}", "[".repeat(depth), "]".repeat(depth));
     let objects = |depth: usize| format!("{}0{}", "{\"k\":".repeat(depth), "}".repeat(depth));

@@ -4,10 +4,10 @@ use messaging_core::code::Code::InvalidRequest;
 use messaging_core::keys::{EncSecret, Identity};
 use serde_json::json;
 
-use super::book::{Book, WriteError, Writing, text};
+use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, text};
 
-pub(super) fn book() -> Result<Book, WriteError> {
-    let mut book = Book::new(
+pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+    let mut book = VectorFileBuilder::new(
         "Keys: from seed to public key, which public keys are usable, key exchange, and \
          identities (section 3).",
     );
@@ -20,7 +20,7 @@ pub(super) fn book() -> Result<Book, WriteError> {
     Ok(book)
 }
 
-fn derivation(book: &mut Book, parties: &[Identity]) -> Writing {
+fn derivation(book: &mut VectorFileBuilder, parties: &[Identity]) -> VectorWriteResult {
     for (number, party) in parties.iter().enumerate() {
         let seed = text(&*party.signing.seed());
         let private = text(&*party.enc.to_bytes());
@@ -57,7 +57,7 @@ fn derivation(book: &mut Book, parties: &[Identity]) -> Writing {
     Ok(())
 }
 
-fn usable(book: &mut Book) -> Writing {
+fn usable(book: &mut VectorFileBuilder) -> VectorWriteResult {
     const KIND: &str = "usable_key";
     // The y coordinates of the small-order points, little-endian, smallest first.
     let small = [
@@ -140,7 +140,7 @@ fn with_sign(mut bytes: [u8; 32]) -> [u8; 32] {
     bytes
 }
 
-fn exchange(book: &mut Book, parties: &[Identity]) -> Writing {
+fn exchange(book: &mut VectorFileBuilder, parties: &[Identity]) -> VectorWriteResult {
     for (a, ours) in parties.iter().enumerate() {
         for (b, theirs) in parties.iter().enumerate() {
             let private = text(&*ours.enc.to_bytes());
@@ -158,7 +158,7 @@ fn exchange(book: &mut Book, parties: &[Identity]) -> Writing {
     Ok(())
 }
 
-fn import(book: &mut Book, parties: &[Identity]) -> Writing {
+fn import(book: &mut VectorFileBuilder, parties: &[Identity]) -> VectorWriteResult {
     const KIND: &str = "import_identity";
     let [ada, ben, ..] = parties else { return Ok(()) };
     let file = |machine: &Identity, enc: &Identity| {

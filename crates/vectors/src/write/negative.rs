@@ -8,15 +8,15 @@ mod verify;
 use messaging_core::code::Code::InvalidRequest;
 use serde_json::json;
 
-use super::book::{Book, WriteError, Writing};
-use super::cast::Cast;
+use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult};
+use super::cast::EnvelopeVectorFixture;
 
-pub(super) fn book() -> Result<Book, WriteError> {
-    let mut book = Book::new(
+pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+    let mut book = VectorFileBuilder::new(
         "Texts, envelopes and payloads that must be refused, with the code of the first check \
          that fails (sections 2 and 5).",
     );
-    let mut cast = Cast::new(&mut book)?;
+    let mut cast = EnvelopeVectorFixture::new(&mut book)?;
     texts(&mut book)?;
     verify::write(&mut book, &mut cast)?;
     open::write(&mut book, &mut cast)?;
@@ -25,7 +25,7 @@ pub(super) fn book() -> Result<Book, WriteError> {
     Ok(book)
 }
 
-fn texts(book: &mut Book) -> Writing {
+fn texts(book: &mut VectorFileBuilder) -> VectorWriteResult {
     for (name, text) in [
         ("a member twice", r#"{"t":"send","env":{"id":"a","id":"b"}}"#),
         ("a member twice, once escaped", r#"{"t":"send","\u0074":"ping"}"#),

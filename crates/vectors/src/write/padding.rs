@@ -3,8 +3,8 @@
 use messaging_core::code::Code::InvalidRequest;
 use serde_json::json;
 
-use super::book::{Book, WriteError};
-use super::cast::{Cast, MESSAGE, mail};
+use super::book::{VectorFileBuilder, VectorWriteError};
+use super::cast::{EnvelopeVectorFixture, MESSAGE, mail};
 
 const SIZES: [(u32, u32); 12] = [
     (1, 512),
@@ -21,9 +21,11 @@ const SIZES: [(u32, u32); 12] = [
     (524_288, 524_288),
 ];
 
-pub(super) fn book() -> Result<Book, WriteError> {
-    let mut book = Book::new("Extension: padded sizes, and padded envelopes (section 5, Padding).");
-    let mut cast = Cast::new(&mut book)?;
+pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+    let mut book = VectorFileBuilder::new(
+        "Extension: padded sizes, and padded envelopes (section 5, Padding).",
+    );
+    let mut cast = EnvelopeVectorFixture::new(&mut book)?;
     for (length, size) in SIZES {
         book.gives(
             format!("size: {length}"),
@@ -45,7 +47,7 @@ pub(super) fn book() -> Result<Book, WriteError> {
     ] {
         let fields = cast.fields(kind, None, None);
         let input = cast.seal_input(fields, payload.clone(), &cast.ada.clone());
-        let envelope = Cast::sealed_by("padded_seal", &input)?;
+        let envelope = EnvelopeVectorFixture::sealed_by("padded_seal", &input)?;
         book.pins(format!("seal: {name}"), "padded_seal", input)?;
         book.gives(
             format!("receive: {name}"),

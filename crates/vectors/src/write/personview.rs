@@ -7,7 +7,7 @@ use messaging_core::ids::Hash;
 use serde_json::{Value, json};
 
 use super::binding::{context, entries};
-use super::book::{Book, WriteError, Writing, made};
+use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
 
 /// Builds the example directory. Ada's three tokens were witnessed in three epochs, Ben was erased,
 /// and Cyn is unknown.
@@ -30,13 +30,13 @@ fn story() -> Realm {
     realm
 }
 
-pub(super) fn book() -> Result<Book, WriteError> {
-    let mut book = Book::new(
+pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+    let mut book = VectorFileBuilder::new(
         "Person views with witnesses of three epochs, person heads and successions, and what is \
          no view of the person at that tree head (section 15.7).",
     );
     let realm = story();
-    let at = At {
+    let at = PersonViewEpochFixture {
         sth: book.share("tree head", json!(realm.sth())),
         head: book.share("head leaf", json!(realm.head())),
         context: book.share("ada's context", context(&realm, "ada")),
@@ -48,26 +48,30 @@ pub(super) fn book() -> Result<Book, WriteError> {
     Ok(book)
 }
 
-struct At {
+struct PersonViewEpochFixture {
     sth: Value,
     head: Value,
     context: Value,
 }
 
-impl At {
+impl PersonViewEpochFixture {
     fn ask(&self, context: &Value, view: &Value) -> Value {
         json!({"realm": context, "sth": self.sth, "head": self.head, "view": view})
     }
 }
 
 /// Returns an account's view for a client that already has the first `known` log entries.
-fn view(realm: &Realm, account: &str, known: u64) -> Result<Value, WriteError> {
+fn view(realm: &Realm, account: &str, known: u64) -> Result<Value, VectorWriteError> {
     made("a view", realm.view(account, known.checked_sub(1).map(LogSeq)).to_value())
 }
 
 const KIND: &str = "person_view_verify";
 
-fn views(book: &mut Book, realm: &Realm, at: &At) -> Writing {
+fn views(
+    book: &mut VectorFileBuilder,
+    realm: &Realm,
+    at: &PersonViewEpochFixture,
+) -> VectorWriteResult {
     for known in 0..=4 {
         let mut ask = at.ask(&at.context, &view(realm, "ada", known)?);
         if let Some(last) = known.checked_sub(1) {
@@ -82,7 +86,11 @@ fn views(book: &mut Book, realm: &Realm, at: &At) -> Writing {
     Ok(())
 }
 
-fn lies(book: &mut Book, realm: &Realm, at: &At) -> Writing {
+fn lies(
+    book: &mut VectorFileBuilder,
+    realm: &Realm,
+    at: &PersonViewEpochFixture,
+) -> VectorWriteResult {
     let good = view(realm, "ada", 0)?;
     let none = json!(Hash::from_bytes(&[0; 32]));
     let mut lies: Vec<(&str, Value, Code)> = Vec::new();
@@ -155,7 +163,11 @@ fn lies(book: &mut Book, realm: &Realm, at: &At) -> Writing {
 }
 
 /// Adds cases in which a client that saw this directory is served a fork of it.
-fn forks(book: &mut Book, realm: &Realm, at: &At) -> Writing {
+fn forks(
+    book: &mut VectorFileBuilder,
+    realm: &Realm,
+    at: &PersonViewEpochFixture,
+) -> VectorWriteResult {
     let mut other = Realm::new();
     other.epoch();
     other.bind("ada", 1);
@@ -175,7 +187,11 @@ fn forks(book: &mut Book, realm: &Realm, at: &At) -> Writing {
     book.refuses("ada at the epoch before", KIND, stale, DirectoryInconsistent)
 }
 
-fn heads(book: &mut Book, realm: &Realm, at: &At) -> Writing {
+fn heads(
+    book: &mut VectorFileBuilder,
+    realm: &Realm,
+    at: &PersonViewEpochFixture,
+) -> VectorWriteResult {
     for account in ["ada", "ben", "cyn"] {
         let mut ask =
             json!({"sth": at.sth, "head": at.head, "personHead": realm.person_head(account)});
@@ -193,10 +209,14 @@ fn heads(book: &mut Book, realm: &Realm, at: &At) -> Writing {
     Ok(())
 }
 
-fn successions(book: &mut Book, realm: &Realm, at: &At) -> Writing {
+fn successions(
+    book: &mut VectorFileBuilder,
+    realm: &Realm,
+    at: &PersonViewEpochFixture,
+) -> VectorWriteResult {
     let PersonState::Live(person) = realm.state("ada") else { return Ok(()) };
     let keys: Vec<&KeysStatement> = person.keys.values().collect();
-    let state = |last: u64, keys: Value| -> Result<Value, WriteError> {
+    let state = |last: u64, keys: Value| -> Result<Value, VectorWriteError> {
         Ok(json!({"log": entries(realm, "ada", last)?, "keys": keys}))
     };
     let short = state(1, json!([]))?;

@@ -5,11 +5,11 @@ use messaging_core::ids::Hash;
 use serde_json::{Value, json};
 use sha2::Digest as _;
 
-use super::book::{Book, WriteError, Writing, text};
+use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, text};
 use crate::args::hex_decode;
 
-pub(super) fn book() -> Result<Book, WriteError> {
-    let mut book = Book::new(
+pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+    let mut book = VectorFileBuilder::new(
         "Examples that RFC 8032 (Ed25519), RFC 7748 (X25519), RFC 5869 (HKDF) and RFC 8785 (JCS) \
          print.",
     );
@@ -20,7 +20,7 @@ pub(super) fn book() -> Result<Book, WriteError> {
     Ok(book)
 }
 
-fn ed25519(book: &mut Book) -> Writing {
+fn ed25519(book: &mut VectorFileBuilder) -> VectorWriteResult {
     for (name, seed, public, message, sig) in [
         (
             "TEST 1",
@@ -70,7 +70,7 @@ fn ed25519(book: &mut Book) -> Writing {
     Ok(())
 }
 
-fn x25519(book: &mut Book) -> Writing {
+fn x25519(book: &mut VectorFileBuilder) -> VectorWriteResult {
     let alice = (
         "77076d0a7318a57d3c16c17251b26645df4c2f87ebc0992ab177fba51db92c2a",
         "8520f0098930a754748b7ddcb43ef75a0dbf3a0d26381af4eba4a98eaa9b4e6a",
@@ -108,7 +108,7 @@ fn x25519(book: &mut Book) -> Writing {
     Ok(())
 }
 
-fn hkdf(book: &mut Book) -> Writing {
+fn hkdf(book: &mut VectorFileBuilder) -> VectorWriteResult {
     let range =
         |from: u8, to: u8| (from..=to).map(|byte| format!("{byte:02x}")).collect::<String>();
     for (name, ikm, salt, info, okm) in [
@@ -142,7 +142,7 @@ fn hkdf(book: &mut Book) -> Writing {
     Ok(())
 }
 
-fn jcs(book: &mut Book) -> Writing {
+fn jcs(book: &mut VectorFileBuilder) -> VectorWriteResult {
     const KIND: &str = "canonicalize_text";
     let sample = |numbers: &str| {
         format!(

@@ -21,17 +21,17 @@ use messaging_core::time::Ms;
 use messaging_core::version::Version;
 use serde_json::{Value, json};
 
-use super::book::{Book, WriteError, Writing, made};
+use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
 
 /// The creation time of this file's team.
 const START: Ms = Ms(1_790_000_000_000);
 
-pub(super) fn book() -> Result<Book, WriteError> {
-    let mut book = Book::new(
+pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+    let mut book = VectorFileBuilder::new(
         "A team's roster: entries that apply and entries that do not, replay, forks, invites and \
          their proofs, tickets, and the proofs of a connection (sections 4 and 7).",
     );
-    let mut story = Story::tell(&mut book)?;
+    let mut story = RosterVectorFixture::tell(&mut book)?;
     story.chain(&mut book)?;
     place::write(&mut book, &story)?;
     shape::write(&mut book, &story)?;
@@ -46,7 +46,7 @@ pub(super) fn book() -> Result<Book, WriteError> {
 ///
 /// Ada creates it and stays an admin. Ben joins by an invite and is rekeyed twice. Cyn is added and
 /// becomes an admin. Dan is added and removed. A second invite is revoked. Eve is a stranger.
-struct Story {
+struct RosterVectorFixture {
     ada: Identity,
     ben: Identity,
     cyn: Identity,
@@ -60,8 +60,8 @@ struct Story {
     rng: SeededRandom,
 }
 
-impl Story {
-    fn tell(book: &mut Book) -> Result<Self, WriteError> {
+impl RosterVectorFixture {
+    fn tell(book: &mut VectorFileBuilder) -> Result<Self, VectorWriteError> {
         let [ada, ben, cyn, dan, eve] =
             [("ada", 11), ("ben", 12), ("cyn", 13), ("dan", 14), ("eve", 15)]
                 .map(|(name, number)| book.party(name, number));
@@ -70,7 +70,7 @@ impl Story {
         let genesis = made("genesis", sign_genesis(&name, &founder, START, &ada.signing))?;
         let founded = made("genesis", Roster::from_entries([&genesis]))?;
         let mut rng = SeededRandom::new(16);
-        let mut story = Story {
+        let mut story = RosterVectorFixture {
             ada: ada.clone(),
             ben: ben.clone(),
             cyn: cyn.clone(),
@@ -113,16 +113,16 @@ impl Story {
     }
 
     /// Builds the next entry of the example roster, signed by `who`.
-    fn next(&self, who: &Identity, op: &Op) -> Result<Value, WriteError> {
+    fn next(&self, who: &Identity, op: &Op) -> Result<Value, VectorWriteError> {
         made("entry", self.roster.sign_next(op, self.now(), &who.signing))
     }
 
-    fn put(&mut self, book: &mut Book, who: &Identity, op: &Op) -> Writing {
+    fn put(&mut self, book: &mut VectorFileBuilder, who: &Identity, op: &Op) -> VectorWriteResult {
         let entry = self.next(who, op)?;
         self.take(book, entry)
     }
 
-    fn take(&mut self, book: &mut Book, entry: Value) -> Writing {
+    fn take(&mut self, book: &mut VectorFileBuilder, entry: Value) -> VectorWriteResult {
         made("entry", self.roster.apply(&entry, None))?;
         let name = format!("entry {}", self.entries.len());
         self.entries.push(book.share(name, entry));
@@ -130,13 +130,13 @@ impl Story {
     }
 
     /// A ticket for an invite made now.
-    fn invite(&mut self, person: &str) -> Result<InviteTicket, WriteError> {
+    fn invite(&mut self, person: &str) -> Result<InviteTicket, VectorWriteError> {
         let now = self.now();
         ticket(&self.roster, person, now, &mut self.rng)
     }
 
     /// Returns a ticket that is valid for a minute, with an ID that the example roster never used.
-    fn unused(&self) -> Result<InviteTicket, WriteError> {
+    fn unused(&self) -> Result<InviteTicket, VectorWriteError> {
         let invite_id = made("id", "01KZZZZZZZZZZZZZZZZZZZZZZZ".parse())?;
         let expires = self.now().plus(60_000);
         Ok(InviteTicket { invite_id, expires, ..self.ticket.clone() })
@@ -149,7 +149,7 @@ impl Story {
     }
 
     /// Adds cases that apply each entry after its predecessors and replay the whole chain.
-    fn chain(&self, book: &mut Book) -> Writing {
+    fn chain(&self, book: &mut VectorFileBuilder) -> VectorWriteResult {
         for (seq, entry) in self.entries.iter().enumerate() {
             let kind = match self.roster.entries().get(seq) {
                 Some(entry) => entry.op().name(),
@@ -166,18 +166,37 @@ impl Story {
     }
 
     /// Adds a case for an entry that can be appended to the complete example roster.
-    fn applies(&self, book: &mut Book, name: &str, who: &Identity, op: &Op) -> Writing {
+    fn applies(
+        &self,
+        book: &mut VectorFileBuilder,
+        name: &str,
+        who: &Identity,
+        op: &Op,
+    ) -> VectorWriteResult {
         let entry = self.next(who, op)?;
         book.pins(name, "roster_apply", self.on(self.entries.len(), &entry))
     }
 
     /// Adds a case for an entry that is refused when appended to the complete example roster.
-    fn fails(&self, book: &mut Book, name: &str, who: &Identity, op: &Op, code: Code) -> Writing {
+    fn fails(
+        &self,
+        book: &mut VectorFileBuilder,
+        name: &str,
+        who: &Identity,
+        op: &Op,
+        code: Code,
+    ) -> VectorWriteResult {
         let entry = self.next(who, op)?;
         self.fails_raw(book, name, &entry, code)
     }
 
-    fn fails_raw(&self, book: &mut Book, name: &str, entry: &Value, code: Code) -> Writing {
+    fn fails_raw(
+        &self,
+        book: &mut VectorFileBuilder,
+        name: &str,
+        entry: &Value,
+        code: Code,
+    ) -> VectorWriteResult {
         book.refuses(name, "roster_apply", self.on(self.entries.len(), entry), code)
     }
 }
@@ -188,7 +207,7 @@ fn ticket(
     person: &str,
     now: Ms,
     rng: &mut SeededRandom,
-) -> Result<InviteTicket, WriteError> {
+) -> Result<InviteTicket, VectorWriteError> {
     Ok(InviteTicket {
         v: Version,
         relay: made("relay", "wss://relay.example/v1/connect".parse())?,
@@ -201,7 +220,7 @@ fn ticket(
     })
 }
 
-fn member(who: &Identity, person: &str, label: &str) -> Result<Member, WriteError> {
+fn member(who: &Identity, person: &str, label: &str) -> Result<Member, VectorWriteError> {
     Ok(Member {
         machine: *who.machine(),
         enc: *who.enc.public(),
@@ -243,7 +262,7 @@ fn drop_member(value: &mut Value, name: &str) {
 }
 
 /// Re-signs an entry as `who`, without validating it.
-fn sign_again(mut entry: Value, who: &Identity) -> Result<Value, WriteError> {
+fn sign_again(mut entry: Value, who: &Identity) -> Result<Value, VectorWriteError> {
     drop_member(&mut entry, "sig");
     let sig = made("entry", who.signing.sign_value(Domain::Roster, &entry))?;
     entry["sig"] = json!(sig);
@@ -256,7 +275,7 @@ fn changed(
     name: &str,
     value: impl Into<Value>,
     who: &Identity,
-) -> Result<Value, WriteError> {
+) -> Result<Value, VectorWriteError> {
     let mut entry = entry.clone();
     entry[name] = value.into();
     sign_again(entry, who)

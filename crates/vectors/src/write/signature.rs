@@ -6,7 +6,7 @@ use messaging_core::ids::{MachineId, Sig};
 use messaging_core::keys::SigningKey;
 use serde_json::{Value, json};
 
-use super::book::{Book, WriteError, Writing, made, text};
+use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
 
 /// The order of the group of the base point, little-endian.
 const GROUP_ORDER: [u8; 32] = [
@@ -14,8 +14,8 @@ const GROUP_ORDER: [u8; 32] = [
     0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x10,
 ];
 
-pub(super) fn book() -> Result<Book, WriteError> {
-    let mut book = Book::new(
+pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+    let mut book = VectorFileBuilder::new(
         "Signatures over a prefix and a canonical text: made, verified, and refused (sections 2 \
          and 3).",
     );
@@ -35,7 +35,7 @@ fn value() -> Value {
     json!({"b": 1, "a": {"d": [true, null], "c": "x"}})
 }
 
-fn signing(book: &mut Book, key: &SigningKey) -> Writing {
+fn signing(book: &mut VectorFileBuilder, key: &SigningKey) -> VectorWriteResult {
     let seed = text(&*key.seed());
     for (name, value) in [
         ("an empty object", json!({})),
@@ -57,7 +57,7 @@ fn verify(key: &MachineId, prefix: &str, value: &Value, sig: &str) -> Value {
     json!({"key": key, "prefix": prefix, "value": value, "sig": sig})
 }
 
-fn domains(book: &mut Book, key: &SigningKey) -> Writing {
+fn domains(book: &mut VectorFileBuilder, key: &SigningKey) -> VectorWriteResult {
     for domain in Domain::ALL {
         let prefix = domain.prefix();
         let name = prefix.trim_end().trim_start_matches("messaging/1/");
@@ -78,10 +78,14 @@ fn domains(book: &mut Book, key: &SigningKey) -> Writing {
     Ok(())
 }
 
-fn tampering(book: &mut Book, key: &SigningKey, other: &SigningKey) -> Writing {
+fn tampering(
+    book: &mut VectorFileBuilder,
+    key: &SigningKey,
+    other: &SigningKey,
+) -> VectorWriteResult {
     let prefix = Domain::Roster.prefix();
     let sig = made("sig", key.sign_value(Domain::Roster, &value()))?;
-    let refuse = |book: &mut Book, name: &str, input| {
+    let refuse = |book: &mut VectorFileBuilder, name: &str, input| {
         book.refuses(name, "verify_value", input, BadSignature)
     };
 
@@ -159,10 +163,10 @@ fn unused_bits(sig: &Sig) -> String {
 
 /// Adds signatures that only a lax verifier accepts. They were precomputed with big integers, from
 /// the seed of `key` and the signed text of [`value`] with the roster's domain prefix.
-fn forgeries(book: &mut Book, key: &SigningKey) -> Writing {
+fn forgeries(book: &mut VectorFileBuilder, key: &SigningKey) -> VectorWriteResult {
     let prefix = Domain::Roster.prefix();
     let sig = made("sig", key.sign_value(Domain::Roster, &value()))?;
-    let refuse = |book: &mut Book, name: &str, key: &MachineId, sig: &str| {
+    let refuse = |book: &mut VectorFileBuilder, name: &str, key: &MachineId, sig: &str| {
         book.refuses(name, "verify_value", verify(key, prefix, &value(), sig), BadSignature)
     };
 

@@ -5,11 +5,11 @@ use messaging_core::random;
 use messaging_core::testing::SeededRandom;
 use serde_json::json;
 
-use super::book::{Book, WriteError, Writing, text};
+use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, text};
 use crate::args::hex_encode;
 
-pub(super) fn book() -> Result<Book, WriteError> {
-    let mut book = Book::new(
+pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+    let mut book = VectorFileBuilder::new(
         "Texts that the strict JSON reader takes or refuses, and the forms of bytes, ids and \
          addresses (sections 2 and 3).",
     );
@@ -21,7 +21,7 @@ pub(super) fn book() -> Result<Book, WriteError> {
     Ok(book)
 }
 
-fn json_texts(book: &mut Book) -> Writing {
+fn json_texts(book: &mut VectorFileBuilder) -> VectorWriteResult {
     const KIND: &str = "parse_wire_text";
     for (name, text) in [
         ("an object", "{\"t\":\"ping\",\"id\":\"1\"}"),
@@ -133,7 +133,7 @@ fn json_texts(book: &mut Book) -> Writing {
 
 /// Adds test cases that are not valid UTF-8, and so are given as encoded bytes instead of a JSON
 /// string.
-fn json_bytes(book: &mut Book) -> Writing {
+fn json_bytes(book: &mut VectorFileBuilder) -> VectorWriteResult {
     let cases: [(&str, &[u8]); 8] = [
         ("a byte that UTF-8 never has", b"\"\xff\""),
         ("a continuation byte alone", b"\"\x80\""),
@@ -151,7 +151,7 @@ fn json_bytes(book: &mut Book) -> Writing {
     Ok(())
 }
 
-fn base64url(book: &mut Book) -> Writing {
+fn base64url(book: &mut VectorFileBuilder) -> VectorWriteResult {
     let mut rng = SeededRandom::new(2);
     for size in [0, 1, 2, 3, 4, 16, 31, 32, 33, 64, 100] {
         let bytes: Vec<u8> = random::bytes::<100>(&mut rng).into_iter().take(size).collect();
@@ -200,7 +200,7 @@ fn base64url(book: &mut Book) -> Writing {
     Ok(())
 }
 
-fn ulids(book: &mut Book) -> Writing {
+fn ulids(book: &mut VectorFileBuilder) -> VectorWriteResult {
     for (name, ms, random, expected) in [
         ("nothing but zeros", 0_u64, "00000000000000000000", "00000000000000000000000000"),
         ("the last one", (1 << 48) - 1, "ffffffffffffffffffff", "7ZZZZZZZZZZZZZZZZZZZZZZZZZ"),
@@ -244,7 +244,7 @@ fn ulids(book: &mut Book) -> Writing {
     Ok(())
 }
 
-fn addresses(book: &mut Book) -> Writing {
+fn addresses(book: &mut VectorFileBuilder) -> VectorWriteResult {
     const KIND: &str = "address_parse";
     let hosted = "p_elmokocvhtjapy3fc3soeimutu";
     let person = "a".repeat(32);

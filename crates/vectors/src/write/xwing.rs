@@ -5,19 +5,19 @@ use messaging_core::code::Code::{BadSignature, InvalidRequest};
 use messaging_core::xwing::XWingSecret;
 use serde_json::{Value, json};
 
-use super::book::{Book, WriteError, Writing, made, text};
-use super::cast::{Cast, edited, mail, signed};
+use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::cast::{EnvelopeVectorFixture, edited, mail, signed};
 
 const SEED: [u8; 32] = [0x11; 32];
 const OTHER_SEED: [u8; 32] = [0x12; 32];
 /// The key for `SEED` and randomness of 0x13, as an implementation in Python derived it.
 const KEY: &str = "Xiq_643A92LwgXcEl57sltTmtjxMROlqqaHzDxIQ5TI";
 
-pub(super) fn book() -> Result<Book, WriteError> {
-    let mut book = Book::new(
+pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+    let mut book = VectorFileBuilder::new(
         "Extension: X-Wing envelopes, and the key that a roster selects (section 5, Post-quantum sealing).",
     );
-    let mut cast = Cast::new(&mut book)?;
+    let mut cast = EnvelopeVectorFixture::new(&mut book)?;
     let public = XWingSecret::from_seed(SEED).public().encode();
     book.pins("the public key of a seed", "xwing_public", json!({"xwingKey": text(&SEED)}))?;
 
@@ -26,7 +26,7 @@ pub(super) fn book() -> Result<Book, WriteError> {
     let mut input = edited(&classical, &[("/ephemeral", None)])?;
     input["recipientXwing"] = json!(public);
     input["randomness"] = json!(text(&[0x13; 64]));
-    let envelope = Cast::sealed_by("xwing_seal", &input)?;
+    let envelope = EnvelopeVectorFixture::sealed_by("xwing_seal", &input)?;
     book.gives(
         "seal: mail",
         "xwing_seal",
@@ -47,13 +47,17 @@ fn payload() -> Value {
 }
 
 /// Returns the arguments for Ada opening an envelope with her X25519 key and these seeds.
-fn open_input(cast: &Cast, envelope: &Value, seeds: &[[u8; 32]]) -> Value {
+fn open_input(cast: &EnvelopeVectorFixture, envelope: &Value, seeds: &[[u8; 32]]) -> Value {
     let mut input = cast.open_input(envelope);
     input["xwingKeys"] = seeds.iter().map(|seed| text(seed)).collect();
     input
 }
 
-fn opening(book: &mut Book, cast: &mut Cast, envelope: &Value) -> Writing {
+fn opening(
+    book: &mut VectorFileBuilder,
+    cast: &mut EnvelopeVectorFixture,
+    envelope: &Value,
+) -> VectorWriteResult {
     let hybrid = book.share("envelope", envelope.clone());
     let classical = cast.mail()?;
     for (name, input) in [
@@ -85,7 +89,11 @@ fn opening(book: &mut Book, cast: &mut Cast, envelope: &Value) -> Writing {
     )
 }
 
-fn altered(book: &mut Book, cast: &Cast, good: &Value) -> Writing {
+fn altered(
+    book: &mut VectorFileBuilder,
+    cast: &EnvelopeVectorFixture,
+    good: &Value,
+) -> VectorWriteResult {
     let ciphertext = made("xwing", b64::decode(good["xwing"].as_str().unwrap_or_default()))?;
     let (last, rest) = made("xwing", ciphertext.split_last().ok_or("empty"))?;
     let ending = |end: &[u8]| Some(json!(text(&[rest, end].concat())));

@@ -6,7 +6,7 @@ use messaging_core::directory::{Authority, DeviceKind, LogOp, UnbindReason};
 use messaging_core::ids::Hash;
 use serde_json::{Value, json};
 
-use super::super::book::{Book, WriteError, Writing, made};
+use super::super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
 use super::{context, entries};
 
 const KIND: &str = "device_log_append";
@@ -31,7 +31,7 @@ fn story() -> Realm {
     realm
 }
 
-pub(super) fn write(book: &mut Book) -> Writing {
+pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
     let realm = story();
     let context_of = book.share("ada's context", context(&realm, "ada"));
     let all = entries(&realm, "ada", u64::MAX)?;
@@ -51,7 +51,7 @@ pub(super) fn write(book: &mut Book) -> Writing {
 }
 
 /// Adds cases that change one field of an entry. The signature covers every field.
-fn changed(book: &mut Book, context_of: &Value, all: &[Value]) -> Writing {
+fn changed(book: &mut VectorFileBuilder, context_of: &Value, all: &[Value]) -> VectorWriteResult {
     let none = Hash::from_bytes(&[0; 32]);
     for (number, entry) in all.iter().enumerate().skip(1) {
         let before: Vec<&Value> = all.iter().take(number).collect();
@@ -77,7 +77,7 @@ fn changed(book: &mut Book, context_of: &Value, all: &[Value]) -> Writing {
 
 /// Adds correctly signed entries whose signer lacks the authority. The second device was approved
 /// by link.
-fn forbidden(book: &mut Book, context_of: &Value) -> Writing {
+fn forbidden(book: &mut VectorFileBuilder, context_of: &Value) -> VectorWriteResult {
     let mut realm = Realm::new();
     realm.bind("ada", 1);
     realm.link("ada", 2, 1);
@@ -87,7 +87,7 @@ fn forbidden(book: &mut Book, context_of: &Value) -> Writing {
     let attest = LogOp::Attest { label: None, kind: None };
     let log = entries(&realm, "ada", u64::MAX)?;
     let mut refuse =
-        |name: &str, op: &LogOp, about: u8, by: u8, authority| -> Result<(), WriteError> {
+        |name: &str, op: &LogOp, about: u8, by: u8, authority| -> Result<(), VectorWriteError> {
             let entry = made("an entry", realm.entry("ada", op, about, authority, by).to_value())?;
             let ask = json!({"realm": context_of, "log": log, "entry": entry});
             book.refuses(name, KIND, ask, BindingInvalid)

@@ -4,10 +4,10 @@ use messaging_core::code::Code::BindingInvalid;
 use messaging_core::directory::testing::{ISSUER, RESOURCE, Realm, device, host_claims};
 use serde_json::{Value, json};
 
-use super::super::book::{Book, Writing};
+use super::super::book::{VectorFileBuilder, VectorWriteResult};
 use super::archive;
 
-pub(super) fn write(book: &mut Book) -> Writing {
+pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
     let realm = Realm::new();
     let issuer = &realm.issuer;
     let at = realm.clock;

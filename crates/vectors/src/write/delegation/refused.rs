@@ -9,11 +9,14 @@ use messaging_core::jcs;
 use messaging_core::limits::{CLOCK_SKEW_MS, DELEGATION_BYTES, TTL_MS};
 use serde_json::{Value, json};
 
-use super::super::book::{Book, Writing, made, text};
+use super::super::book::{VectorFileBuilder, VectorWriteResult, made, text};
 use super::super::cast::{NOW, edited};
-use super::{END, Story, signed};
+use super::{DelegationVectorFixture, END, signed};
 
-pub(super) fn write(book: &mut Book, story: &Story<'_>) -> Writing {
+pub(super) fn write(
+    book: &mut VectorFileBuilder,
+    story: &DelegationVectorFixture<'_>,
+) -> VectorWriteResult {
     shape(book, story)?;
     grants(book, story)?;
     places(book, story)?;
@@ -23,17 +26,17 @@ pub(super) fn write(book: &mut Book, story: &Story<'_>) -> Writing {
 
 /// Adds a case for a chain that is refused when it arrives on `hop`.
 fn refuse(
-    book: &mut Book,
-    story: &Story<'_>,
+    book: &mut VectorFileBuilder,
+    story: &DelegationVectorFixture<'_>,
     name: &str,
     chain: &Value,
     hop: usize,
     code: Code,
-) -> Writing {
+) -> VectorWriteResult {
     book.refuses(name, "delegation_verify", story.verify_input(chain, hop), code)
 }
 
-fn shape(book: &mut Book, story: &Story<'_>) -> Writing {
+fn shape(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> VectorWriteResult {
     let none = json!({});
     let root = story.grant(0, &none, None)?;
     let mut five = story.chain(&vec![none; 4])?;
@@ -96,7 +99,7 @@ fn shape(book: &mut Book, story: &Story<'_>) -> Writing {
 }
 
 /// Adds cases for faults within one grant, as the root and as the second of two.
-fn grants(book: &mut Book, story: &Story<'_>) -> Writing {
+fn grants(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> VectorWriteResult {
     let two = story.chain(&[json!({}), json!({})])?;
     let cast = story.cast;
     for (at, which) in ["root", "second"].into_iter().enumerate() {
@@ -173,7 +176,7 @@ fn grants(book: &mut Book, story: &Story<'_>) -> Writing {
 }
 
 /// Adds cases for how a grant must follow its parent.
-fn places(book: &mut Book, story: &Story<'_>) -> Writing {
+fn places(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> VectorWriteResult {
     let root = json!({"maxDepth": 3, "scope": ["review", "test"]});
     let hops = [root, json!({}), json!({})];
     let chain = story.chain(&hops)?;
@@ -220,7 +223,7 @@ fn places(book: &mut Book, story: &Story<'_>) -> Writing {
 }
 
 /// Adds cases for faults that show only in the whole chain.
-fn whole(book: &mut Book, story: &Story<'_>) -> Writing {
+fn whole(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> VectorWriteResult {
     let none = json!({});
     for (name, hops, hop) in [
         ("a root for one hop", vec![json!({"maxDepth": 1}), none.clone()], 1),
@@ -270,7 +273,7 @@ fn whole(book: &mut Book, story: &Story<'_>) -> Writing {
 }
 
 /// Adds cases with two faults, where the first failing step determines the code.
-fn order(book: &mut Book, story: &Story<'_>) -> Writing {
+fn order(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> VectorWriteResult {
     let two = story.chain(&[json!({}), json!({})])?;
     let (Some(root), Some(second)) = (two.first(), two.get(1)) else { return Ok(()) };
     let realm = ("/realm", Some(json!(Hash::from_bytes(&[9; 32]))));

@@ -7,10 +7,10 @@ use messaging_core::ids::Hash;
 use messaging_core::keys::{Identity, SigningKey};
 use serde_json::{Value, json};
 
-use super::super::book::{Book, WriteError, Writing, made, text};
+use super::super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
 
 /// Twelve epochs of a directory whose key changed at epochs 4, 5 and 9.
-struct Story {
+struct TreeHeadVectorFixture {
     realm: Realm,
     keys: [Identity; 4],
     rotations: Vec<KeyRotation>,
@@ -18,8 +18,8 @@ struct Story {
 
 const FROM: [u64; 3] = [4, 5, 9];
 
-impl Story {
-    fn tell(book: &mut Book) -> Result<Self, WriteError> {
+impl TreeHeadVectorFixture {
+    fn tell(book: &mut VectorFileBuilder) -> Result<Self, VectorWriteError> {
         let mut realm = Realm::new();
         for _ in 0..12 {
             realm.epoch();
@@ -40,13 +40,13 @@ impl Story {
         Ok(Self { realm, keys, rotations })
     }
 
-    fn head(&self, size: u64, key: &SigningKey) -> Result<TreeHead, WriteError> {
+    fn head(&self, size: u64, key: &SigningKey) -> Result<TreeHead, VectorWriteError> {
         let sth = self.realm.sth_at(size);
         made("a head", TreeHead::sign(&sth.realm, sth.size, &sth.root, sth.ts, key))
     }
 
     /// Returns the tree head of this size, signed by the key valid at that size.
-    fn good(&self, size: u64) -> Result<TreeHead, WriteError> {
+    fn good(&self, size: u64) -> Result<TreeHead, VectorWriteError> {
         let changed = FROM.iter().filter(|from| **from <= size).count();
         let key = made("a key", self.keys.get(changed).ok_or("none"))?;
         self.head(size, &key.signing)
@@ -54,7 +54,7 @@ impl Story {
 
     /// Returns the arguments for adopting the tree head of `size`. The client trusts the key that
     /// signed the head of size `held`, or the first key if `held` is `None`.
-    fn ask(&self, held: Option<u64>, size: u64) -> Result<Value, WriteError> {
+    fn ask(&self, held: Option<u64>, size: u64) -> Result<Value, VectorWriteError> {
         let applied = FROM.iter().filter(|from| held.is_some_and(|held| **from <= held)).count();
         let known = FROM.iter().filter(|from| **from <= size).count();
         let trusted = made("a key", self.keys.get(applied).ok_or("none"))?;
@@ -69,8 +69,8 @@ impl Story {
     }
 }
 
-pub(super) fn write(book: &mut Book) -> Writing {
-    let story = Story::tell(book)?;
+pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
+    let story = TreeHeadVectorFixture::tell(book)?;
     let adopt = "adopt_sth";
     for (held, size) in [
         (None, 1),
@@ -144,8 +144,8 @@ pub(super) fn write(book: &mut Book) -> Writing {
     signed(book, &story)
 }
 
-fn signed(book: &mut Book, story: &Story) -> Writing {
-    let Story { realm, keys: [first, ..], .. } = story;
+fn signed(book: &mut VectorFileBuilder, story: &TreeHeadVectorFixture) -> VectorWriteResult {
+    let TreeHeadVectorFixture { realm, keys: [first, ..], .. } = story;
     let sth = story.head(12, &first.signing)?;
     let seed = text(&*first.signing.seed());
     let input =

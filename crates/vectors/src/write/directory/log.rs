@@ -5,7 +5,7 @@ use messaging_core::directory::{MerkleLog, NodeHash, leaf_hash};
 use messaging_core::ids::Hash;
 use serde_json::{Value, json};
 
-use super::super::book::{Book, Writing, made};
+use super::super::book::{VectorFileBuilder, VectorWriteResult, made};
 use crate::args::hex_encode;
 
 const SIZES: [u64; 8] = [1, 2, 3, 5, 6, 7, 11, 13];
@@ -14,7 +14,7 @@ fn text(hashes: &[NodeHash]) -> Value {
     hashes.iter().map(|hash| json!(Hash::from_bytes(hash))).collect()
 }
 
-pub(super) fn write(book: &mut Book) -> Writing {
+pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
     let data: Vec<Vec<u8>> = (0_u8..13).map(|number| vec![number; usize::from(number)]).collect();
     let hashes: Vec<NodeHash> = data.iter().map(|data| leaf_hash(data)).collect();
     let log = MerkleLog::of(hashes.iter().copied());

@@ -5,8 +5,8 @@ use messaging_core::directory::testing::person;
 use messaging_core::ids::Hash;
 use serde_json::{Map, Value, json};
 
-use super::super::book::{Book, Writing, made};
-use crate::args::Args;
+use super::super::book::{VectorFileBuilder, VectorWriteResult, made};
+use crate::args::VectorCaseArgs;
 use crate::ops;
 
 /// A map of nine persons, two of them erased.
@@ -24,12 +24,17 @@ fn values() -> Map<String, Value> {
         .collect()
 }
 
-fn run(op: &str, input: &Value) -> Result<Value, super::super::book::WriteError> {
+fn run(op: &str, input: &Value) -> Result<Value, super::super::book::VectorWriteError> {
     let run = ops::lookup(op).zip(input.as_object());
-    made(op, run.map_or(Err("no kind"), |(op, input)| op(&Args::new(input)).map_err(|_| "refused")))
+    made(
+        op,
+        run.map_or(Err("no kind"), |(op, input)| {
+            op(&VectorCaseArgs::new(input)).map_err(|_| "refused")
+        }),
+    )
 }
 
-pub(super) fn write(book: &mut Book) -> Writing {
+pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
     for height in [0, 1, 8, 255, 256] {
         let name = format!("a subtree of height {height} without a leaf");
         book.pins(name, "empty_subtree", json!({"height": height}))?;
@@ -79,7 +84,7 @@ pub(super) fn write(book: &mut Book) -> Writing {
 }
 
 /// Adds malformed proofs.
-fn spoilt(book: &mut Book, claim: &Value) -> Writing {
+fn spoilt(book: &mut VectorFileBuilder, claim: &Value) -> VectorWriteResult {
     let bitmap = |byte: u8| json!(Hash::from_bytes(&[byte; 32]));
     for (name, member, value) in [
         ("no siblings", "siblings", json!([])),

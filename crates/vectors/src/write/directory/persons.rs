@@ -4,9 +4,9 @@ use messaging_core::code::Code::InvalidRequest;
 use messaging_core::directory::testing::ISSUER;
 use serde_json::json;
 
-use super::super::book::{Book, Writing};
+use super::super::book::{VectorFileBuilder, VectorWriteResult};
 
-pub(super) fn write(book: &mut Book) -> Writing {
+pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
     for sub in ["acc_alice", "acc_Alice", "acc_a.b_c:d-e", &format!("acc_{}", "a".repeat(123))] {
         let name = format!("person id of an account of {} characters, {}", sub.len(), &sub[..9]);
         book.pins(name, "person_id", json!({"iss": ISSUER, "sub": sub}))?;

@@ -5,17 +5,22 @@ use messaging_core::ids::Hash;
 use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};
 use serde_json::{Value, json};
 
-use super::super::book::{Book, Writing, text};
-use super::super::cast::{Cast, HOSTED_ADA, HOSTED_BEN, NOW, edited, end, mail, signed};
+use super::super::book::{VectorFileBuilder, VectorWriteResult, text};
+use super::super::cast::{
+    EnvelopeVectorFixture, HOSTED_ADA, HOSTED_BEN, NOW, edited, end, mail, signed,
+};
 
-pub(super) fn write(book: &mut Book, cast: &mut Cast) -> Writing {
+pub(super) fn write(
+    book: &mut VectorFileBuilder,
+    cast: &mut EnvelopeVectorFixture,
+) -> VectorWriteResult {
     verifying(book, cast)?;
     opening(book, cast)?;
     directory(book, cast)?;
     heads(book, cast)
 }
 
-fn verifying(book: &mut Book, cast: &mut Cast) -> Writing {
+fn verifying(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let mail = cast.mail()?;
     let with = |name: &str, value: Value| {
         let mut input = cast.verify_input(&mail);
@@ -47,7 +52,7 @@ fn verifying(book: &mut Book, cast: &mut Cast) -> Writing {
     Ok(())
 }
 
-fn opening(book: &mut Book, cast: &mut Cast) -> Writing {
+fn opening(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let envelope = cast.mail()?;
     let own = text(&*cast.ada.enc.to_bytes());
     let other = text(&*cast.ben.enc.to_bytes());
@@ -77,7 +82,7 @@ fn opening(book: &mut Book, cast: &mut Cast) -> Writing {
     )
 }
 
-fn directory(book: &mut Book, cast: &mut Cast) -> Writing {
+fn directory(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     for (name, agents, payload) in [
         ("mail", (Some("builder"), Some("reviewer")), mail(json!([{"text": "hi"}]))),
         ("a line", (None, None), mail(json!([{"text": "hi"}]))),
@@ -103,7 +108,7 @@ fn directory(book: &mut Book, cast: &mut Cast) -> Writing {
     Ok(())
 }
 
-fn heads(book: &mut Book, cast: &mut Cast) -> Writing {
+fn heads(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let mail = cast.mail()?;
     let presence =
         cast.presence(json!({"seq": 1, "label": "desk", "sessions": [], "features": []}))?;

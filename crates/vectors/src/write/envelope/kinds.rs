@@ -8,14 +8,17 @@ use messaging_core::keys::Identity;
 use messaging_core::limits::TTL_MS;
 use serde_json::{Value, json};
 
-use super::super::book::{Book, WriteError, Writing, made, text};
-use super::super::cast::{Cast, NOW, conv, edited, end, mail};
+use super::super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::super::cast::{EnvelopeVectorFixture, NOW, conv, edited, end, mail};
 
 const TASK: &str = "01KQ00000000000000000000T1";
 const CHANNEL: &str = "01KQ00000000000000000000C1";
 const EARLIER: &str = "01KQ00000000000000000000E1";
 
-pub(super) fn write(book: &mut Book, cast: &mut Cast) -> Writing {
+pub(super) fn write(
+    book: &mut VectorFileBuilder,
+    cast: &mut EnvelopeVectorFixture,
+) -> VectorWriteResult {
     messages(book, cast)?;
     lines(book, cast)?;
     own_devices(book, cast)?;
@@ -24,19 +27,25 @@ pub(super) fn write(book: &mut Book, cast: &mut Cast) -> Writing {
 }
 
 /// Adds two cases: Ben seals an envelope to Ada, and Ada receives it.
-fn both(book: &mut Book, cast: &mut Cast, name: &str, fields: Value, payload: Value) -> Writing {
+fn both(
+    book: &mut VectorFileBuilder,
+    cast: &mut EnvelopeVectorFixture,
+    name: &str,
+    fields: Value,
+    payload: Value,
+) -> VectorWriteResult {
     let ada = cast.ada.clone();
     both_to(book, cast, name, fields, payload, &ada)
 }
 
 fn both_to(
-    book: &mut Book,
-    cast: &mut Cast,
+    book: &mut VectorFileBuilder,
+    cast: &mut EnvelopeVectorFixture,
     name: &str,
     fields: Value,
     payload: Value,
     to: &Identity,
-) -> Writing {
+) -> VectorWriteResult {
     let input = cast.seal_input(fields, payload.clone(), to);
     let envelope = cast.sealed(&input)?;
     book.pins(format!("sealing {name}"), "envelope_seal", input)?;
@@ -46,7 +55,7 @@ fn both_to(
     book.gives(format!("receiving {name}"), "envelope_receive", receive, payload)
 }
 
-fn messages(book: &mut Book, cast: &mut Cast) -> Writing {
+fn messages(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let mut agents = |edits: &[(&str, Value)]| {
         let mut fields = cast.fields("message", Some("builder"), Some("reviewer"));
         edits.iter().for_each(|(name, value)| fields[*name] = value.clone());
@@ -94,7 +103,7 @@ fn messages(book: &mut Book, cast: &mut Cast) -> Writing {
     both(book, cast, "a task request", fields, task)
 }
 
-fn task(cast: &Cast) -> Result<Value, WriteError> {
+fn task(cast: &EnvelopeVectorFixture) -> Result<Value, VectorWriteError> {
     let mut grant = json!({
         "realm": cast.realm, "task": TASK, "from": "ben/builder@desk", "to": "ada/reviewer@laptop",
         "by": cast.ben.machine(), "ts": NOW, "exp": NOW.plus(TTL_MS), "maxDepth": 4, "scope": ["read", "repo:x/y"]
@@ -109,7 +118,7 @@ fn task(cast: &Cast) -> Result<Value, WriteError> {
     Ok(payload)
 }
 
-fn lines(book: &mut Book, cast: &mut Cast) -> Writing {
+fn lines(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let hi = || json!([{"text": "hi"}]);
     let mut thread = mail(hi());
     thread["message"]["contextId"] = json!(EARLIER);
@@ -161,7 +170,7 @@ fn lines(book: &mut Book, cast: &mut Cast) -> Writing {
     Ok(())
 }
 
-fn card(cast: &Cast) -> Result<Value, WriteError> {
+fn card(cast: &EnvelopeVectorFixture) -> Result<Value, VectorWriteError> {
     let mut card = json!({
         "v": "messaging/1", "realm": cast.realm, "from": "ben", "to": "ada", "by": cast.ben.machine(), "seq": 3,
         "ts": NOW, "can": {"chat": true, "agentMail": false, "ask": "open", "trustedUntil": NOW.plus(1_000)}
@@ -170,7 +179,10 @@ fn card(cast: &Cast) -> Result<Value, WriteError> {
     Ok(card)
 }
 
-fn own_devices(book: &mut Book, cast: &mut Cast) -> Writing {
+fn own_devices(
+    book: &mut VectorFileBuilder,
+    cast: &mut EnvelopeVectorFixture,
+) -> VectorWriteResult {
     let grant = grant(cast)?;
     let sync = |what: &str, grants: Value| {
         conv(json!([{"data": {"grants": grants}}]), json!({"kind": "self", "what": what}))
@@ -197,7 +209,7 @@ fn own_devices(book: &mut Book, cast: &mut Cast) -> Writing {
     Ok(())
 }
 
-fn grant(cast: &Cast) -> Result<Value, WriteError> {
+fn grant(cast: &EnvelopeVectorFixture) -> Result<Value, VectorWriteError> {
     let mut grant = json!({
         "v": "messaging/1", "realm": cast.realm, "id": EARLIER, "person": "ben", "by": cast.ben.machine(), "ts": NOW,
         "subject": {"person": "ada"}, "chat": "open", "ask": "open", "trustedUntil": NOW.plus(1_000)
@@ -210,7 +222,7 @@ fn grant(cast: &Cast) -> Result<Value, WriteError> {
     )
 }
 
-fn updates(book: &mut Book, cast: &mut Cast) -> Writing {
+fn updates(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let receipt = |stage: &str| json!({"ref": EARLIER, "stage": stage});
     let rejected = |code: &str| json!({"ref": EARLIER, "stage": "rejected", "code": code});
     let said = json!({"messageId": "s1", "role": "ROLE_AGENT", "parts": [{"text": "half way"}]});
@@ -256,7 +268,7 @@ fn updates(book: &mut Book, cast: &mut Cast) -> Writing {
     both(book, cast, "a cancel that names its request", fields, json!({"taskId": TASK}))
 }
 
-fn presence(book: &mut Book, cast: &mut Cast) -> Writing {
+fn presence(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let live = json!({
         "agent": "builder", "client": "claude-code", "state": "busy", "tier": "push", "since": NOW, "wake": true,
         "repo": "r", "branch": "b", "doing": "caf\u{e9} \u{202e}"

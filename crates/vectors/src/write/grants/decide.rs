@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 
-use super::super::book::{Book, Writing};
+use super::super::book::{VectorFileBuilder, VectorWriteResult};
 use super::super::cast::NOW;
-use super::Story;
+use super::GrantVectorFixture;
 
-pub(super) fn write(book: &mut Book, story: &Story) -> Writing {
+pub(super) fn write(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
     policies(book, story)?;
     table(book, story)?;
     trust(book, story)
@@ -24,7 +24,7 @@ fn input(relation: &str, grant: Option<&Value>, channels: &[Value]) -> Value {
     input
 }
 
-fn policies(book: &mut Book, story: &Story) -> Writing {
+fn policies(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
     let op = "consent_effective";
     let clear = story.grant(&story.desk, &json!({}))?;
     for (relation, chat, mail, ask) in [
@@ -130,7 +130,7 @@ fn decide_input(relation: &str, said: Option<&Value>, what: &Value) -> Value {
 }
 
 /// Adds the decision table: every combination of relation, grant and incoming item.
-fn table(book: &mut Book, story: &Story) -> Writing {
+fn table(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
     let guarded = json!({"deliver": "guarded"});
     let silent = json!({"deliver": "guarded", "silent": true});
     let refused = json!({"refuse": "refused"});
@@ -194,7 +194,7 @@ fn table(book: &mut Book, story: &Story) -> Writing {
     Ok(())
 }
 
-fn trust(book: &mut Book, story: &Story) -> Writing {
+fn trust(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
     let said = story.grant(&story.desk, &json!({"ask": "open", "trustedUntil": NOW.plus(1)}))?;
     for (name, chain, class) in [
         ("the sender", json!(["ada"]), "trusted"),

@@ -7,13 +7,13 @@ use messaging_core::jcs;
 use messaging_core::limits::{GRANT_BYTES, TRUST_MAX_MS};
 use serde_json::{Value, json};
 
-use super::super::book::{Book, Writing, made, text};
+use super::super::book::{VectorFileBuilder, VectorWriteResult, made, text};
 use super::super::cast::{HOSTED_BEN, NOW, edited};
-use super::{Story, signed};
+use super::{GrantVectorFixture, signed};
 
 const OP: &str = "grant_verify";
 
-pub(super) fn write(book: &mut Book, story: &Story) -> Writing {
+pub(super) fn write(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
     holds(book, story)?;
     shape(book, story)?;
     rules(book, story)?;
@@ -21,7 +21,7 @@ pub(super) fn write(book: &mut Book, story: &Story) -> Writing {
     signature(book, story)
 }
 
-fn holds(book: &mut Book, story: &Story) -> Writing {
+fn holds(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
     let ada = json!({"person": "ada"});
     let ben = json!({"person": "ben"});
     let channel = json!({"channel": story.channel});
@@ -55,18 +55,18 @@ fn holds(book: &mut Book, story: &Story) -> Writing {
 
 /// Adds a refusal case for a re-signed grant about Ada with these edits.
 fn refuse(
-    book: &mut Book,
-    story: &Story,
+    book: &mut VectorFileBuilder,
+    story: &GrantVectorFixture,
     name: &str,
     edits: &[(&str, Option<Value>)],
     code: Code,
-) -> Writing {
+) -> VectorWriteResult {
     let grant = edited(&story.grant(&story.desk, &json!({"chat": "open"}))?, edits)?;
     let grant = signed(grant, &story.desk, Domain::Grant)?;
     book.refuses(format!("refused: {name}"), OP, story.verify_input(&grant), code)
 }
 
-fn shape(book: &mut Book, story: &Story) -> Writing {
+fn shape(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
     for name in ["v", "realm", "id", "person", "by", "ts", "subject"] {
         let pointer = format!("/{name}");
         refuse(
@@ -106,7 +106,7 @@ fn shape(book: &mut Book, story: &Story) -> Writing {
     book.refuses("refused: a whole number past 2^53", OP, input, InvalidRequest)
 }
 
-fn rules(book: &mut Book, story: &Story) -> Writing {
+fn rules(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
     let channel = Some(json!({"channel": story.channel}));
     let own = Some(json!({"person": "ben"}));
     let open = Some(json!("open"));
@@ -150,7 +150,7 @@ fn rules(book: &mut Book, story: &Story) -> Writing {
     Ok(())
 }
 
-fn size(book: &mut Book, story: &Story) -> Writing {
+fn size(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
     let padded = |length: usize| {
         story.grant(&story.desk, &json!({"chat": "open", "later": "x".repeat(length)}))
     };
@@ -175,7 +175,7 @@ fn size(book: &mut Book, story: &Story) -> Writing {
     book.refuses("order: the size before the realm", OP, story.verify_input(&elsewhere), TooLarge)
 }
 
-fn signature(book: &mut Book, story: &Story) -> Writing {
+fn signature(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
     let grant = story.grant(&story.desk, &json!({"chat": "blocked", "later": 1}))?;
     for (name, pointer, member) in [
         ("another realm", "/realm", json!(Hash::from_bytes(&[1; 32]))),

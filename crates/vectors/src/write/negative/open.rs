@@ -4,15 +4,18 @@ use messaging_core::code::Code::{BadSignature, InvalidRequest};
 use messaging_core::ids::{EncKey, Hash};
 use serde_json::{Value, json};
 
-use super::super::book::{Book, Writing, text};
-use super::super::cast::{Cast, Edit, edited, end, mail, signed};
+use super::super::book::{VectorFileBuilder, VectorWriteResult, text};
+use super::super::cast::{EnvelopeVectorFixture, JsonPointerEdit, edited, end, mail, signed};
 
-pub(super) fn write(book: &mut Book, cast: &mut Cast) -> Writing {
+pub(super) fn write(
+    book: &mut VectorFileBuilder,
+    cast: &mut EnvelopeVectorFixture,
+) -> VectorWriteResult {
     seals(book, cast)?;
     texts(book, cast)
 }
 
-fn seals(book: &mut Book, cast: &mut Cast) -> Writing {
+fn seals(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let good = cast.mail()?;
     let body = good["body"].as_str().unwrap_or_default().to_owned();
     let flipped = |at: usize| {
@@ -23,7 +26,7 @@ fn seals(book: &mut Book, cast: &mut Cast) -> Writing {
     let cut = json!(body.get(..body.len() / 4 * 4 - 4).unwrap_or_default());
     let ada_as_sender = end("ada", cast.ada.machine(), None);
 
-    let rows: Vec<(&str, Vec<Edit<'_>>)> = vec![
+    let rows: Vec<(&str, Vec<JsonPointerEdit<'_>>)> = vec![
         ("another id in the header", vec![("/id", Some(json!("01KQ00000000000000000000E1")))]),
         ("another ts in the header", vec![("/ts", Some(json!(1)))]),
         ("another exp in the header", vec![("/exp", Some(json!(1)))]),
@@ -102,7 +105,7 @@ fn first(byte: u8) -> [u8; 32] {
     bytes
 }
 
-fn texts(book: &mut Book, cast: &mut Cast) -> Writing {
+fn texts(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let hi = mail(json!([{"text": "hi"}])).to_string();
     let with = |more: &str| hi.replacen('{', &format!("{{{more},"), 1).into_bytes();
     let deep = format!("\"later\":{}1{}", "[".repeat(32), "]".repeat(32));
@@ -136,7 +139,10 @@ fn texts(book: &mut Book, cast: &mut Cast) -> Writing {
 }
 
 /// Builds mail from Ben with this plaintext.
-fn forged(cast: &mut Cast, plaintext: Vec<u8>) -> Result<Value, super::super::book::WriteError> {
+fn forged(
+    cast: &mut EnvelopeVectorFixture,
+    plaintext: Vec<u8>,
+) -> Result<Value, super::super::book::VectorWriteError> {
     let mut fields = cast.fields("message", Some("builder"), Some("reviewer"));
     fields["class"] = json!("contact");
     cast.forged(fields, plaintext)

@@ -4,12 +4,17 @@
 use messaging_core::code::Code::InvalidRequest;
 use serde_json::{Value, json};
 
-use super::super::book::{Book, Writing};
-use super::super::cast::{Cast, Edit, MESSAGE, conv, edited, end, mail};
+use super::super::book::{VectorFileBuilder, VectorWriteResult};
+use super::super::cast::{
+    EnvelopeVectorFixture, JsonPointerEdit, MESSAGE, conv, edited, end, mail,
+};
 
 const ULID: &str = "01KQ00000000000000000000E1";
 
-pub(super) fn write(book: &mut Book, cast: &mut Cast) -> Writing {
+pub(super) fn write(
+    book: &mut VectorFileBuilder,
+    cast: &mut EnvelopeVectorFixture,
+) -> VectorWriteResult {
     shapes(book, cast)?;
     parts(book, cast)?;
     tasks(book, cast)?;
@@ -23,17 +28,23 @@ pub(super) fn write(book: &mut Book, cast: &mut Cast) -> Writing {
 
 /// An envelope's class, sender and recipient.
 #[derive(Clone, Copy)]
-enum Ends {
+enum EnvelopeEndpointKinds {
     Agents,
     Persons(&'static str),
     FromAgent(&'static str),
 }
 
-fn refuse(book: &mut Book, cast: &mut Cast, name: &str, ends: Ends, payload: &Value) -> Writing {
+fn refuse(
+    book: &mut VectorFileBuilder,
+    cast: &mut EnvelopeVectorFixture,
+    name: &str,
+    ends: EnvelopeEndpointKinds,
+    payload: &Value,
+) -> VectorWriteResult {
     let (class, from, to) = match ends {
-        Ends::Agents => ("contact", Some("builder"), Some("reviewer")),
-        Ends::Persons(class) => (class, None, None),
-        Ends::FromAgent(class) => (class, Some("builder"), None),
+        EnvelopeEndpointKinds::Agents => ("contact", Some("builder"), Some("reviewer")),
+        EnvelopeEndpointKinds::Persons(class) => (class, None, None),
+        EnvelopeEndpointKinds::FromAgent(class) => (class, Some("builder"), None),
     };
     let mut fields = cast.fields("message", from, to);
     fields["class"] = json!(class);
@@ -44,12 +55,12 @@ fn refuse(book: &mut Book, cast: &mut Cast, name: &str, ends: Ends, payload: &Va
 }
 
 fn refuse_sealed(
-    book: &mut Book,
-    cast: &mut Cast,
+    book: &mut VectorFileBuilder,
+    cast: &mut EnvelopeVectorFixture,
     name: &str,
     fields: Value,
     payload: &Value,
-) -> Writing {
+) -> VectorWriteResult {
     let envelope = cast.forged(fields, payload.to_string().into_bytes())?;
     book.refuses(
         format!("open: {name}"),
@@ -63,8 +74,8 @@ fn hi() -> Value {
     mail(json!([{"text": "hi"}]))
 }
 
-fn shapes(book: &mut Book, cast: &mut Cast) -> Writing {
-    let rows: Vec<(&str, Edit<'_>)> = vec![
+fn shapes(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
+    let rows: Vec<(&str, JsonPointerEdit<'_>)> = vec![
         ("mail without a kind", ("/kind", None)),
         ("mail of a later kind", ("/kind", Some(json!("poll")))),
         ("mail without a message", ("/message", None)),
@@ -102,12 +113,12 @@ fn shapes(book: &mut Book, cast: &mut Cast) -> Writing {
         ("mail with a conv of null", ("/conv", Some(Value::Null))),
     ];
     for (name, edit) in rows {
-        refuse(book, cast, name, Ends::Agents, &edited(&hi(), &[edit])?)?;
+        refuse(book, cast, name, EnvelopeEndpointKinds::Agents, &edited(&hi(), &[edit])?)?;
     }
     Ok(())
 }
 
-fn parts(book: &mut Book, cast: &mut Cast) -> Writing {
+fn parts(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     for (name, part) in [
         ("of nothing", json!({})),
         ("of text and data", json!({"text": "a", "data": null})),
@@ -125,12 +136,18 @@ fn parts(book: &mut Book, cast: &mut Cast) -> Writing {
         ("with a media type of 128 units", json!({"text": "a", "mediaType": "m".repeat(128)})),
         ("with metadata of null", json!({"text": "a", "metadata": null})),
     ] {
-        refuse(book, cast, &format!("a part {name}"), Ends::Agents, &mail(json!([part])))?;
+        refuse(
+            book,
+            cast,
+            &format!("a part {name}"),
+            EnvelopeEndpointKinds::Agents,
+            &mail(json!([part])),
+        )?;
     }
     Ok(())
 }
 
-fn tasks(book: &mut Book, cast: &mut Cast) -> Writing {
+fn tasks(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let grant = json!({
         "realm": cast.realm, "task": ULID, "from": "ben/builder@desk", "to": "ada/reviewer@laptop",
         "by": cast.ben.machine(), "ts": 1, "exp": 2, "maxDepth": 4, "sig": "A".repeat(86)
@@ -146,7 +163,7 @@ fn tasks(book: &mut Book, cast: &mut Cast) -> Writing {
     )?;
 
     let grants = |grant: Value| ("/delegation", Some(json!([grant])));
-    let rows: Vec<(&str, Edit<'_>)> = vec![
+    let rows: Vec<(&str, JsonPointerEdit<'_>)> = vec![
         ("a task without a chain", ("/delegation", None)),
         ("a task with an empty chain", ("/delegation", Some(json!([])))),
         ("a task with five grants", ("/delegation", Some(json!(vec![grant.clone(); 5])))),
@@ -172,19 +189,25 @@ fn tasks(book: &mut Book, cast: &mut Cast) -> Writing {
         ("a grant with a scope of null", grants(edited(&grant, &[("/scope", Some(Value::Null))])?)),
     ];
     for (name, edit) in rows {
-        refuse(book, cast, name, Ends::Agents, &edited(&task, &[edit])?)?;
+        refuse(book, cast, name, EnvelopeEndpointKinds::Agents, &edited(&task, &[edit])?)?;
     }
 
     let ulid = ("/message/contextId", Some(json!(ULID)));
-    refuse(book, cast, "a task to a person", Ends::Persons("contact"), &edited(&task, &[ulid])?)
+    refuse(
+        book,
+        cast,
+        "a task to a person",
+        EnvelopeEndpointKinds::Persons("contact"),
+        &edited(&task, &[ulid])?,
+    )
 }
 
-fn lines(book: &mut Book, cast: &mut Cast) -> Writing {
+fn lines(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let post = conv(
         json!([{"text": "hi"}]),
         json!({"kind": "channel", "op": "post", "id": ULID, "name": "eng"}),
     );
-    let rows: Vec<(&str, Edit<'_>)> = vec![
+    let rows: Vec<(&str, JsonPointerEdit<'_>)> = vec![
         ("a taskId", ("/message/taskId", Some(json!(ULID)))),
         ("a messageId that is no ULID", ("/message/messageId", Some(json!("m1")))),
         ("a contextId that is no ULID", ("/message/contextId", Some(json!("c1")))),
@@ -192,20 +215,26 @@ fn lines(book: &mut Book, cast: &mut Cast) -> Writing {
     for (form, payload) in [("a line", hi()), ("a post", post)] {
         for (name, edit) in &rows {
             let payload = edited(&payload, std::slice::from_ref(edit))?;
-            refuse(book, cast, &format!("{form} with {name}"), Ends::Persons("contact"), &payload)?;
+            refuse(
+                book,
+                cast,
+                &format!("{form} with {name}"),
+                EnvelopeEndpointKinds::Persons("contact"),
+                &payload,
+            )?;
         }
         refuse(
             book,
             cast,
             &format!("{form} of class request"),
-            Ends::Persons("request"),
+            EnvelopeEndpointKinds::Persons("request"),
             &payload,
         )?;
     }
     Ok(())
 }
 
-fn convs(book: &mut Book, cast: &mut Cast) -> Writing {
+fn convs(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let channel = |op: &str| json!({"kind": "channel", "op": op, "id": ULID, "name": "eng"});
     let with = |op: &str, name: &str, value: Value| edited(&channel(op), &[(name, Some(value))]);
     let many: Vec<String> = (0..33).map(|n| format!("p{n}")).collect();
@@ -236,19 +265,25 @@ fn convs(book: &mut Book, cast: &mut Cast) -> Writing {
             book,
             cast,
             &format!("a conv {name}"),
-            Ends::Persons("contact"),
+            EnvelopeEndpointKinds::Persons("contact"),
             &conv(json!([{"text": "x"}]), value),
         )?;
     }
     Ok(())
 }
 
-fn syncs(book: &mut Book, cast: &mut Cast) -> Writing {
+fn syncs(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let sync = |parts: Value| conv(parts, json!({"kind": "self", "what": "grant"}));
     let of = |grants: Value| sync(json!([{"data": {"grants": grants}}]));
     let good = of(json!([{}]));
-    refuse(book, cast, "a sync between two persons", Ends::Persons("contact"), &good)?;
-    refuse(book, cast, "a sync from an agent", Ends::FromAgent("self"), &good)?;
+    refuse(
+        book,
+        cast,
+        "a sync between two persons",
+        EnvelopeEndpointKinds::Persons("contact"),
+        &good,
+    )?;
+    refuse(book, cast, "a sync from an agent", EnvelopeEndpointKinds::FromAgent("self"), &good)?;
     for (name, payload) in [
         ("of no grants", of(json!([]))),
         ("of 101 grants", of(json!(vec![json!({}); 101]))),
@@ -261,16 +296,28 @@ fn syncs(book: &mut Book, cast: &mut Cast) -> Writing {
         ("with a file name", sync(json!([{"data": {"grants": [{}]}, "filename": "f"}]))),
         ("of two parts", sync(json!([{"data": {"grants": [{}]}}, {"data": {"grants": [{}]}}]))),
     ] {
-        refuse(book, cast, &format!("a sync {name}"), Ends::Persons("self"), &payload)?;
+        refuse(
+            book,
+            cast,
+            &format!("a sync {name}"),
+            EnvelopeEndpointKinds::Persons("self"),
+            &payload,
+        )?;
     }
     Ok(())
 }
 
-fn requests(book: &mut Book, cast: &mut Cast) -> Writing {
+fn requests(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let request = |parts: Value| conv(parts, json!({"kind": "request"}));
     let good = request(json!([{"text": "May I?"}]));
-    refuse(book, cast, "a request of class contact", Ends::Persons("contact"), &good)?;
-    refuse(book, cast, "a request of class self", Ends::Persons("self"), &good)?;
+    refuse(
+        book,
+        cast,
+        "a request of class contact",
+        EnvelopeEndpointKinds::Persons("contact"),
+        &good,
+    )?;
+    refuse(book, cast, "a request of class self", EnvelopeEndpointKinds::Persons("self"), &good)?;
     for (name, parts) in [
         ("of 501 units", json!([{"text": "x".repeat(501)}])),
         ("of 251 pairs", json!([{"text": "\u{1f600}".repeat(251)}])),
@@ -285,11 +332,11 @@ fn requests(book: &mut Book, cast: &mut Cast) -> Writing {
             book,
             cast,
             &format!("a request {name}"),
-            Ends::Persons("request"),
+            EnvelopeEndpointKinds::Persons("request"),
             &request(parts),
         )?;
     }
-    let rows: Vec<(&str, Edit<'_>)> = vec![
+    let rows: Vec<(&str, JsonPointerEdit<'_>)> = vec![
         ("metadata", ("/message/metadata", Some(json!({})))),
         ("a contextId", ("/message/contextId", Some(json!(ULID)))),
         ("no extensions", ("/message/extensions", Some(json!([])))),
@@ -300,12 +347,18 @@ fn requests(book: &mut Book, cast: &mut Cast) -> Writing {
     ];
     for (name, edit) in rows {
         let payload = edited(&good, &[edit])?;
-        refuse(book, cast, &format!("a request with {name}"), Ends::Persons("request"), &payload)?;
+        refuse(
+            book,
+            cast,
+            &format!("a request with {name}"),
+            EnvelopeEndpointKinds::Persons("request"),
+            &payload,
+        )?;
     }
     Ok(())
 }
 
-fn cards(book: &mut Book, cast: &mut Cast) -> Writing {
+fn cards(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let shape = json!({
         "v": "messaging/1", "realm": cast.realm, "from": "ben", "to": "ada", "by": cast.ben.machine(), "seq": 1,
         "ts": 1, "can": {"chat": true, "agentMail": false, "ask": "no"}, "sig": "A".repeat(86)
@@ -317,16 +370,34 @@ fn cards(book: &mut Book, cast: &mut Cast) -> Writing {
     let get = card("get", json!({"get": true}));
 
     for (name, payload) in [("a card", &good), ("the wish for a card", &get)] {
-        refuse(book, cast, &format!("{name} between own devices"), Ends::Persons("self"), payload)?;
-        refuse(book, cast, &format!("{name} from an agent"), Ends::FromAgent("contact"), payload)?;
-        let rows: Vec<(&str, Edit<'_>)> = vec![
+        refuse(
+            book,
+            cast,
+            &format!("{name} between own devices"),
+            EnvelopeEndpointKinds::Persons("self"),
+            payload,
+        )?;
+        refuse(
+            book,
+            cast,
+            &format!("{name} from an agent"),
+            EnvelopeEndpointKinds::FromAgent("contact"),
+            payload,
+        )?;
+        let rows: Vec<(&str, JsonPointerEdit<'_>)> = vec![
             ("metadata", ("/message/metadata", Some(json!({})))),
             ("a later member of the payload", ("/later", Some(json!(1)))),
             ("a later member of the conv", ("/conv/later", Some(json!(1)))),
         ];
         for (with, edit) in rows {
             let payload = edited(payload, &[edit])?;
-            refuse(book, cast, &format!("{name} with {with}"), Ends::Persons("contact"), &payload)?;
+            refuse(
+                book,
+                cast,
+                &format!("{name} with {with}"),
+                EnvelopeEndpointKinds::Persons("contact"),
+                &payload,
+            )?;
         }
     }
 
@@ -350,7 +421,13 @@ fn cards(book: &mut Book, cast: &mut Cast) -> Writing {
             ),
         ),
     ] {
-        refuse(book, cast, &format!("a card {name}"), Ends::Persons("contact"), &payload)?;
+        refuse(
+            book,
+            cast,
+            &format!("a card {name}"),
+            EnvelopeEndpointKinds::Persons("contact"),
+            &payload,
+        )?;
     }
 
     for (name, data) in [
@@ -362,7 +439,7 @@ fn cards(book: &mut Book, cast: &mut Cast) -> Writing {
             book,
             cast,
             &format!("the wish for a card {name}"),
-            Ends::Persons("contact"),
+            EnvelopeEndpointKinds::Persons("contact"),
             &card("get", data),
         )?;
     }
@@ -370,14 +447,14 @@ fn cards(book: &mut Book, cast: &mut Cast) -> Writing {
 }
 
 /// Receipts, task updates and cancels.
-fn others(book: &mut Book, cast: &mut Cast) -> Writing {
+fn others(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let receipt = json!({"ref": ULID, "stage": "read"});
     let status =
         json!({"taskId": ULID, "contextId": "c", "status": {"state": "TASK_STATE_WORKING"}});
     let artifact = json!({"taskId": ULID, "contextId": "c", "artifact": {"artifactId": "a", "parts": [{"text": ""}]}});
     let cancel = json!({"taskId": ULID});
 
-    let rows: Vec<(&str, &str, &Value, Edit<'_>)> = vec![
+    let rows: Vec<(&str, &str, &Value, JsonPointerEdit<'_>)> = vec![
         ("a receipt without ref", "receipt", &receipt, ("/ref", None)),
         ("a receipt for no ULID", "receipt", &receipt, ("/ref", Some(json!("x")))),
         ("a receipt without a stage", "receipt", &receipt, ("/stage", None)),
@@ -473,7 +550,7 @@ fn others(book: &mut Book, cast: &mut Cast) -> Writing {
     refuse_sealed(book, cast, "a rejection with a malformed code", fields, &rejected)
 }
 
-fn update(cast: &mut Cast, kind: &str) -> Value {
+fn update(cast: &mut EnvelopeVectorFixture, kind: &str) -> Value {
     let mut fields = cast.fields(kind, None, None);
     fields["class"] = json!("contact");
     if matches!(kind, "task.status" | "task.artifact") {

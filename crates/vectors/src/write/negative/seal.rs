@@ -5,10 +5,13 @@ use messaging_core::ids::EncKey;
 use messaging_core::limits::TTL_MS;
 use serde_json::json;
 
-use super::super::book::{Book, Writing, text};
-use super::super::cast::{Cast, Edit, NOW, conv, edited, end, mail};
+use super::super::book::{VectorFileBuilder, VectorWriteResult, text};
+use super::super::cast::{EnvelopeVectorFixture, JsonPointerEdit, NOW, conv, edited, end, mail};
 
-pub(super) fn write(book: &mut Book, cast: &mut Cast) -> Writing {
+pub(super) fn write(
+    book: &mut VectorFileBuilder,
+    cast: &mut EnvelopeVectorFixture,
+) -> VectorWriteResult {
     let ada = cast.ada.clone();
     let fields = cast.fields("message", Some("builder"), Some("reviewer"));
     let good = cast.seal_input(fields, mail(json!([{"text": "hi"}])), &ada);
@@ -16,7 +19,7 @@ pub(super) fn write(book: &mut Book, cast: &mut Cast) -> Writing {
     let request = conv(json!([{"text": "May I?"}]), json!({"kind": "request"}));
     let deep = (0..31).fold(json!(1), |inner, _| json!([inner]));
 
-    let rows: Vec<(&str, Vec<Edit<'_>>)> = vec![
+    let rows: Vec<(&str, Vec<JsonPointerEdit<'_>>)> = vec![
         ("to no key", vec![("/recipientEnc", None)]),
         ("to a key of 0", vec![("/recipientEnc", Some(json!(EncKey::from_bytes(&[0; 32]))))]),
         ("to a key of 31 bytes", vec![("/recipientEnc", Some(json!(text(&[7; 31]))))]),

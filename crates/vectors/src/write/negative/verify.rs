@@ -8,10 +8,15 @@ use messaging_core::ids::Hash;
 use messaging_core::limits::{CLOCK_SKEW_MS, PRESENCE_BYTES, TTL_MS};
 use serde_json::{Value, json};
 
-use super::super::book::{Book, Writing, made, text};
-use super::super::cast::{Cast, Edit, HOSTED_ADA, HOSTED_BEN, NOW, edited, end, signed};
+use super::super::book::{VectorFileBuilder, VectorWriteResult, made, text};
+use super::super::cast::{
+    EnvelopeVectorFixture, HOSTED_ADA, HOSTED_BEN, JsonPointerEdit, NOW, edited, end, signed,
+};
 
-pub(super) fn write(book: &mut Book, cast: &mut Cast) -> Writing {
+pub(super) fn write(
+    book: &mut VectorFileBuilder,
+    cast: &mut EnvelopeVectorFixture,
+) -> VectorWriteResult {
     members(book, cast)?;
     header(book, cast)?;
     presence(book, cast)?;
@@ -22,13 +27,19 @@ pub(super) fn write(book: &mut Book, cast: &mut Cast) -> Writing {
 }
 
 /// Adds a case in which Ada refuses an envelope.
-fn refuse(book: &mut Book, cast: &Cast, name: &str, envelope: &Value, code: Code) -> Writing {
+fn refuse(
+    book: &mut VectorFileBuilder,
+    cast: &EnvelopeVectorFixture,
+    name: &str,
+    envelope: &Value,
+    code: Code,
+) -> VectorWriteResult {
     book.refuses(format!("verify: {name}"), "envelope_verify", cast.verify_input(envelope), code)
 }
 
 /// Adds cases with each member missing or malformed. A value that cannot be signed keeps the old
 /// signature.
-fn members(book: &mut Book, cast: &mut Cast) -> Writing {
+fn members(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let mail = cast.mail()?;
     for name in [
         "v", "id", "type", "realm", "from", "to", "ts", "exp", "class", "anchor", "enc", "epk",
@@ -101,14 +112,14 @@ fn members(book: &mut Book, cast: &mut Cast) -> Writing {
 }
 
 /// Members that contradict each other.
-fn header(book: &mut Book, cast: &mut Cast) -> Writing {
+fn header(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let mail = cast.mail()?;
     let bodiless = json!({"seq": 1, "label": "desk", "sessions": [], "features": []});
     let ben = || Some(end("ben", cast.ben.machine(), None));
-    let line: [Edit<'_>; 2] = [("/from/agent", None), ("/to/agent", None)];
+    let line: [JsonPointerEdit<'_>; 2] = [("/from/agent", None), ("/to/agent", None)];
     let request = ("/class", Some(json!("request")));
 
-    let rows: [(&str, Vec<Edit<'_>>); 21] = [
+    let rows: [(&str, Vec<JsonPointerEdit<'_>>); 21] = [
         ("mail from no agent", vec![("/from/agent", None)]),
         ("class self between two persons", vec![("/class", Some(json!("self")))]),
         ("class contact between own devices", vec![("/to", ben()), ("/from/agent", None)]),
@@ -170,7 +181,7 @@ fn header(book: &mut Book, cast: &mut Cast) -> Writing {
     Ok(())
 }
 
-fn presence(book: &mut Book, cast: &mut Cast) -> Writing {
+fn presence(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let session =
         json!({"agent": "a", "client": "cli", "state": "idle", "tier": "pull", "since": 1});
     let good =
@@ -234,17 +245,17 @@ fn presence(book: &mut Book, cast: &mut Cast) -> Writing {
 }
 
 /// Adds a case for each verification step after the shape check.
-fn steps(book: &mut Book, cast: &mut Cast) -> Writing {
+fn steps(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let mail = cast.mail()?;
     let other = json!(Hash::from_bytes(&[0x46; 32]));
-    let at = |ts: u64, exp: u64| -> Vec<Edit<'_>> {
+    let at = |ts: u64, exp: u64| -> Vec<JsonPointerEdit<'_>> {
         vec![("/ts", Some(json!(ts))), ("/exp", Some(json!(exp)))]
     };
     let now = NOW.0;
     let eve = cast.eve.clone();
     let dan = cast.dan.clone();
 
-    let rows: [(&str, Vec<Edit<'_>>, Code); 13] = [
+    let rows: [(&str, Vec<JsonPointerEdit<'_>>, Code); 13] = [
         ("another realm", vec![("/realm", Some(other))], NotMember),
         ("an epoch anchor", vec![("/anchor", Some(cast.epoch.clone()))], InvalidRequest),
         ("exp before ts", at(now, now - 1), Expired),
@@ -291,11 +302,11 @@ fn steps(book: &mut Book, cast: &mut Cast) -> Writing {
     book.refuses("verify: a clock with a fraction", "envelope_verify", input, InvalidRequest)
 }
 
-fn other_device(cast: &Cast) -> Value {
+fn other_device(cast: &EnvelopeVectorFixture) -> Value {
     json!(cast.eve.machine())
 }
 
-fn signatures(book: &mut Book, cast: &mut Cast) -> Writing {
+fn signatures(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let mail = signed(edited(&cast.mail()?, &[("/later", Some(json!("x")))])?, &cast.ben)?;
     let rows: [(&str, &str, Option<Value>); 11] = [
         ("id", "/id", Some(json!("01KQ00000000000000000000E1"))),
@@ -327,7 +338,7 @@ fn signatures(book: &mut Book, cast: &mut Cast) -> Writing {
     refuse(book, cast, "a signature of zeros", &zero, BadSignature)
 }
 
-fn directory(book: &mut Book, cast: &mut Cast) -> Writing {
+fn directory(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let mail = cast.mail()?;
     let own = edited(
         &mail,
@@ -339,7 +350,7 @@ fn directory(book: &mut Book, cast: &mut Cast) -> Writing {
         ],
     )?;
     let phone = Some(json!(cast.phone.machine()));
-    let rows: [(&str, Edit<'_>, Code); 2] = [
+    let rows: [(&str, JsonPointerEdit<'_>, Code); 2] = [
         ("a device it does not know", ("/from/device", phone), UnknownDevice),
         ("a roster anchor", ("/anchor", Some(cast.anchor.clone())), InvalidRequest),
     ];
@@ -368,9 +379,9 @@ fn directory(book: &mut Book, cast: &mut Cast) -> Writing {
 }
 
 /// Adds cases with two faults, where the earlier step determines the code.
-fn order(book: &mut Book, cast: &mut Cast) -> Writing {
+fn order(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let mail = cast.mail()?;
-    let steps: [(&str, Edit<'_>, Code); 6] = [
+    let steps: [(&str, JsonPointerEdit<'_>, Code); 6] = [
         ("the shape", ("/id", Some(json!("x"))), InvalidRequest),
         ("the realm", ("/realm", Some(json!(Hash::from_bytes(&[0x46; 32])))), NotMember),
         ("the anchor's kind", ("/anchor", Some(cast.epoch.clone())), InvalidRequest),

@@ -4,10 +4,13 @@ use messaging_core::code::Code::{BadSignature, Forbidden, InviteInvalid};
 use messaging_core::roster::{Member, Op, Role, sign_genesis};
 use serde_json::json;
 
-use super::super::book::{Book, Writing, made};
-use super::{START, Story, add, changed, create, member, rekey, remove, role};
+use super::super::book::{VectorFileBuilder, VectorWriteResult, made};
+use super::{RosterVectorFixture, START, add, changed, create, member, rekey, remove, role};
 
-pub(super) fn write(book: &mut Book, story: &Story) -> Writing {
+pub(super) fn write(
+    book: &mut VectorFileBuilder,
+    story: &RosterVectorFixture,
+) -> VectorWriteResult {
     may(book, story)?;
     may_not(book, story)?;
     last_admin(book, story)?;
@@ -15,8 +18,8 @@ pub(super) fn write(book: &mut Book, story: &Story) -> Writing {
     order(book, story)
 }
 
-fn may(book: &mut Book, story: &Story) -> Writing {
-    let Story { ada, ben, cyn, eve, .. } = story;
+fn may(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {
+    let RosterVectorFixture { ada, ben, cyn, eve, .. } = story;
     let eve_added = member(eve, "eve", "pad")?;
     for (name, who, op) in [
         ("an admin adds a member", ada, add(&eve_added)),
@@ -46,8 +49,8 @@ fn may(book: &mut Book, story: &Story) -> Writing {
     Ok(())
 }
 
-fn may_not(book: &mut Book, story: &Story) -> Writing {
-    let Story { ada, ben, cyn, dan, eve, .. } = story;
+fn may_not(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {
+    let RosterVectorFixture { ada, ben, cyn, dan, eve, .. } = story;
     let added = add(&member(eve, "eve", "pad")?);
     let invite = create(&story.unused()?);
     for (who, name) in [(ben, "a member"), (dan, "a removed machine"), (eve, "a stranger")] {
@@ -86,13 +89,13 @@ fn may_not(book: &mut Book, story: &Story) -> Writing {
 
 /// Adds cases about the last admin. In the first five entries of the example roster, Ada is the
 /// only admin.
-fn last_admin(book: &mut Book, story: &Story) -> Writing {
+fn last_admin(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {
     let early = |op: &Op| {
         let (Some(team), Some(last)) = (story.roster.team_id(), story.roster.entries().get(4))
         else {
             return made("entry", Err("no story"));
         };
-        let ts = Story::at(5);
+        let ts = RosterVectorFixture::at(5);
         made(
             "entry",
             messaging_core::roster::sign_entry(team, &last.head(), op, ts, &story.ada.signing)
@@ -110,7 +113,7 @@ fn last_admin(book: &mut Book, story: &Story) -> Writing {
     book.pins("the last admin is made an admin", "roster_apply", same)
 }
 
-fn founders(book: &mut Book, story: &Story) -> Writing {
+fn founders(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {
     let name = made("name", "The Others".parse())?;
     let plain = member(&story.ada, "ada", "laptop")?;
     let admin = Member { role: Role::Admin, ..plain.clone() };
@@ -131,7 +134,7 @@ fn founders(book: &mut Book, story: &Story) -> Writing {
     book.pins("genesis: another team", "roster_apply", input)
 }
 
-fn order(book: &mut Book, story: &Story) -> Writing {
+fn order(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {
     let mut unsigned = story.next(&story.eve, &add(&member(&story.eve, "eve", "pad")?))?;
     unsigned["ts"] = json!(story.now().plus(1));
     story.fails_raw(book, "order: signature before authority", &unsigned, BadSignature)?;

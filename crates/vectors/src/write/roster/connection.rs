@@ -9,13 +9,16 @@ use messaging_core::relay_auth::{Challenge, DirReadProof, HostedHello, RosterHel
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::super::book::{Book, WriteError, Writing, made, text};
-use super::{START, Story, drop_member};
+use super::super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::{RosterVectorFixture, START, drop_member};
 
 const NOW: Ms = START;
 const PERSON: &str = "p_elmokocvhtjapy3fc3soeimutu";
 
-pub(super) fn write(book: &mut Book, story: &Story) -> Writing {
+pub(super) fn write(
+    book: &mut VectorFileBuilder,
+    story: &RosterVectorFixture,
+) -> VectorWriteResult {
     urls(book)?;
     join(book, story)?;
     hellos(book, story)?;
@@ -26,7 +29,7 @@ fn challenge() -> Challenge {
     Challenge { relay: "wss://relay.example".to_owned(), nonce: Nonce32::from_bytes(&[0x31; 32]) }
 }
 
-fn urls(book: &mut Book) -> Writing {
+fn urls(book: &mut VectorFileBuilder) -> VectorWriteResult {
     for (url, origin) in [
         ("wss://relay.example/v1/connect", "wss://relay.example"),
         ("wss://RELAY.example:443/", "wss://relay.example"),
@@ -85,7 +88,7 @@ fn urls(book: &mut Book) -> Writing {
     Ok(())
 }
 
-fn join(book: &mut Book, story: &Story) -> Writing {
+fn join(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {
     let ticket = &story.ticket;
     let Challenge { relay, nonce } = challenge();
     let secret = SigningKey::from_seed(&ticket.secret.to_bytes());
@@ -119,7 +122,7 @@ fn join(book: &mut Book, story: &Story) -> Writing {
     Ok(())
 }
 
-fn hellos(book: &mut Book, story: &Story) -> Writing {
+fn hellos(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {
     let challenge = challenge();
     let key = &story.ben.signing;
     let person: HostedPerson = made("person", PERSON.parse())?;
@@ -174,13 +177,13 @@ fn answered(hello: &Value, now: Ms) -> Value {
 /// Adds the cases common to the team and directory forms of hello. Each of `changes` must
 /// invalidate the signature of `frame`.
 fn hello(
-    book: &mut Book,
+    book: &mut VectorFileBuilder,
     title: &str,
     kind: &str,
     frame: &Value,
     other_form: &Value,
     changes: &[(&str, &str, Value)],
-) -> Writing {
+) -> VectorWriteResult {
     let skew = CLOCK_SKEW_MS;
     for (name, now) in [
         ("on time", NOW),
@@ -234,11 +237,17 @@ fn hello(
     shape(book, title, kind, frame, other_form)
 }
 
-fn shape(book: &mut Book, title: &str, kind: &str, frame: &Value, other_form: &Value) -> Writing {
+fn shape(
+    book: &mut VectorFileBuilder,
+    title: &str,
+    kind: &str,
+    frame: &Value,
+    other_form: &Value,
+) -> VectorWriteResult {
     let mut refuse = |name: String, frame: &Value| {
         book.refuses(format!("{title}: {name}"), kind, answered(frame, NOW), InvalidRequest)
     };
-    let members = |value: &Value| -> Result<Vec<String>, WriteError> {
+    let members = |value: &Value| -> Result<Vec<String>, VectorWriteError> {
         let members = value.as_object().ok_or("no object");
         Ok(made("hello", members)?.keys().cloned().collect())
     };
@@ -264,7 +273,7 @@ fn shape(book: &mut Book, title: &str, kind: &str, frame: &Value, other_form: &V
     refuse("an array".to_owned(), &json!([frame]))
 }
 
-fn dir_read(book: &mut Book, story: &Story) -> Writing {
+fn dir_read(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {
     let challenge = challenge();
     let key = &story.ben.signing;
     let realm = Hash::from_bytes(&[0x65; 32]);

@@ -11,10 +11,13 @@ use messaging_core::ticket::InviteTicket;
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::super::book::{Book, WriteError, Writing, made, text};
-use super::{Story, changed, create, member};
+use super::super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::{RosterVectorFixture, changed, create, member};
 
-pub(super) fn write(book: &mut Book, story: &mut Story) -> Writing {
+pub(super) fn write(
+    book: &mut VectorFileBuilder,
+    story: &mut RosterVectorFixture,
+) -> VectorWriteResult {
     life(book, story)?;
     // From here on an invite for Eve is open.
     let open = story.invite("eve")?;
@@ -23,9 +26,9 @@ pub(super) fn write(book: &mut Book, story: &mut Story) -> Writing {
     proofs(book, story, &open)
 }
 
-fn life(book: &mut Book, story: &Story) -> Writing {
+fn life(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {
     let unused = story.unused()?;
-    let lasting = |ms: i64| -> Result<Op, WriteError> {
+    let lasting = |ms: i64| -> Result<Op, VectorWriteError> {
         let expires = made("time", story.now().0.checked_add_signed(ms).ok_or("no such time"))?;
         Ok(create(&InviteTicket { expires: Ms(expires), ..unused.clone() }))
     };
@@ -58,15 +61,19 @@ fn life(book: &mut Book, story: &Story) -> Writing {
 }
 
 /// Builds the operation that redeems `ticket` as `member`, with a proof over exactly that member.
-fn redeem(ticket: &InviteTicket, member: Member) -> Result<Op, WriteError> {
+fn redeem(ticket: &InviteTicket, member: Member) -> Result<Op, VectorWriteError> {
     let secret = SigningKey::from_seed(&ticket.secret.to_bytes());
     let proof =
         made("proof", redeem_proof(&secret, &ticket.team, &ticket.invite_id, &json!(member)))?;
     Ok(Op::InviteRedeem { invite_id: ticket.invite_id, proof, member })
 }
 
-fn redeems(book: &mut Book, story: &Story, open: &InviteTicket) -> Writing {
-    let Story { ada, ben, dan, eve, .. } = story;
+fn redeems(
+    book: &mut VectorFileBuilder,
+    story: &RosterVectorFixture,
+    open: &InviteTicket,
+) -> VectorWriteResult {
+    let RosterVectorFixture { ada, ben, dan, eve, .. } = story;
     let good = redeem(open, member(eve, "eve", "pad")?)?;
     story.applies(book, "redeem: by the invited", eve, &good)?;
     for (name, who) in [("the admin", ada), ("another stranger", dan)] {
@@ -110,7 +117,11 @@ fn redeems(book: &mut Book, story: &Story, open: &InviteTicket) -> Writing {
     book.refuses("redeem: backdated, live", "roster_apply", backdated, Expired)
 }
 
-fn proofs(book: &mut Book, story: &Story, open: &InviteTicket) -> Writing {
+fn proofs(
+    book: &mut VectorFileBuilder,
+    story: &RosterVectorFixture,
+    open: &InviteTicket,
+) -> VectorWriteResult {
     let secret = SigningKey::from_seed(&open.secret.to_bytes());
     let mut whole = json!(member(&story.eve, "eve", "pad")?);
     whole["pronouns"] = json!("she");

@@ -9,10 +9,13 @@ use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::roster::sign_entry;
 use serde_json::{Value, json};
 
-use super::super::book::{Book, WriteError, Writing, made};
-use super::{Story, changed, drop_member, rekey, sign_again};
+use super::super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
+use super::{RosterVectorFixture, changed, drop_member, rekey, sign_again};
 
-pub(super) fn write(book: &mut Book, story: &Story) -> Writing {
+pub(super) fn write(
+    book: &mut VectorFileBuilder,
+    story: &RosterVectorFixture,
+) -> VectorWriteResult {
     let entry = story.next(&story.ada, &rekey(story.ada.machine(), 0x51))?;
     place(book, story, &entry)?;
     time(book, story, &entry)?;
@@ -22,7 +25,11 @@ pub(super) fn write(book: &mut Book, story: &Story) -> Writing {
     heads(book, story)
 }
 
-fn place(book: &mut Book, story: &Story, entry: &Value) -> Writing {
+fn place(
+    book: &mut VectorFileBuilder,
+    story: &RosterVectorFixture,
+    entry: &Value,
+) -> VectorWriteResult {
     let head = story.entries.len();
     let other = Hash::from_bytes(&[0x61; 32]);
     for (name, member, value, code) in [
@@ -54,8 +61,12 @@ fn place(book: &mut Book, story: &Story, entry: &Value) -> Writing {
     story.fails_raw(book, "order: team before signature", &both, InvalidRequest)
 }
 
-fn time(book: &mut Book, story: &Story, entry: &Value) -> Writing {
-    let previous = Story::at(story.entries.len() - 1);
+fn time(
+    book: &mut VectorFileBuilder,
+    story: &RosterVectorFixture,
+    entry: &Value,
+) -> VectorWriteResult {
+    let previous = RosterVectorFixture::at(story.entries.len() - 1);
     let dated = |ts: messaging_core::time::Ms| changed(entry, "ts", json!(ts), &story.ada);
     let on = |entry: &Value| story.on(story.entries.len(), entry);
     let edge = dated(previous.minus(CLOCK_SKEW_MS))?;
@@ -107,8 +118,12 @@ fn time(book: &mut Book, story: &Story, entry: &Value) -> Writing {
     book.refuses("order: the clock before the signature", "roster_apply", unsigned, Expired)
 }
 
-fn signature(book: &mut Book, story: &Story, entry: &Value) -> Writing {
-    let fails = |book: &mut Book, name: &str, entry: &Value| {
+fn signature(
+    book: &mut VectorFileBuilder,
+    story: &RosterVectorFixture,
+    entry: &Value,
+) -> VectorWriteResult {
+    let fails = |book: &mut VectorFileBuilder, name: &str, entry: &Value| {
         story.fails_raw(book, &format!("signature: {name}"), entry, BadSignature)
     };
     let again = sign_again(entry.clone(), &story.ben)?;
@@ -137,7 +152,7 @@ fn signature(book: &mut Book, story: &Story, entry: &Value) -> Writing {
     fails(book, "a stranger's name under a member's signature", &stranger)
 }
 
-fn replay(book: &mut Book, story: &Story) -> Writing {
+fn replay(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {
     let [first, second, third, rest @ ..] = &story.entries[..] else { return Ok(()) };
     let replay = |entries: &[&[&Value]]| json!({"entries": entries.concat()});
     let rest: Vec<&Value> = rest.iter().collect();
@@ -166,12 +181,16 @@ fn replay(book: &mut Book, story: &Story) -> Writing {
 }
 
 /// Returns the exact JSON value of an entry of the example roster.
-fn raw(story: &Story, seq: usize) -> Result<Value, WriteError> {
+fn raw(story: &RosterVectorFixture, seq: usize) -> Result<Value, VectorWriteError> {
     let text = story.roster.entries().get(seq).map_or("", |entry| entry.canonical().as_str());
     made("entry", serde_json::from_str(text))
 }
 
-fn forks(book: &mut Book, story: &Story, next: &Value) -> Writing {
+fn forks(
+    book: &mut VectorFileBuilder,
+    story: &RosterVectorFixture,
+    next: &Value,
+) -> VectorWriteResult {
     const KIND: &str = "roster_check_at";
     let check = |entry: &Value| json!({"entries": story.entries, "entry": entry});
     for (name, seq) in
@@ -187,7 +206,7 @@ fn forks(book: &mut Book, story: &Story, next: &Value) -> Writing {
         return Ok(());
     };
     let at = |who: &messaging_core::keys::Identity, op| {
-        made("fork", sign_entry(team, &two.head(), &op, Story::at(3), &who.signing))
+        made("fork", sign_entry(team, &two.head(), &op, RosterVectorFixture::at(3), &who.signing))
     };
     let fork = at(&story.ben, rekey(story.ben.machine(), 0x52))?;
     book.pins("check: another valid entry 3, a fork", KIND, check(&fork))?;
@@ -225,7 +244,7 @@ fn forks(book: &mut Book, story: &Story, next: &Value) -> Writing {
     Ok(())
 }
 
-fn heads(book: &mut Book, story: &Story) -> Writing {
+fn heads(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {
     let relation = |seq: usize, hash: &Hash| json!({"entries": story.entries, "head": {"seq": seq, "hash": hash}});
     let other = Hash::from_bytes(&[0x62; 32]);
     let newest = story.entries.len() - 1;

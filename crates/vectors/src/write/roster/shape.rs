@@ -7,10 +7,13 @@ use messaging_core::keys::Identity;
 use messaging_core::limits::ROSTER_ENTRY_BYTES;
 use serde_json::{Value, json};
 
-use super::super::book::{Book, Writing, made};
-use super::{Story, add, changed, create, drop_member, member, sign_again};
+use super::super::book::{VectorFileBuilder, VectorWriteResult, made};
+use super::{RosterVectorFixture, add, changed, create, drop_member, member, sign_again};
 
-pub(super) fn write(book: &mut Book, story: &Story) -> Writing {
+pub(super) fn write(
+    book: &mut VectorFileBuilder,
+    story: &RosterVectorFixture,
+) -> VectorWriteResult {
     let entry = story.next(&story.ada, &add(&member(&story.eve, "eve", "pad")?))?;
     members(book, story, &entry)?;
     values(book, story, &entry)?;
@@ -18,7 +21,11 @@ pub(super) fn write(book: &mut Book, story: &Story) -> Writing {
     keys(book, story)
 }
 
-fn members(book: &mut Book, story: &Story, entry: &Value) -> Writing {
+fn members(
+    book: &mut VectorFileBuilder,
+    story: &RosterVectorFixture,
+    entry: &Value,
+) -> VectorWriteResult {
     for name in ["v", "op", "seq", "prev", "team", "ts", "by", "sig", "member"] {
         let mut less = entry.clone();
         drop_member(&mut less, name);
@@ -38,7 +45,11 @@ fn members(book: &mut Book, story: &Story, entry: &Value) -> Writing {
     Ok(())
 }
 
-fn values(book: &mut Book, story: &Story, entry: &Value) -> Writing {
+fn values(
+    book: &mut VectorFileBuilder,
+    story: &RosterVectorFixture,
+    entry: &Value,
+) -> VectorWriteResult {
     let mut deep = json!("x");
     for _ in 0..32 {
         deep = json!([deep]);
@@ -127,11 +138,11 @@ fn values(book: &mut Book, story: &Story, entry: &Value) -> Writing {
     )
 }
 
-fn genesis(book: &mut Book, story: &Story) -> Writing {
+fn genesis(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {
     let text = story.roster.entries().first().map_or("", |entry| entry.canonical().as_str());
     let genesis: Value = made("genesis", serde_json::from_str(text))?;
     let hash = json!(Hash::from_bytes(&[0x63; 32]));
-    let fails = |book: &mut Book, name: &str, entry: Value| {
+    let fails = |book: &mut VectorFileBuilder, name: &str, entry: Value| {
         let input = json!({"entries": [], "entry": entry});
         book.refuses(format!("genesis: {name}"), "roster_apply", input, InvalidRequest)
     };
@@ -157,7 +168,7 @@ fn genesis(book: &mut Book, story: &Story) -> Writing {
 }
 
 /// Adds cases showing that founders, added or joining devices, and invites all need a usable key.
-fn keys(book: &mut Book, story: &Story) -> Writing {
+fn keys(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {
     let mut not_canonical = [0xff; 32];
     not_canonical[0] = 0xf1;
     not_canonical[31] = 0x7f;

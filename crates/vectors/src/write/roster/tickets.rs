@@ -5,10 +5,13 @@ use messaging_core::ids::Secret32Text;
 use messaging_core::ticket::TextForm as _;
 use serde_json::{Value, json};
 
-use super::super::book::{Book, Writing, made, text};
-use super::{Story, drop_member};
+use super::super::book::{VectorFileBuilder, VectorWriteResult, made, text};
+use super::{RosterVectorFixture, drop_member};
 
-pub(super) fn write(book: &mut Book, story: &Story) -> Writing {
+pub(super) fn write(
+    book: &mut VectorFileBuilder,
+    story: &RosterVectorFixture,
+) -> VectorWriteResult {
     let mut ticket = story.ticket.clone();
     ticket.secret = Secret32Text::from_bytes(&[0x77; 32]);
     let ticket = json!(ticket);
@@ -17,7 +20,7 @@ pub(super) fn write(book: &mut Book, story: &Story) -> Writing {
     refusals(book, &ticket)
 }
 
-fn encoding(book: &mut Book, ticket: &Value) -> Writing {
+fn encoding(book: &mut VectorFileBuilder, ticket: &Value) -> VectorWriteResult {
     book.pins("a ticket as text", "ticket_encode", json!({"ticket": ticket}))?;
     let mut unnamed = ticket.clone();
     drop_member(&mut unnamed, "name");
@@ -36,7 +39,7 @@ fn text_of(value: &Value) -> String {
     format!("messaging1.{}", text(value.to_string().as_bytes()))
 }
 
-fn decoding(book: &mut Book, ticket: &Value) -> Writing {
+fn decoding(book: &mut VectorFileBuilder, ticket: &Value) -> VectorWriteResult {
     let typed: messaging_core::ticket::InviteTicket =
         made("ticket", serde_json::from_value(ticket.clone()))?;
     let canonical = made("ticket", typed.encode())?;
@@ -65,7 +68,7 @@ fn decoding(book: &mut Book, ticket: &Value) -> Writing {
     Ok(())
 }
 
-fn refusals(book: &mut Book, ticket: &Value) -> Writing {
+fn refusals(book: &mut VectorFileBuilder, ticket: &Value) -> VectorWriteResult {
     let whole = text_of(ticket);
     let mut refuse = |name: &str, text: &str| {
         let name = format!("no ticket: {name}");

@@ -9,18 +9,18 @@ use messaging_core::xwing::XWingSecret;
 use serde_json::{Value, json};
 
 use super::{START, add, changed, create, drop_member, member, rekey, remove, role, ticket};
-use crate::write::book::{Book, WriteError, Writing, made, text};
-use crate::write::cast::Cast;
+use crate::write::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use crate::write::cast::EnvelopeVectorFixture;
 
 /// A roster and its entries.
 #[derive(Clone, Default)]
-struct Chain {
+struct XWingRosterFixture {
     roster: Roster,
     entries: Vec<Value>,
 }
 
-impl Chain {
-    fn with(&self, entry: Value) -> Result<Self, WriteError> {
+impl XWingRosterFixture {
+    fn with(&self, entry: Value) -> Result<Self, VectorWriteError> {
         let mut next = self.clone();
         made("entry", next.roster.apply(&entry, None))?;
         next.entries.push(entry);
@@ -28,7 +28,12 @@ impl Chain {
     }
 
     /// Returns the chain with one more entry, signed by `who`.
-    fn then(&self, who: &Identity, op: &Op, xwing: Option<&Value>) -> Result<Self, WriteError> {
+    fn then(
+        &self,
+        who: &Identity,
+        op: &Op,
+        xwing: Option<&Value>,
+    ) -> Result<Self, VectorWriteError> {
         let entry = made("entry", self.roster.sign_next(op, START, &who.signing))?;
         match xwing {
             Some(xwing) => self.with(changed(&entry, "xwing", xwing.clone(), who)?),
@@ -36,14 +41,24 @@ impl Chain {
         }
     }
 
-    fn selects(&self, book: &mut Book, name: &str, of: &Identity, key: Option<&Value>) -> Writing {
+    fn selects(
+        &self,
+        book: &mut VectorFileBuilder,
+        name: &str,
+        of: &Identity,
+        key: Option<&Value>,
+    ) -> VectorWriteResult {
         let input = json!({"entries": self.entries, "machine": of.machine()});
         book.gives(format!("select: {name}"), "xwing_select", input, json!({"xwing": key}))
     }
 }
 
-pub(in crate::write) fn write(book: &mut Book, cast: &Cast, adas: &str) -> Writing {
-    let Cast { ada, ben, dan, .. } = cast;
+pub(in crate::write) fn write(
+    book: &mut VectorFileBuilder,
+    cast: &EnvelopeVectorFixture,
+    adas: &str,
+) -> VectorWriteResult {
+    let EnvelopeVectorFixture { ada, ben, dan, .. } = cast;
     let [first, second] =
         [0x21, 0x22].map(|byte| json!(XWingSecret::from_seed([byte; 32]).public().encode()));
     let team = team(book, cast, adas, &first)?;
@@ -84,15 +99,15 @@ pub(in crate::write) fn write(book: &mut Book, cast: &Cast, adas: &str) -> Writi
 
 /// Returns a team that Ada created and Ben joined, each with an X-Wing key.
 fn team(
-    book: &mut Book,
-    Cast { ada, ben, .. }: &Cast,
+    book: &mut VectorFileBuilder,
+    EnvelopeVectorFixture { ada, ben, .. }: &EnvelopeVectorFixture,
     adas: &str,
     bens: &Value,
-) -> Result<Chain, WriteError> {
+) -> Result<XWingRosterFixture, VectorWriteError> {
     let founder = Member { role: Role::Admin, ..member(ada, "ada", "laptop")? };
     let name = made("name", "Hybrid".parse())?;
     let genesis = made("genesis", sign_genesis(&name, &founder, START, &ada.signing))?;
-    let founded = Chain::default().with(changed(&genesis, "xwing", adas, ada)?)?;
+    let founded = XWingRosterFixture::default().with(changed(&genesis, "xwing", adas, ada)?)?;
 
     let invite = ticket(&founded.roster, "ben", START, &mut SeededRandom::new(17))?;
     let label = made("label", "desk".parse())?;
@@ -105,7 +120,7 @@ fn team(
     Ok(team)
 }
 
-fn malformed(valid: &str) -> Result<[(&'static str, Value); 7], WriteError> {
+fn malformed(valid: &str) -> Result<[(&'static str, Value); 7], VectorWriteError> {
     let [a, b, rest @ ..] = made("key", b64::decode_array::<1_216>(valid))?;
     let starting = |start: &[u8]| json!(text(&[start, rest.as_slice()].concat()));
     Ok([

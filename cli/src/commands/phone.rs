@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use messaging_web::{Listen, Settings};
+use messaging_web::{WebListenAddress, WebSettings};
 
 use super::web;
 use crate::context::CliContext;
@@ -51,19 +51,19 @@ impl PhoneArgs {
         &self,
         context: &CliContext,
         home: &Path,
-    ) -> Result<Option<Settings>, CliError> {
+    ) -> Result<Option<WebSettings>, CliError> {
         let tailscale = TailscaleCli::find(context).map_err(|fault| fault.next(NEEDED))?;
         let name = tailscale.name().await?;
         let link = context.connect().await?;
 
-        let last = Settings::last(home);
+        let last = WebSettings::last(home);
         let earlier = last.as_ref().map(|settings| TailscaleRoute::to_page(&settings.listen));
         let listen = self.listener(home, last);
         let origin = Some(format!("https://{name}"));
         let opening =
             tailscale.plan(name, TailscaleRoute::to_page(&listen), earlier.as_ref()).await?;
-        let settings = Settings { listen, origin, tailscale: true };
-        let is_new = Settings::read(home).unwrap_or_default().as_ref() != Some(&settings);
+        let settings = WebSettings { listen, origin, tailscale: true };
+        let is_new = WebSettings::read(home).unwrap_or_default().as_ref() != Some(&settings);
 
         let mut steps = vec![format!(
             "Serve the page at {}, inside your tailnet, whenever the daemon runs",
@@ -74,7 +74,7 @@ impl PhoneArgs {
             "A browser that you pair can act as you, and run commands here through your agents."
                 .to_owned(),
         );
-        if matches!(settings.listen, Listen::Port(_)) {
+        if matches!(settings.listen, WebListenAddress::Port(_)) {
             steps.push(format!("Warning: {}", web::EXPOSED));
         }
         if (is_new || opening.is_some()) && !super::plan::confirm(context, &steps).await? {
@@ -89,13 +89,13 @@ impl PhoneArgs {
         Ok(Some(settings))
     }
 
-    fn listener(&self, home: &Path, last: Option<Settings>) -> Listen {
+    fn listener(&self, home: &Path, last: Option<WebSettings>) -> WebListenAddress {
         match (self.port, last) {
-            (Some(port), _) => Listen::Port(port),
+            (Some(port), _) => WebListenAddress::Port(port),
             (None, Some(last)) if last.tailscale => last.listen,
             // Tailscale's Mac apps are sandboxed, and cannot open our socket.
-            _ if cfg!(any(target_os = "macos", windows)) => Listen::Port(web::PORT),
-            _ => Listen::Socket(Settings::folder(home).join("page.sock")),
+            _ if cfg!(any(target_os = "macos", windows)) => WebListenAddress::Port(web::PORT),
+            _ => WebListenAddress::Socket(WebSettings::folder(home).join("page.sock")),
         }
     }
 }

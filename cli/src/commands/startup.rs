@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use messaging_client::{Socket, hello};
 use messaging_core::ids::SessionName;
-use messaging_web::Settings;
+use messaging_web::WebSettings;
 use messaging_worker::offer::Offers;
 
 use crate::commands::daemon::service::DaemonUserService;
@@ -128,7 +128,7 @@ impl DaemonStartupPlan {
 
 /// Describes the home's settings that let another device run commands here.
 fn remote_access(home: &Path) -> Vec<String> {
-    let page = Settings::read(home).ok().flatten();
+    let page = WebSettings::read(home).ok().flatten();
     let page = page.map(|settings| format!("the phone page at {}", render::line(&settings.url())));
     offer_names(home).iter().map(|name| format!("the offer {name}")).chain(page).collect()
 }

@@ -15,7 +15,7 @@ use messaging_ipc::params::worker::{ListWorkers, StopWorkers};
 use messaging_ipc::shapes::Worker;
 use messaging_runtime::files;
 use messaging_runtime::hosting::HostedRelayConfig;
-use messaging_web::Settings;
+use messaging_web::WebSettings;
 use messaging_worker::{Worktree, Worktrees, worktrees};
 use serde_json::{Value, json};
 
@@ -74,7 +74,7 @@ impl UninstallArgs {
                 .map(|worker| worker.name.as_str()),
         );
         let offers = super::startup::offer_names(&home);
-        let page = Settings::read(&home).unwrap_or_default();
+        let page = WebSettings::read(&home).unwrap_or_default();
         let has_page = page.is_some();
         let routes = [
             page.as_ref().and_then(TailscaleRoute::of_page),
@@ -153,7 +153,7 @@ impl UninstallArgs {
             tailscale::close(context, route).await;
         }
         if has_page {
-            Settings::stop(&home).map_err(|error| {
+            WebSettings::stop(&home).map_err(|error| {
                 CliError::local(
                     format!("the phone page could not be turned off: {}", error.kind()),
                     "run `messaging web stop`.",

@@ -15,7 +15,7 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::web::OneBrowser;
 use messaging_runtime::follow;
-use messaging_web::{Listen, Options, Settings};
+use messaging_web::{WebListenAddress, WebServerOptions, WebSettings};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
@@ -129,10 +129,10 @@ impl WebCommand {
                 let link = context.connect().await?;
                 tailscale::close(
                     context,
-                    Settings::last(&home).as_ref().and_then(TailscaleRoute::of_page),
+                    WebSettings::last(&home).as_ref().and_then(TailscaleRoute::of_page),
                 )
                 .await;
-                Settings::stop(&home).map_err(unusable)?;
+                WebSettings::stop(&home).map_err(unusable)?;
                 link.call::<call::WebReload>(&Nothing {}).await?;
                 Ok(CliOutput::new(json!({"serving": false}), "the page is off\n"))
             }
@@ -163,7 +163,7 @@ impl WebStartArgs {
 
         let link = context.connect().await?;
         let has_flags = self.port.is_some() || self.origin.is_some();
-        let last = Settings::last(home);
+        let last = WebSettings::last(home);
         let settings = match &last {
             Some(last) if !has_flags => last.clone(),
             _ => self.settings()?,
@@ -179,8 +179,8 @@ impl WebStartArgs {
         tailscale::close(context, left.as_ref().and_then(TailscaleRoute::of_page)).await;
 
         let is_exposed = match &settings.listen {
-            Listen::Port(_) => settings.origin.is_some(),
-            Listen::Socket(path) => !path.starts_with(home),
+            WebListenAddress::Port(_) => settings.origin.is_some(),
+            WebListenAddress::Socket(path) => !path.starts_with(home),
         };
         if is_exposed {
             context.note(&format!(
@@ -190,7 +190,7 @@ impl WebStartArgs {
         Ok(started(&settings))
     }
 
-    fn settings(self) -> Result<Settings, CliError> {
+    fn settings(self) -> Result<WebSettings, CliError> {
         let listen = match self.socket {
             Some(_) if cfg!(windows) => {
                 return Err(CliError::usage(
@@ -198,11 +198,11 @@ impl WebStartArgs {
                     "use --port on Windows.",
                 ));
             }
-            Some(path) => Listen::Socket(std::path::absolute(path).map_err(unusable)?),
-            None => Listen::Port(self.port.unwrap_or(PORT)),
+            Some(path) => WebListenAddress::Socket(std::path::absolute(path).map_err(unusable)?),
+            None => WebListenAddress::Port(self.port.unwrap_or(PORT)),
         };
         let origin = self.origin.as_deref().map(origin).transpose()?;
-        Ok(Settings { listen, origin, tailscale: false })
+        Ok(WebSettings { listen, origin, tailscale: false })
     }
 }
 
@@ -211,19 +211,19 @@ pub(super) async fn start(
     context: &CliContext,
     link: &DaemonLink<'_>,
     home: &Path,
-    settings: &Settings,
+    settings: &WebSettings,
 ) -> Result<(), CliError> {
     // The server unpairs every browser if its port is taken. No token went to a new port, so
     // refuse that one here.
-    if let Listen::Port(port) = settings.listen
-        && Settings::last(home).is_some_and(|last| last.listen != settings.listen)
+    if let WebListenAddress::Port(port) = settings.listen
+        && WebSettings::last(home).is_some_and(|last| last.listen != settings.listen)
         && let Err(error) = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
     {
         let why = format!("cannot listen on port {port}: {error}");
         return Err(CliError::new(Code::InvalidState, why).next("choose another --port."));
     }
 
-    let earlier = Settings::read(home).unwrap_or_default();
+    let earlier = WebSettings::read(home).unwrap_or_default();
     apply(link, home, Some(settings)).await?;
     if let Err(fault) = served(context, link).await {
         // Do not return to the address that just failed.
@@ -236,7 +236,7 @@ pub(super) async fn start(
     Ok(())
 }
 
-fn started(settings: &Settings) -> CliOutput {
+fn started(settings: &WebSettings) -> CliOutput {
     let url = settings.url();
     CliOutput::new(json!({"url": url}), format!("the page is served at {url}\n"))
         .noting("Next: `messaging web pair` pairs a browser.")
@@ -260,9 +260,9 @@ fn origin(typed: &str) -> Result<String, CliError> {
 async fn apply(
     link: &DaemonLink<'_>,
     home: &Path,
-    settings: Option<&Settings>,
+    settings: Option<&WebSettings>,
 ) -> Result<(), CliError> {
-    Settings::write(home, settings).map_err(unusable)?;
+    WebSettings::write(home, settings).map_err(unusable)?;
     link.call::<call::WebReload>(&Nothing {}).await.map(drop)
 }
 
@@ -287,7 +287,7 @@ async fn served(context: &CliContext, link: &DaemonLink<'_>) -> Result<(), CliEr
 /// Makes a pairing code, and shows it.
 pub(super) async fn pair(context: &CliContext, home: &Path) -> Result<CliOutput, CliError> {
     let link = context.connect().await?;
-    let settings = Settings::read(home).map_err(unusable)?.ok_or_else(|| {
+    let settings = WebSettings::read(home).map_err(unusable)?.ok_or_else(|| {
         CliError::new(Code::InvalidState, "the page is off").next("run `messaging web start`.")
     })?;
     // The daemon may have just started.
@@ -313,7 +313,7 @@ pub(super) async fn pair(context: &CliContext, home: &Path) -> Result<CliOutput,
 
 async fn list(context: &CliContext, home: &Path) -> Result<CliOutput, CliError> {
     let state = context.connect().await?.call::<call::WebList>(&Nothing {}).await?;
-    let url = Settings::read(home).map_err(unusable)?.map(|settings| settings.url());
+    let url = WebSettings::read(home).map_err(unusable)?.map(|settings| settings.url());
     let status = match (&url, &state.error) {
         (None, _) => "The page is off.".to_owned(),
         (Some(url), _) if state.serving => format!("The page is served at {url}"),
@@ -346,7 +346,8 @@ async fn serve(context: &CliContext, home: PathBuf) -> Result<CliOutput, CliErro
     let push_local = DaemonConfig::read(&stored).is_ok_and(|(config, _)| config.push_local);
     let mailbox = CliMailbox::of(context, None)?;
     let mailbox = CliMailbox::registration(mailbox.key()?, mailbox.name)?;
-    messaging_web::serve(Options { home, place: context.place()?, mailbox, push_local }).await?;
+    messaging_web::serve(WebServerOptions { home, place: context.place()?, mailbox, push_local })
+        .await?;
     Ok(CliOutput::printed())
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use messaging_runtime::hosting::HostedRelayConfig;
-use messaging_web::{Listen, Settings};
+use messaging_web::{WebListenAddress, WebSettings};
 use serde::Deserialize;
 
 /// A port of this computer's Tailscale name, and the listener that it leads to.
@@ -21,15 +21,15 @@ impl TailscaleRoute {
     pub(crate) const RELAY_PORT: u16 = 8_443;
 
     /// Returns the page's route, if we manage it.
-    pub(crate) fn of_page(settings: &Settings) -> Option<Self> {
+    pub(crate) fn of_page(settings: &WebSettings) -> Option<Self> {
         settings.tailscale.then(|| Self::to_page(&settings.listen))
     }
 
     /// Returns the route to a listener of the page.
-    pub(crate) fn to_page(listen: &Listen) -> Self {
+    pub(crate) fn to_page(listen: &WebListenAddress) -> Self {
         Self::Page(match listen {
-            Listen::Port(port) => format!("http://127.0.0.1:{port}"),
-            Listen::Socket(path) => format!("unix:{}", path.display()),
+            WebListenAddress::Port(port) => format!("http://127.0.0.1:{port}"),
+            WebListenAddress::Socket(path) => format!("unix:{}", path.display()),
         })
     }
 

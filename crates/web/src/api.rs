@@ -27,8 +27,8 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::page::{Command, Open, Reader};
-use crate::push::Pusher;
+use crate::page::{WebActionRequest, WebDetailTarget, WebPageLoader};
+use crate::push::WebPushSender;
 
 /// How long `state` waits for a change. Proxies end an idle request after 30 s or more.
 const POLL: Duration = Duration::from_secs(25);
@@ -42,9 +42,9 @@ const STRANGER_RATE: u64 = 120;
 const STRANGER_PAUSE: Duration = Duration::from_millis(20);
 
 /// A response that is not a success.
-pub(crate) struct Refusal(pub(crate) StatusCode, pub(crate) Cow<'static, str>);
+pub(crate) struct WebApiError(pub(crate) StatusCode, pub(crate) Cow<'static, str>);
 
-impl Refusal {
+impl WebApiError {
     pub(crate) const fn new(status: StatusCode, why: &'static str) -> Self {
         Self(status, Cow::Borrowed(why))
     }
@@ -54,7 +54,7 @@ impl Refusal {
     }
 }
 
-impl From<ActionError> for Refusal {
+impl From<ActionError> for WebApiError {
     fn from(ActionError { why, is_daemon_away }: ActionError) -> Self {
         let status =
             if is_daemon_away { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::CONFLICT };
@@ -62,21 +62,22 @@ impl From<ActionError> for Refusal {
     }
 }
 
-impl From<ClientError> for Refusal {
+impl From<ClientError> for WebApiError {
     fn from(error: ClientError) -> Self {
         ActionError::from(error).into()
     }
 }
 
-const UNPAIRED: Refusal = Refusal::new(StatusCode::UNAUTHORIZED, "this browser is not paired");
-const TOO_MANY: Refusal =
-    Refusal::new(StatusCode::TOO_MANY_REQUESTS, "too many requests; wait a minute");
+const UNPAIRED: WebApiError =
+    WebApiError::new(StatusCode::UNAUTHORIZED, "this browser is not paired");
+const TOO_MANY: WebApiError =
+    WebApiError::new(StatusCode::TOO_MANY_REQUESTS, "too many requests; wait a minute");
 
 /// The calls of the page.
-pub(crate) struct Api {
+pub(crate) struct WebApi {
     place: Place,
     mailbox: Register,
-    pusher: Rc<Pusher>,
+    pusher: Rc<WebPushSender>,
     clock: SystemClock,
     /// The rate limit of each token that was valid at its last use. `None` is for all other
     /// requests, so that a stranger cannot use up a paired browser's.
@@ -88,16 +89,16 @@ pub(crate) struct Api {
 /// What the page shows now.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Shown {
+struct WebViewState {
     /// The version of the state that it has.
     version: Option<String>,
-    open: Option<Open>,
+    open: Option<WebDetailTarget>,
     #[serde(default)]
     pages: usize,
 }
 
-impl Api {
-    pub(crate) fn new(place: Place, mailbox: Register, pusher: Rc<Pusher>) -> Self {
+impl WebApi {
+    pub(crate) fn new(place: Place, mailbox: Register, pusher: Rc<WebPushSender>) -> Self {
         let clock = SystemClock::start();
         Self { place, mailbox, pusher, clock, buckets: RefCell::default(), queue: Mutex::new(()) }
     }
@@ -108,7 +109,7 @@ impl Api {
         name: &str,
         token: Option<&str>,
         body: &[u8],
-    ) -> Result<Value, Refusal> {
+    ) -> Result<Value, WebApiError> {
         let known = token.map(str::to_owned);
         let known = Some(known).filter(|token| self.buckets.borrow().contains_key(token)).flatten();
         let may_be_paired = known.is_none() && (token.is_some() || name == "pair");
@@ -125,12 +126,17 @@ impl Api {
         sleep(STRANGER_PAUSE).await;
         drop(turn);
         match self.run(name, token, body).await {
-            Err(Refusal(StatusCode::UNAUTHORIZED, _)) => Err(TOO_MANY),
+            Err(WebApiError(StatusCode::UNAUTHORIZED, _)) => Err(TOO_MANY),
             outcome => outcome,
         }
     }
 
-    async fn run(&self, name: &str, token: Option<&str>, body: &[u8]) -> Result<Value, Refusal> {
+    async fn run(
+        &self,
+        name: &str,
+        token: Option<&str>,
+        body: &[u8],
+    ) -> Result<Value, WebApiError> {
         let (client, events) = Client::connect(&self.place, Socket::Admin).await?;
         if name == "pair" {
             return Ok(json!(client.call::<call::WebRedeem>(&parse(body)?).await?));
@@ -145,18 +151,18 @@ impl Api {
                 client.call::<call::WebRemove>(&OneBrowser { name: browser.name }).await?;
                 String::new()
             }
-            _ => return Err(Refusal::not_found()),
+            _ => return Err(WebApiError::not_found()),
         };
         Ok(json!({"done": terminal_safe(&done)}))
     }
 
     /// Runs an action in its own task, so that a lost connection cannot stop a merge between its steps.
-    async fn act(&self, client: Client, command: Command) -> Result<Value, Refusal> {
+    async fn act(&self, client: Client, command: WebActionRequest) -> Result<Value, WebApiError> {
         let place = self.place.clone();
         let mailbox = self.mailbox.clone();
         let task =
             tokio::task::spawn_local(async move { command.run(&client, place, &mailbox).await });
-        let stopped = Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "the server is stopping");
+        let stopped = WebApiError::new(StatusCode::SERVICE_UNAVAILABLE, "the server is stopping");
         Ok(task.await.map_err(|_| stopped)??)
     }
 
@@ -169,7 +175,11 @@ impl Api {
         bucket.take(1, now).is_ok()
     }
 
-    async fn authenticate(&self, client: &Client, token: &SessionKey) -> Result<Browser, Refusal> {
+    async fn authenticate(
+        &self,
+        client: &Client,
+        token: &SessionKey,
+    ) -> Result<Browser, WebApiError> {
         let found =
             client.call::<call::WebAuthenticate>(&Authenticate { token: token.clone() }).await;
         let token = Some(token.as_str().to_owned());
@@ -191,13 +201,13 @@ impl Api {
         client: &Client,
         mut events: Events,
         token: &SessionKey,
-        shown: Shown,
-    ) -> Result<Value, Refusal> {
+        shown: WebViewState,
+    ) -> Result<Value, WebApiError> {
         let until = Instant::now() + POLL;
         let mut reader = self
             .place
             .home_folder()
-            .map(|home| Reader::of_home(home.to_owned()))
+            .map(|home| WebPageLoader::of_home(home.to_owned()))
             .unwrap_or_default();
         loop {
             let began = Instant::now();
@@ -227,13 +237,13 @@ impl Api {
         client: &Client,
         name: SessionName,
         subscription: Option<Subscription>,
-    ) -> Result<String, Refusal> {
+    ) -> Result<String, WebApiError> {
         if subscription
             .as_ref()
             .is_some_and(|subscription| self.pusher.request(subscription, b"").is_none())
         {
             let why = "the push subscription is invalid, or its endpoint is not https on port 443";
-            return Err(Refusal::new(StatusCode::BAD_REQUEST, why));
+            return Err(WebApiError::new(StatusCode::BAD_REQUEST, why));
         }
         let state = if subscription.is_some() { "on" } else { "off" };
         client.call::<call::WebSetPush>(&SetPush { name, subscription }).await?;
@@ -241,7 +251,7 @@ impl Api {
     }
 }
 
-fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Refusal> {
+fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, WebApiError> {
     let why = "the request is not one that the page makes";
-    serde_json::from_slice(body).map_err(|_| Refusal::new(StatusCode::BAD_REQUEST, why))
+    serde_json::from_slice(body).map_err(|_| WebApiError::new(StatusCode::BAD_REQUEST, why))
 }

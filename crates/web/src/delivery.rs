@@ -18,8 +18,8 @@ use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
 use tokio::task::JoinSet;
 
-use crate::Settings;
-use crate::push::Pusher;
+use crate::WebSettings;
+use crate::push::WebPushSender;
 
 /// The seconds before each retry, unless the push service names a time.
 const PAUSES: [u64; 3] = [5, 30, 120];
@@ -30,7 +30,7 @@ const WAITING: usize = 64;
 
 /// The members of the daemon's notification line that a push uses.
 #[derive(Deserialize)]
-struct Notification {
+struct WebPushNotification {
     kind: String,
     id: String,
     title: String,
@@ -38,7 +38,7 @@ struct Notification {
 }
 
 #[derive(Clone)]
-struct Push {
+struct PendingWebPush {
     payload: String,
     /// The only browser that gets a retry.
     only: Option<SessionName>,
@@ -53,20 +53,20 @@ pub fn push_failures(home: &Path) -> BTreeMap<SessionName, Option<u16>> {
 }
 
 fn failures_file(home: &Path) -> PathBuf {
-    Settings::folder(home).join("push-failures.json")
+    WebSettings::folder(home).join("push-failures.json")
 }
 
 /// The pushes of one server.
-pub(crate) struct Delivery<'a> {
+pub(crate) struct WebPushQueue<'a> {
     home: &'a Path,
     client: &'a Client,
-    pusher: &'a Pusher,
+    pusher: &'a WebPushSender,
     log: JsonLogger,
-    waiting: JoinSet<Push>,
+    waiting: JoinSet<PendingWebPush>,
 }
 
-impl<'a> Delivery<'a> {
-    pub(crate) fn new(home: &'a Path, client: &'a Client, pusher: &'a Pusher) -> Self {
+impl<'a> WebPushQueue<'a> {
+    pub(crate) fn new(home: &'a Path, client: &'a Client, pusher: &'a WebPushSender) -> Self {
         let log = JsonLogger::file(LogSeverity::Info, &home.join("logs/web.log"))
             .unwrap_or_else(|_| JsonLogger::stderr(LogSeverity::Info));
         Self { home, client, pusher, log, waiting: JoinSet::new() }
@@ -79,7 +79,7 @@ impl<'a> Delivery<'a> {
             let push = tokio::select! {
                 Some(due) = self.waiting.join_next() => due.ok(),
                 line = lines.next_line() => match line {
-                    Ok(Some(line)) => Push::of(&line),
+                    Ok(Some(line)) => PendingWebPush::of(&line),
                     _ => return,
                 },
             };
@@ -90,7 +90,7 @@ impl<'a> Delivery<'a> {
     }
 
     /// Sends to the current subscriptions, so that an unpaired browser gets no retry.
-    async fn send(&mut self, push: Push) {
+    async fn send(&mut self, push: PendingWebPush) {
         let Some(all) = self.subscriptions().await else { return };
         let before = push_failures(self.home);
         let mut failures = before.clone();
@@ -115,7 +115,7 @@ impl<'a> Delivery<'a> {
             match status {
                 Some(404 | 410) => self.unsubscribe(name, &to).await,
                 None | Some(429 | 500..) => {
-                    self.retry(Push { only: Some(name), ..push.clone() }, reply)
+                    self.retry(PendingWebPush { only: Some(name), ..push.clone() }, reply)
                 }
                 Some(_) => {}
             }
@@ -141,14 +141,14 @@ impl<'a> Delivery<'a> {
         }
     }
 
-    fn retry(&mut self, push: Push, reply: Option<EgressResponse>) {
+    fn retry(&mut self, push: PendingWebPush, reply: Option<EgressResponse>) {
         let Some(&seconds) = PAUSES.get(push.retries) else { return };
         let asked = reply.and_then(|reply| reply.retry_after_ms).map(Duration::from_millis);
         let pause = asked.unwrap_or(Duration::from_secs(seconds));
         if pause <= LONGEST_PAUSE && self.waiting.len() < WAITING {
             self.waiting.spawn(async move {
                 tokio::time::sleep(pause).await;
-                Push { retries: push.retries + 1, ..push }
+                PendingWebPush { retries: push.retries + 1, ..push }
             });
         }
     }
@@ -161,9 +161,9 @@ impl<'a> Delivery<'a> {
     }
 }
 
-impl Push {
+impl PendingWebPush {
     fn of(line: &str) -> Option<Self> {
-        let Notification { kind, id, title, text } = serde_json::from_str(line).ok()?;
+        let WebPushNotification { kind, id, title, text } = serde_json::from_str(line).ok()?;
         let text = text.map(|text| one_line(&text, 300));
         let payload = json!({"kind": kind, "id": id, "title": one_line(&title, 200), "text": text});
         Some(Self { payload: payload.to_string(), only: None, retries: 0 })

@@ -7,16 +7,16 @@ use std::{env, fs, io};
 use messaging_runtime::{access, files};
 use serde::{Deserialize, Serialize};
 
-use crate::Settings;
+use crate::WebSettings;
 
 #[derive(Serialize, Deserialize)]
-struct Environment {
+struct WebMergeEnvironment {
     path: Vec<PathBuf>,
     umask: u16,
 }
 
 fn file(home: &Path) -> PathBuf {
-    Settings::folder(home).join("environment.json")
+    WebSettings::folder(home).join("environment.json")
 }
 
 /// Stores this process's values. A relative folder is left out, because it would find a worker's files.
@@ -24,7 +24,7 @@ pub(crate) fn record(home: &Path) -> io::Result<()> {
     let path = env::var_os("PATH").unwrap_or_default();
     let path =
         env::split_paths(&path).filter(|folder| folder.is_absolute() && folder.to_str().is_some());
-    let environment = Environment { path: path.collect(), umask: access::umask() };
+    let environment = WebMergeEnvironment { path: path.collect(), umask: access::umask() };
     files::replace(&file(home), &serde_json::to_vec_pretty(&environment)?)
 }
 
@@ -35,7 +35,7 @@ pub(crate) fn adopt(home: &Path) -> io::Result<()> {
         return Ok(());
     }
 
-    let Environment { path, umask } = serde_json::from_slice(&fs::read(&file)?)
+    let WebMergeEnvironment { path, umask } = serde_json::from_slice(&fs::read(&file)?)
         .map_err(|error| io::Error::other(format!("cannot read {}: {error}", file.display())))?;
     if !path.is_empty() {
         crate::page::set_git_path(env::join_paths(path).map_err(io::Error::other)?);

@@ -18,8 +18,8 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
-use crate::api::{Api, Refusal};
-use crate::settings::{Listen, Settings};
+use crate::api::{WebApi, WebApiError};
+use crate::settings::{WebListenAddress, WebSettings};
 
 const CONNECTIONS: usize = 64;
 const HEAD_BYTES: usize = 16 * 1_024;
@@ -52,19 +52,20 @@ const HEADERS: [(HeaderName, &str); 4] = [
 ];
 
 /// The HTTP server.
-pub(crate) struct Site {
+pub(crate) struct WebServer {
     origins: Vec<String>,
     hosts: Vec<String>,
-    api: Api,
+    api: WebApi,
 }
 
-impl Site {
-    pub(crate) fn new(settings: &Settings, api: Api) -> Self {
+impl WebServer {
+    pub(crate) fn new(settings: &WebSettings, api: WebApi) -> Self {
         let origins = settings.origins();
         let hosts =
             origins.iter().filter_map(|origin| Some(origin.split_once("://")?.1.to_owned()));
         // `tailscale serve` sends this host to a socket.
-        let proxied = matches!(settings.listen, Listen::Socket(_)).then(|| "localhost".to_owned());
+        let proxied =
+            matches!(settings.listen, WebListenAddress::Socket(_)).then(|| "localhost".to_owned());
         Self { hosts: hosts.chain(proxied).collect(), origins, api }
     }
 
@@ -100,7 +101,7 @@ impl Site {
     async fn respond(&self, request: Request<Incoming>) -> Response<Full<Bytes>> {
         let (status, media_type, body) = match self.route(request).await {
             Ok((media_type, body)) => (StatusCode::OK, media_type, body),
-            Err(Refusal(status, why)) => {
+            Err(WebApiError(status, why)) => {
                 (status, "application/json", json!({"error": why}).to_string().into())
             }
         };
@@ -112,7 +113,10 @@ impl Site {
         response
     }
 
-    async fn route(&self, request: Request<Incoming>) -> Result<(&'static str, Bytes), Refusal> {
+    async fn route(
+        &self,
+        request: Request<Incoming>,
+    ) -> Result<(&'static str, Bytes), WebApiError> {
         let (head, body) = request.into_parts();
         let is_among = |value: &HeaderValue, allowed: &[String]| {
             allowed.iter().any(|name| name.as_bytes().eq_ignore_ascii_case(value.as_bytes()))
@@ -125,21 +129,22 @@ impl Site {
                 .is_some_and(|origin| !is_among(origin, &self.origins))
         {
             let why = "this is not the page's address; name a tunnel's with `messaging web start --origin URL`";
-            return Err(Refusal::new(StatusCode::FORBIDDEN, why));
+            return Err(WebApiError::new(StatusCode::FORBIDDEN, why));
         }
         let path = head.uri.path();
         if head.method == Method::GET || head.method == Method::HEAD {
             let file = FILES.iter().find(|(known, ..)| *known == path);
-            let (_, media_type, content) = file.ok_or_else(Refusal::not_found)?;
+            let (_, media_type, content) = file.ok_or_else(WebApiError::not_found)?;
             return Ok((media_type, Bytes::from_static(content)));
         }
         let name = if head.method == Method::POST { path.strip_prefix("/api/") } else { None };
-        let name = name.ok_or_else(Refusal::not_found)?;
+        let name = name.ok_or_else(WebApiError::not_found)?;
         let body = timeout(READ_TIME, Limited::new(body, BODY_BYTES).collect()).await;
-        let body = body
-            .map_err(|_| Refusal::new(StatusCode::REQUEST_TIMEOUT, "the request took too long"))?;
         let body = body.map_err(|_| {
-            Refusal::new(StatusCode::PAYLOAD_TOO_LARGE, "a request has at most 128 KiB")
+            WebApiError::new(StatusCode::REQUEST_TIMEOUT, "the request took too long")
+        })?;
+        let body = body.map_err(|_| {
+            WebApiError::new(StatusCode::PAYLOAD_TOO_LARGE, "a request has at most 128 KiB")
         })?;
         let token = head.headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
         let token = token.and_then(|value| value.strip_prefix("Bearer "));

@@ -30,18 +30,18 @@ use messaging_runtime::local;
 use tokio::net::TcpListener;
 use tokio::task::LocalSet;
 
-use api::Api;
-use delivery::Delivery;
+use api::WebApi;
+use delivery::WebPushQueue;
 pub use delivery::push_failures;
-use http::Site;
-use push::Pusher;
-pub use settings::{Listen, Settings};
+use http::WebServer;
+use push::WebPushSender;
+pub use settings::{WebListenAddress, WebSettings};
 
 /// How many times a taken port is tried, 100 ms apart. The previous server may still be exiting.
 const BIND_TRIES: u32 = 20;
 
 /// What the server needs.
-pub struct Options {
+pub struct WebServerOptions {
     /// The daemon's home.
     pub home: PathBuf,
     /// The daemon's sockets.
@@ -52,7 +52,7 @@ pub struct Options {
     pub push_local: bool,
 }
 
-enum Listener {
+enum WebListener {
     Port(TcpListener),
     Socket(local::LocalListener),
 }
@@ -60,7 +60,7 @@ enum Listener {
 /// Serves the page until the daemon goes away. A failure to start is reported to the daemon.
 ///
 /// Errors: the daemon cannot be used.
-pub async fn serve(options: Options) -> Result<(), ClientError> {
+pub async fn serve(options: WebServerOptions) -> Result<(), ClientError> {
     let (client, mut events) = Client::connect(&options.place, Socket::Admin).await?;
     let started = start(&options).await;
     let error = started.as_ref().err();
@@ -71,36 +71,38 @@ pub async fn serve(options: Options) -> Result<(), ClientError> {
     client.call::<call::WebReport>(&report).await?;
     let Ok((settings, listener, pusher)) = started else { return Ok(()) };
     let pusher = Rc::new(pusher);
-    let api = Api::new(options.place, options.mailbox, Rc::clone(&pusher));
-    let site = Rc::new(Site::new(&settings, api));
+    let api = WebApi::new(options.place, options.mailbox, Rc::clone(&pusher));
+    let site = Rc::new(WebServer::new(&settings, api));
     let accepting = async {
         match listener {
-            Listener::Port(tcp) => site.accept(async || Ok(tcp.accept().await?.0)).await,
-            Listener::Socket(socket) => site.accept(async || socket.accept().await).await,
+            WebListener::Port(tcp) => site.accept(async || Ok(tcp.accept().await?.0)).await,
+            WebListener::Socket(socket) => site.accept(async || socket.accept().await).await,
         }
     };
     let tasks = LocalSet::new();
     tokio::select! {
         () = tasks.run_until(accepting) => {}
-        () = Delivery::new(&options.home, &client, &pusher).forward(tokio::io::stdin()) => {}
+        () = WebPushQueue::new(&options.home, &client, &pusher).forward(tokio::io::stdin()) => {}
         _ = events.next() => {}
     }
     Ok(())
 }
 
-async fn start(options: &Options) -> io::Result<(Settings, Listener, Pusher)> {
-    let settings = Settings::read(&options.home)?.ok_or(io::ErrorKind::NotFound)?;
-    let pusher = Pusher::open(&options.home, &settings, options.push_local)?;
+async fn start(
+    options: &WebServerOptions,
+) -> io::Result<(WebSettings, WebListener, WebPushSender)> {
+    let settings = WebSettings::read(&options.home)?.ok_or(io::ErrorKind::NotFound)?;
+    let pusher = WebPushSender::open(&options.home, &settings, options.push_local)?;
     let listener = match &settings.listen {
-        Listen::Port(port) => Listener::Port(bind(*port).await?),
-        Listen::Socket(path) => {
+        WebListenAddress::Port(port) => WebListener::Port(bind(*port).await?),
+        WebListenAddress::Socket(path) => {
             let failed = |why: &dyn std::fmt::Display| {
                 io::Error::other(format!("cannot listen on {}: {why}", path.display()))
             };
             if local::connect(path).await.is_ok() {
                 return Err(failed(&"another program listens there"));
             }
-            Listener::Socket(
+            WebListener::Socket(
                 local::LocalListener::bind(path, 0o600, None).map_err(|error| failed(&error))?,
             )
         }

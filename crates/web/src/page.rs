@@ -2,7 +2,7 @@
 //! Spec: §11 "The phone page"
 //!
 //! The page draws these types and knows nothing of the daemon's. Every text in them may be a
-//! peer's, so [`Reader::read`] writes out invisible characters, and the page sets them only as text.
+//! peer's, so [`WebPageLoader::read`] writes out invisible characters, and the page sets them only as text.
 
 mod cards;
 mod detail;
@@ -33,13 +33,13 @@ pub use messaging_worker::set_git_path;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use markdown::Node;
-pub use work::Verdict;
+use markdown::MarkdownNode;
+pub use work::WebReviewAction;
 
 /// What the page shows in place of a list.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub enum Open {
+pub enum WebDetailTarget {
     /// A chat.
     Room(Room),
     /// The person's conversation with an agent.
@@ -55,7 +55,7 @@ pub enum Open {
 /// Everything that a paired browser can do.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub enum Action {
+pub enum WebAction {
     /// Allows a permission prompt.
     Allow(Ulid),
     /// Allows a worker's call, and its later identical ones.
@@ -85,7 +85,7 @@ pub enum Action {
     /// Stops a worker.
     Stop(SessionName),
     /// Continues, merges or discards an ended worker.
-    Review(Ulid, Box<Verdict>),
+    Review(Ulid, Box<WebReviewAction>),
     /// Marks a chat as read, up to a sequence number.
     ReadRoom(Room, u64),
     /// Marks the person's mail as read.
@@ -95,8 +95,8 @@ pub enum Action {
 /// An action, with what the person typed for it.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Command {
-    action: Action,
+pub struct WebActionRequest {
+    action: WebAction,
     #[serde(default)]
     text: String,
     /// Makes a repeated send do nothing.
@@ -106,14 +106,14 @@ pub struct Command {
 /// How an action ended.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-enum Reply {
+enum WebActionResponse {
     /// The sentence that reports it.
     Done(String),
     /// The next step, which the person must confirm.
-    Ask(Button),
+    Ask(WebButton),
 }
 
-impl Command {
+impl WebActionRequest {
     /// Performs the action as the person, and returns its report or a further question.
     ///
     /// Errors: the daemon's refusal, or git's.
@@ -137,11 +137,13 @@ impl Command {
         client: &Client,
         place: Place,
         mailbox: &Register,
-    ) -> Result<Reply, ActionError> {
+    ) -> Result<WebActionResponse, ActionError> {
         let Self { action, text, key } = self;
         let send = async |to| match text.trim().is_empty() {
             true => Err(ActionError::new("the text is empty")),
-            false => calls::send(client, mailbox, &to, &text, key.as_str()).await.map(Reply::Done),
+            false => calls::send(client, mailbox, &to, &text, key.as_str())
+                .await
+                .map(WebActionResponse::Done),
         };
         let agent = |address: SessionAddress, reply_to, task| MessageDestination::Agent {
             address: address.to_string(),
@@ -150,32 +152,32 @@ impl Command {
         };
 
         let act = match action {
-            Action::Chat(room) => {
+            WebAction::Chat(room) => {
                 return send(MessageDestination::Room { room, thread: None }).await;
             }
-            Action::Write(to, reply_to) => return send(agent(to, reply_to, None)).await,
-            Action::FollowUp(to, task) => return send(agent(to, None, Some(task))).await,
-            Action::Task(to) => return send(MessageDestination::Task(to.to_string())).await,
-            Action::Review(task, verdict) => {
+            WebAction::Write(to, reply_to) => return send(agent(to, reply_to, None)).await,
+            WebAction::FollowUp(to, task) => return send(agent(to, None, Some(task))).await,
+            WebAction::Task(to) => return send(MessageDestination::Task(to.to_string())).await,
+            WebAction::Review(task, verdict) => {
                 let key = calls::register(client, mailbox).await?;
                 return verdict.run(client, key, place, task, text.clone()).await;
             }
-            Action::Allow(id) => UserAction::Allow(id, answered(client, id, true).await?),
-            Action::Always(id) => UserAction::AllowAlways(id),
-            Action::Deny(id) => {
+            WebAction::Allow(id) => UserAction::Allow(id, answered(client, id, true).await?),
+            WebAction::Always(id) => UserAction::AllowAlways(id),
+            WebAction::Deny(id) => {
                 UserAction::Deny(id, text.clone(), answered(client, id, false).await?)
             }
-            Action::Answer(id) => UserAction::AnswerQuestions(id, text.clone()),
-            Action::Choose(id, number) => UserAction::AnswerQuestions(id, number),
-            Action::Act(id) => UserAction::Instruct(id),
-            Action::Once(id) => UserAction::Answer(id, Answer::Once),
-            Action::Decline(id) => UserAction::Answer(id, Answer::Decline),
-            Action::Cancel(id) => UserAction::Cancel(id),
-            Action::Stop(name) => UserAction::Stop(name),
-            Action::ReadRoom(room, up_to) => UserAction::ReadRoom(room, up_to),
-            Action::ReadMail(ids) => UserAction::ReadMail(ids),
+            WebAction::Answer(id) => UserAction::AnswerQuestions(id, text.clone()),
+            WebAction::Choose(id, number) => UserAction::AnswerQuestions(id, number),
+            WebAction::Act(id) => UserAction::Instruct(id),
+            WebAction::Once(id) => UserAction::Answer(id, Answer::Once),
+            WebAction::Decline(id) => UserAction::Answer(id, Answer::Decline),
+            WebAction::Cancel(id) => UserAction::Cancel(id),
+            WebAction::Stop(name) => UserAction::Stop(name),
+            WebAction::ReadRoom(room, up_to) => UserAction::ReadRoom(room, up_to),
+            WebAction::ReadMail(ids) => UserAction::ReadMail(ids),
         };
-        calls::run(client, mailbox, &act).await.map(Reply::Done)
+        calls::run(client, mailbox, &act).await.map(WebActionResponse::Done)
     }
 }
 
@@ -191,13 +193,13 @@ async fn answered(client: &Client, id: Ulid, allow: bool) -> Result<String, Acti
 
 /// Reads the page's state repeatedly, with caches that last as long as one connection.
 #[derive(Debug, Default)]
-pub struct Reader {
+pub struct WebPageLoader {
     local: Option<LocalOverviewSource>,
     names: DisplayNames,
     bodies: MessageBodyCache,
 }
 
-impl Reader {
+impl WebPageLoader {
     /// Creates a reader that also looks at a home's files and worktrees.
     #[must_use]
     pub fn of_home(home: PathBuf) -> Self {
@@ -211,7 +213,7 @@ impl Reader {
     pub async fn read(
         &mut self,
         client: &Client,
-        open: Option<&Open>,
+        open: Option<&WebDetailTarget>,
         pages: usize,
         paired_at: Ms,
     ) -> Result<Value, ActionError> {
@@ -226,7 +228,7 @@ impl Reader {
             }
             None => None,
         };
-        let mut state = json!(State { detail, ..State::of(&overview, paired_at) });
+        let mut state = json!(WebPageState { detail, ..WebPageState::of(&overview, paired_at) });
         escape(&mut state);
         Ok(state)
     }
@@ -244,17 +246,17 @@ fn escape(value: &mut Value) {
 
 /// Everything that the page draws.
 #[derive(Serialize)]
-pub struct State {
+pub struct WebPageState {
     device: Option<String>,
-    needs: Vec<Card>,
+    needs: Vec<WebCard>,
     /// How many conversations have unread messages.
     unread: usize,
-    agents: Vec<Section>,
-    conversations: Vec<Section>,
-    detail: Option<Detail>,
+    agents: Vec<WebListSection>,
+    conversations: Vec<WebListSection>,
+    detail: Option<WebDetailView>,
 }
 
-impl State {
+impl WebPageState {
     /// Builds the views of an overview.
     pub fn of(overview: &DeviceOverview, paired_at: Ms) -> Self {
         Self {
@@ -270,14 +272,14 @@ impl State {
 
 /// A word that names a kind or a state, and its colour.
 #[derive(Clone, Default, Serialize)]
-struct Tag {
+struct WebBadge {
     text: String,
-    tone: Tone,
+    tone: WebColorTone,
 }
 
 #[derive(Clone, Copy, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-enum Tone {
+enum WebColorTone {
     #[default]
     Plain,
     Good,
@@ -286,17 +288,17 @@ enum Tone {
     Bad,
 }
 
-impl Tag {
-    fn new(text: impl Into<String>, tone: Tone) -> Self {
+impl WebBadge {
+    fn new(text: impl Into<String>, tone: WebColorTone) -> Self {
         Self { text: text.into(), tone }
     }
 }
 
 /// One thing that the person reads whole, and may answer.
 #[derive(Default, Serialize)]
-struct Card {
+struct WebCard {
     id: String,
-    tag: Tag,
+    tag: WebBadge,
     title: String,
     at: Option<Ms>,
     /// When it can no longer be answered.
@@ -306,20 +308,20 @@ struct Card {
     facts: Vec<(&'static str, String)>,
     warnings: Vec<String>,
     /// Long texts, each below its label.
-    texts: Vec<(String, Node)>,
+    texts: Vec<(String, MarkdownNode)>,
     /// Whether the texts are commands or paths.
     code: bool,
     /// Whether the person or their agent wrote it, in a conversation.
     mine: bool,
-    buttons: Vec<Button>,
-    open: Option<Open>,
+    buttons: Vec<WebButton>,
+    open: Option<WebDetailTarget>,
 }
 
-impl Card {
+impl WebCard {
     /// Shows its texts as Markdown. A card on which something is approved must stay exact.
     fn formatted(mut self) -> Self {
         for (_, node) in &mut self.texts {
-            if let Node::Text(text) = node {
+            if let MarkdownNode::Text(text) = node {
                 *node = markdown::parse(text);
             }
         }
@@ -328,18 +330,18 @@ impl Card {
 }
 
 #[derive(Serialize)]
-struct Button {
+struct WebButton {
     label: &'static str,
-    action: Action,
-    tone: Tone,
+    action: WebAction,
+    tone: WebColorTone,
     /// The question to ask first.
     confirm: Option<String>,
     /// The label of an optional text that is asked for with the question.
     input: Option<&'static str>,
 }
 
-impl Button {
-    const fn new(label: &'static str, action: Action, tone: Tone) -> Self {
+impl WebButton {
+    const fn new(label: &'static str, action: WebAction, tone: WebColorTone) -> Self {
         Self { label, action, tone, confirm: None, input: None }
     }
 
@@ -349,36 +351,36 @@ impl Button {
 }
 
 #[derive(Serialize)]
-struct Section {
+struct WebListSection {
     title: &'static str,
     /// The text that is shown when there is no row.
     empty: &'static str,
-    rows: Vec<Row>,
+    rows: Vec<WebListRow>,
 }
 
 #[derive(Serialize)]
-struct Row {
+struct WebListRow {
     title: String,
     note: String,
-    tag: Option<Tag>,
+    tag: Option<WebBadge>,
     at: Option<Ms>,
-    open: Open,
+    open: WebDetailTarget,
 }
 
 /// An open conversation, task or review.
 #[derive(Default, Serialize)]
-struct Detail {
+struct WebDetailView {
     title: String,
-    head: Option<Card>,
-    messages: Vec<Card>,
+    head: Option<WebCard>,
+    messages: Vec<WebCard>,
     /// Whether there are older messages.
     more: bool,
     /// The diff of a review.
-    files: Vec<diff::File>,
+    files: Vec<diff::WebFileDiff>,
     /// The ways to end a review.
-    verdicts: Vec<Button>,
+    verdicts: Vec<WebButton>,
     /// The ways to send a typed text.
-    sends: Vec<Button>,
+    sends: Vec<WebButton>,
     /// The action that marks the messages as read.
-    read: Option<Action>,
+    read: Option<WebAction>,
 }

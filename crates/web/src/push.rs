@@ -17,7 +17,7 @@ use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING as ES256, EcdsaKeyPair, Ke
 use ring::{aead, agreement, hkdf, rand};
 use serde_json::json;
 
-use crate::settings::Settings;
+use crate::settings::WebSettings;
 
 /// How long a push service has to answer.
 const WAIT: Duration = Duration::from_secs(10);
@@ -35,7 +35,7 @@ const SIGNATURES: usize = 64;
 const NO_CONTACT: &str = "mailto:messaging@example.com";
 
 /// Sends pushes.
-pub(crate) struct Pusher {
+pub(crate) struct WebPushSender {
     key: EcdsaKeyPair,
     /// The contact that a push service is given. Apple's refuses a request without one.
     subject: String,
@@ -46,10 +46,10 @@ pub(crate) struct Pusher {
     signatures: RefCell<HashMap<String, (u64, String)>>,
 }
 
-impl Pusher {
+impl WebPushSender {
     /// Reads the push key, which is made at first use.
-    pub(crate) fn open(home: &Path, settings: &Settings, is_local: bool) -> io::Result<Self> {
-        let path = Settings::folder(home).join("push.key");
+    pub(crate) fn open(home: &Path, settings: &WebSettings, is_local: bool) -> io::Result<Self> {
+        let path = WebSettings::folder(home).join("push.key");
         let invalid =
             || io::Error::other(format!("{} is not a P-256 key; delete it", path.display()));
         let rng = rand::SystemRandom::new();

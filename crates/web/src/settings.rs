@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 
 /// Where the page is served.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Settings {
+pub struct WebSettings {
     /// The listener.
     #[serde(flatten)]
-    pub listen: Listen,
+    pub listen: WebListenAddress,
     /// The origin at which a tunnel shows the page.
     pub origin: Option<String>,
     /// Whether the command line manages an entry of `tailscale serve` for the page.
@@ -23,14 +23,14 @@ pub struct Settings {
 /// A listener.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Listen {
+pub enum WebListenAddress {
     /// A port of 127.0.0.1.
     Port(u16),
     /// A Unix socket.
     Socket(PathBuf),
 }
 
-impl Settings {
+impl WebSettings {
     /// Returns the folder of the page's settings and key.
     #[must_use]
     pub fn folder(home: &Path) -> PathBuf {
@@ -98,10 +98,10 @@ impl Settings {
     /// Lists the origins that the page may have, the public one first.
     pub(crate) fn origins(&self) -> Vec<String> {
         let local = match self.listen {
-            Listen::Port(port) => {
+            WebListenAddress::Port(port) => {
                 vec![format!("http://127.0.0.1:{port}"), format!("http://localhost:{port}")]
             }
-            Listen::Socket(_) => Vec::new(),
+            WebListenAddress::Socket(_) => Vec::new(),
         };
         self.origin.iter().cloned().chain(local).collect()
     }

@@ -198,7 +198,7 @@ pub(super) fn offers(home: &Path) -> Option<DoctorCheck> {
 
 /// Reports the browsers whose last push failed, while the phone page is on.
 pub(super) fn pushes(home: &Path) -> Option<DoctorCheck> {
-    messaging_web::Settings::read(home).ok()??;
+    messaging_web::WebSettings::read(home).ok()??;
     let failures =
         messaging_web::push_failures(home).into_iter().map(|(name, status)| match status {
             Some(status) => format!("{name} (status {status})"),
@@ -213,7 +213,7 @@ pub(super) fn pushes(home: &Path) -> Option<DoctorCheck> {
 
 /// Reports settings of the phone page that cannot be read, because the page is down then.
 pub(super) fn page(home: &Path) -> Option<DoctorCheck> {
-    let error = messaging_web::Settings::read(home).err()?;
+    let error = messaging_web::WebSettings::read(home).err()?;
     let next = "run `messaging web start` with its flags again.";
     Some(DoctorCheck::fail("web", format!("the phone page is down: {error}"), next))
 }

@@ -42,7 +42,7 @@ fn every_view_reports_the_same_needs_and_states() {
     let events =
         OverviewWatcher::default().next(Some(&overview)).into_iter().map(|event| event.json);
     let events: Vec<Value> = events.collect();
-    let page = json!(page::State::of(&overview, NOW));
+    let page = json!(page::WebPageState::of(&overview, NOW));
     let mut rig = ScreenFixture::new(240, 70);
     rig.show(overview.clone());
     let screen = rig.text();

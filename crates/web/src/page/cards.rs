@@ -11,57 +11,61 @@ use messaging_core::time::Ms;
 use messaging_ipc::latest::{Approval, NoticeKind, Question};
 use messaging_ipc::shapes::{NoticeFrom, RequestView};
 
-use super::{Action, Button, Card, Node, Open, Tag, Tone, markdown, spelling, work};
+use super::{
+    MarkdownNode, WebAction, WebBadge, WebButton, WebCard, WebColorTone, WebDetailTarget, markdown,
+    spelling, work,
+};
 
 /// The columns and rows of input that a small phone shows together with the buttons.
 const SMALL_SCREEN: (usize, usize) = (28, 12);
 
-pub(super) fn needs_you(overview: &DeviceOverview, paired_at: Ms) -> Vec<Card> {
+pub(super) fn needs_you(overview: &DeviceOverview, paired_at: Ms) -> Vec<WebCard> {
     // A browser is warned of later pairings, but not of its own.
     let is_own_pairing = |need: &AttentionItem<'_>| matches!(need, AttentionItem::Alert(notice) if notice.kind == Some(NoticeKind::BrowserPaired) && notice.at <= paired_at);
     let needs = overview.needs().into_iter().filter(|need| !is_own_pairing(need));
     needs.map(|need| card(overview, need)).collect()
 }
 
-fn card(overview: &DeviceOverview, need: AttentionItem<'_>) -> Card {
+fn card(overview: &DeviceOverview, need: AttentionItem<'_>) -> WebCard {
     let summary = need.summary(overview);
-    let plain = |word, tone| Card {
+    let plain = |word, tone| WebCard {
         id: summary.id.clone(),
-        tag: Tag::new(word, tone),
+        tag: WebBadge::new(word, tone),
         title: summary.who.clone(),
-        ..Card::default()
+        ..WebCard::default()
     };
-    let on_computer = |word, tone| Card {
+    let on_computer = |word, tone| WebCard {
         title: summary.line(),
         facts: vec![("On the computer", summary.command.clone())],
         ..plain(word, tone)
     };
     let text = |text: &PeerText| vec![(String::new(), markdown::parse(text.as_untrusted()))];
-    let own = |name| overview.entry(name).map(|entry| Open::Agent(entry.address.clone()));
+    let own =
+        |name| overview.entry(name).map(|entry| WebDetailTarget::Agent(entry.address.clone()));
 
     match need {
-        AttentionItem::Alarm(_) => on_computer("Alarm", Tone::Bad),
+        AttentionItem::Alarm(_) => on_computer("Alarm", WebColorTone::Bad),
         AttentionItem::Permission(prompt) => approval(prompt),
         AttentionItem::Request(asked) => request(overview, asked),
-        AttentionItem::Tau(_) => on_computer("Tau contact", Tone::Warn),
-        AttentionItem::Question(item) => Card {
+        AttentionItem::Tau(_) => on_computer("Tau contact", WebColorTone::Warn),
+        AttentionItem::Question(item) => WebCard {
             title: spelling::peer(overview, &item.from),
             at: Some(item.at),
             texts: text(&item.preview),
-            open: item.from.address.clone().map(Open::Agent),
-            ..plain("Question", Tone::Warn)
+            open: item.from.address.clone().map(WebDetailTarget::Agent),
+            ..plain("Question", WebColorTone::Warn)
         },
-        AttentionItem::Stopped(agent, words) => Card {
+        AttentionItem::Stopped(agent, words) => WebCard {
             at: Some(words.at),
             texts: text(&words.text),
             open: own(&agent.agent),
             ..if words.has_failed {
-                plain("Failed", Tone::Bad)
+                plain("Failed", WebColorTone::Bad)
             } else {
-                plain("Waiting", Tone::Warn)
+                plain("Waiting", WebColorTone::Warn)
             }
         },
-        AttentionItem::Blocked(agent) => Card {
+        AttentionItem::Blocked(agent) => WebCard {
             texts: agent
                 .status
                 .as_ref()
@@ -69,36 +73,36 @@ fn card(overview: &DeviceOverview, need: AttentionItem<'_>) -> Card {
                 .map(text)
                 .unwrap_or_default(),
             open: own(&agent.agent),
-            ..plain("Blocked", Tone::Warn)
+            ..plain("Blocked", WebColorTone::Warn)
         },
         AttentionItem::Input(task) => {
             let (from, to) = spelling::parties(overview, task);
-            Card {
+            WebCard {
                 title: format!("{to} asks {from}"),
                 at: Some(task.updated_at),
                 facts: vec![("Task", task.title.one_line(120))],
-                open: Some(Open::Task(task.id)),
-                ..plain("Needs input", Tone::Warn)
+                open: Some(WebDetailTarget::Task(task.id)),
+                ..plain("Needs input", WebColorTone::Warn)
             }
         }
-        AttentionItem::Unseen(item) => Card {
+        AttentionItem::Unseen(item) => WebCard {
             title: format!("{} → {}", spelling::peer(overview, &item.from), item.to),
             at: Some(item.at),
             facts: vec![("Next", "Write to your agent, which then sees it.".to_owned())],
             texts: text(&item.preview),
             open: own(&item.to),
-            ..plain("Not seen", Tone::Warn)
+            ..plain("Not seen", WebColorTone::Warn)
         },
-        AttentionItem::Stuck(_) => on_computer("Not sent", Tone::Warn),
+        AttentionItem::Stuck(_) => on_computer("Not sent", WebColorTone::Warn),
         AttentionItem::Review(waiting) => work::summary(waiting),
-        AttentionItem::Alert(_) => on_computer("Alert", Tone::Warn),
+        AttentionItem::Alert(_) => on_computer("Alert", WebColorTone::Warn),
     }
 }
 
-fn approval(approval: &Approval) -> Card {
+fn approval(approval: &Approval) -> WebCard {
     let id = approval.id;
-    let deny = Button::new("Deny", Action::Deny(id), Tone::Plain);
-    let deny = Button { input: Some("Reason, for the agent (optional)"), ..deny }
+    let deny = WebButton::new("Deny", WebAction::Deny(id), WebColorTone::Plain);
+    let deny = WebButton { input: Some("Reason, for the agent (optional)"), ..deny }
         .asking(format!("Deny the call of {}?", approval.asker()));
 
     let fields = permission::fields(approval);
@@ -107,8 +111,10 @@ fn approval(approval: &Approval) -> Card {
     let lasting = confirm
         .iter()
         .fold(permission::always_question(approval), |all, reminder| all + "\n" + reminder);
-    let always = Button::new("Always", Action::Always(id), Tone::Plain).asking(lasting);
-    let allow = Button { confirm, ..Button::new("Allow", Action::Allow(id), Tone::Good) };
+    let always =
+        WebButton::new("Always", WebAction::Always(id), WebColorTone::Plain).asking(lasting);
+    let allow =
+        WebButton { confirm, ..WebButton::new("Allow", WebAction::Allow(id), WebColorTone::Good) };
 
     let mut buttons = Vec::from_iter(approval.can_deny.then_some(deny));
     if approval.can_always {
@@ -127,9 +133,9 @@ fn approval(approval: &Approval) -> Card {
         }
         _ => (label, text),
     };
-    Card {
+    WebCard {
         id: id.to_string(),
-        tag: Tag::new("Permission", Tone::Warn),
+        tag: WebBadge::new("Permission", WebColorTone::Warn),
         title: approval.asker(),
         at: Some(approval.since),
         deadline: permission::deadline(approval),
@@ -137,35 +143,35 @@ fn approval(approval: &Approval) -> Card {
         warnings: permission::caveats(approval).map(str::to_owned).collect(),
         texts: fields
             .into_iter()
-            .map(|field| (field.label, Node::Text(field.text.unwrapped())))
+            .map(|field| (field.label, MarkdownNode::Text(field.text.unwrapped())))
             .collect(),
         code: true,
         buttons,
-        ..Card::default()
+        ..WebCard::default()
     }
 }
 
 /// Returns a button for each option of a single question, and one for any other answer.
-fn answers(id: Ulid, questions: &[Question]) -> Vec<Button> {
+fn answers(id: Ulid, questions: &[Question]) -> Vec<WebButton> {
     const NUMBERS: [&str; 4] = ["1", "2", "3", "4"];
     let options = match questions {
         [one] if !one.multi_select => one.options.len(),
         _ => 0,
     };
     let choose = |number: &'static str| {
-        Button::new(number, Action::Choose(id, number.to_owned()), Tone::Good)
+        WebButton::new(number, WebAction::Choose(id, number.to_owned()), WebColorTone::Good)
     };
-    let typed =
-        Button::new("Answer", Action::Answer(id), Tone::Good).asking(permission::HOW_TO_ANSWER);
-    let typed = Button { input: Some("Your answer"), ..typed };
+    let typed = WebButton::new("Answer", WebAction::Answer(id), WebColorTone::Good)
+        .asking(permission::HOW_TO_ANSWER);
+    let typed = WebButton { input: Some("Your answer"), ..typed };
     NUMBERS.into_iter().take(options).map(choose).chain([typed]).collect()
 }
 
-fn request(overview: &DeviceOverview, request: &RequestView) -> Card {
+fn request(overview: &DeviceOverview, request: &RequestView) -> WebCard {
     let id = request.id();
-    let decline =
-        Button::new("Decline", Action::Decline(id), Tone::Plain).asking("Decline this request?");
-    let mut card = Card { id: id.to_string(), buttons: vec![decline], ..Card::default() };
+    let decline = WebButton::new("Decline", WebAction::Decline(id), WebColorTone::Plain)
+        .asking("Decline this request?");
+    let mut card = WebCard { id: id.to_string(), buttons: vec![decline], ..WebCard::default() };
 
     let mut flags = &[][..];
     let kind = match request {
@@ -189,12 +195,12 @@ fn request(overview: &DeviceOverview, request: &RequestView) -> Card {
             let whole = overview.request_texts.get(&id);
             card.texts.push((String::new(), whole.unwrap_or(&held.preview).as_untrusted().into()));
             if whole.is_some() {
-                card.buttons.extend(
-                    (!held.is_stopped())
-                        .then(|| Button::new("Let it answer", Action::Once(id), Tone::Good)),
-                );
+                card.buttons.extend((!held.is_stopped()).then(|| {
+                    WebButton::new("Let it answer", WebAction::Once(id), WebColorTone::Good)
+                }));
                 card.buttons.push(
-                    Button::new("Let it do this", Action::Act(id), Tone::Good).asking(words::ACT),
+                    WebButton::new("Let it do this", WebAction::Act(id), WebColorTone::Good)
+                        .asking(words::ACT),
                 );
             }
             if matches!(request, RequestView::Task(_)) { "Task request" } else { "Message request" }
@@ -219,5 +225,5 @@ fn request(overview: &DeviceOverview, request: &RequestView) -> Card {
     if !flags.is_empty() {
         card.warnings.push(format!("Flags: {}", prefilter::names(flags)));
     }
-    Card { tag: Tag::new(kind, Tone::Warn), ..card }
+    WebCard { tag: WebBadge::new(kind, WebColorTone::Warn), ..card }
 }

@@ -16,24 +16,27 @@ use messaging_ipc::params::people::ReadAgent;
 use messaging_ipc::scalars::{Count, Room};
 use messaging_ipc::shapes::{ChatLine, ConvEntry, Direction, DirectoryEntry, LineState, TaskRole};
 
-use super::{Action, Button, Card, Detail, Open, Tag, Tone, rows, spelling, work};
+use super::{
+    WebAction, WebBadge, WebButton, WebCard, WebColorTone, WebDetailTarget, WebDetailView, rows,
+    spelling, work,
+};
 
 /// Loads what is open. Something that no longer exists gives a card that says so.
 pub(super) async fn load(
     client: &Client,
     overview: &DeviceOverview,
-    open: &Open,
+    open: &WebDetailTarget,
     pages: usize,
     bodies: &mut MessageBodyCache,
-) -> Result<Detail, ActionError> {
+) -> Result<WebDetailView, ActionError> {
     let (thread, address) = match open.clone() {
-        Open::Task(id) => return or_notice(task(client, overview, id).await),
-        Open::Review(task) => return Ok(work::load(overview, task).await),
-        Open::Room(room) => (ConversationRef::Room(room), None),
-        Open::Mail(session, person, agent) => {
+        WebDetailTarget::Task(id) => return or_notice(task(client, overview, id).await),
+        WebDetailTarget::Review(task) => return Ok(work::load(overview, task).await),
+        WebDetailTarget::Room(room) => (ConversationRef::Room(room), None),
+        WebDetailTarget::Mail(session, person, agent) => {
             (ConversationRef::Mail { session, person, agent }, None)
         }
-        Open::Agent(address) => {
+        WebDetailTarget::Agent(address) => {
             let session = checked(SessionName::parse(MAILBOX), INVALID)?;
             let person = checked(PersonId::parse(address.person()), INVALID)?;
             let agent = checked(SessionName::parse(address.session()), INVALID)?;
@@ -64,12 +67,20 @@ pub(super) async fn load(
     or_notice(loaded.map(|content| conversation(overview, &thread, &content, address)))
 }
 
-fn or_notice(loaded: Result<Detail, ClientError>) -> Result<Detail, ActionError> {
+fn or_notice(loaded: Result<WebDetailView, ClientError>) -> Result<WebDetailView, ActionError> {
     match loaded {
         Err(error) if error.code() != Code::DaemonUnavailable => {
             let title = format!("This cannot be shown: {}.", error.message());
-            let head = Card { tag: Tag::new("Missing", Tone::Bad), title, ..Card::default() };
-            Ok(Detail { title: "Not found".to_owned(), head: Some(head), ..Detail::default() })
+            let head = WebCard {
+                tag: WebBadge::new("Missing", WebColorTone::Bad),
+                title,
+                ..WebCard::default()
+            };
+            Ok(WebDetailView {
+                title: "Not found".to_owned(),
+                head: Some(head),
+                ..WebDetailView::default()
+            })
         }
         loaded => Ok(loaded?),
     }
@@ -80,13 +91,16 @@ fn conversation(
     thread: &ConversationRef,
     content: &LoadedContent,
     address: Option<SessionAddress>,
-) -> Detail {
-    let mut detail = Detail { title: spelling::thread(overview, thread), ..Detail::default() };
+) -> WebDetailView {
+    let mut detail =
+        WebDetailView { title: spelling::thread(overview, thread), ..WebDetailView::default() };
     let is_unread =
         overview.threads.iter().any(|listed| listed.thread == *thread && listed.unread > 0);
     detail.read = match action::reading(thread, content) {
-        Some(UserAction::ReadRoom(room, up_to)) if is_unread => Some(Action::ReadRoom(room, up_to)),
-        Some(UserAction::ReadMail(ids)) if is_unread => Some(Action::ReadMail(ids)),
+        Some(UserAction::ReadRoom(room, up_to)) if is_unread => {
+            Some(WebAction::ReadRoom(room, up_to))
+        }
+        Some(UserAction::ReadMail(ids)) if is_unread => Some(WebAction::ReadMail(ids)),
         _ => None,
     };
     match (thread, content) {
@@ -97,9 +111,13 @@ fn conversation(
             {
                 let title =
                     "Agents do not see what you write here. To answer one, tap its message.";
-                detail.head = Some(Card { title: title.to_owned(), ..Card::default() });
+                detail.head = Some(WebCard { title: title.to_owned(), ..WebCard::default() });
             }
-            detail.sends.push(Button::new("Send", Action::Chat(room.clone()), Tone::Good));
+            detail.sends.push(WebButton::new(
+                "Send",
+                WebAction::Chat(room.clone()),
+                WebColorTone::Good,
+            ));
         }
         (ConversationRef::Mail { session, .. }, LoadedContent::Mail { entries, more }) => {
             for (entry, bodies) in entries {
@@ -120,7 +138,7 @@ fn conversation(
 }
 
 /// Adds an agent's state, and the ways to write to it.
-fn add_agent(detail: &mut Detail, overview: &DeviceOverview, address: SessionAddress) {
+fn add_agent(detail: &mut WebDetailView, overview: &DeviceOverview, address: SessionAddress) {
     detail.title = spelling::address(overview, &address);
     let entry = overview.directory.iter().find(|entry| entry.address == address);
     let worker =
@@ -131,35 +149,37 @@ fn add_agent(detail: &mut Detail, overview: &DeviceOverview, address: SessionAdd
         let reach = (!is_offer).then(|| ("Reads", words::reach(entry.expect).to_owned()));
         let row = rows::agent(overview, entry);
         let stop = worker.map(|worker| {
-            Button::new("Stop worker", Action::Stop(worker.name.clone()), Tone::Bad).asking(
-                format!("Stop the worker {}, and every worker that it started?", worker.name),
-            )
+            WebButton::new("Stop worker", WebAction::Stop(worker.name.clone()), WebColorTone::Bad)
+                .asking(format!(
+                    "Stop the worker {}, and every worker that it started?",
+                    worker.name
+                ))
         });
-        Card {
+        WebCard {
             tag: row.tag.unwrap_or_default(),
             title: row.note,
             facts: Vec::from_iter(reach),
             buttons: Vec::from_iter(stop),
-            ..Card::default()
+            ..WebCard::default()
         }
     });
     if worker.is_none() && client != Some(MAILBOX) {
-        let tone = if is_offer { Tone::Good } else { Tone::Plain };
-        detail.sends.push(Button::new("Send as task", Action::Task(address.clone()), tone));
+        let tone = if is_offer { WebColorTone::Good } else { WebColorTone::Plain };
+        detail.sends.push(WebButton::new("Send as task", WebAction::Task(address.clone()), tone));
     }
     if !is_offer {
         let mut questions = overview.attention.questions.iter();
         let question = questions.find(|item| item.from.address.as_ref() == Some(&address));
         let label = if question.is_some() { "Reply" } else { "Send" };
-        detail.sends.push(Button::new(
+        detail.sends.push(WebButton::new(
             label,
-            Action::Write(address, question.map(|question| question.id)),
-            Tone::Good,
+            WebAction::Write(address, question.map(|question| question.id)),
+            WebColorTone::Good,
         ));
     }
 }
 
-fn chat_line(overview: &DeviceOverview, line: &ChatLine) -> Card {
+fn chat_line(overview: &DeviceOverview, line: &ChatLine) -> WebCard {
     let mine = line.direction == Direction::Out;
     let title = match &line.agent {
         _ if line.notice.is_some() => "(channel)".to_owned(),
@@ -168,19 +188,28 @@ fn chat_line(overview: &DeviceOverview, line: &ChatLine) -> Card {
         None => overview.names.short(&line.person),
     };
     let tag = match line.state {
-        None => Tag::default(),
-        Some(LineState::Sent) => Tag::new("sending", Tone::Plain),
-        Some(LineState::Held) => Tag::new("waiting for approval", Tone::Warn),
-        Some(LineState::Delivered) => Tag::new("delivered", Tone::Plain),
-        Some(LineState::Refused) => Tag::new("refused", Tone::Bad),
+        None => WebBadge::default(),
+        Some(LineState::Sent) => WebBadge::new("sending", WebColorTone::Plain),
+        Some(LineState::Held) => WebBadge::new("waiting for approval", WebColorTone::Warn),
+        Some(LineState::Delivered) => WebBadge::new("delivered", WebColorTone::Plain),
+        Some(LineState::Refused) => WebBadge::new("refused", WebColorTone::Bad),
     };
-    let mut card =
-        Card { id: line.id.to_string(), tag, title, at: Some(line.at), mine, ..Card::default() };
+    let mut card = WebCard {
+        id: line.id.to_string(),
+        tag,
+        title,
+        at: Some(line.at),
+        mine,
+        ..WebCard::default()
+    };
     let is_author = |entry: &&DirectoryEntry| {
         Some(&entry.agent) == line.agent.as_ref() && entry.address.person() == line.person.as_str()
     };
-    card.open =
-        overview.directory.iter().find(is_author).map(|entry| Open::Agent(entry.address.clone()));
+    card.open = overview
+        .directory
+        .iter()
+        .find(is_author)
+        .map(|entry| WebDetailTarget::Agent(entry.address.clone()));
     card.texts.push((String::new(), line.text.as_untrusted().into()));
     add_body(&mut card, "", &DisplayedBody::of(&line.attachments()));
     if line.agent.is_some() { card.formatted() } else { card }
@@ -192,25 +221,26 @@ fn mail(
     session: &SessionName,
     entry: &ConvEntry,
     bodies: &[DisplayedBody],
-) -> Vec<Card> {
+) -> Vec<WebCard> {
     let (ConvEntry::Mail { id, at, direction, .. } | ConvEntry::Task { id, at, direction, .. }) =
         *entry;
     let mine = direction == Direction::Out;
     let (tag, open) = match entry {
-        ConvEntry::Task { state, .. } => (rows::task_tag(*state), Some(Open::Task(id))),
+        ConvEntry::Task { state, .. } => (rows::task_tag(*state), Some(WebDetailTarget::Task(id))),
         ConvEntry::Mail { code: Some(code), .. } => {
-            (Tag::new(format!("rejected: {code}"), Tone::Bad), None)
+            (WebBadge::new(format!("rejected: {code}"), WebColorTone::Bad), None)
         }
         ConvEntry::Mail { stage, .. } if mine => {
-            (Tag::new(stage.as_str().replace('_', " "), Tone::Plain), None)
+            (WebBadge::new(stage.as_str().replace('_', " "), WebColorTone::Plain), None)
         }
-        ConvEntry::Mail { .. } => (Tag::default(), None),
+        ConvEntry::Mail { .. } => (WebBadge::default(), None),
     };
     let has = |role| bodies.iter().any(|body| body.role == role);
     let card = |role, mine, at| {
         let title =
             if mine { overview.own_name(session) } else { spelling::peer(overview, entry.peer()) };
-        let mut card = Card { id: id.to_string(), title, at: Some(at), mine, ..Card::default() };
+        let mut card =
+            WebCard { id: id.to_string(), title, at: Some(at), mine, ..WebCard::default() };
         bodies
             .iter()
             .filter(|body| body.role == role)
@@ -225,27 +255,31 @@ fn mail(
         DisplayedBodyKind::Status
     };
     match has(answer) {
-        true => vec![request, Card { tag, open, ..card(answer, !mine, entry.changed_at()) }],
-        false => vec![Card { tag, open, ..request }],
+        true => vec![request, WebCard { tag, open, ..card(answer, !mine, entry.changed_at()) }],
+        false => vec![WebCard { tag, open, ..request }],
     }
 }
 
-async fn task(client: &Client, overview: &DeviceOverview, id: Ulid) -> Result<Detail, ClientError> {
+async fn task(
+    client: &Client,
+    overview: &DeviceOverview,
+    id: Ulid,
+) -> Result<WebDetailView, ClientError> {
     let task = content::task(client, id).await?;
     let is_open = !task.status.state.is_terminal();
     let own = overview.own_name(&task.session);
     let peer = spelling::peer(overview, &task.peer);
     let is_requester = task.role == TaskRole::Requester;
 
-    let cancel =
-        Button::new("Cancel task", Action::Cancel(task.id), Tone::Bad).asking("Cancel this task?");
-    let mut head = Card {
+    let cancel = WebButton::new("Cancel task", WebAction::Cancel(task.id), WebColorTone::Bad)
+        .asking("Cancel this task?");
+    let mut head = WebCard {
         tag: rows::task_tag(task.status.state),
         title: if is_requester { format!("{own} → {peer}") } else { format!("{peer} → {own}") },
         at: Some(task.updated_at),
         buttons: Vec::from_iter(is_open.then_some(cancel)),
-        open: overview.waiting(id).map(|_| Open::Review(id)),
-        ..Card::default()
+        open: overview.waiting(id).map(|_| WebDetailTarget::Review(id)),
+        ..WebCard::default()
     };
 
     let is_asking = task.status.state == TaskState::InputRequired;
@@ -269,16 +303,17 @@ async fn task(client: &Client, overview: &DeviceOverview, id: Ulid) -> Result<De
 
     let is_persons = is_requester && task.session.as_str() == MAILBOX;
     let address = if is_open && is_persons { task.peer.address } else { None };
-    let reply = address.map(|to| Button::new("Reply", Action::FollowUp(to, task.id), Tone::Good));
-    Ok(Detail {
+    let reply = address
+        .map(|to| WebButton::new("Reply", WebAction::FollowUp(to, task.id), WebColorTone::Good));
+    Ok(WebDetailView {
         title: "Task".to_owned(),
         head: Some(head.formatted()),
         sends: Vec::from_iter(reply),
-        ..Detail::default()
+        ..WebDetailView::default()
     })
 }
 
-fn add_body(card: &mut Card, label: &str, body: &DisplayedBody) {
+fn add_body(card: &mut WebCard, label: &str, body: &DisplayedBody) {
     if !body.text.is_empty() {
         card.texts.push((label.to_owned(), body.text.as_str().into()));
     }

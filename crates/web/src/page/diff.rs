@@ -4,7 +4,7 @@ use serde::Serialize;
 
 /// The changes to one file.
 #[derive(Debug, Default, Serialize)]
-pub(super) struct File {
+pub(super) struct WebFileDiff {
     name: String,
     /// What git says besides the lines, such as a new mode.
     notes: Vec<String>,
@@ -12,17 +12,17 @@ pub(super) struct File {
     lines: Vec<String>,
 }
 
-impl File {
+impl WebFileDiff {
     pub(super) fn is_binary(&self) -> bool {
         self.notes.iter().any(|note| note.starts_with("Binary files "))
     }
 }
 
-pub(super) fn files(patch: &str) -> Vec<File> {
+pub(super) fn files(patch: &str) -> Vec<WebFileDiff> {
     let mut files = Vec::new();
     for line in patch.split_terminator('\n') {
         if let Some(paths) = line.strip_prefix("diff --git ") {
-            files.push(File { name: name(paths).to_owned(), ..File::default() });
+            files.push(WebFileDiff { name: name(paths).to_owned(), ..WebFileDiff::default() });
             continue;
         }
 

@@ -9,16 +9,16 @@ const DEPTH: usize = 16;
 /// A text, or a part of one.
 #[derive(Debug, PartialEq, Serialize)]
 #[serde(untagged)]
-pub(super) enum Node {
+pub(super) enum MarkdownNode {
     Text(String),
-    Element(Kind, Vec<Node>),
+    Element(MarkdownElementKind, Vec<MarkdownNode>),
     /// A numbered list, with its first number.
-    Numbered(u64, Vec<Node>),
+    Numbered(u64, Vec<MarkdownNode>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) enum Kind {
+pub(super) enum MarkdownElementKind {
     Document,
     Paragraph,
     Heading,
@@ -32,14 +32,14 @@ pub(super) enum Kind {
     Span,
 }
 
-impl From<&str> for Node {
+impl From<&str> for MarkdownNode {
     fn from(text: &str) -> Self {
         Self::Text(text.to_owned())
     }
 }
 
 /// Formats a text. It stays plain if it nests too deeply, or has link definitions, which would vanish.
-pub(super) fn parse(source: &str) -> Node {
+pub(super) fn parse(source: &str) -> MarkdownNode {
     let parser = Parser::new_ext(source, Options::ENABLE_TABLES);
     if parser.reference_definitions().iter().next().is_some() {
         return source.into();
@@ -58,25 +58,26 @@ pub(super) fn parse(source: &str) -> Node {
                 let children = std::mem::replace(&mut nodes, siblings);
                 nodes.push(match changes_meaning(&tag, &children, before, written) {
                     true if matches!(tag, Tag::List(_)) => {
-                        Node::Element(Kind::Block, vec![written.into()])
+                        MarkdownNode::Element(MarkdownElementKind::Block, vec![written.into()])
                     }
                     true => written.into(),
                     false => element(&tag, children, written),
                 });
             }
-            Event::Text(text) => nodes.push(Node::Text(text.into_string())),
-            Event::Code(text) => {
-                nodes.push(Node::Element(Kind::Code, vec![Node::Text(text.into_string())]))
-            }
+            Event::Text(text) => nodes.push(MarkdownNode::Text(text.into_string())),
+            Event::Code(text) => nodes.push(MarkdownNode::Element(
+                MarkdownElementKind::Code,
+                vec![MarkdownNode::Text(text.into_string())],
+            )),
             Event::SoftBreak | Event::HardBreak => nodes.push("\n".into()),
             _ => nodes.push(written.into()),
         }
     }
-    Node::Element(Kind::Document, nodes)
+    MarkdownNode::Element(MarkdownElementKind::Document, nodes)
 }
 
 /// Whether formatting would drop the stars of `2*3*4` or `src/*.rs`, a diff's plus, or a list's own numbers.
-fn changes_meaning(tag: &Tag<'_>, children: &[Node], before: &str, written: &str) -> bool {
+fn changes_meaning(tag: &Tag<'_>, children: &[MarkdownNode], before: &str, written: &str) -> bool {
     match tag {
         Tag::Emphasis | Tag::Strong => {
             before.ends_with(|c: char| c.is_alphanumeric() || "/.".contains(c))
@@ -92,39 +93,43 @@ fn changes_meaning(tag: &Tag<'_>, children: &[Node], before: &str, written: &str
     }
 }
 
-fn element(tag: &Tag<'_>, mut children: Vec<Node>, written: &str) -> Node {
+fn element(tag: &Tag<'_>, mut children: Vec<MarkdownNode>, written: &str) -> MarkdownNode {
     let kind = match tag {
-        Tag::Paragraph | Tag::HtmlBlock => Kind::Paragraph,
-        Tag::Heading { .. } => Kind::Heading,
-        Tag::BlockQuote(_) => Kind::Quote,
-        Tag::CodeBlock(_) => Kind::Block,
-        Tag::List(Some(first)) => return Node::Numbered(*first, children),
-        Tag::List(None) => Kind::List,
-        Tag::Item => Kind::Item,
+        Tag::Paragraph | Tag::HtmlBlock => MarkdownElementKind::Paragraph,
+        Tag::Heading { .. } => MarkdownElementKind::Heading,
+        Tag::BlockQuote(_) => MarkdownElementKind::Quote,
+        Tag::CodeBlock(_) => MarkdownElementKind::Block,
+        Tag::List(Some(first)) => return MarkdownNode::Numbered(*first, children),
+        Tag::List(None) => MarkdownElementKind::List,
+        Tag::Item => MarkdownElementKind::Item,
         // Keep names such as `__init__.py` whole.
         Tag::Strong if written.starts_with('_') => return written.into(),
-        Tag::Strong => Kind::Strong,
-        Tag::Emphasis => Kind::Emphasis,
-        Tag::Table(_) => return Node::Element(Kind::Block, vec![written.into()]),
+        Tag::Strong => MarkdownElementKind::Strong,
+        Tag::Emphasis => MarkdownElementKind::Emphasis,
+        Tag::Table(_) => {
+            return MarkdownNode::Element(MarkdownElementKind::Block, vec![written.into()]);
+        }
         Tag::Link { dest_url, title, .. } if title.is_empty() => {
-            if children != [Node::Text(dest_url.to_string())] {
-                children.push(Node::Text(format!(" ({dest_url})")));
+            if children != [MarkdownNode::Text(dest_url.to_string())] {
+                children.push(MarkdownNode::Text(format!(" ({dest_url})")));
             }
-            Kind::Span
+            MarkdownElementKind::Span
         }
         _ => return written.into(),
     };
-    Node::Element(kind, children)
+    MarkdownNode::Element(kind, children)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn text(node: &Node) -> String {
+    fn text(node: &MarkdownNode) -> String {
         match node {
-            Node::Text(text) => text.clone(),
-            Node::Element(_, all) | Node::Numbered(_, all) => all.iter().map(text).collect(),
+            MarkdownNode::Text(text) => text.clone(),
+            MarkdownNode::Element(_, all) | MarkdownNode::Numbered(_, all) => {
+                all.iter().map(text).collect()
+            }
         }
     }
 

@@ -8,12 +8,12 @@ use messaging_core::task::TaskState;
 use messaging_ipc::params::offer::OFFER_CLIENT;
 use messaging_ipc::shapes::{Activity, DirectoryEntry, SessionState, WorkState};
 
-use super::{Open, Row, Section, Tag, Tone, spelling};
+use super::{WebBadge, WebColorTone, WebDetailTarget, WebListRow, WebListSection, spelling};
 
 /// How many tasks are listed.
 const TASKS: usize = 20;
 
-pub(super) fn agents(overview: &DeviceOverview) -> Vec<Section> {
+pub(super) fn agents(overview: &DeviceOverview) -> Vec<WebListSection> {
     let mut entries =
         Vec::from_iter(overview.directory.iter().filter(|entry| entry.client.as_str() != MAILBOX));
     entries.sort_by_key(|entry| &entry.address);
@@ -22,86 +22,99 @@ pub(super) fn agents(overview: &DeviceOverview) -> Vec<Section> {
         listed.map(|entry| agent(overview, entry)).collect()
     };
     vec![
-        Section { title: "On this computer", empty: "No agent is running.", rows: rows(true) },
-        Section { title: "On other devices", empty: "None.", rows: rows(false) },
+        WebListSection {
+            title: "On this computer",
+            empty: "No agent is running.",
+            rows: rows(true),
+        },
+        WebListSection { title: "On other devices", empty: "None.", rows: rows(false) },
     ]
 }
 
-pub(super) fn agent(overview: &DeviceOverview, entry: &DirectoryEntry) -> Row {
+pub(super) fn agent(overview: &DeviceOverview, entry: &DirectoryEntry) -> WebListRow {
     let local = if entry.own.is_some() { overview.session(&entry.agent) } else { None };
     let activity = local.and_then(|_| overview.attention.activities.get(&entry.agent));
     let is_offer = entry.client.as_str() == OFFER_CLIENT;
     let kind = if is_offer { "Starts a worker for each task" } else { entry.client.as_str() };
     let tag = match local.map(|session| overview.state(session)) {
-        _ if entry.online && is_offer => Tag::new("offer", Tone::Good),
+        _ if entry.online && is_offer => WebBadge::new("offer", WebColorTone::Good),
         Some(state) => state_tag(state),
         None if entry.online && entry.state == SessionState::Busy => {
             state_tag(AgentDisplayState::Busy)
         }
-        None => Tag::new(words::presence(entry), Tone::Plain),
+        None => WebBadge::new(words::presence(entry), WebColorTone::Plain),
     };
     let said = local.and_then(|agent| {
         agent.status.as_ref().and_then(|status| status.note.clone()).or(agent.title.clone())
     });
     let doing = activity.and_then(Activity::call).or(said).or(entry.doing.clone());
     let note = doing.map_or_else(|| kind.to_owned(), |text| text.one_line(200));
-    Row {
+    WebListRow {
         title: spelling::address(overview, &entry.address),
         note: if local.is_some() { spelling::paths(&note) } else { note },
         tag: Some(tag),
         at: None,
-        open: Open::Agent(entry.address.clone()),
+        open: WebDetailTarget::Agent(entry.address.clone()),
     }
 }
 
-fn state_tag(state: AgentDisplayState) -> Tag {
+fn state_tag(state: AgentDisplayState) -> WebBadge {
     let tone = match state {
-        AgentDisplayState::Failed => Tone::Bad,
-        AgentDisplayState::Approval | AgentDisplayState::Declared(WorkState::Blocked) => Tone::Warn,
+        AgentDisplayState::Failed => WebColorTone::Bad,
+        AgentDisplayState::Approval | AgentDisplayState::Declared(WorkState::Blocked) => {
+            WebColorTone::Warn
+        }
         AgentDisplayState::Working
         | AgentDisplayState::Busy
-        | AgentDisplayState::Declared(WorkState::Working) => Tone::Busy,
+        | AgentDisplayState::Declared(WorkState::Working) => WebColorTone::Busy,
         AgentDisplayState::Declared(_) | AgentDisplayState::Idle | AgentDisplayState::Closed => {
-            Tone::Plain
+            WebColorTone::Plain
         }
     };
-    Tag::new(state.as_str(), tone)
+    WebBadge::new(state.as_str(), tone)
 }
 
-pub(super) fn conversations(overview: &DeviceOverview) -> Vec<Section> {
-    let threads = overview.threads.iter().map(|listed| Row {
+pub(super) fn conversations(overview: &DeviceOverview) -> Vec<WebListSection> {
+    let threads = overview.threads.iter().map(|listed| WebListRow {
         title: spelling::thread(overview, &listed.thread),
         note: String::new(),
-        tag: (listed.unread > 0).then(|| Tag::new(format!("{} new", listed.unread), Tone::Busy)),
+        tag: (listed.unread > 0)
+            .then(|| WebBadge::new(format!("{} new", listed.unread), WebColorTone::Busy)),
         at: listed.last_at,
         open: match listed.thread.clone() {
-            ConversationRef::Room(room) => Open::Room(room),
-            ConversationRef::Mail { session, person, agent } => Open::Mail(session, person, agent),
+            ConversationRef::Room(room) => WebDetailTarget::Room(room),
+            ConversationRef::Mail { session, person, agent } => {
+                WebDetailTarget::Mail(session, person, agent)
+            }
         },
     });
     let tasks = overview.tasks.iter().take(TASKS).map(|task| {
         let (from, to) = spelling::parties(overview, task);
-        Row {
+        WebListRow {
             title: task.title.one_line(120),
             note: format!("{from} → {to}"),
             tag: Some(task_tag(words::progress(task.status.state, task.delivery.as_ref()))),
             at: Some(task.updated_at),
-            open: Open::Task(task.id),
+            open: WebDetailTarget::Task(task.id),
         }
     });
     vec![
-        Section { title: "Messages", empty: "No conversations yet.", rows: threads.collect() },
-        Section { title: "Recent tasks", empty: "No tasks yet.", rows: tasks.collect() },
+        WebListSection {
+            title: "Messages",
+            empty: "No conversations yet.",
+            rows: threads.collect(),
+        },
+        WebListSection { title: "Recent tasks", empty: "No tasks yet.", rows: tasks.collect() },
     ]
 }
 
-pub(super) fn task_tag(state: TaskState) -> Tag {
+pub(super) fn task_tag(state: TaskState) -> WebBadge {
     let tone = match state {
-        TaskState::Submitted | TaskState::Working => Tone::Busy,
-        TaskState::InputRequired | TaskState::AuthRequired => Tone::Warn,
-        TaskState::Completed => Tone::Good,
-        TaskState::Failed | TaskState::Rejected => Tone::Bad,
-        TaskState::Canceled => Tone::Plain,
+        TaskState::Submitted | TaskState::Working => WebColorTone::Busy,
+        TaskState::InputRequired | TaskState::AuthRequired => WebColorTone::Warn,
+        TaskState::Completed => WebColorTone::Good,
+        TaskState::Failed | TaskState::Rejected => WebColorTone::Bad,
+        TaskState::Canceled => WebColorTone::Plain,
     };
-    Tag::new(words::task_state(state), tone)
+    WebBadge::new(words::task_state(state), tone)
 }

@@ -12,7 +12,10 @@ use messaging_ipc::scalars::SessionKey;
 use messaging_worker::{Record, Revision, Stage, Waiting, WorkDiff, failure};
 use serde::{Deserialize, Serialize};
 
-use super::{Action, Button, Card, Detail, Open, Reply, Tag, Tone, diff, markdown, spelling};
+use super::{
+    WebAction, WebActionResponse, WebBadge, WebButton, WebCard, WebColorTone, WebDetailTarget,
+    WebDetailView, diff, markdown, spelling,
+};
 
 /// How much of a diff is shown.
 const DIFF_BYTES: usize = 200_000;
@@ -23,7 +26,7 @@ const REPORT_COLUMNS: usize = 280;
 /// What a browser can do with an ended worker. Each revision is the one that the page showed.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub enum Verdict {
+pub enum WebReviewAction {
     /// Continues the worker with the text.
     Change,
     /// Asks the question of a merge.
@@ -37,22 +40,28 @@ pub enum Verdict {
 }
 
 /// Builds a worker's card for "Needs you".
-pub(super) fn summary(waiting: &Waiting) -> Card {
-    let open = Some(Open::Review(waiting.record.worker.task));
-    Card { open, ..card(waiting, &messaging_actions::text::cut(&waiting.report(), REPORT_COLUMNS)) }
+pub(super) fn summary(waiting: &Waiting) -> WebCard {
+    let open = Some(WebDetailTarget::Review(waiting.record.worker.task));
+    WebCard {
+        open,
+        ..card(waiting, &messaging_actions::text::cut(&waiting.report(), REPORT_COLUMNS))
+    }
 }
 
-fn card(Waiting { record, stage, .. }: &Waiting, report: &str) -> Card {
+fn card(Waiting { record, stage, .. }: &Waiting, report: &str) -> WebCard {
     let unfinished = record.worker.result.as_ref().filter(|result| result.exit != Some(0));
     let unfinished = unfinished
         .map(|result| format!("The worker {}, so its work may be unfinished.", result.summary()));
     // Only a model writes Markdown.
     let is_prose = record.worker.conversation.is_some();
-    let tone =
-        if *stage == Stage::ToReview && unfinished.is_none() { Tone::Good } else { Tone::Warn };
-    Card {
+    let tone = if *stage == Stage::ToReview && unfinished.is_none() {
+        WebColorTone::Good
+    } else {
+        WebColorTone::Warn
+    };
+    WebCard {
         id: record.worker.task.to_string(),
-        tag: Tag::new(
+        tag: WebBadge::new(
             if failure(&record.worker).is_some() { "failed" } else { stage.as_str() },
             tone,
         ),
@@ -63,16 +72,16 @@ fn card(Waiting { record, stage, .. }: &Waiting, report: &str) -> Card {
             if is_prose { markdown::parse(report) } else { report.into() },
         )],
         warnings: Vec::from_iter(unfinished),
-        ..Card::default()
+        ..WebCard::default()
     }
 }
 
 /// Loads a worker's report and diff.
-pub(super) async fn load(overview: &DeviceOverview, task: Ulid) -> Detail {
-    let mut detail = Detail { title: "Review".to_owned(), ..Detail::default() };
+pub(super) async fn load(overview: &DeviceOverview, task: Ulid) -> WebDetailView {
+    let mut detail = WebDetailView { title: "Review".to_owned(), ..WebDetailView::default() };
     let Some(waiting) = overview.waiting(task) else {
         let title = "This work no longer waits for you.".to_owned();
-        return Detail { head: Some(Card { title, ..Card::default() }), ..detail };
+        return WebDetailView { head: Some(WebCard { title, ..WebCard::default() }), ..detail };
     };
     let record = &waiting.record;
     let mut head = card(waiting, &waiting.report());
@@ -82,9 +91,9 @@ pub(super) async fn load(overview: &DeviceOverview, task: Ulid) -> Detail {
     head.warnings.extend(warnings(record));
 
     if record.resumable().is_ok() {
-        let change = button("Ask for a change", task, Verdict::Change, Tone::Plain);
+        let change = button("Ask for a change", task, WebReviewAction::Change, WebColorTone::Plain);
         let change = change.asking(format!("What should {} change?", record.handle()));
-        detail.verdicts.push(Button { input: Some("Your message"), ..change });
+        detail.verdicts.push(WebButton { input: Some("Your message"), ..change });
     }
     match preview(record).await {
         Err(failure) => head.warnings.push(format!("The diff cannot be read: {}.", failure.why)),
@@ -94,7 +103,7 @@ pub(super) async fn load(overview: &DeviceOverview, task: Ulid) -> Detail {
             let start = patch.get(..DIFF_BYTES).unwrap_or(&patch);
             detail.files = diff::files(&String::from_utf8_lossy(start));
             head.facts.push(("Commit", describe(&revision)));
-            if detail.files.iter().any(diff::File::is_binary) {
+            if detail.files.iter().any(diff::WebFileDiff::is_binary) {
                 head.warnings.push("The contents of binary files are not shown.".to_owned());
             }
 
@@ -105,11 +114,16 @@ pub(super) async fn load(overview: &DeviceOverview, task: Ulid) -> Detail {
                 let resolves = waiting.stage == Stage::Conflict && record.resumable().is_ok();
                 let label = if resolves { "Resolve" } else { "Merge" };
                 detail.verdicts.insert(0, discard(record, Some(revision.clone())));
-                detail.verdicts.push(button(label, task, Verdict::PlanMerge(revision), Tone::Good));
+                detail.verdicts.push(button(
+                    label,
+                    task,
+                    WebReviewAction::PlanMerge(revision),
+                    WebColorTone::Good,
+                ));
             }
         }
     }
-    Detail { head: Some(head), ..detail }
+    WebDetailView { head: Some(head), ..detail }
 }
 
 /// Lists what the report or the diff leaves out.
@@ -125,13 +139,18 @@ fn warnings(Record { worker, observed, .. }: &Record) -> impl Iterator<Item = St
     all.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned())
 }
 
-fn button(label: &'static str, task: Ulid, verdict: Verdict, tone: Tone) -> Button {
-    Button::new(label, Action::Review(task, Box::new(verdict)), tone)
+fn button(
+    label: &'static str,
+    task: Ulid,
+    verdict: WebReviewAction,
+    tone: WebColorTone,
+) -> WebButton {
+    WebButton::new(label, WebAction::Review(task, Box::new(verdict)), tone)
 }
 
-fn discard(record: &Record, revision: Option<Revision>) -> Button {
+fn discard(record: &Record, revision: Option<Revision>) -> WebButton {
     let commit = revision.as_ref().map(|revision| format!("\nCommit {}.", describe(revision)));
-    button("Discard", record.worker.task, Verdict::Discard(revision), Tone::Bad)
+    button("Discard", record.worker.task, WebReviewAction::Discard(revision), WebColorTone::Bad)
         .asking(discard_question(record) + &commit.unwrap_or_default())
 }
 
@@ -155,7 +174,7 @@ async fn check(record: &Record, shown: Option<&Revision>) -> Result<(), ActionEr
     }
 }
 
-impl Verdict {
+impl WebReviewAction {
     /// Performs it in the checkout that the worker was started from.
     pub(super) async fn run(
         self,
@@ -164,7 +183,7 @@ impl Verdict {
         place: Place,
         task: Ulid,
         text: String,
-    ) -> Result<Reply, ActionError> {
+    ) -> Result<WebActionResponse, ActionError> {
         let mut reviewer =
             WorkerReviewer { client, key, place, here: Default::default(), is_terminal: false };
         let record = reviewer.last_run(task).await?;
@@ -193,7 +212,9 @@ impl Verdict {
         };
 
         let next = match (reviewer.run(step).await?, self) {
-            (WorkerReviewOutcome::Done(text), _) => return Ok(Reply::Done(spelling::paths(&text))),
+            (WorkerReviewOutcome::Done(text), _) => {
+                return Ok(WebActionResponse::Done(spelling::paths(&text)));
+            }
             (
                 WorkerReviewOutcome::Ask(question, WorkerReviewStep::Merge { shown, .. }),
                 Self::PlanMerge(mut revision),
@@ -201,7 +222,8 @@ impl Verdict {
                 // The plan has committed any files that were shown uncommitted.
                 revision.commit.clone_from(&shown[0]);
                 let question = format!("{question}\nCommit {}.", describe(&revision));
-                button("Merge", task, Self::Merge(revision, shown), Tone::Good).asking(question)
+                button("Merge", task, Self::Merge(revision, shown), WebColorTone::Good)
+                    .asking(question)
             }
             (WorkerReviewOutcome::Ask(_, WorkerReviewStep::Resolve(_)), _)
                 if record.resumable().is_err() =>
@@ -211,7 +233,7 @@ impl Verdict {
                 )));
             }
             (WorkerReviewOutcome::Ask(question, WorkerReviewStep::Resolve(_)), _) => {
-                button("Resolve", task, Self::Resolve, Tone::Good).asking(question)
+                button("Resolve", task, Self::Resolve, WebColorTone::Good).asking(question)
             }
             // A restart would run a recorded command, with the daemon's environment.
             (WorkerReviewOutcome::Ask(..), verdict) => {
@@ -224,6 +246,6 @@ impl Verdict {
                 )));
             }
         };
-        Ok(Reply::Ask(next))
+        Ok(WebActionResponse::Ask(next))
     }
 }

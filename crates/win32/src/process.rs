@@ -34,9 +34,9 @@ unsafe extern "system" {
 
 /// An open process. Its id is not used again while this lives.
 #[derive(Debug)]
-pub struct Process(OwnedHandle);
+pub struct ProcessHandle(OwnedHandle);
 
-impl Process {
+impl ProcessHandle {
     /// Opens a process, to read facts about it.
     pub fn open(pid: u32) -> io::Result<Self> {
         Self::open_for(pid, PROCESS_QUERY_LIMITED_INFORMATION | PROCESS_SYNCHRONIZE)
@@ -107,9 +107,9 @@ impl Process {
 
 /// A job object. What its members start is a member too, unless it asks to break away.
 #[derive(Debug)]
-pub struct Job(OwnedHandle);
+pub struct JobObjectHandle(OwnedHandle);
 
-impl Job {
+impl JobObjectHandle {
     /// Puts a process that was started suspended into a new job, and lets it run. With `kills_on_close`, the members end when
     /// this is dropped or this process ends, and none may break away: Git Bash does so whenever it may.
     pub fn adopt(pid: u32, kills_on_close: bool) -> io::Result<Self> {
@@ -128,7 +128,7 @@ impl Job {
         // SAFETY: `job` keeps the handle open, and the structure has the size and the type of its class.
         check(unsafe { SetInformationJobObject(handle, class, limits, size::<Limits>()) })?;
         let rights = PROCESS_SET_QUOTA | PROCESS_TERMINATE | PROCESS_SUSPEND_RESUME;
-        let process = Process::open_for(pid, rights)?;
+        let process = ProcessHandle::open_for(pid, rights)?;
         // SAFETY: both handles are open.
         check(unsafe { AssignProcessToJobObject(handle, process.0.as_raw_handle()) })?;
         // SAFETY: the handle is open, and is the call's only argument.
@@ -145,7 +145,7 @@ impl Job {
     /// Whether a process is a member.
     #[must_use]
     pub fn contains(&self, pid: u32) -> bool {
-        let Ok(process) = Process::open(pid) else { return false };
+        let Ok(process) = ProcessHandle::open(pid) else { return false };
         let mut found = 0;
         // SAFETY: both handles are open, and `found` outlives the call. A failure leaves it zero.
         unsafe {

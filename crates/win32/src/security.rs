@@ -26,7 +26,7 @@ use crate::{check, own, size, wide};
 
 /// One entry of an access list.
 #[derive(Debug)]
-pub struct Entry {
+pub struct AccessControlEntry {
     /// Its `AceType`.
     pub kind: u8,
     /// Its `AceFlags`.
@@ -36,9 +36,9 @@ pub struct Entry {
 }
 
 /// Memory that a call has allocated for its caller.
-struct Local(*mut c_void);
+struct LocalAllocGuard(*mut c_void);
 
-impl Drop for Local {
+impl Drop for LocalAllocGuard {
     fn drop(&mut self) {
         // SAFETY: the pointer is null or from `LocalAlloc`, and is freed only here.
         unsafe { LocalFree(self.0) };
@@ -66,9 +66,9 @@ pub fn user() -> io::Result<String> {
 }
 
 /// Reads the access list of an open file or folder. `None` if it has none, which allows everything.
-pub fn access_list(file: &File) -> io::Result<Option<Vec<Entry>>> {
+pub fn access_list(file: &File) -> io::Result<Option<Vec<AccessControlEntry>>> {
     let mut list = null_mut();
-    let mut descriptor = Local(null_mut());
+    let mut descriptor = LocalAllocGuard(null_mut());
     let file = file.as_raw_handle();
     let what = DACL_SECURITY_INFORMATION;
     // SAFETY: the handle is open, and only the two results that are asked for are written.
@@ -100,7 +100,7 @@ pub fn access_list(file: &File) -> io::Result<Option<Vec<Entry>>> {
             // SAFETY: in that layout an identifier starts here.
             grant = Some((mask, unsafe { text_of(sid) }?));
         }
-        Ok(Entry { kind, flags, grant })
+        Ok(AccessControlEntry { kind, flags, grant })
     };
     (0..u32::from(count)).map(read).collect::<io::Result<_>>().map(Some)
 }
@@ -159,9 +159,9 @@ pub fn create_pipe(options: &ServerOptions, name: &str, sddl: &str) -> io::Resul
     unsafe { options.create_with_security_attributes_raw(name, (&raw mut attributes).cast()) }
 }
 
-fn descriptor(sddl: &str) -> io::Result<Local> {
+fn descriptor(sddl: &str) -> io::Result<LocalAllocGuard> {
     let sddl = wide(sddl)?;
-    let mut descriptor = Local(null_mut());
+    let mut descriptor = LocalAllocGuard(null_mut());
     // SAFETY: the text ends in a NUL, and the size is optional.
     check(unsafe { FromSddl(sddl.as_ptr(), SDDL_REVISION_1, &raw mut descriptor.0, null_mut()) })?;
     Ok(descriptor)
@@ -174,7 +174,7 @@ unsafe fn text_of(sid: PSID) -> io::Result<String> {
     let mut text = null_mut();
     // SAFETY: the caller's promise.
     check(unsafe { ConvertSidToStringSidW(sid, &raw mut text) })?;
-    let _owned = Local(text.cast());
+    let _owned = LocalAllocGuard(text.cast());
     // SAFETY: the text ends in a NUL, and nothing behind it is read.
     let units =
         (0..).map(|index| unsafe { *text.wrapping_add(index) }).take_while(|unit| *unit != 0);

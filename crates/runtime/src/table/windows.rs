@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use messaging_win32::process::Process as Open;
+use messaging_win32::process::ProcessHandle as Open;
 use sysinfo::{ProcessRefreshKind, ProcessesToUpdate};
 
 use super::{ProcessTable, ProcessTableEntry, ProcessUsageSource, SystemProcessTable, details};

@@ -5,7 +5,7 @@ use std::io;
 use std::os::windows::process::CommandExt as _;
 use std::process::{Child, Command, ExitStatus};
 
-use messaging_win32::process::Job;
+use messaging_win32::process::JobObjectHandle;
 
 use crate::family::ProcessIdentity;
 use crate::group::members;
@@ -15,7 +15,7 @@ const CREATE_SUSPENDED: u32 = 0x4;
 
 /// A process and its descendants. They all end with the process that started the group.
 #[derive(Clone, Copy, Debug)]
-pub struct ProcessGroup(&'static Job);
+pub struct ProcessGroup(&'static JobObjectHandle);
 
 impl ProcessGroup {
     /// Starts a command as the leader of a new group. Its job stays open until this process ends.
@@ -23,7 +23,7 @@ impl ProcessGroup {
     /// Errors: the command could not be started.
     pub fn spawn(command: &mut Command) -> io::Result<(Self, Child)> {
         let mut child = ProcessTree::prepare(command).spawn()?;
-        let job = Job::adopt(child.id(), true).inspect_err(|_| drop(child.kill()))?;
+        let job = JobObjectHandle::adopt(child.id(), true).inspect_err(|_| drop(child.kill()))?;
         Ok((Self(Box::leak(Box::new(job))), child))
     }
 
@@ -42,7 +42,7 @@ impl ProcessGroup {
     pub fn kill(self) {
         for member in self.members() {
             // Ignore errors from processes that have just ended.
-            let _ = messaging_win32::process::Process::terminate(member.process.pid, 1);
+            let _ = messaging_win32::process::ProcessHandle::terminate(member.process.pid, 1);
         }
     }
 
@@ -74,7 +74,7 @@ pub fn wait(mut child: Child) -> Option<ExitStatus> {
 }
 
 /// A short-lived command and its children, which can be killed together.
-pub(crate) struct ProcessTree(Job);
+pub(crate) struct ProcessTree(JobObjectHandle);
 
 impl ProcessTree {
     /// Makes the command start suspended until [`adopt`](Self::adopt), so that it spawns nothing
@@ -84,7 +84,7 @@ impl ProcessTree {
     }
 
     pub(crate) fn adopt(pid: u32) -> Option<Self> {
-        Job::adopt(pid, false).ok().map(Self)
+        JobObjectHandle::adopt(pid, false).ok().map(Self)
     }
 
     pub(crate) fn kill(self) {

@@ -3,21 +3,22 @@
 
 use std::io;
 
-use messaging_win32::process::Process;
+use messaging_win32::process::ProcessHandle;
 
 use crate::table::{ProcessTable as _, SystemProcessTable};
 
 /// Whether a process of any user has this id.
 #[must_use]
 pub fn exists(pid: u32) -> bool {
-    match Process::open(pid) {
+    match ProcessHandle::open(pid) {
         Ok(process) => process.is_running(),
         Err(error) => error.kind() == io::ErrorKind::PermissionDenied,
     }
 }
 
 fn end(pid: u32, status: u32) -> io::Result<()> {
-    Process::terminate(pid, status).or_else(|error| if exists(pid) { Err(error) } else { Ok(()) })
+    ProcessHandle::terminate(pid, status)
+        .or_else(|error| if exists(pid) { Err(error) } else { Ok(()) })
 }
 
 /// Ends a process at once, with status 0. Succeeds if it has already exited.

@@ -8,7 +8,7 @@ use std::os::windows::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-use messaging_win32::process::Job;
+use messaging_win32::process::JobObjectHandle;
 
 use crate::os::npm_shim;
 
@@ -130,7 +130,7 @@ pub fn is_executable(path: &Path) -> bool {
 /// can outlive this process.
 pub fn in_background(command: &mut Command) -> &mut Command {
     withhold_open_files();
-    let breakaway = if Job::allows_breakaway() { CREATE_BREAKAWAY_FROM_JOB } else { 0 };
+    let breakaway = if JobObjectHandle::allows_breakaway() { CREATE_BREAKAWAY_FROM_JOB } else { 0 };
     command.creation_flags(CREATE_NEW_PROCESS_GROUP | CREATE_NO_WINDOW | breakaway)
 }
 

@@ -11,7 +11,7 @@ use messaging_harness::seat::{SessionFile, worker};
 use messaging_ipc::latest::GuardedSender;
 use messaging_tools::schema::{TOOLS, ToolDefinition as Described, WORKER_TOOLS};
 use messaging_tools::{ToolCallResult, ToolError, instructions};
-use messaging_worker::Preset;
+use messaging_worker::WorkerHarness;
 use rmcp::ErrorData;
 use rmcp::handler::server::ServerHandler;
 use rmcp::model::{
@@ -238,7 +238,7 @@ fn described(tool: &Described, compact: bool) -> Tool {
     let description = if compact { tool.short_description().into() } else { tool.description() };
     let mut input = tool.short_input_schema();
     if let Some(harness) = input.pointer_mut("/properties/harness") {
-        harness["enum"] = Preset::names().into();
+        harness["enum"] = WorkerHarness::names().into();
     }
     let listed = Tool::new(tool.name, description, Arc::new(members(input)))
         .with_title(tool.title)

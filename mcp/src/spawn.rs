@@ -11,7 +11,7 @@ use messaging_core::code::Code;
 use messaging_ipc::scalars::{SessionKey, Str};
 use messaging_ipc::shapes::Worker;
 use messaging_tools::link::{LinkError, SpawnRequest};
-use messaging_worker::{Job, Preset, Record, Request};
+use messaging_worker::{WorkerHarness, WorkerJob, WorkerRequest, WorkerRunRecord};
 
 /// Starts a worker at or below `folder`, and returns once it runs.
 pub(crate) async fn spawn(
@@ -20,19 +20,23 @@ pub(crate) async fn spawn(
     parent: SessionKey,
     asked: SpawnRequest,
 ) -> Result<Worker, LinkError> {
-    let old = asked.resumed.map(|worker| Record::of(&place, worker));
+    let old = asked.resumed.map(|worker| WorkerRunRecord::of(&place, worker));
     let harness =
         old.as_ref().and_then(|old| old.worker.harness.as_ref()).unwrap_or(&asked.harness);
-    let preset = Preset::parse(harness).ok_or_else(|| {
+    let preset = WorkerHarness::parse(harness).ok_or_else(|| {
         let field = if old.is_some() { "resume: a worker of" } else { "harness:" };
         LinkError::new(
             Code::InvalidRequest,
-            &format!("{field} one of {}", Preset::names().join(", ")),
+            &format!("{field} one of {}", WorkerHarness::names().join(", ")),
         )
     })?;
     let resume = old.as_ref().and_then(|old| old.worker.conversation.clone());
-    let job =
-        Job::Harness { preset, prompt: asked.prompt.into_string(), extra: Vec::new(), resume };
+    let job = WorkerJob::Harness {
+        preset,
+        prompt: asked.prompt.into_string(),
+        extra: Vec::new(),
+        resume,
+    };
 
     let cwd = old.as_ref().map_or(asked.cwd.as_ref().map_or(".", Str::as_str).into(), started_in);
     let cwd = below(folder, &cwd).ok_or_else(|| {
@@ -45,10 +49,10 @@ pub(crate) async fn spawn(
         Some(old) => old
             .resuming(parent, job)
             .map_err(|refused| LinkError::new(refused.code, &refused.message))?,
-        None => Request::new(parent, job, cwd),
+        None => WorkerRequest::new(parent, job, cwd),
     };
 
-    let request = Request {
+    let request = WorkerRequest {
         name: asked.name.or(base.name),
         title: asked.title.map(Str::into_string).or(base.title),
         scope: asked.scope.or(base.scope),
@@ -63,7 +67,7 @@ pub(crate) async fn spawn(
 }
 
 /// Returns a worker's folder, or for one in a worktree the same folder of the checkout.
-fn started_in(record: &Record) -> PathBuf {
+fn started_in(record: &WorkerRunRecord) -> PathBuf {
     let cwd = Path::new(record.worker.cwd.as_deref().unwrap_or("/"));
     let in_checkout = || {
         let worktree = record.worktree()?;

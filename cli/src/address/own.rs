@@ -8,7 +8,7 @@ use messaging_harness::table::Harness;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::DirectoryEntry;
-use messaging_worker::Record;
+use messaging_worker::WorkerRunRecord;
 
 use super::{CliRecipient, check_known};
 use crate::context::{CliContext, DaemonLink};
@@ -66,7 +66,7 @@ async fn find(context: &CliContext, text: &str) -> Result<Option<CliRecipient>, 
     if let Some(entry) = own.iter().find(|entry| entry.agent == name && entry.own.is_some()) {
         return Ok(Some(recipient(entry)));
     }
-    if label.is_none() && Record::exists(&context.place()?, &name) {
+    if label.is_none() && WorkerRunRecord::exists(&context.place()?, &name) {
         return Ok(Some(CliRecipient::MyAgent(name, None)));
     }
     if own.iter().any(|entry| entry.agent == name) {

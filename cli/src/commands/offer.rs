@@ -10,7 +10,7 @@ use messaging_ipc::params::offer::{OFFER_CLIENT, RemoveOffer};
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::results::people::PersonDetail;
 use messaging_runtime::follow;
-use messaging_worker::offer::{self, Offers, Requester, Unusable};
+use messaging_worker::offer::{self, OfferRequester, OffersFile, OffersFileError};
 use serde_json::{Value, json};
 
 use crate::address::CliRecipient;
@@ -69,8 +69,8 @@ impl OfferCommand {
     }
 }
 
-impl From<Unusable> for CliError {
-    fn from(Unusable(why): Unusable) -> Self {
+impl From<OffersFileError> for CliError {
+    fn from(OffersFileError(why): OffersFileError) -> Self {
         Self::local(why, "repair the file, or delete it and add the offers again.")
     }
 }
@@ -89,11 +89,11 @@ async fn serve(context: &CliContext) -> Result<CliOutput, CliError> {
 
 /// Removes an offer while the daemon is stopped. The daemon cancels its tasks at the next start.
 pub(super) fn remove_stored(home: &std::path::Path, name: &SessionName) -> Result<(), CliError> {
-    Ok(Offers::change(home, |offers| drop(offers.remove(name)))?)
+    Ok(OffersFile::change(home, |offers| drop(offers.remove(name)))?)
 }
 
 async fn list(context: &CliContext) -> Result<CliOutput, CliError> {
-    let offers = Offers::read(&context.home()?)?;
+    let offers = OffersFile::read(&context.home()?)?;
     let link = context.connect().await?;
     let sessions = link.call::<call::AgentsList>(&ListAgents::ALL).await?.agents;
     let none = "This device has no offers. Create one with `messaging offer add`.";
@@ -137,7 +137,7 @@ async fn look_up(link: &DaemonLink<'_>, person: &str) -> Result<PersonDetail, Cl
 }
 
 /// Whether a listed device is known to have left its team or account.
-async fn is_removed(link: &DaemonLink<'_>, requester: &Requester) -> bool {
+async fn is_removed(link: &DaemonLink<'_>, requester: &OfferRequester) -> bool {
     let (person, _) = requester.name.rsplit_once('@').unwrap_or_default();
     match look_up(link, person).await {
         Ok(found) => {
@@ -152,7 +152,7 @@ pub(super) async fn remove(context: &CliContext, name: SessionName) -> Result<Cl
     let link = context.connect().await?;
     let home = context.home()?;
     // The file changes first, because the call restarts the server, which reads it.
-    let was_stored = Offers::change(&home, |offers| offers.remove(&name).is_some())?;
+    let was_stored = OffersFile::change(&home, |offers| offers.remove(&name).is_some())?;
     match link.call::<call::OfferRemove>(&RemoveOffer { name: name.clone() }).await {
         Err(fault) if fault.code == Code::NotFound && was_stored => {}
         removed => {

@@ -13,7 +13,7 @@ use messaging_harness::setup::{
 use messaging_harness::shell::HookShell;
 use messaging_harness::table::{Harness, WakeMethod};
 use messaging_harness::version::HarnessVersion;
-use messaging_worker::Preset;
+use messaging_worker::WorkerHarness;
 use serde_json::{Value, json};
 
 use crate::context::CliContext;
@@ -240,7 +240,7 @@ impl SetupArgs {
         };
         Err(CliError::usage(
             format!("{option} is not supported for {}", self.harness.title()),
-            format!("omit {option}; it works with {}.", Preset::names().join(", ")),
+            format!("omit {option}; it works with {}.", WorkerHarness::names().join(", ")),
         ))
     }
 

@@ -17,7 +17,7 @@ use messaging_ipc::scalars::Printable;
 use messaging_ipc::shapes::WorkerScope;
 use messaging_runtime::family::ProcessAncestry;
 use messaging_runtime::files;
-use messaging_worker::{Job, Preset, Record, Refused, Request};
+use messaging_worker::{WorkerError, WorkerHarness, WorkerJob, WorkerRequest, WorkerRunRecord};
 use serde_json::json;
 
 use super::workers::{self, WorkerApiClient};
@@ -57,7 +57,7 @@ pub(crate) struct SpawnArgs {
     stdin: bool,
     /// Run this coding harness without a terminal
     #[arg(long, value_name = "HARNESS", value_parser = presets())]
-    harness: Option<Preset>,
+    harness: Option<WorkerHarness>,
     /// Run COMMAND, or the harness, as an agent of the Agent Client Protocol; its permission prompts come to you
     #[arg(long)]
     acp: bool,
@@ -114,9 +114,9 @@ pub(crate) struct SpawnArgs {
 /// Codex's flag that runs hooks which the person has not trusted.
 pub(super) const BYPASS_HOOK_TRUST: &str = "--dangerously-bypass-hook-trust";
 
-pub(super) fn presets() -> impl TypedValueParser<Value = Preset> {
+pub(super) fn presets() -> impl TypedValueParser<Value = WorkerHarness> {
     crate::input::harness(Harness::runs_unattended)
-        .try_map(|harness| Preset::parse(harness.name()).ok_or("unknown harness"))
+        .try_map(|harness| WorkerHarness::parse(harness.name()).ok_or("unknown harness"))
 }
 
 impl SpawnArgs {
@@ -145,13 +145,13 @@ impl SpawnArgs {
             && !self.stdin
             && matches!(context.caller(), caller::ProcessCallerKind::Person)
             && ProcessAncestry::mine().is_some_and(|family| family.is_typed());
-        let request = Request { is_typed, ..self.request(&caller, prompt).await? };
+        let request = WorkerRequest { is_typed, ..self.request(&caller, prompt).await? };
         if !confirm_settings(context, &request).await? {
             return Ok(CliOutput::declined());
         }
 
         let warning = match &request.job {
-            Job::Harness { preset, extra, .. }
+            WorkerJob::Harness { preset, extra, .. }
                 if !extra.iter().any(|argument| argument == BYPASS_HOOK_TRUST) =>
             {
                 let why = super::doctor::missing_hooks(context, preset.harness(), &request.cwd);
@@ -195,7 +195,7 @@ impl SpawnArgs {
     fn place_first_word(&mut self) -> Result<(), CliError> {
         let Some(word) = self.harness_or_text.take() else { return Ok(()) };
         let has_harness = self.harness.is_some() || self.resume.is_some();
-        let named = Harness::parse(&word).and_then(|harness| Preset::parse(harness.name()));
+        let named = Harness::parse(&word).and_then(|harness| WorkerHarness::parse(harness.name()));
         match (if has_harness { None } else { named }, &self.prompt) {
             (Some(preset), prompt) if prompt.is_some() || !self.acp => self.harness = Some(preset),
             (_, None) => self.prompt = Some(word),
@@ -203,9 +203,10 @@ impl SpawnArgs {
                 return Err(CliError::usage("too many arguments", "put the prompt in quotes."));
             }
             _ => {
-                let known =
-                    Harness::EVERY.iter().filter_map(|harness| Preset::parse(harness.name()));
-                let names = Vec::from_iter(known.map(Preset::name)).join(", ");
+                let known = Harness::EVERY
+                    .iter()
+                    .filter_map(|harness| WorkerHarness::parse(harness.name()));
+                let names = Vec::from_iter(known.map(WorkerHarness::name)).join(", ");
                 return Err(CliError::usage(
                     "the word before the prompt is no harness",
                     format!("use one of {names}."),
@@ -256,7 +257,7 @@ impl SpawnArgs {
         self,
         caller: &WorkerApiClient<'_>,
         prompt: Option<String>,
-    ) -> Result<Request, CliError> {
+    ) -> Result<WorkerRequest, CliError> {
         let key = self.key.as_deref().map(Printable::parse).transpose();
         let key = key
             .map_err(|_| CliError::usage("invalid --key", "use 1 to 128 printable characters."))?;
@@ -287,14 +288,14 @@ impl SpawnArgs {
 
         let resume = old.as_ref().and_then(|old| old.worker.conversation.clone());
         let harness =
-            self.harness.or_else(|| Preset::parse(old.as_ref()?.worker.harness.as_deref()?));
+            self.harness.or_else(|| WorkerHarness::parse(old.as_ref()?.worker.harness.as_deref()?));
         let job = match (prompt, harness) {
-            (None, _) => Job::Command(self.command),
+            (None, _) => WorkerJob::Command(self.command),
             (Some(prompt), _) if self.acp => {
-                Job::Acp { argv: acp_command(harness, self.command)?, prompt, resume }
+                WorkerJob::Acp { argv: acp_command(harness, self.command)?, prompt, resume }
             }
             (Some(prompt), Some(preset)) => {
-                Job::Harness { preset, prompt, extra: self.command, resume }
+                WorkerJob::Harness { preset, prompt, extra: self.command, resume }
             }
             (Some(_), None) => {
                 let next = "repeat --acp, with its --harness or its command.";
@@ -303,9 +304,9 @@ impl SpawnArgs {
         };
         let base = match old {
             Some(old) => old.resuming(parent, job).map_err(fault)?,
-            None => Request::new(parent, job, cwd),
+            None => WorkerRequest::new(parent, job, cwd),
         };
-        Ok(Request {
+        Ok(WorkerRequest {
             name: self.name.or(base.name),
             title: self.title.or(base.title),
             scope: self.scope.or(base.scope),
@@ -343,7 +344,7 @@ fn check_channels(
 }
 
 /// Asks the person about settings that a worker changed in its worktree, and records a yes.
-async fn confirm_settings(context: &CliContext, request: &Request) -> Result<bool, CliError> {
+async fn confirm_settings(context: &CliContext, request: &WorkerRequest) -> Result<bool, CliError> {
     let place = context.place()?;
     let changed = request.changed_settings(&place);
     let worktree = files::real(&request.cwd)
@@ -379,7 +380,10 @@ async fn confirm_settings(context: &CliContext, request: &Request) -> Result<boo
 }
 
 /// Returns the command line of an ACP agent: a harness's own followed by `words`, or else `words`.
-fn acp_command(harness: Option<Preset>, words: Vec<OsString>) -> Result<Vec<OsString>, CliError> {
+fn acp_command(
+    harness: Option<WorkerHarness>,
+    words: Vec<OsString>,
+) -> Result<Vec<OsString>, CliError> {
     let Some(preset) = harness else {
         let next = "run `messaging spawn --acp PROMPT -- COMMAND`, or add --harness.";
         return Some(words)
@@ -397,7 +401,7 @@ fn acp_command(harness: Option<Preset>, words: Vec<OsString>) -> Result<Vec<OsSt
 }
 
 /// Checks that a worker's conversation can be continued.
-fn resumable(old: Record, may_run: bool) -> Result<Record, CliError> {
+fn resumable(old: WorkerRunRecord, may_run: bool) -> Result<WorkerRunRecord, CliError> {
     if old.worker.result.is_none() && !may_run {
         let fault = CliError::new(
             Code::InvalidState,
@@ -411,14 +415,14 @@ fn resumable(old: Record, may_run: bool) -> Result<Record, CliError> {
 }
 
 /// Names the arguments of a worker's last run, if it had any.
-fn earlier_arguments(old: &Record) -> Option<String> {
-    let words = old.job().filter(|job| matches!(job, Job::Harness { .. }))?.words();
+fn earlier_arguments(old: &WorkerRunRecord) -> Option<String> {
+    let words = old.job().filter(|job| matches!(job, WorkerJob::Harness { .. }))?.words();
     let line = HookShell::Posix.line(words.get(1..).filter(|rest| !rest.is_empty())?);
     let line = one_line(&messaging_core::secrets::redact(&line), 1_000);
     Some(format!("Its last run also had these arguments, which this one lacks: -- {line}"))
 }
 
-pub(super) fn fault(refused: Refused) -> CliError {
+pub(super) fn fault(refused: WorkerError) -> CliError {
     CliError::new(refused.code, refused.message)
         .next_if(Code::NotFound, "check the program's name, PATH and --cwd.")
         .next_if(

@@ -7,7 +7,7 @@ use std::time::Duration;
 use messaging_client::{Socket, hello};
 use messaging_core::ids::SessionName;
 use messaging_web::WebSettings;
-use messaging_worker::offer::Offers;
+use messaging_worker::offer::OffersFile;
 
 use crate::commands::daemon::service::DaemonUserService;
 use crate::commands::setup::path_of;
@@ -141,5 +141,5 @@ const SERVICE_LOOKS: u32 = 120;
 
 /// Lists the names of the home's offers. An unreadable file has none, and runs none.
 pub(super) fn offer_names(home: &Path) -> Vec<SessionName> {
-    Offers::read(home).unwrap_or_default().offers.into_keys().collect()
+    OffersFile::read(home).unwrap_or_default().offers.into_keys().collect()
 }

@@ -8,7 +8,7 @@ use messaging_ipc::params::consent::Answer;
 use messaging_ipc::scalars::Room;
 use messaging_ipc::shapes::{ConvEntry, Direction, TmuxPane};
 use messaging_tau::Address;
-use messaging_worker::Preset;
+use messaging_worker::WorkerHarness;
 use serde::{Deserialize, Serialize};
 
 use crate::content::{ConversationRef, LoadedContent};
@@ -39,7 +39,7 @@ pub enum UserAction {
     AllowAlways(Ulid),
     /// Denies a permission prompt. The texts are the reason and the success message.
     Deny(Ulid, String, String),
-    Spawn(Preset, PathBuf, Option<SessionName>, String),
+    Spawn(WorkerHarness, PathBuf, Option<SessionName>, String),
     Review(WorkerReviewStep),
     Jump(TmuxPane),
     Stop(SessionName),

@@ -55,8 +55,8 @@ impl From<std::io::Error> for ActionError {
     }
 }
 
-impl From<messaging_worker::Refused> for ActionError {
-    fn from(refused: messaging_worker::Refused) -> Self {
+impl From<messaging_worker::WorkerError> for ActionError {
+    fn from(refused: messaging_worker::WorkerError) -> Self {
         Self::new(refused.message)
     }
 }

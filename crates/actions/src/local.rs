@@ -6,7 +6,7 @@ use std::time::Duration;
 use messaging_client::Place;
 use messaging_harness::collision::EditCollisionInspector;
 use messaging_ipc::shapes::Worker;
-use messaging_worker::Waiting;
+use messaging_worker::WorkerAwaitingReview;
 use tokio::time::Instant;
 
 use crate::overview::DeviceOverview;
@@ -21,7 +21,7 @@ pub struct LocalOverviewSource {
     home: PathBuf,
     /// The daemon's workers when `waiting` was found.
     workers: Vec<Worker>,
-    waiting: Vec<Waiting>,
+    waiting: Vec<WorkerAwaitingReview>,
     check_merges_at: Instant,
 }
 
@@ -47,7 +47,7 @@ impl LocalOverviewSource {
             self.workers.clone_from(&overview.attention.workers);
             let known = self.workers.clone();
             let place = Place::home(&self.home);
-            let found = workers::apart(move || Ok(Waiting::all(&place, &known)));
+            let found = workers::apart(move || Ok(WorkerAwaitingReview::all(&place, &known)));
             self.waiting = found.await.unwrap_or_default();
             self.check_merges_at = Instant::now() + CHECK_MERGES;
         }

@@ -9,7 +9,7 @@ use messaging_ipc::shapes::{
 };
 use messaging_runtime::program::quoted;
 use messaging_tau_hub::TauContact;
-use messaging_worker::{Stage, Waiting};
+use messaging_worker::{WorkerAwaitingReview, WorkerStage};
 use serde::Serialize;
 
 use crate::overview::{DeviceOverview, MAILBOX, work_state};
@@ -43,7 +43,7 @@ pub enum AttentionItem<'a> {
     /// Mail that the relay has not accepted.
     Stuck(&'a StuckMail),
     /// A worker that has unmerged work, or was interrupted.
-    Review(&'a Waiting),
+    Review(&'a WorkerAwaitingReview),
     /// An alert that was not acknowledged.
     Alert(&'a Notice),
 }
@@ -236,7 +236,7 @@ impl AttentionItem<'_> {
                 )
             }
             Self::Review(waiting) => {
-                let kind = if waiting.stage == Stage::ToReview {
+                let kind = if waiting.stage == WorkerStage::ToReview {
                     "review"
                 } else {
                     waiting.stage.as_str()

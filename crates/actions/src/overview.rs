@@ -28,7 +28,7 @@ use messaging_ipc::shapes::{
 };
 use messaging_tau::contact::TauContactState;
 use messaging_tau_hub::{TauContact, TauEnvironment, TauNode};
-use messaging_worker::Waiting;
+use messaging_worker::WorkerAwaitingReview;
 
 use crate::content::ConversationRef;
 use crate::local::LocalOverviewSource;
@@ -49,7 +49,7 @@ pub struct DeviceOverview {
     pub approvals: Approvals,
     pub attention: Attention,
     /// The ended workers that wait for the person.
-    pub waiting: Vec<Waiting>,
+    pub waiting: Vec<WorkerAwaitingReview>,
     /// The peers on the tau network that ask to become contacts.
     pub tau_requests: Vec<TauContact>,
     /// The sessions of this device, including the person's mailboxes.
@@ -260,7 +260,7 @@ impl DeviceOverview {
     }
 
     /// Finds an ended worker that waits for the person.
-    pub fn waiting(&self, task: Ulid) -> Option<&Waiting> {
+    pub fn waiting(&self, task: Ulid) -> Option<&WorkerAwaitingReview> {
         self.waiting.iter().find(|ended| ended.record.worker.task == task)
     }
 

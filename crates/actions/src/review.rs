@@ -14,7 +14,9 @@ use messaging_ipc::params::worker::{Retire, WaitForWorkers};
 use messaging_ipc::params::{Nothing, msg};
 use messaging_ipc::scalars::{Count, List, SessionKey, Target};
 use messaging_ipc::shapes::Part;
-use messaging_worker::{MergeError, MergeOptions, Record, Refused, Request, Stage, Worktree};
+use messaging_worker::{
+    MergeError, MergeOptions, WorkerError, WorkerRequest, WorkerRunRecord, WorkerStage, Worktree,
+};
 
 use crate::calls::{ActionError, INVALID, checked};
 use crate::exact::{LosslessEscapedText, UnescapedCharset};
@@ -30,12 +32,16 @@ pub async fn find(
     key: &SessionKey,
     place: &Place,
     name: &SessionName,
-) -> Result<Record, ClientError> {
+) -> Result<WorkerRunRecord, ClientError> {
     let names = List::first(vec![name.clone()]);
     let get = WaitForWorkers { key: key.clone(), names, any: false, wait_ms: Count::clamped(0) };
     match client.call::<call::WorkerWait>(&get).await {
-        Ok(mut found) => Ok(Record::of(place, found.workers.pop().ok_or(ClientError::Unreadable)?)),
-        Err(error) if error.code() == Code::NotFound => Record::named(place, name).ok_or(error),
+        Ok(mut found) => {
+            Ok(WorkerRunRecord::of(place, found.workers.pop().ok_or(ClientError::Unreadable)?))
+        }
+        Err(error) if error.code() == Code::NotFound => {
+            WorkerRunRecord::named(place, name).ok_or(error)
+        }
         Err(error) => Err(error),
     }
 }
@@ -45,8 +51,8 @@ pub async fn retire(
     client: &Client,
     key: &SessionKey,
     place: &Place,
-    record: Record,
-    outcome: Stage,
+    record: WorkerRunRecord,
+    outcome: WorkerStage,
 ) {
     let retire = Retire::new(key.clone(), record.worker.task);
     // The work is merged or removed already, and git shows that too.
@@ -59,7 +65,7 @@ pub async fn retire(
 #[derive(Debug)]
 pub struct WorkerRestartPlan {
     /// What will run.
-    pub request: Request,
+    pub request: WorkerRequest,
     /// The sentences that the person must confirm first.
     pub question: String,
     /// The harness's settings that the worker changed.
@@ -73,10 +79,10 @@ impl WorkerRestartPlan {
     /// Errors: `invalid_state` if the worker cannot be continued.
     pub fn of(
         place: &Place,
-        record: &Record,
+        record: &WorkerRunRecord,
         parent: SessionKey,
         text: &str,
-    ) -> Result<Self, Refused> {
+    ) -> Result<Self, WorkerError> {
         let request = record.restarting(parent, text.to_owned())?;
         let exact = |text: &str| {
             LosslessEscapedText::new(text, UnescapedCharset::Ascii).unwrapped().replace('\n', "")
@@ -99,7 +105,7 @@ impl WorkerRestartPlan {
     /// Starts the worker, and blocks until it runs.
     ///
     /// Errors: as [`messaging_worker::start`].
-    pub fn run(self, place: &Place) -> Result<(), Refused> {
+    pub fn run(self, place: &Place) -> Result<(), WorkerError> {
         if let Some(worktree) = self.worktree
             && self.request.changed_settings(place) == self.changed
         {
@@ -182,15 +188,16 @@ impl WorkerReviewer<'_> {
                     let note = apart(move || worktree.remove(&here, true)).await?;
                     text.extend(note.map(|note| format!(" {note}")));
                 }
-                retire(self.client, &self.key, &self.place, record, Stage::Discarded).await;
+                retire(self.client, &self.key, &self.place, record, WorkerStage::Discarded).await;
                 Ok(WorkerReviewOutcome::Done(text))
             }
         }
     }
 
     /// Returns a run's record, unless the worker has run again since.
-    pub async fn last_run(&self, task: Ulid) -> Result<Record, ActionError> {
-        let name = Record::of_task(&self.place, &task).ok_or(ActionError::new(CHANGED))?.handle();
+    pub async fn last_run(&self, task: Ulid) -> Result<WorkerRunRecord, ActionError> {
+        let name =
+            WorkerRunRecord::of_task(&self.place, &task).ok_or(ActionError::new(CHANGED))?.handle();
         let last = find(self.client, &self.key, &self.place, &name).await?;
         Some(last).filter(|record| record.worker.task == task).ok_or(ActionError::new(CHANGED))
     }
@@ -288,14 +295,14 @@ impl WorkerReviewer<'_> {
         let outcome = outcome.await?;
 
         if matches!(outcome, WorkerReviewOutcome::Done(_)) {
-            retire(self.client, &self.key, &self.place, record, Stage::Merged).await;
+            retire(self.client, &self.key, &self.place, record, WorkerStage::Merged).await;
         }
         Ok(outcome)
     }
 }
 
 /// Says what discarding a worker does.
-pub fn discard_question(record: &Record) -> String {
+pub fn discard_question(record: &WorkerRunRecord) -> String {
     let name = record.handle();
     match record.worker.branch {
         Some(_) => format!("Delete the worktree and the branch of {name}, with its unmerged work."),
@@ -305,7 +312,7 @@ pub fn discard_question(record: &Record) -> String {
 
 /// Tells the person to resolve the conflict of a worker that cannot be continued.
 #[must_use]
-pub fn resolve_yourself(record: &Record, why: &Refused) -> String {
+pub fn resolve_yourself(record: &WorkerRunRecord, why: &WorkerError) -> String {
     let folder = crate::text::line(record.worker.cwd.as_deref().unwrap_or_default());
     format!(
         "The conflict is marked in {folder}. Edit the files there, and merge again: {}.",
@@ -313,6 +320,6 @@ pub fn resolve_yourself(record: &Record, why: &Refused) -> String {
     )
 }
 
-fn worktree(record: &Record) -> Result<Worktree, ActionError> {
+fn worktree(record: &WorkerRunRecord) -> Result<Worktree, ActionError> {
     record.worktree().ok_or(ActionError::new("its worktree was removed"))
 }

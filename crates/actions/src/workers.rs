@@ -11,7 +11,7 @@ use messaging_harness::workspace::AgentWorkspace;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::TmuxPane;
 use messaging_runtime::program;
-use messaging_worker::{Job, Preset, Request};
+use messaging_worker::{WorkerHarness, WorkerJob, WorkerRequest};
 
 /// The maximum number of bytes of a log or a patch that are shown. Wrapping more would delay the
 /// response to keys.
@@ -30,11 +30,11 @@ pub fn here() -> PathBuf {
 }
 
 /// Lists the harnesses on `PATH`.
-pub fn installed() -> Vec<Preset> {
-    let is_found = |preset: &Preset| {
+pub fn installed() -> Vec<WorkerHarness> {
+    let is_found = |preset: &WorkerHarness| {
         program::find(preset.harness().row().command.as_ref(), Path::new(".")).is_some()
     };
-    Preset::every().filter(is_found).collect()
+    WorkerHarness::every().filter(is_found).collect()
 }
 
 /// Reads the end of a worker's log.
@@ -63,16 +63,16 @@ pub fn diff(place: &Place, cwd: &str) -> io::Result<String> {
 pub fn spawn(
     place: &Place,
     parent: SessionKey,
-    preset: Preset,
+    preset: WorkerHarness,
     cwd: PathBuf,
     name: Option<SessionName>,
     prompt: String,
 ) -> io::Result<String> {
     let worktree = AgentWorkspace::of(&cwd).repo.is_some();
-    let job = Job::Harness { preset, prompt, extra: Vec::new(), resume: None };
+    let job = WorkerJob::Harness { preset, prompt, extra: Vec::new(), resume: None };
     let started = messaging_worker::start(
         place,
-        Request { name, worktree, ..Request::new(parent, job, cwd) },
+        WorkerRequest { name, worktree, ..WorkerRequest::new(parent, job, cwd) },
     );
     let started = started.map_err(|refused| io::Error::other(refused.message))?;
     Ok(format!("Started {}. {}", started.spawned.worker.name, started.notes.join(" ")))

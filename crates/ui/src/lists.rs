@@ -12,7 +12,7 @@ use messaging_core::time::Ms;
 use messaging_ipc::latest::AgentView;
 use messaging_ipc::params::conv::PageCursor;
 use messaging_ipc::shapes::{Activity, DirectoryEntry, SessionState, WorkState};
-use messaging_worker::{Stage, failure};
+use messaging_worker::{WorkerStage, failure};
 use ratatui::style::Style;
 use ratatui::text::Span;
 
@@ -174,7 +174,7 @@ impl TuiListBuilder<'_> {
                     (TuiRowSubject::Work(waiting.record.worker.task), BAD)
                 }
                 AttentionItem::Review(waiting) => {
-                    let style = if waiting.stage == Stage::ToReview { GOOD } else { WARN };
+                    let style = if waiting.stage == WorkerStage::ToReview { GOOD } else { WARN };
                     (TuiRowSubject::Work(waiting.record.worker.task), style)
                 }
                 AttentionItem::Alert(notice) => (TuiRowSubject::Alert(notice.id.clone()), WARN),

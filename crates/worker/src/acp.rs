@@ -22,8 +22,8 @@ use messaging_harness::transcript::{WorkerTranscript, lock};
 use messaging_runtime::program;
 use serde_json::{Value, json};
 
-use client::{Client, Host, Opening};
-use connection::{Input, Output};
+use client::{AcpClient, AcpClientHost, AcpSessionOptions};
+use connection::{AcpAgentStdin, AcpAgentStdout};
 
 /// How long the agent has for each request before the first prompt.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -33,7 +33,7 @@ const RESTATE: &str =
 const SERVER: &str = "messaging-mcp";
 
 /// What the agent is to do.
-pub(super) struct Task {
+pub(super) struct AcpWorkerTask {
     pub(super) place: Place,
     pub(super) seat: LoadedSessionFile,
     pub(super) prompt: String,
@@ -44,33 +44,39 @@ pub(super) struct Task {
 
 /// A running agent.
 #[derive(Clone)]
-pub(super) struct Agent {
-    input: Input,
+pub(super) struct RunningAcpAgent {
+    input: AcpAgentStdin,
     session: Arc<OnceLock<String>>,
 }
 
-impl Agent {
+impl RunningAcpAgent {
     pub(super) fn new(input: impl Write + Send + 'static) -> Self {
-        Self { input: Input::open(input), session: Arc::default() }
+        Self { input: AcpAgentStdin::open(input), session: Arc::default() }
     }
 
     /// Does the task. The error is a sentence for the task's result.
     pub(super) fn work(
         &self,
-        task: Task,
+        task: AcpWorkerTask,
         output: impl Read + Send + 'static,
         transcript: &Mutex<WorkerTranscript>,
     ) -> Result<(), String> {
-        let opening = Opening {
+        let opening = AcpSessionOptions {
             cwd: task.seat.record.cwd.clone().unwrap_or_default().to_string_lossy().into_owned(),
             servers: Vec::from_iter(server(&task)),
             resume: task.resume.clone(),
             patience: HANDSHAKE_TIMEOUT,
         };
-        let host =
-            Keeper { task, agent: self, denials: Vec::new(), was_denied: false, is_held: false };
+        let host = AcpKeeperSession {
+            task,
+            agent: self,
+            denials: Vec::new(),
+            was_denied: false,
+            is_held: false,
+        };
         let outcome =
-            Client::new(self.input.clone(), Output::open(output), transcript, host).run(opening);
+            AcpClient::new(self.input.clone(), AcpAgentStdout::open(output), transcript, host)
+                .run(opening);
         lock(transcript).end_answer();
         outcome.map_err(|why| format!("The agent {}.", why.trim_end_matches('.')))
     }
@@ -94,7 +100,7 @@ impl Agent {
 }
 
 /// Describes our MCP server, with the variables that it needs, because an agent may pass on no others.
-fn server(Task { place, seat, .. }: &Task) -> Option<Value> {
+fn server(AcpWorkerTask { place, seat, .. }: &AcpWorkerTask) -> Option<Value> {
     let beside = std::env::current_exe().ok()?.with_file_name(program::file_name(SERVER));
     let on_path = || program::on_path(&std::env::var_os("PATH")?, &program::file_name(SERVER));
     let command = Some(beside).filter(|file| file.is_file()).or_else(on_path)?;
@@ -114,9 +120,9 @@ fn server(Task { place, seat, .. }: &Task) -> Option<Value> {
 }
 
 /// Acts as the worker's session.
-struct Keeper<'a> {
-    task: Task,
-    agent: &'a Agent,
+struct AcpKeeperSession<'a> {
+    task: AcpWorkerTask,
+    agent: &'a RunningAcpAgent,
     /// The reasons for this turn's denials. The protocol has no place for them, so they become the
     /// next prompt.
     denials: Vec<String>,
@@ -125,7 +131,7 @@ struct Keeper<'a> {
     is_held: bool,
 }
 
-impl Keeper<'_> {
+impl AcpKeeperSession<'_> {
     fn event(&self, moment: HookEventKind) -> HookEvent {
         let event =
             HookEvent::new(self.agent.session.get().map_or("", String::as_str), "Acp", moment);
@@ -137,9 +143,9 @@ impl Keeper<'_> {
     }
 }
 
-impl Host for Keeper<'_> {
+impl AcpClientHost for AcpKeeperSession<'_> {
     fn begin(&mut self, session: &str) -> String {
-        let Task { place, seat, prompt, .. } = &self.task;
+        let AcpWorkerTask { place, seat, prompt, .. } = &self.task;
         let session = self.agent.session.get_or_init(|| session.to_owned());
         // The news goes first, because an agent runs a prompt that starts with a slash as a command.
         let news = direct::prompt(Harness::Acp, place, seat, session, prompt);

@@ -20,13 +20,13 @@ pub(super) const START_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A [`Place`] in a form that can be passed to another process.
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) struct Daemon {
+pub(super) struct DaemonLocation {
     pub(super) home: Option<PathBuf>,
     pub(super) run: PathBuf,
     uid: Option<u32>,
 }
 
-impl Daemon {
+impl DaemonLocation {
     pub(super) fn at(place: &Place) -> Self {
         let home = place.home_folder().map(Path::to_owned);
         Self { home, run: place.folder().to_owned(), uid: place.trusted() }

@@ -16,18 +16,18 @@ use messaging_ipc::shapes::Worker;
 use messaging_runtime::program;
 use serde::{Deserialize, Serialize};
 
-use super::Refused;
-use super::daemon::{Daemon, START_TIMEOUT};
+use super::WorkerError;
+use super::daemon::{DaemonLocation, START_TIMEOUT};
 
-/// The environment variable that carries the [`Order`]. It is removed before the command runs.
+/// The environment variable that carries the [`WorkerGateInput`]. It is removed before the command runs.
 pub(super) const VARIABLE: &str = "MESSAGING_WORKER_GATE";
 /// A shell's exit status for a command that cannot be run.
 pub(super) const NOT_RUN: u8 = 126;
 
 /// The gate's input, other than its arguments.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Order {
-    pub(super) daemon: Daemon,
+pub(super) struct WorkerGateInput {
+    pub(super) daemon: DaemonLocation,
     pub(super) start: Start,
     /// A file for the command's standard input. The gate deletes it.
     pub(super) input: Option<PathBuf>,
@@ -42,8 +42,9 @@ pub(super) struct Order {
 /// command starts, the pipe closes, or on Windows gets an empty line. A piped command needs that
 /// stream itself, so its outcome is the first line of standard output.
 pub(super) fn run(program: &OsStr, args: &[OsString]) -> ExitCode {
-    let order =
-        std::env::var(VARIABLE).ok().and_then(|text| serde_json::from_str::<Order>(&text).ok());
+    let order = std::env::var(VARIABLE)
+        .ok()
+        .and_then(|text| serde_json::from_str::<WorkerGateInput>(&text).ok());
     let (Some(order), Ok(keeper)) = (order, program::input_file()) else {
         return NOT_RUN.into();
     };
@@ -52,7 +53,8 @@ pub(super) fn run(program: &OsStr, args: &[OsString]) -> ExitCode {
         true => writeln!(io::stdout(), "{line}"),
         false => writeln!(&keeper, "{line}"),
     };
-    let tell = |outcome: Result<&Worker, &Refused>| write(&serde_json::json!(outcome).to_string());
+    let tell =
+        |outcome: Result<&Worker, &WorkerError>| write(&serde_json::json!(outcome).to_string());
     // If the keeper is gone, the write fails and the command does not run.
     let refused = match register(order)
         .and_then(|(worker, input)| Ok(tell(Ok(&worker)).map(|()| input)?))
@@ -63,7 +65,10 @@ pub(super) fn run(program: &OsStr, args: &[OsString]) -> ExitCode {
             let error = program::become_command(&mut command, || drop(write("")));
             let hint =
                 if error.kind() == io::ErrorKind::NotFound { "; check its #! line" } else { "" };
-            Refused::new(Code::NotFound, format!("cannot run {}: {error}{hint}", program.display()))
+            WorkerError::new(
+                Code::NotFound,
+                format!("cannot run {}: {error}{hint}", program.display()),
+            )
         }
         Err(refused) => refused,
     };
@@ -73,7 +78,9 @@ pub(super) fn run(program: &OsStr, args: &[OsString]) -> ExitCode {
 }
 
 /// Calls `worker.start`, and opens the command's input.
-fn register(Order { daemon, start, input, is_piped }: Order) -> Result<(Worker, Stdio), Refused> {
+fn register(
+    WorkerGateInput { daemon, start, input, is_piped }: WorkerGateInput,
+) -> Result<(Worker, Stdio), WorkerError> {
     let file = input.as_ref().map(std::fs::File::open).transpose()?;
     // The keeper also deletes the file, if it is still running.
     let _ = input.map(std::fs::remove_file);

@@ -25,12 +25,12 @@ use messaging_runtime::group::{self, GRACE, ProcessGroup};
 use messaging_runtime::program;
 use messaging_worktree::{Claimed, suggested_subject};
 
-use super::acp::Agent;
-use super::daemon::{CALL, Daemon, RETRY};
-use super::launch::{Format, Launched, launch};
-use super::record::{Record, Shelf};
+use super::acp::RunningAcpAgent;
+use super::daemon::{CALL, DaemonLocation, RETRY};
+use super::launch::{LaunchedWorkerCommand, WorkerOutputFormat, launch};
+use super::record::{WorkerRecordFolder, WorkerRunRecord};
 use super::worktree::{harness_files, worktrees};
-use super::{Plan, Refused, Started, gate, rest};
+use super::{StartedWorker, WorkerError, WorkerLaunchPlan, gate, rest};
 
 /// How long a command's leftover processes have to exit, and how long its pipes are read after
 /// that.
@@ -40,7 +40,7 @@ const REPORT_EVERY: Duration = Duration::from_millis(500);
 /// How long the result is kept while the daemon is down.
 const DAY: Duration = Duration::from_secs(86_400);
 
-enum Event {
+enum KeeperEvent {
     Exited(Option<ExitStatus>),
     /// An ACP agent has completed its task, or failed for this reason.
     Finished(Result<(), String>),
@@ -49,12 +49,12 @@ enum Event {
 
 /// How a command ended.
 #[derive(Clone, Copy, Default)]
-struct Exit {
+struct WorkerExitStatus {
     code: Option<i32>,
     signal: Option<i32>,
 }
 
-impl Exit {
+impl WorkerExitStatus {
     fn of(status: Option<ExitStatus>) -> Self {
         let signal = status.and_then(group::signal_of);
         let code = signal.map(|signal| 128 + signal).or(status.and_then(|status| status.code()));
@@ -63,15 +63,15 @@ impl Exit {
 }
 
 /// The state that the keeper's threads share.
-struct Keeper {
-    daemon: Daemon,
+struct WorkerKeeper {
+    daemon: DaemonLocation,
     key: SessionKey,
-    plan: Plan,
+    plan: WorkerLaunchPlan,
     /// The record of the run, until it has ended.
-    record: Mutex<Option<Record>>,
+    record: Mutex<Option<WorkerRunRecord>>,
     /// The end of the worker's time limit.
     deadline: Option<Instant>,
-    events: Sender<Event>,
+    events: Sender<KeeperEvent>,
     /// Set when a stop is requested or the caller has gone. Either one cancels a worktree's creation.
     is_abandoned: AtomicBool,
     transcript: Mutex<WorkerTranscript>,
@@ -82,17 +82,17 @@ pub(super) fn run() -> ExitCode {
     let (plan, worker) = match create() {
         Ok((plan, Spawned { worker, repeated: false })) => (plan, worker),
         other => {
-            answer(other.map(|(_, spawned)| Started { spawned, notes: Vec::new() }));
+            answer(other.map(|(_, spawned)| StartedWorker { spawned, notes: Vec::new() }));
             return ExitCode::SUCCESS;
         }
     };
 
-    let record = Record::of_run(&plan, &worker);
+    let record = WorkerRunRecord::of_run(&plan, &worker);
     // A full disk must not stop the worker.
     let _ = record.begin(&plan.daemon.place());
 
     let (events, received) = mpsc::channel();
-    let keeper = Arc::new(Keeper {
+    let keeper = Arc::new(WorkerKeeper {
         daemon: plan.daemon.clone(),
         key: plan.spawn.keeper_key.clone(),
         deadline: plan.limit_seconds.map(|seconds| Instant::now() + Duration::from_secs(seconds)),
@@ -104,7 +104,7 @@ pub(super) fn run() -> ExitCode {
     });
     lock(&keeper.transcript).log = WorkerLogWriter::create(&plan.daemon.place(), &worker.task);
 
-    keeper.background(Keeper::watch);
+    keeper.background(WorkerKeeper::watch);
     if plan.offered.is_none() && plan.rests_after.is_none() {
         keeper.background(|keeper| {
             // The caller keeps this pipe open until it has its answer.
@@ -116,18 +116,18 @@ pub(super) fn run() -> ExitCode {
 }
 
 /// Creates the worker's session and task, or rests until the daemon has created them.
-fn create() -> Result<(Plan, Spawned), Refused> {
+fn create() -> Result<(WorkerLaunchPlan, Spawned), WorkerError> {
     program::detach()?;
     group::adopt_orphans();
     let mut line = String::new();
     io::stdin().read_line(&mut line)?;
-    let plan: Plan = serde_json::from_str(&line).map_err(io::Error::from)?;
+    let plan: WorkerLaunchPlan = serde_json::from_str(&line).map_err(io::Error::from)?;
     if let Some(mask) = plan.offered.as_ref().and_then(|offered| offered.umask) {
         messaging_runtime::access::replace_umask(mask);
     }
 
     if let Some(last_keeper) = plan.rests_after.clone() {
-        let over = || Refused::new(Code::Expired, "the rest is over");
+        let over = || WorkerError::new(Code::Expired, "the rest is over");
         let (plan, worker) = rest::wait(plan, last_keeper).ok_or_else(over)?;
         return Ok((plan, Spawned { worker, repeated: false }));
     }
@@ -135,13 +135,18 @@ fn create() -> Result<(Plan, Spawned), Refused> {
     Ok((plan, spawned))
 }
 
-fn answer(outcome: Result<Started, Refused>) {
+fn answer(outcome: Result<StartedWorker, WorkerError>) {
     // The worker continues even if its caller is gone.
     let _ = writeln!(io::stdout(), "{}", serde_json::json!(outcome));
 }
 
-impl Keeper {
-    fn keep(self: &Arc<Self>, plan: Plan, worker: &Worker, events: &Receiver<Event>) -> ExitCode {
+impl WorkerKeeper {
+    fn keep(
+        self: &Arc<Self>,
+        plan: WorkerLaunchPlan,
+        worker: &Worker,
+        events: &Receiver<KeeperEvent>,
+    ) -> ExitCode {
         let (worktree, mut notes) = match self.prepare(&plan) {
             Ok(prepared) => prepared,
             Err(error) if self.is_late() => return self.give_up(EndReason::Limit, &error),
@@ -168,7 +173,7 @@ impl Keeper {
             lock(&self.transcript).observed = observed;
         };
 
-        let Launched { group, child, seat, format, note, outcome } =
+        let LaunchedWorkerCommand { group, child, seat, format, note, outcome } =
             match launch(plan, worker, worktree.as_ref().map(|made| &made.worktree)) {
                 Ok(launched) => launched,
                 Err(error) => {
@@ -178,10 +183,13 @@ impl Keeper {
             };
         notes.extend(note);
         answer(
-            outcome.map(|worker| Started { spawned: Spawned { worker, repeated: false }, notes }),
+            outcome.map(|worker| StartedWorker {
+                spawned: Spawned { worker, repeated: false },
+                notes,
+            }),
         );
 
-        let is_prose = !matches!(format, Format::Text);
+        let is_prose = !matches!(format, WorkerOutputFormat::Text);
         let (reason, exit) = self.supervise(group, child, format, events);
         commit(worktree, is_prose);
         // Drop the seat before the name becomes free for another worker.
@@ -209,7 +217,7 @@ impl Keeper {
 
     /// Creates the worktree, or claims the existing one of a resumed worker. Also returns notes for
     /// the person.
-    fn prepare(&self, plan: &Plan) -> io::Result<(Option<Claimed>, Vec<String>)> {
+    fn prepare(&self, plan: &WorkerLaunchPlan) -> io::Result<(Option<Claimed>, Vec<String>)> {
         if let Some(draft) = &plan.worktree {
             let (worktree, notes) =
                 draft.create(&harness_files(draft, plan.job.harness()), &|| self.is_cancelled())?;
@@ -232,11 +240,12 @@ impl Keeper {
     fn give_up(&self, reason: EndReason, cause: &io::Error) -> ExitCode {
         let refused = match reason {
             EndReason::Exited => {
-                Refused::new(Code::Internal, format!("cannot start the worker: {cause}"))
+                WorkerError::new(Code::Internal, format!("cannot start the worker: {cause}"))
             }
-            _ => {
-                Refused::new(Code::Expired, "the worker was stopped before its worktree was ready")
-            }
+            _ => WorkerError::new(
+                Code::Expired,
+                "the worker was stopped before its worktree was ready",
+            ),
         };
         lock(&self.transcript).error(&refused.message);
         if self.plan.worktree.is_none() {
@@ -244,7 +253,7 @@ impl Keeper {
             lock(&self.transcript).observed.branch.clone_from(&self.plan.spawn.branch);
         }
         answer(Err(refused));
-        self.hand_back(reason, Exit::default())
+        self.hand_back(reason, WorkerExitStatus::default())
     }
 
     /// Waits for a stop request, surviving daemon restarts. A deleted home counts as a stop
@@ -259,7 +268,7 @@ impl Keeper {
             thread::sleep(RETRY);
         }
         self.is_abandoned.store(true, Ordering::SeqCst);
-        let _ = self.events.send(Event::StopRequested);
+        let _ = self.events.send(KeeperEvent::StopRequested);
     }
 
     /// Sends new output to the daemon, for as long as the keeper runs.
@@ -279,7 +288,7 @@ impl Keeper {
                 && let Some(id) = lock(&self.transcript).conversation.clone()
             {
                 record.worker.conversation = Some(id);
-                let _ = record.save(&self.daemon.place(), Shelf::Open);
+                let _ = record.save(&self.daemon.place(), WorkerRecordFolder::Open);
             }
         }
     }
@@ -289,21 +298,24 @@ impl Keeper {
     fn read(
         self: &Arc<Self>,
         child: &mut Child,
-        format: Format,
+        format: WorkerOutputFormat,
         reading: Sender<()>,
-    ) -> Option<Agent> {
+    ) -> Option<RunningAcpAgent> {
         let (stdout, stderr) = child.stdout.take().zip(child.stderr.take())?;
-        let agent = child.stdin.take().map(Agent::new);
+        let agent = child.stdin.take().map(RunningAcpAgent::new);
         let driven = agent.clone();
         let also_reading = reading.clone();
         self.background(move |keeper| {
             let transcript = &keeper.transcript;
             match (format, driven) {
-                (Format::Acp(task), Some(agent)) => {
-                    let _ =
-                        keeper.events.send(Event::Finished(agent.work(*task, stdout, transcript)));
+                (WorkerOutputFormat::Acp(task), Some(agent)) => {
+                    let _ = keeper
+                        .events
+                        .send(KeeperEvent::Finished(agent.work(*task, stdout, transcript)));
                 }
-                (Format::Events(reader), _) => transcript::read_events(stdout, reader, transcript),
+                (WorkerOutputFormat::Events(reader), _) => {
+                    transcript::read_events(stdout, reader, transcript)
+                }
                 _ => transcript::read_text(stdout, WorkerOutputStream::Output, transcript),
             }
             drop(reading);
@@ -320,27 +332,27 @@ impl Keeper {
         self: &Arc<Self>,
         group: ProcessGroup,
         mut child: Child,
-        format: Format,
-        events: &Receiver<Event>,
-    ) -> (EndReason, Exit) {
+        format: WorkerOutputFormat,
+        events: &Receiver<KeeperEvent>,
+    ) -> (EndReason, WorkerExitStatus) {
         let (reading, drained) = mpsc::channel();
         let agent = self.read(&mut child, format, reading);
         self.background(Self::report_output);
-        self.background(|keeper| drop(keeper.events.send(Event::Exited(group::wait(child)))));
+        self.background(|keeper| drop(keeper.events.send(KeeperEvent::Exited(group::wait(child)))));
 
         let limit =
             self.deadline.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
         let mut finished = None;
         let (reason, mut status) = match events.recv_timeout(limit) {
-            Ok(Event::Exited(status)) if status.and_then(group::signal_of).is_some() => {
+            Ok(KeeperEvent::Exited(status)) if status.and_then(group::signal_of).is_some() => {
                 (EndReason::Signaled, status)
             }
-            Ok(Event::Exited(status)) => (EndReason::Exited, status),
-            Ok(Event::Finished(outcome)) => {
+            Ok(KeeperEvent::Exited(status)) => (EndReason::Exited, status),
+            Ok(KeeperEvent::Finished(outcome)) => {
                 finished = Some(outcome);
                 (EndReason::Exited, None)
             }
-            Ok(Event::StopRequested) => (EndReason::Stopped, None),
+            Ok(KeeperEvent::StopRequested) => (EndReason::Stopped, None),
             Err(_) => (EndReason::Limit, None),
         };
         let mut has_exited = status.is_some();
@@ -358,9 +370,9 @@ impl Keeper {
             events.recv_timeout(if status.is_none() { LINGER } else { Duration::ZERO })
         {
             match event {
-                Event::Exited(exited) => status = exited,
-                Event::Finished(outcome) => finished = Some(outcome),
-                Event::StopRequested => {}
+                KeeperEvent::Exited(exited) => status = exited,
+                KeeperEvent::Finished(outcome) => finished = Some(outcome),
+                KeeperEvent::StopRequested => {}
             }
         }
         match agent {
@@ -370,20 +382,24 @@ impl Keeper {
             _ if status.is_some_and(|status| status.success())
                 && lock(&self.transcript).has_failed =>
             {
-                (reason, Exit { code: Some(1), signal: None })
+                (reason, WorkerExitStatus { code: Some(1), signal: None })
             }
-            _ => (reason, Exit::of(status)),
+            _ => (reason, WorkerExitStatus::of(status)),
         }
     }
 
     /// Returns an ACP agent's exit status, which is 0 only if its last turn completed. A failure
     /// keeps the `own` status with which the agent exited before any signal from us.
-    fn conclude(&self, finished: Option<Result<(), String>>, own: Option<ExitStatus>) -> Exit {
+    fn conclude(
+        &self,
+        finished: Option<Result<(), String>>,
+        own: Option<ExitStatus>,
+    ) -> WorkerExitStatus {
         let outcome =
             finished.unwrap_or_else(|| Err("The agent exited before its turn ended.".into()));
         let outcome = outcome.inspect_err(|why| lock(&self.transcript).error(why));
         let failure = own.and_then(|status| status.code()).filter(|code| *code != 0).unwrap_or(1);
-        Exit { code: Some(if outcome.is_ok() { 0 } else { failure }), signal: None }
+        WorkerExitStatus { code: Some(if outcome.is_ok() { 0 } else { failure }), signal: None }
     }
 
     fn report(&self, end: Option<End>) -> Option<Report> {
@@ -391,7 +407,11 @@ impl Keeper {
         Some(Report { keeper_key: self.key.clone(), output: Str::new(output).ok()?, cut, end })
     }
 
-    fn finish(&self, reason: EndReason, Exit { code, signal }: Exit) -> Option<Finish> {
+    fn finish(
+        &self,
+        reason: EndReason,
+        WorkerExitStatus { code, signal }: WorkerExitStatus,
+    ) -> Option<Finish> {
         let exit = code.or((reason == EndReason::Exited).then_some(gate::NOT_RUN.into()));
         let mut transcript = lock(&self.transcript);
         transcript.log.flush();
@@ -406,7 +426,7 @@ impl Keeper {
         })
     }
 
-    fn hand_back(&self, reason: EndReason, exit: Exit) -> ExitCode {
+    fn hand_back(&self, reason: EndReason, exit: WorkerExitStatus) -> ExitCode {
         let stored = self.finish(reason, exit).and_then(|finish| {
             self.prepare_next_run(&finish);
             match self.daemon.call_until_answered::<WorkerFinish>(&finish, DAY) {
@@ -424,7 +444,7 @@ impl Keeper {
 
     /// Records the run, and leaves a resting keeper if the person's message may continue it.
     fn prepare_next_run(&self, finish: &Finish) {
-        let Plan { job, cwd, offered, .. } = &self.plan;
+        let WorkerLaunchPlan { job, cwd, offered, .. } = &self.plan;
         let reported = match self.report(None) {
             Some(report) if self.plan.spawn.harness.is_some() => {
                 self.daemon.call::<WorkerReport>(&report, CALL).ok()

@@ -21,51 +21,54 @@ use messaging_runtime::program;
 use messaging_worktree::git;
 use tempfile::NamedTempFile;
 
-use super::gate::{self, Order};
-use super::preset::{Invocation, briefing};
-use super::{GATE, Job, Offered, Plan, Refused, Worktree, acp};
+use super::gate::{self, WorkerGateInput};
+use super::preset::{WorkerInvocation, briefing};
+use super::{GATE, OfferWorkerOptions, WorkerError, WorkerJob, WorkerLaunchPlan, Worktree, acp};
 
 /// A command that has been started.
-pub(super) struct Launched {
+pub(super) struct LaunchedWorkerCommand {
     pub(super) group: ProcessGroup,
     pub(super) child: Child,
     pub(super) seat: WorkerSessionFile,
-    pub(super) format: Format,
+    pub(super) format: WorkerOutputFormat,
     /// A note for the person about what the worker may do.
     pub(super) note: Option<String>,
     /// The gate's answer.
-    pub(super) outcome: Result<Worker, Refused>,
+    pub(super) outcome: Result<Worker, WorkerError>,
 }
 
 /// What a command prints on its standard output.
-pub(super) enum Format {
+pub(super) enum WorkerOutputFormat {
     Text,
     Events(HarnessEventParser),
     /// The Agent Client Protocol. The keeper gives the agent this task.
-    Acp(Box<acp::Task>),
+    Acp(Box<acp::AcpWorkerTask>),
 }
 
 /// Starts the command, and returns once it runs.
 pub(super) fn launch(
-    plan: Plan,
+    plan: WorkerLaunchPlan,
     worker: &Worker,
     worktree: Option<&Worktree>,
-) -> io::Result<Launched> {
+) -> io::Result<LaunchedWorkerCommand> {
     let in_worktree = worktree.is_some();
-    if let Some(Offered { task, message, .. }) = &plan.offered {
+    if let Some(OfferWorkerOptions { task, message, .. }) = &plan.offered {
         save::attachments(plan.cwd.as_ref(), task, message, &plan.daemon.place())
             .map_err(|error| io::Error::other(error.message))?;
     }
     let seat = take_seat(&plan)?;
-    let Plan { daemon, spawn, job, cwd, no_ask, is_typed, is_titled, offered, .. } = plan;
+    let WorkerLaunchPlan { daemon, spawn, job, cwd, no_ask, is_typed, is_titled, offered, .. } =
+        plan;
     let trust = worktree.map_or(Ok(None), |worktree| {
         super::worktree::trust(worktree, job.harness(), cwd.as_ref())
     })?;
-    let is_agent = !matches!(job, Job::Command(_));
+    let is_agent = !matches!(job, WorkerJob::Command(_));
     let mut task = None;
     let (invocation, input) = match job {
-        Job::Command(argv) => (Invocation { argv, ..Invocation::default() }, None),
-        Job::Harness { preset, prompt, extra, resume } => {
+        WorkerJob::Command(argv) => {
+            (WorkerInvocation { argv, ..WorkerInvocation::default() }, None)
+        }
+        WorkerJob::Harness { preset, prompt, extra, resume } => {
             let folder =
                 messaging_harness::folder::of(&daemon.place()).ok_or(io::ErrorKind::NotFound)?;
             let mut file = NamedTempFile::new_in(&folder)?;
@@ -87,12 +90,25 @@ pub(super) fn launch(
             };
             (preset.invocation(run, resume), Some(file.into_temp_path()))
         }
-        Job::Acp { argv, prompt, resume } => {
+        WorkerJob::Acp { argv, prompt, resume } => {
             let prompt = briefing(Harness::Acp, &prompt, is_typed, is_titled, worker);
             let seat = seat.found().ok_or(io::ErrorKind::NotFound)?;
-            task = Some(acp::Task { place: daemon.place(), seat, prompt, resume, asks: !no_ask });
+            task = Some(acp::AcpWorkerTask {
+                place: daemon.place(),
+                seat,
+                prompt,
+                resume,
+                asks: !no_ask,
+            });
             let note = "The agent's own settings decide what it asks you about. It may edit files and run commands without asking.";
-            (Invocation { argv, note: Some(note.to_owned()), ..Invocation::default() }, None)
+            (
+                WorkerInvocation {
+                    argv,
+                    note: Some(note.to_owned()),
+                    ..WorkerInvocation::default()
+                },
+                None,
+            )
         }
     };
     let (started, gate_end) = io::pipe()?;
@@ -129,8 +145,12 @@ pub(super) fn launch(
         None => command.env("MESSAGING_RUN", &daemon.run),
     };
     let start = Start { keeper_key: spawn.keeper_key };
-    let order =
-        Order { daemon, start, input: input.as_ref().map(|path| path.to_path_buf()), is_piped };
+    let order = WorkerGateInput {
+        daemon,
+        start,
+        input: input.as_ref().map(|path| path.to_path_buf()),
+        is_piped,
+    };
     command.env(gate::VARIABLE, serde_json::to_string(&order)?);
     let (group, mut child) = ProcessGroup::spawn(&mut command)?;
     // Close our copy of the pipe's write end, so that reading ends when the gate executes the
@@ -150,13 +170,15 @@ pub(super) fn launch(
     let outcome = line.and_then(|line| serde_json::from_str(&line).ok());
     let outcome = outcome.unwrap_or_else(|| Ok(worker.clone()));
     let format = match task {
-        Some(task) => Format::Acp(Box::new(task)),
-        None => invocation.reader.map_or(Format::Text, Format::Events),
+        Some(task) => WorkerOutputFormat::Acp(Box::new(task)),
+        None => invocation.reader.map_or(WorkerOutputFormat::Text, WorkerOutputFormat::Events),
     };
-    Ok(Launched { group, child, seat, format, note: invocation.note, outcome })
+    Ok(LaunchedWorkerCommand { group, child, seat, format, note: invocation.note, outcome })
 }
 
-fn take_seat(Plan { daemon, spawn, cwd, channels, .. }: &Plan) -> io::Result<WorkerSessionFile> {
+fn take_seat(
+    WorkerLaunchPlan { daemon, spawn, cwd, channels, .. }: &WorkerLaunchPlan,
+) -> io::Result<WorkerSessionFile> {
     let agent = spawn.harness.clone().map_or_else(|| ClientKind::parse("worker"), Ok);
     let record = SessionFileRecord {
         key: spawn.worker_key.clone(),

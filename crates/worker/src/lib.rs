@@ -51,10 +51,10 @@ pub use messaging_worktree::{
 };
 use serde::{Deserialize, Serialize};
 
-use daemon::Daemon;
-pub use preset::Preset;
-pub use record::{Record, Shelf};
-pub use stage::{Stage, Waiting, failure};
+use daemon::DaemonLocation;
+pub use preset::WorkerHarness;
+pub use record::{WorkerRecordFolder, WorkerRunRecord};
+pub use stage::{WorkerAwaitingReview, WorkerStage, failure};
 pub use worktree::worktrees;
 
 /// The first argument of the gate: the process that registers with the daemon and then executes the
@@ -63,13 +63,13 @@ const GATE: &str = "--worker-gate";
 
 /// What a worker runs.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Job {
+pub enum WorkerJob {
     /// A program and its arguments.
     Command(Vec<OsString>),
     /// A coding harness.
     Harness {
         /// The harness to run.
-        preset: Preset,
+        preset: WorkerHarness,
         /// Its task.
         prompt: String,
         /// Further arguments.
@@ -88,7 +88,7 @@ pub enum Job {
     },
 }
 
-impl Job {
+impl WorkerJob {
     /// Returns the harness that it runs, if the table has it.
     fn harness(&self) -> Option<Harness> {
         match self {
@@ -109,7 +109,7 @@ impl Job {
     }
 
     /// Errors: `forbidden` if a worker has changed the settings that it would read in `cwd`.
-    fn check_settings(&self, place: &Place, cwd: &Path) -> Result<(), Refused> {
+    fn check_settings(&self, place: &Place, cwd: &Path) -> Result<(), WorkerError> {
         let changed = self.changed_settings(place, cwd);
         if changed.is_empty() {
             return Ok(());
@@ -117,17 +117,17 @@ impl Job {
         let names = messaging_worktree::some_of(&changed);
         let words =
             format!("only the person can start an agent here, because a worker changed {names}");
-        Err(Refused::new(Code::Forbidden, words))
+        Err(WorkerError::new(Code::Forbidden, words))
     }
 }
 
 /// A request for a worker.
 #[derive(Clone, Debug)]
-pub struct Request {
+pub struct WorkerRequest {
     /// The parent session.
     pub parent: SessionKey,
     /// The command or harness to run.
-    pub job: Job,
+    pub job: WorkerJob,
     /// The worker's name. Defaults to the program's name with a random suffix.
     pub name: Option<SessionName>,
     /// Its title; by default the prompt's first line, or the program's name.
@@ -157,7 +157,7 @@ pub struct Request {
     /// An idempotency key. A repeated request returns the first worker.
     pub key: Option<Printable<1, 128>>,
     /// Set for the worker of an offer.
-    pub offered: Option<Offered>,
+    pub offered: Option<OfferWorkerOptions>,
     /// Whether the person typed the prompt. Only then may the harness read commands and file
     /// mentions in it.
     pub is_typed: bool,
@@ -165,7 +165,7 @@ pub struct Request {
 
 /// What an offer adds to a request. Its worker also starts if the caller dies meanwhile.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Offered {
+pub struct OfferWorkerOptions {
     /// The worker's `PATH`, because a service does not have the person's.
     pub path: OsString,
     /// The worker's umask, because the daemon's keeps every file private.
@@ -177,10 +177,10 @@ pub struct Offered {
     pub message: A2aObject,
 }
 
-impl Request {
+impl WorkerRequest {
     /// Returns a request with every option at its default.
     #[must_use]
-    pub const fn new(parent: SessionKey, job: Job, cwd: PathBuf) -> Self {
+    pub const fn new(parent: SessionKey, job: WorkerJob, cwd: PathBuf) -> Self {
         Self {
             parent,
             job,
@@ -214,7 +214,7 @@ impl Request {
 /// A worker that has been started.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct Started {
+pub struct StartedWorker {
     /// The daemon's record.
     #[serde(flatten)]
     pub spawned: Spawned,
@@ -226,38 +226,38 @@ pub struct Started {
 
 /// Why a worker was not started, or a step of an offer failed.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Refused {
+pub struct WorkerError {
     /// The error code.
     pub code: Code,
     /// The cause, safe for a terminal.
     pub message: String,
 }
 
-impl Refused {
+impl WorkerError {
     pub(crate) fn new(code: Code, message: impl AsRef<str>) -> Self {
         Self { code, message: one_line(message.as_ref(), 600) }
     }
 }
 
-impl From<ClientError> for Refused {
+impl From<ClientError> for WorkerError {
     fn from(error: ClientError) -> Self {
         Self::new(error.code(), error.message())
     }
 }
 
-impl From<Failure> for Refused {
+impl From<Failure> for WorkerError {
     fn from(failure: Failure) -> Self {
         Self::new(failure.code, failure.words())
     }
 }
 
-impl From<messaging_client::files::Error> for Refused {
+impl From<messaging_client::files::Error> for WorkerError {
     fn from(error: messaging_client::files::Error) -> Self {
         Self::new(error.code, error.message)
     }
 }
 
-impl From<std::io::Error> for Refused {
+impl From<std::io::Error> for WorkerError {
     fn from(error: std::io::Error) -> Self {
         Self::new(Code::Internal, format!("the worker's keeper process failed: {error}"))
     }
@@ -265,10 +265,10 @@ impl From<std::io::Error> for Refused {
 
 /// What a keeper reads on its standard input.
 #[derive(Clone, Serialize, Deserialize)]
-struct Plan {
-    daemon: Daemon,
+struct WorkerLaunchPlan {
+    daemon: DaemonLocation,
     spawn: Spawn,
-    job: Job,
+    job: WorkerJob,
     cwd: OsString,
     worktree: Option<Draft>,
     /// The subject of the keeper's commit.
@@ -281,7 +281,7 @@ struct Plan {
     #[serde(default)]
     no_ask: bool,
     #[serde(default)]
-    offered: Option<Offered>,
+    offered: Option<OfferWorkerOptions>,
     #[serde(default)]
     is_typed: bool,
     #[serde(default)]
@@ -305,21 +305,24 @@ pub fn run_if_keeper(args: &[OsString]) -> Option<ExitCode> {
 /// Starts a worker, and blocks until its process runs.
 ///
 /// Errors: `not_found` for a missing program or folder, `invalid_request` and `too_large` for bad
-/// input, `forbidden` for [changed settings](Request::changed_settings), and the daemon's refusals. Nothing is created then.
-pub fn spawn(place: &Place, request: Request) -> Result<Spawned, Refused> {
+/// input, `forbidden` for [changed settings](WorkerRequest::changed_settings), and the daemon's refusals. Nothing is created then.
+pub fn spawn(place: &Place, request: WorkerRequest) -> Result<Spawned, WorkerError> {
     start(place, request).map(|started| started.spawned)
 }
 
 /// Does the same as [`spawn`], and also returns notes for the person.
-pub fn start(place: &Place, request: Request) -> Result<Started, Refused> {
+pub fn start(place: &Place, request: WorkerRequest) -> Result<StartedWorker, WorkerError> {
     let answer = start_keeper(&plan(place, request)?)?;
     serde_json::from_str(&answer).unwrap_or_else(|_| {
-        Err(Refused::new(Code::Internal, "the worker's keeper process ended before it answered"))
+        Err(WorkerError::new(
+            Code::Internal,
+            "the worker's keeper process ended before it answered",
+        ))
     })
 }
 
 /// Starts a keeper, and returns the first line that it writes.
-fn start_keeper(plan: &Plan) -> std::io::Result<String> {
+fn start_keeper(plan: &WorkerLaunchPlan) -> std::io::Result<String> {
     let mut command = program::this_program()?;
     command.envs(plan.offered.as_ref().map(|offered| ("PATH", &offered.path)));
     let plan = serde_json::to_string(plan)?;
@@ -342,17 +345,17 @@ fn start_keeper(plan: &Plan) -> std::io::Result<String> {
     Ok(answer)
 }
 
-fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
-    let invalid = |words: &str| Refused::new(Code::InvalidRequest, words);
+fn plan(place: &Place, request: WorkerRequest) -> Result<WorkerLaunchPlan, WorkerError> {
+    let invalid = |words: &str| WorkerError::new(Code::InvalidRequest, words);
     let cwd = files::real(&request.cwd).ok().filter(|cwd| cwd.is_dir()).ok_or_else(|| {
-        Refused::new(Code::NotFound, format!("there is no folder {}", request.cwd.display()))
+        WorkerError::new(Code::NotFound, format!("there is no folder {}", request.cwd.display()))
     })?;
     let (program, prompt, harness) = match &request.job {
-        Job::Command(argv) => (argv.first().cloned().unwrap_or_default(), None, None),
-        Job::Harness { preset, prompt, .. } => {
+        WorkerJob::Command(argv) => (argv.first().cloned().unwrap_or_default(), None, None),
+        WorkerJob::Harness { preset, prompt, .. } => {
             (preset.program().into(), Some(checked(prompt)?), Some(preset.harness()))
         }
-        Job::Acp { argv, prompt, .. } => {
+        WorkerJob::Acp { argv, prompt, .. } => {
             (argv.first().cloned().unwrap_or_default(), Some(checked(prompt)?), Some(Harness::Acp))
         }
     };
@@ -368,7 +371,7 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
             None => "was not found, or is not executable",
         };
         let words = format!("the program \"{}\" {why}", program.display());
-        return Err(Refused::new(Code::NotFound, words));
+        return Err(WorkerError::new(Code::NotFound, words));
     }
     let program = Path::new(&program).file_name().unwrap_or_default().to_string_lossy();
     let name =
@@ -412,9 +415,9 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         idempotency_key: request.key,
         external: None,
     };
-    let Request { job, limit_seconds, no_ask, offered, is_typed, channels, .. } = request;
-    Ok(Plan {
-        daemon: Daemon::at(place),
+    let WorkerRequest { job, limit_seconds, no_ask, offered, is_typed, channels, .. } = request;
+    Ok(WorkerLaunchPlan {
+        daemon: DaemonLocation::at(place),
         spawn,
         job,
         cwd: cwd.into(),
@@ -430,16 +433,16 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
     })
 }
 
-fn checked(prompt: &str) -> Result<Str<1, PROMPT_BYTES>, Refused> {
+fn checked(prompt: &str) -> Result<Str<1, PROMPT_BYTES>, WorkerError> {
     if prompt.trim().is_empty() || prompt.contains('\0') {
-        return Err(Refused::new(
+        return Err(WorkerError::new(
             Code::InvalidRequest,
             "the prompt is empty or contains a NUL character",
         ));
     }
     match Str::new(prompt) {
         Ok(text) if prompt.len() <= PROMPT_BYTES => Ok(text),
-        _ => Err(Refused::new(
+        _ => Err(WorkerError::new(
             Code::TooLarge,
             format!("the prompt is longer than {PROMPT_BYTES} bytes"),
         )),

@@ -13,6 +13,6 @@ mod result;
 mod resume;
 mod serve;
 
-pub use extension::{Facts, reply};
-pub use file::{Offer, Offers, Requester, Unusable};
+pub use extension::{OfferArtifactMetadata, reply};
+pub use file::{OfferConfig, OfferRequester, OffersFile, OffersFileError};
 pub use serve::run;

@@ -18,10 +18,10 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// A harness that can be a worker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Preset(Harness);
+pub struct WorkerHarness(Harness);
 
 #[expect(non_upper_case_globals, reason = "these names were released as an enum's variants")]
-impl Preset {
+impl WorkerHarness {
     /// Claude Code.
     pub const ClaudeCode: Self = Self(Harness::ClaudeCode);
     /// Codex.
@@ -30,24 +30,24 @@ impl Preset {
     pub const Gemini: Self = Self(Harness::Gemini);
     /// OpenCode.
     pub const Opencode: Self = Self(Harness::Opencode);
-    /// The four presets above. [`Preset::every`] lists them all.
+    /// The four presets above. [`WorkerHarness::every`] lists them all.
     pub const ALL: [Self; 4] = [Self::ClaudeCode, Self::Codex, Self::Gemini, Self::Opencode];
 }
 
-impl Serialize for Preset {
+impl Serialize for WorkerHarness {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(self.name())
     }
 }
 
-impl<'de> Deserialize<'de> for Preset {
+impl<'de> Deserialize<'de> for WorkerHarness {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let name = String::deserialize(deserializer)?;
         Self::parse(&name).ok_or_else(|| serde::de::Error::custom("unknown harness"))
     }
 }
 
-impl Preset {
+impl WorkerHarness {
     /// Lists every preset.
     pub fn every() -> impl Iterator<Item = Self> {
         Harness::EVERY.iter().copied().filter(|harness| harness.runs_unattended()).map(Self)
@@ -113,8 +113,10 @@ impl Preset {
         self,
         mut run: WorkerLaunchContext<'_>,
         resume: Option<String>,
-    ) -> Invocation {
-        let Some(command) = &self.harness().row().worker else { return Invocation::default() };
+    ) -> WorkerInvocation {
+        let Some(command) = &self.harness().row().worker else {
+            return WorkerInvocation::default();
+        };
         let prints_events = command.events.apply_to(&run.extra);
         run.edits &= command.edits.apply_to(&run.extra);
         let review = (command.review)(&run);
@@ -153,7 +155,7 @@ impl Preset {
         }
         argv.extend(command.tail.iter().map(OsString::from));
 
-        Invocation {
+        WorkerInvocation {
             argv,
             variable: command
                 .edits_variable
@@ -202,7 +204,7 @@ pub(super) fn briefing(
 
 /// A worker's command line and the settings that depend on it.
 #[derive(Debug, Default)]
-pub(super) struct Invocation {
+pub(super) struct WorkerInvocation {
     pub(super) argv: Vec<OsString>,
     pub(super) variable: Option<(&'static str, &'static str)>,
     pub(super) dropped_variable: Option<&'static str>,
@@ -217,7 +219,7 @@ pub(super) struct Invocation {
 mod tests {
     use super::*;
 
-    fn line(preset: Preset, extra: &str, in_worktree: bool) -> String {
+    fn line(preset: WorkerHarness, extra: &str, in_worktree: bool) -> String {
         let extra = extra.split(' ').map(OsString::from).collect();
         let root = tempfile::tempdir().unwrap();
         let cwd = root.path();
@@ -236,7 +238,7 @@ mod tests {
 
     #[test]
     fn our_options_follow_the_callers_and_only_a_worktree_adds_edits() {
-        let lines = Preset::ALL.map(|preset| line(preset, "-x", false));
+        let lines = WorkerHarness::ALL.map(|preset| line(preset, "-x", false));
         let (_, tools) = lines[0].split_once("ID ").unwrap();
         assert!(tools.contains("messaging_send") && !tools.contains("spawn"), "{tools}");
         let expected = [
@@ -247,7 +249,7 @@ mod tests {
         ];
         assert_eq!(lines, expected);
         assert_eq!(
-            line(Preset::Codex, "-x", true),
+            line(WorkerHarness::Codex, "-x", true),
             "codex exec -x --json --sandbox=workspace-write resume ID"
         );
     }
@@ -255,15 +257,15 @@ mod tests {
     #[test]
     fn the_callers_own_choice_replaces_ours_in_every_spelling() {
         for (preset, extra, ours) in [
-            (Preset::Codex, "--sandbox read-only", "workspace-write"),
-            (Preset::Codex, "-sread-only", "workspace-write"),
-            (Preset::Codex, "-c sandbox_mode=read-only", "workspace-write"),
-            (Preset::Codex, "--config=sandbox_mode=read-only", "workspace-write"),
-            (Preset::ClaudeCode, "--permission-mode=plan", "Edit"),
-            (Preset::ClaudeCode, "--output-format json", "stream-json"),
-            (Preset::Gemini, "--yolo", "auto_edit"),
-            (Preset::Gemini, "-o text", "stream-json"),
-            (Preset::Opencode, "--format default", "json"),
+            (WorkerHarness::Codex, "--sandbox read-only", "workspace-write"),
+            (WorkerHarness::Codex, "-sread-only", "workspace-write"),
+            (WorkerHarness::Codex, "-c sandbox_mode=read-only", "workspace-write"),
+            (WorkerHarness::Codex, "--config=sandbox_mode=read-only", "workspace-write"),
+            (WorkerHarness::ClaudeCode, "--permission-mode=plan", "Edit"),
+            (WorkerHarness::ClaudeCode, "--output-format json", "stream-json"),
+            (WorkerHarness::Gemini, "--yolo", "auto_edit"),
+            (WorkerHarness::Gemini, "-o text", "stream-json"),
+            (WorkerHarness::Opencode, "--format default", "json"),
         ] {
             assert!(line(preset, "--model m", true).contains(ours), "{ours}");
             assert!(!line(preset, extra, true).contains(ours), "{extra}");

@@ -19,7 +19,7 @@ use messaging_runtime::family::ProcessIdentity;
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
-use super::{Job, Plan, Stage, Worktree, Worktrees, worktrees};
+use super::{WorkerJob, WorkerLaunchPlan, WorkerStage, Worktree, Worktrees, worktrees};
 
 /// The size limit of a record.
 const RECORD_BYTES: u64 = 4 << 20;
@@ -31,7 +31,7 @@ const KEPT: Duration = Duration::from_secs(30 * 86_400);
 /// One run of a worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Record {
+pub struct WorkerRunRecord {
     /// The worker, with its result once its keeper has one.
     pub worker: Worker,
     /// What its keeper observed.
@@ -39,9 +39,9 @@ pub struct Record {
     /// The checkout that its worktree belongs to.
     pub checkout: Option<PathBuf>,
     /// How its work ended, once it is merged or removed.
-    pub outcome: Option<Stage>,
+    pub outcome: Option<WorkerStage>,
     /// How it was started. Unknown for a plain command, an offer, and an earlier version's worker.
-    pub(super) options: Option<Options>,
+    pub(super) options: Option<WorkerRestartOptions>,
     pub(super) keeper: Option<ProcessIdentity>,
     /// Whether a later worker has taken its name.
     pub(super) is_shadowed: bool,
@@ -53,9 +53,9 @@ pub struct Record {
 /// What a restart repeats.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Options {
+pub(super) struct WorkerRestartOptions {
     /// The command, without its prompt.
-    pub(super) job: Job,
+    pub(super) job: WorkerJob,
     pub(super) limit_seconds: Option<u64>,
     pub(super) no_ask: bool,
     pub(super) peek: bool,
@@ -65,7 +65,7 @@ pub(super) struct Options {
 
 /// A folder of records. `status` reads only the first, so old workers cost it nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shelf {
+pub enum WorkerRecordFolder {
     /// The worker runs, was interrupted, or has a worktree.
     Open,
     /// Only its branch is left.
@@ -74,7 +74,7 @@ pub enum Shelf {
     Closed,
 }
 
-impl Shelf {
+impl WorkerRecordFolder {
     const ALL: [Self; 3] = [Self::Open, Self::Branch, Self::Closed];
 
     fn folder(self, place: &Place) -> Option<PathBuf> {
@@ -101,14 +101,14 @@ impl Shelf {
 
     /// Reads its records, oldest first.
     #[must_use]
-    pub fn records(self, place: &Place) -> Vec<Record> {
+    pub fn records(self, place: &Place) -> Vec<WorkerRunRecord> {
         let mut records = Vec::from_iter(self.files(place).filter_map(|path| read(place, &path)));
         records.sort_by_key(|record| record.worker.task);
         records
     }
 }
 
-impl From<Worker> for Record {
+impl From<Worker> for WorkerRunRecord {
     fn from(worker: Worker) -> Self {
         Self {
             worker,
@@ -123,19 +123,20 @@ impl From<Worker> for Record {
     }
 }
 
-impl Record {
+impl WorkerRunRecord {
     /// Reads every record that is not closed.
     #[must_use]
     pub fn all(place: &Place) -> Vec<Self> {
-        let records =
-            [Shelf::Branch, Shelf::Open].into_iter().flat_map(|shelf| shelf.records(place));
+        let records = [WorkerRecordFolder::Branch, WorkerRecordFolder::Open]
+            .into_iter()
+            .flat_map(|shelf| shelf.records(place));
         records.map(Self::or_lost).collect()
     }
 
     /// Reads the record of a task.
     #[must_use]
     pub fn of_task(place: &Place, task: &Ulid) -> Option<Self> {
-        Shelf::ALL.into_iter().find_map(|shelf| read(place, &shelf.file(place, task)?))
+        WorkerRecordFolder::ALL.into_iter().find_map(|shelf| read(place, &shelf.file(place, task)?))
     }
 
     /// Returns the record of a worker that the daemon knows, with the daemon's facts.
@@ -161,7 +162,10 @@ impl Record {
     #[must_use]
     pub fn exists(place: &Place, name: &SessionName) -> bool {
         Self::named(place, name).is_some()
-            || Shelf::Closed.records(place).into_iter().any(|record| record.worker.name == *name)
+            || WorkerRecordFolder::Closed
+                .records(place)
+                .into_iter()
+                .any(|record| record.worker.name == *name)
     }
 
     /// Takes the daemon's facts, and keeps those that it lacks.
@@ -194,7 +198,7 @@ impl Record {
     /// Writes the record to a shelf, and removes it from the others.
     ///
     /// Errors: the home cannot be written.
-    pub fn save(&self, place: &Place, shelf: Shelf) -> io::Result<()> {
+    pub fn save(&self, place: &Place, shelf: WorkerRecordFolder) -> io::Result<()> {
         let mut short = self.clone();
         if let Some(result) = &mut short.worker.result {
             result.cut |= result.output.as_untrusted().len() > REPORT_BYTES;
@@ -208,7 +212,7 @@ impl Record {
             &serde_json::to_vec(&short)?,
         )?;
 
-        let others = Shelf::ALL.into_iter().filter(|other| *other != shelf);
+        let others = WorkerRecordFolder::ALL.into_iter().filter(|other| *other != shelf);
         others
             .filter_map(|other| other.file(place, task))
             .for_each(|file| drop(fs::remove_file(file)));
@@ -218,9 +222,16 @@ impl Record {
     /// Records how its work ended. The record is closed unless the worktree remains.
     ///
     /// Errors: the home cannot be written.
-    pub fn settle(mut self, place: &Place, outcome: Stage) -> io::Result<()> {
+    pub fn settle(mut self, place: &Place, outcome: WorkerStage) -> io::Result<()> {
         self.outcome = Some(outcome);
-        self.save(place, if self.worktree().is_some() { Shelf::Open } else { Shelf::Closed })
+        self.save(
+            place,
+            if self.worktree().is_some() {
+                WorkerRecordFolder::Open
+            } else {
+                WorkerRecordFolder::Closed
+            },
+        )
     }
 
     /// Deletes the branch that remains of its worktree, if we named it and nobody has moved it.
@@ -238,9 +249,9 @@ impl Record {
     }
 
     /// Describes the run that this process keeps.
-    pub(super) fn of_run(plan: &Plan, worker: &Worker) -> Self {
+    pub(super) fn of_run(plan: &WorkerLaunchPlan, worker: &Worker) -> Self {
         let is_restartable = plan.offered.is_none() && plan.spawn.harness.is_some();
-        let options = is_restartable.then(|| Options {
+        let options = is_restartable.then(|| WorkerRestartOptions {
             job: plan.job.clone().continuing(String::new(), None),
             limit_seconds: plan.limit_seconds,
             no_ask: plan.no_ask,
@@ -283,13 +294,20 @@ impl Record {
         });
 
         self.checkout = self.worktree().map(|worktree| worktree.checkout().to_owned());
-        self.save(place, if self.checkout.is_some() { Shelf::Open } else { Shelf::Closed })
+        self.save(
+            place,
+            if self.checkout.is_some() {
+                WorkerRecordFolder::Open
+            } else {
+                WorkerRecordFolder::Closed
+            },
+        )
     }
 
     /// Records a new run, which replaces the runs that it continues. Also deletes old records.
     pub(super) fn begin(&self, place: &Place) -> io::Result<()> {
-        let earlier = Shelf::Open.records(place);
-        self.save(place, Shelf::Open)?;
+        let earlier = WorkerRecordFolder::Open.records(place);
+        self.save(place, WorkerRecordFolder::Open)?;
 
         let new = &self.worker;
         let has_ended = |record: &Self| record.clone().or_lost().worker.result.is_some();
@@ -302,22 +320,25 @@ impl Record {
                 None => is_namesake,
             };
             if is_replaced {
-                old.outcome = old.outcome.or(Some(Stage::Done));
-                old.save(place, Shelf::Closed)?;
+                old.outcome = old.outcome.or(Some(WorkerStage::Done));
+                old.save(place, WorkerRecordFolder::Closed)?;
             } else if is_namesake && !mem::replace(&mut old.is_shadowed, true) {
-                old.save(place, Shelf::Open)?;
+                old.save(place, WorkerRecordFolder::Open)?;
             }
         }
 
         let age = |path: &Path| path.metadata().ok()?.modified().ok()?.elapsed().ok();
-        let expired = Shelf::Closed.files(place).filter(|path| age(path) > Some(KEPT));
+        let expired = WorkerRecordFolder::Closed.files(place).filter(|path| age(path) > Some(KEPT));
         expired.for_each(|path| drop(fs::remove_file(path)));
         Ok(())
     }
 }
 
-fn read(place: &Place, path: &Path) -> Option<Record> {
+fn read(place: &Place, path: &Path) -> Option<WorkerRunRecord> {
     let mut bytes = Vec::new();
     folder::open(path, false)?.take(RECORD_BYTES).read_to_end(&mut bytes).ok()?;
-    Some(Record { worktrees: Some(worktrees(place)), ..serde_json::from_slice(&bytes).ok()? })
+    Some(WorkerRunRecord {
+        worktrees: Some(worktrees(place)),
+        ..serde_json::from_slice(&bytes).ok()?
+    })
 }

@@ -18,8 +18,8 @@ use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::Worker;
 use messaging_runtime::entropy::SystemRandom;
 
-use super::Plan;
-use super::daemon::{CALL, Daemon};
+use super::WorkerLaunchPlan;
+use super::daemon::{CALL, DaemonLocation};
 
 /// The longest rest, in case the daemon stays away.
 const LONGEST: Duration = Duration::from_secs(86_400);
@@ -27,8 +27,8 @@ const LONGEST: Duration = Duration::from_secs(86_400);
 const RETRY: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(5)];
 
 /// Starts the keeper of the run after `last`, and returns once the daemon knows it.
-pub(super) fn begin(last: Plan, conversation: String) -> Option<()> {
-    let next = Plan {
+pub(super) fn begin(last: WorkerLaunchPlan, conversation: String) -> Option<()> {
+    let next = WorkerLaunchPlan {
         rests_after: Some(last.spawn.keeper_key.clone()),
         spawn: Spawn {
             worker_key: seat::fresh_key(&mut SystemRandom)?,
@@ -47,7 +47,10 @@ pub(super) fn begin(last: Plan, conversation: String) -> Option<()> {
 }
 
 /// Rests, and returns the run that the person's message has created. `None` when the rest is over.
-pub(super) fn wait(mut plan: Plan, last_keeper: SessionKey) -> Option<(Plan, Worker)> {
+pub(super) fn wait(
+    mut plan: WorkerLaunchPlan,
+    last_keeper: SessionKey,
+) -> Option<(WorkerLaunchPlan, Worker)> {
     // Windows cannot delete a process's working folder, and no system can unmount it.
     let _ = std::env::set_current_dir("/");
     let rest = Rest::new(last_keeper, plan.spawn.clone());
@@ -74,7 +77,7 @@ pub(super) fn wait(mut plan: Plan, last_keeper: SessionKey) -> Option<(Plan, Wor
     Some((plan, rested.worker?))
 }
 
-fn call(daemon: &Daemon, mut rest: Rest, until: Instant) -> Result<Rested, ClientError> {
+fn call(daemon: &DaemonLocation, mut rest: Rest, until: Instant) -> Result<Rested, ClientError> {
     let known = Blocking::connect(&daemon.place(), Socket::Agent, Instant::now() + CALL)
         .and_then(|mut connection| connection.call::<WorkerRest>(&rest).map(|_| connection));
     // The last keeper reports its result after this line. Later lines have no reader.

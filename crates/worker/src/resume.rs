@@ -9,10 +9,10 @@ use messaging_harness::table::Harness;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::Worker;
 
-use super::record::Options;
-use super::{Job, Preset, Record, Refused, Request};
+use super::record::WorkerRestartOptions;
+use super::{WorkerError, WorkerHarness, WorkerJob, WorkerRequest, WorkerRunRecord};
 
-impl Job {
+impl WorkerJob {
     /// Replaces an agent's prompt, and the conversation that it continues.
     pub(super) fn continuing(mut self, text: String, conversation: Option<String>) -> Self {
         if let Self::Harness { prompt, resume, .. } | Self::Acp { prompt, resume, .. } = &mut self {
@@ -43,19 +43,20 @@ impl Job {
     }
 }
 
-impl Record {
+impl WorkerRunRecord {
     /// Returns its command, if that is known.
     #[must_use]
-    pub fn job(&self) -> Option<&Job> {
+    pub fn job(&self) -> Option<&WorkerJob> {
         self.options.as_ref().map(|options| &options.job)
     }
 
     /// Returns the folder in which its conversation can continue.
     ///
     /// Errors: `invalid_state` if it has no conversation, or has lost its worktree.
-    pub fn resumable(&self) -> Result<&Path, Refused> {
+    pub fn resumable(&self) -> Result<&Path, WorkerError> {
         let Worker { harness, cwd, conversation, branch, .. } = &self.worker;
-        let is_agent = |name: &str| Preset::parse(name).is_some() || name == Harness::Acp.name();
+        let is_agent =
+            |name: &str| WorkerHarness::parse(name).is_some() || name == Harness::Acp.name();
         let cwd = if harness.as_deref().is_some_and(is_agent) { cwd.as_deref() } else { None };
         let why = match cwd {
             None => "was not started with --harness, so it has no conversation",
@@ -73,34 +74,51 @@ impl Record {
     /// Returns a request that runs `job` with this worker's name, title, scope and folder.
     ///
     /// Errors: as [`resumable`](Self::resumable).
-    pub fn resuming(&self, parent: SessionKey, job: Job) -> Result<Request, Refused> {
-        Ok(Request {
+    pub fn resuming(
+        &self,
+        parent: SessionKey,
+        job: WorkerJob,
+    ) -> Result<WorkerRequest, WorkerError> {
+        Ok(WorkerRequest {
             name: Some(self.handle()),
             title: Some(self.worker.title.one_line(64)),
             scope: Some(self.worker.scope),
             branch: self.worker.branch.clone(),
-            ..Request::new(parent, job, self.resumable()?.to_owned())
+            ..WorkerRequest::new(parent, job, self.resumable()?.to_owned())
         })
     }
 
     /// Returns a request that also repeats the recorded command. Show that to the person first.
     ///
     /// Errors: as [`resumable`](Self::resumable), and for an unknown command.
-    pub fn restarting(&self, parent: SessionKey, prompt: String) -> Result<Request, Refused> {
+    pub fn restarting(
+        &self,
+        parent: SessionKey,
+        prompt: String,
+    ) -> Result<WorkerRequest, WorkerError> {
         self.resumable()?;
         let options =
-            self.options.clone().filter(|options| !matches!(options.job, Job::Command(_)));
-        let Some(Options { job, limit_seconds, no_ask, peek, groups, channels }) = options else {
+            self.options.clone().filter(|options| !matches!(options.job, WorkerJob::Command(_)));
+        let Some(WorkerRestartOptions { job, limit_seconds, no_ask, peek, groups, channels }) =
+            options
+        else {
             return Err(self.refusal(
                 "has no recorded command, so only `messaging spawn --resume` continues it",
             ));
         };
 
         let job = job.continuing(prompt, self.worker.conversation.clone());
-        Ok(Request { limit_seconds, no_ask, peek, groups, channels, ..self.resuming(parent, job)? })
+        Ok(WorkerRequest {
+            limit_seconds,
+            no_ask,
+            peek,
+            groups,
+            channels,
+            ..self.resuming(parent, job)?
+        })
     }
 
-    fn refusal(&self, why: &str) -> Refused {
-        Refused::new(Code::InvalidState, format!("worker {} {why}", self.worker.name))
+    fn refusal(&self, why: &str) -> WorkerError {
+        WorkerError::new(Code::InvalidState, format!("worker {} {why}", self.worker.name))
     }
 }

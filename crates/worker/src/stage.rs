@@ -7,12 +7,12 @@ use messaging_client::Place;
 use messaging_ipc::shapes::{EndReason, Worker, WorkerResult, WorkerState};
 use serde::{Deserialize, Serialize};
 
-use super::{Record, Shelf, Work, Worktree};
+use super::{Work, WorkerRecordFolder, WorkerRunRecord, Worktree};
 
 /// A step in a worker's life.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Stage {
+pub enum WorkerStage {
     /// It runs.
     Working,
     /// A permission prompt waits.
@@ -31,7 +31,7 @@ pub enum Stage {
     Discarded,
 }
 
-impl Stage {
+impl WorkerStage {
     /// Returns the words that every view shows.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
@@ -60,17 +60,18 @@ impl Stage {
 
     /// Returns the stage of each run. A running one is `Working`, because only the daemon knows its prompts.
     #[must_use]
-    pub fn of(records: &[Record]) -> Vec<Self> {
+    pub fn of(records: &[WorkerRunRecord]) -> Vec<Self> {
         // A run that was continued shares its worktree with the next.
-        let is_last =
-            |record: &Record| record.worker.result.is_some() && record.outcome != Some(Self::Done);
+        let is_last = |record: &WorkerRunRecord| {
+            record.worker.result.is_some() && record.outcome != Some(Self::Done)
+        };
         let worktrees = Vec::from_iter(
             records.iter().map(|record| is_last(record).then(|| record.worktree())?),
         );
         let found = Vec::from_iter(worktrees.iter().flatten().cloned());
         let mut work = Worktree::work_of(&found).into_iter();
 
-        let stage = |(record, worktree): (&Record, Option<Worktree>)| {
+        let stage = |(record, worktree): (&WorkerRunRecord, Option<Worktree>)| {
             let Some(result) = &record.worker.result else { return Self::Working };
             let is_left = worktree.is_some() || record.worker.branch.is_none();
             let is_lost = result.reason == EndReason::Lost && is_left;
@@ -105,25 +106,26 @@ pub fn failure(worker: &Worker) -> Option<String> {
 
 /// A worker that has ended, and waits for the person.
 #[derive(Clone, Debug)]
-pub struct Waiting {
+pub struct WorkerAwaitingReview {
     /// Its last run.
-    pub record: Record,
+    pub record: WorkerRunRecord,
     /// `ToReview`, `Conflict` or `Interrupted`.
-    pub stage: Stage,
+    pub stage: WorkerStage,
     /// Whether a part of its work may be in the checkout.
     pub is_half_merged: bool,
 }
 
-impl Waiting {
+impl WorkerAwaitingReview {
     /// Lists them, oldest first. `known` are the daemon's workers, with all that run.
     #[must_use]
     pub fn all(place: &Place, known: &[Worker]) -> Vec<Self> {
-        let mut records = Vec::from_iter(Shelf::Open.records(place).into_iter().map(|record| {
-            match known.iter().find(|worker| worker.task == record.worker.task) {
-                Some(worker) => record.updated(worker.clone()),
-                None => record.or_lost(),
-            }
-        }));
+        let mut records =
+            Vec::from_iter(WorkerRecordFolder::Open.records(place).into_iter().map(|record| {
+                match known.iter().find(|worker| worker.task == record.worker.task) {
+                    Some(worker) => record.updated(worker.clone()),
+                    None => record.or_lost(),
+                }
+            }));
         records.extend(reconstruct(place, known, &records));
 
         // A new run exists a moment before its record.
@@ -134,10 +136,13 @@ impl Waiting {
         };
         records.retain(|record| record.worker.result.is_some() && !is_continued(&record.worker));
 
-        let staged = Stage::of(&records).into_iter().zip(records);
+        let staged = WorkerStage::of(&records).into_iter().zip(records);
         staged
             .filter(|(stage, _)| {
-                matches!(stage, Stage::ToReview | Stage::Conflict | Stage::Interrupted)
+                matches!(
+                    stage,
+                    WorkerStage::ToReview | WorkerStage::Conflict | WorkerStage::Interrupted
+                )
             })
             .map(|(stage, record)| {
                 let is_half_merged =
@@ -168,8 +173,8 @@ impl Waiting {
         let name = self.record.handle();
         let worker = &self.record.worker;
         match self.stage {
-            Stage::Conflict => format!("merge {name} --resolve"),
-            Stage::Interrupted if worker.conversation.is_some() => {
+            WorkerStage::Conflict => format!("merge {name} --resolve"),
+            WorkerStage::Interrupted if worker.conversation.is_some() => {
                 format!("send me/{name} \"Continue.\"")
             }
             _ if worker.branch.is_some() => format!("merge {name}"),
@@ -178,7 +183,7 @@ impl Waiting {
     }
 }
 
-impl Record {
+impl WorkerRunRecord {
     /// Whether it has work in a checkout that has moved together with its worktree.
     #[must_use]
     pub fn is_stranded(&self) -> bool {
@@ -210,7 +215,7 @@ impl Record {
 }
 
 /// Records the last run in each worktree that has none, such as an earlier version's.
-fn reconstruct(place: &Place, known: &[Worker], open: &[Record]) -> Vec<Record> {
+fn reconstruct(place: &Place, known: &[Worker], open: &[WorkerRunRecord]) -> Vec<WorkerRunRecord> {
     let record = |worker: &Worker| {
         let later = || known.iter().filter(|other| other.task > worker.task);
         let is_last = later().all(|other| other.cwd != worker.cwd)
@@ -221,7 +226,7 @@ fn reconstruct(place: &Place, known: &[Worker], open: &[Record]) -> Vec<Record> 
             return None;
         }
 
-        let mut record = Record::of(place, worker.clone());
+        let mut record = WorkerRunRecord::of(place, worker.clone());
         record.checkout = Some(record.worktree()?.checkout().to_owned());
         record.is_shadowed = later().any(|other| other.name == worker.name);
         // The worker is listed even if the home is read-only.

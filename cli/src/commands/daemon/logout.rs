@@ -42,7 +42,7 @@ pub(in crate::commands) async fn offer_lingering(context: &CliContext) {
 }
 
 fn served(home: &Path) -> Vec<&'static str> {
-    let offers = messaging_worker::offer::Offers::read(home);
+    let offers = messaging_worker::offer::OffersFile::read(home);
     let all = [
         (HostedRelayConfig::read(home).is_some(), "your team's relay"),
         (home.join("web/settings.json").exists(), "the phone's page"),

@@ -12,7 +12,7 @@ use messaging_daemon_engine::LAYOUT;
 use messaging_runtime::access::{self, FileStatus, HAS_MODES, closing_command};
 use messaging_runtime::{files, process};
 use messaging_store::{SqlStore, StoreError, StoreOpenError};
-use messaging_worker::offer::Offers;
+use messaging_worker::offer::OffersFile;
 
 use super::DoctorCheck;
 use crate::commands::config::{ConfigCheckOutcome, examine};
@@ -191,7 +191,7 @@ pub(super) fn config(home: &Path) -> DoctorCheck {
 
 /// Reports an `offers.json` that cannot be read, because no offer starts a worker then.
 pub(super) fn offers(home: &Path) -> Option<DoctorCheck> {
-    let fault = CliError::from(Offers::read(home).err()?);
+    let fault = CliError::from(OffersFile::read(home).err()?);
     let next = "repair the file, or delete it and add the offers again.";
     Some(DoctorCheck::fail("offers", format!("no offer works: {}", fault.message), next))
 }

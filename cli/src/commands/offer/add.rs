@@ -17,8 +17,8 @@ use messaging_ipc::shapes::{Relation, WorkerScope};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::family::ProcessAncestry;
 use messaging_runtime::{files, program};
-use messaging_worker::offer::{Offer, Offers, Requester};
-use messaging_worker::{Draft, Preset, worktrees};
+use messaging_worker::offer::{OfferConfig, OfferRequester, OffersFile};
+use messaging_worker::{Draft, WorkerHarness, worktrees};
 
 use crate::commands::{doctor, spawn, workers};
 use crate::context::{CliContext, DaemonLink};
@@ -52,7 +52,7 @@ pub(crate) struct OfferAddArgs {
     arguments: Vec<String>,
     /// Run this coding harness for each task
     #[arg(long, value_name = "HARNESS", value_parser = spawn::presets())]
-    harness: Preset,
+    harness: WorkerHarness,
     /// Run the harness through the Agent Client Protocol, so that its permission prompts come to you
     #[arg(long)]
     acp: bool,
@@ -85,7 +85,7 @@ impl OfferAddArgs {
         let home = context.home()?;
         let name = self.name.clone();
         let preset = self.harness;
-        let earlier = Offers::read(&home)?.offers;
+        let earlier = OffersFile::read(&home)?.offers;
         if name.as_str().len() > NAME_CHARS {
             return Err(CliError::usage("the name is too long", "use at most 40 characters."));
         }
@@ -123,11 +123,12 @@ impl OfferAddArgs {
             max: Count::clamped(offer.max),
         };
         // The file changes first, because the call restarts the server, which reads it.
-        let replaced = Offers::change(&home, |offers| offers.insert(name.clone(), offer.clone()))?;
+        let replaced =
+            OffersFile::change(&home, |offers| offers.insert(name.clone(), offer.clone()))?;
         let set = match link.call::<call::OfferSet>(&params).await {
             Ok(set) => set,
             Err(fault) => {
-                Offers::change(&home, |offers| match replaced {
+                OffersFile::change(&home, |offers| match replaced {
                     Some(earlier) => offers.insert(name, earlier),
                     None => offers.remove(&name),
                 })?;
@@ -162,7 +163,7 @@ impl OfferAddArgs {
         self,
         context: &CliContext,
         link: &DaemonLink<'_>,
-    ) -> Result<(Offer, Vec<String>), CliError> {
+    ) -> Result<(OfferConfig, Vec<String>), CliError> {
         let typed = self.cwd.unwrap_or_else(|| ".".into());
         let cwd = files::real(&typed).ok().filter(|cwd| cwd.is_dir() && cwd.to_str().is_some());
         let cwd = cwd.ok_or_else(|| {
@@ -176,7 +177,7 @@ impl OfferAddArgs {
             })?;
         }
 
-        let mut from = Vec::<Requester>::new();
+        let mut from = Vec::<OfferRequester>::new();
         let mut warnings = Vec::new();
         for text in &self.from {
             let (requester, warning) = requester(link, text).await?;
@@ -187,7 +188,7 @@ impl OfferAddArgs {
         }
 
         let key = messaging_harness::seat::fresh_key(&mut SystemRandom);
-        let offer = Offer {
+        let offer = OfferConfig {
             key: key.ok_or_else(|| CliError::new(Code::Internal, "no key could be made"))?,
             harness: self.harness.name().to_owned(),
             acp: self.acp,
@@ -211,7 +212,7 @@ impl OfferAddArgs {
 async fn requester(
     link: &DaemonLink<'_>,
     text: &str,
-) -> Result<(Requester, Option<String>), CliError> {
+) -> Result<(OfferRequester, Option<String>), CliError> {
     let text = messaging_core::input::value(text);
     let shown = one_line(text, 200);
     let (person, label) = text.rsplit_once('@').unwrap_or(("me", text));
@@ -230,15 +231,18 @@ async fn requester(
     let warning = (!is_trusted).then(|| {
         format!("tasks from {person} are rejected until you run `messaging grant trust {person}`")
     });
-    Ok((Requester { device: device.device, name: format!("{person}@{}", device.label) }, warning))
+    Ok((
+        OfferRequester { device: device.device, name: format!("{person}@{}", device.label) },
+        warning,
+    ))
 }
 
 /// Checks that the harness starts with the daemon's variables and the stored `PATH`, as its
 /// workers will. Returns warnings.
 async fn check_harness(
     context: &CliContext,
-    preset: Preset,
-    offer: &Offer,
+    preset: WorkerHarness,
+    offer: &OfferConfig,
 ) -> Result<Vec<String>, CliError> {
     let name = preset.program();
     let missing = |why: &str| {
@@ -290,7 +294,7 @@ async fn check_harness(
 
 fn hooks_warning(
     context: &CliContext,
-    preset: Preset,
+    preset: WorkerHarness,
     arguments: &[String],
     cwd: &Path,
 ) -> Option<String> {
@@ -300,7 +304,12 @@ fn hooks_warning(
         .then(|| format!("the workers cannot be steered or ask for approval, because {why}"))
 }
 
-fn plan(name: &SessionName, preset: Preset, offer: &Offer, warnings: &[String]) -> String {
+fn plan(
+    name: &SessionName,
+    preset: WorkerHarness,
+    offer: &OfferConfig,
+    warnings: &[String],
+) -> String {
     let place = if offer.worktree { "a new worktree of" } else { "the folder" };
     let mut lines = vec![format!(
         "Each task for {name} starts {} in {place} {}, with that harness's permissions.",

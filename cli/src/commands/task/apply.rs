@@ -6,12 +6,14 @@ use std::path::{Component, Path};
 use messaging_core::peer_text::one_line;
 use messaging_harness::shell::HookShell;
 use messaging_ipc::shapes::TaskRecord;
-use messaging_worker::offer::Facts;
+use messaging_worker::offer::OfferArtifactMetadata;
 
 /// Lists the warnings and next steps. `saved` has the file name of each part of the task's artifacts.
 pub(super) fn steps(task: &TaskRecord, folder: &Path, saved: &[String]) -> Vec<String> {
-    let facts =
-        task.artifacts.iter().flat_map(|artifact| artifact.parts().map(|_| Facts::of(artifact)));
+    let facts = task
+        .artifacts
+        .iter()
+        .flat_map(|artifact| artifact.parts().map(|_| OfferArtifactMetadata::of(artifact)));
     let mut steps = Vec::new();
     for (facts, name) in facts.zip(saved) {
         let file = folder.join(name).to_string_lossy().into_owned();

@@ -10,7 +10,7 @@ use messaging_ipc::latest::{ListAgents, call};
 use messaging_ipc::results::people::AgentState;
 use messaging_ipc::scalars::Target;
 use messaging_ipc::shapes::{TaskListItem, TaskRole};
-use messaging_worker::Waiting;
+use messaging_worker::WorkerAwaitingReview;
 
 use crate::address::{self, CliRecipient};
 use crate::candidates;
@@ -91,7 +91,7 @@ pub(super) async fn only_agent(
             found.insert(agent.agent.clone(), harness.to_owned());
         }
     }
-    for waiting in Waiting::all(&context.place()?, &caller.list(true).await?) {
+    for waiting in WorkerAwaitingReview::all(&context.place()?, &caller.list(true).await?) {
         found.insert(waiting.record.worker.name, waiting.stage.as_str().to_owned());
     }
 

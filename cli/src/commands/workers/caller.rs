@@ -18,7 +18,7 @@ use messaging_ipc::params::worker::{GetObserved, ListWorkers, WaitForWorkers};
 use messaging_ipc::results::worker::WaitedWorkers;
 use messaging_ipc::scalars::{Count, List, SessionKey};
 use messaging_ipc::shapes::{Activity, ActivityState, Observed, Worker};
-use messaging_worker::{Record, Stage};
+use messaging_worker::{WorkerRunRecord, WorkerStage};
 use serde::Serialize;
 use tokio::time::{Instant, timeout_at};
 
@@ -40,7 +40,7 @@ const POLL: Duration = Duration::from_secs(1);
 pub(in crate::commands) struct WorkerObservation {
     #[serde(flatten)]
     pub(super) worker: Worker,
-    pub(super) stage: Stage,
+    pub(super) stage: WorkerStage,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) observed: Option<Observed>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -102,33 +102,37 @@ impl<'a> WorkerApiClient<'a> {
     }
 
     /// Finds a worker by its name or its worktree's. Only the person finds one that the daemon has forgotten.
-    pub(in crate::commands) async fn record(&self, name: SessionName) -> Result<Record, CliError> {
+    pub(in crate::commands) async fn record(
+        &self,
+        name: SessionName,
+    ) -> Result<WorkerRunRecord, CliError> {
         let place = self.context.place()?;
         let missing = match self.get(name.clone()).await {
             Err(fault) if fault.code == Code::NotFound => fault,
-            found => return Ok(Record::of(&place, found?)),
+            found => return Ok(WorkerRunRecord::of(&place, found?)),
         };
 
         let is_in =
             |worker: &Worker| worker.cwd.as_ref().is_some_and(|cwd| cwd.contains(name.as_str()));
         let known = self.list(true).await?.into_iter().filter(is_in);
-        let is_named =
-            |record: &Record| record.worktree().is_some_and(|tree| tree.id() == name.as_str());
+        let is_named = |record: &WorkerRunRecord| {
+            record.worktree().is_some_and(|tree| tree.id() == name.as_str())
+        };
         let forgotten = || {
-            let record = Record::named(&place, &name)?;
+            let record = WorkerRunRecord::named(&place, &name)?;
             (!self.context.caller().is_agent()).then_some(record)
         };
         known
-            .map(|worker| Record::of(&place, worker))
+            .map(|worker| WorkerRunRecord::of(&place, worker))
             .rfind(is_named)
             .or_else(forgotten)
             .ok_or(missing)
     }
 
     /// Returns each worker's stage.
-    pub(super) fn stages(&self, workers: &[Worker], reported: &Activities) -> Vec<Stage> {
+    pub(super) fn stages(&self, workers: &[Worker], reported: &Activities) -> Vec<WorkerStage> {
         let record = |worker: &Worker| match self.context.place() {
-            Ok(place) => Record::of(&place, worker.clone()),
+            Ok(place) => WorkerRunRecord::of(&place, worker.clone()),
             Err(_) => worker.clone().into(),
         };
         let asks = |worker: &Worker| {
@@ -139,13 +143,15 @@ impl<'a> WorkerApiClient<'a> {
         };
 
         let stages =
-            Stage::of(&Vec::from_iter(workers.iter().map(record))).into_iter().zip(workers);
+            WorkerStage::of(&Vec::from_iter(workers.iter().map(record))).into_iter().zip(workers);
         stages
-            .map(
-                |(stage, worker)| {
-                    if stage == Stage::Working && asks(worker) { Stage::NeedsYou } else { stage }
-                },
-            )
+            .map(|(stage, worker)| {
+                if stage == WorkerStage::Working && asks(worker) {
+                    WorkerStage::NeedsYou
+                } else {
+                    stage
+                }
+            })
             .collect()
     }
 
@@ -163,12 +169,12 @@ impl<'a> WorkerApiClient<'a> {
     /// Records that a worker's work was merged.
     pub(super) async fn retire(&self, worker: &Worker) {
         if let Ok(place) = self.context.place() {
-            self.settle(Record::of(&place, worker.clone()), Stage::Merged).await;
+            self.settle(WorkerRunRecord::of(&place, worker.clone()), WorkerStage::Merged).await;
         }
     }
 
     /// Records how a worker's work ended, and ends its rest.
-    pub(super) async fn settle(&self, record: Record, outcome: Stage) {
+    pub(super) async fn settle(&self, record: WorkerRunRecord, outcome: WorkerStage) {
         if let Ok(place) = self.context.place() {
             review::retire(self.link.borrow(), &self.key, &place, record, outcome).await;
         }

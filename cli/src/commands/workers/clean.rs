@@ -7,8 +7,8 @@ use std::path::Path;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::one_line;
 use messaging_ipc::shapes::Worker;
-use messaging_worker::offer::Offers;
-use messaging_worker::{Record, Shelf, Stage, Worktree};
+use messaging_worker::offer::OffersFile;
+use messaging_worker::{WorkerRecordFolder, WorkerRunRecord, WorkerStage, Worktree};
 use serde_json::json;
 
 use super::WorkerApiClient;
@@ -23,7 +23,7 @@ enum WorkerLeftovers {
     Worktree(Worktree),
     /// An offer's old branch, the work in a checkout that has moved, the entry of an interrupted worker, or only
     /// the calls that it is always allowed.
-    Record(Box<Record>),
+    Record(Box<WorkerRunRecord>),
 }
 
 impl WorkerLeftovers {
@@ -62,19 +62,22 @@ pub(super) async fn run(
 ) -> Result<CliOutput, CliError> {
     let place = context.place()?;
     let is_person = !context.caller().is_agent();
-    let known = caller.list(true).await?.into_iter().map(|worker| Record::of(&place, worker));
+    let known =
+        caller.list(true).await?.into_iter().map(|worker| WorkerRunRecord::of(&place, worker));
     let mut records = Vec::from_iter(known);
     if is_person {
-        records.extend(Record::all(&place));
+        records.extend(WorkerRunRecord::all(&place));
     }
     records.sort_by_key(|record| record.worker.task);
     records.dedup_by_key(|record| record.worker.task);
 
-    let branches =
-        Vec::from_iter(Shelf::Branch.records(&place).into_iter().map(|record| record.worker.task));
+    let branches = Vec::from_iter(
+        WorkerRecordFolder::Branch.records(&place).into_iter().map(|record| record.worker.task),
+    );
     let allowed = caller.allowed_calls().await?;
-    let is_left = |record: &Record| {
-        let is_interrupted = || Stage::of(std::slice::from_ref(record)) == [Stage::Interrupted];
+    let is_left = |record: &WorkerRunRecord| {
+        let is_interrupted =
+            || WorkerStage::of(std::slice::from_ref(record)) == [WorkerStage::Interrupted];
         branches.contains(&record.worker.task)
             || record.is_stranded()
             || (record.worker.branch.is_none()
@@ -86,9 +89,11 @@ pub(super) async fn run(
             record => vec![WorkerLeftovers::Worktree(ended_worktree(&place, &record.worker)?)],
         },
         None => {
-            let mut worktrees = Vec::from_iter(records.iter().filter_map(Record::worktree));
+            let mut worktrees =
+                Vec::from_iter(records.iter().filter_map(WorkerRunRecord::worktree));
             // The worktrees of an earlier version have no record.
-            let offers = Offers::read(&context.home()?).map(|file| file.offers).unwrap_or_default();
+            let offers =
+                OffersFile::read(&context.home()?).map(|file| file.offers).unwrap_or_default();
             let folders = offers.into_values().map(|offer| offer.cwd).chain([here()]);
             if is_person {
                 let known = messaging_worker::worktrees(&place);
@@ -122,7 +127,7 @@ pub(super) async fn run(
         if let WorkerLeftovers::Worktree(worktree) = remains {
             super::merge::recover(context, worktree);
         }
-        let stages = Stage::of(&runs);
+        let stages = WorkerStage::of(&runs);
         let note = match remove(remains, &runs, force) {
             Ok(note) => note,
             Err(error) => {
@@ -143,9 +148,9 @@ pub(super) async fn run(
         for (run, stage) in runs.into_iter().zip(stages) {
             let _ = messaging_worker::log_path(&place, &run.worker.task).map(std::fs::remove_file);
             let outcome = match stage {
-                Stage::Merged | Stage::Done => stage,
-                _ if force => Stage::Discarded,
-                _ => Stage::Done,
+                WorkerStage::Merged | WorkerStage::Done => stage,
+                _ if force => WorkerStage::Discarded,
+                _ => WorkerStage::Done,
             };
             caller.settle(run, outcome).await;
         }
@@ -164,7 +169,11 @@ pub(super) async fn run(
     })
 }
 
-fn remove(remains: &WorkerLeftovers, runs: &[Record], force: bool) -> io::Result<Option<String>> {
+fn remove(
+    remains: &WorkerLeftovers,
+    runs: &[WorkerRunRecord],
+    force: bool,
+) -> io::Result<Option<String>> {
     if let Some(running) = runs.iter().find(|run| run.worker.result.is_none()) {
         return Err(io::Error::other(format!("worker {} is running in it", running.worker.name)));
     }

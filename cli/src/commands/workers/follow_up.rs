@@ -13,7 +13,7 @@ use messaging_ipc::results::session::Sent;
 use messaging_ipc::scalars::{Printable, Target};
 use messaging_ipc::shapes::{Content, Worker};
 use messaging_runtime::entropy::SystemRandom;
-use messaging_worker::Record;
+use messaging_worker::WorkerRunRecord;
 use serde_json::json;
 
 use super::WorkerApiClient;
@@ -31,7 +31,7 @@ pub(super) async fn send(
     worker: &Worker,
     text: &str,
 ) -> Result<CliOutput, CliError> {
-    let record = Record::of(&context.place()?, worker.clone());
+    let record = WorkerRunRecord::of(&context.place()?, worker.clone());
     let name = record.handle();
     let next = match record.restarting(caller.key.clone(), String::new()) {
         Err(why) => review::resolve_yourself(&record, &why),

@@ -5,7 +5,7 @@ use messaging_core::peer_text::one_line;
 use messaging_ipc::latest::{Workers, call};
 use messaging_ipc::params::worker::ListWorkers;
 use messaging_ipc::shapes::Worker;
-use messaging_worker::{Stage, Waiting};
+use messaging_worker::{WorkerAwaitingReview, WorkerStage};
 use serde::Serialize;
 use serde_json::json;
 
@@ -19,7 +19,7 @@ use crate::render::CliOutput;
 struct WorkerListJsonRow<'a> {
     #[serde(flatten)]
     worker: &'a Worker,
-    stage: Stage,
+    stage: WorkerStage,
     /// The command that moves an ended worker on.
     #[serde(skip_serializing_if = "Option::is_none")]
     next: Option<String>,
@@ -34,7 +34,7 @@ pub(super) async fn run(
     let list = ListWorkers { key: caller.key.clone(), all: true };
     let Workers { mut workers, omitted, .. } = caller.link.call::<call::WorkerList>(&list).await?;
     let omitted = if all { omitted } else { None };
-    let mut waiting = Waiting::all(&context.place()?, &workers);
+    let mut waiting = WorkerAwaitingReview::all(&context.place()?, &workers);
     let is_agent = context.caller().is_agent();
     waiting.retain(|ended| {
         !is_agent || workers.iter().any(|own| own.task == ended.record.worker.task)
@@ -43,7 +43,7 @@ pub(super) async fn run(
 
     let activities = caller.activities().await;
     let stages = caller.stages(&workers, &activities);
-    let next = |ended: &Waiting| format!("messaging {}", ended.next_step());
+    let next = |ended: &WorkerAwaitingReview| format!("messaging {}", ended.next_step());
     let listed = workers.iter().zip(&stages).map(|(worker, &stage)| WorkerListJsonRow {
         worker,
         stage,

@@ -11,7 +11,7 @@ use messaging_core::peer_text::{FenceKind, one_line, terminal_safe};
 use messaging_harness::folder;
 use messaging_ipc::shapes::Worker;
 use messaging_runtime::program::quoted;
-use messaging_worker::{Record, Worktree};
+use messaging_worker::{WorkerRunRecord, Worktree};
 use serde_json::json;
 
 use super::WorkerApiClient;
@@ -72,7 +72,7 @@ pub(super) async fn or_only(
     let running =
         workers.iter().filter(|worker| worker.result.is_none() && worker.branch.is_some());
     let running = running.map(|worker| (worker.name.to_string(), "working".to_owned()));
-    let waiting = messaging_worker::Waiting::all(&context.place()?, &workers);
+    let waiting = messaging_worker::WorkerAwaitingReview::all(&context.place()?, &workers);
     let waiting = waiting.iter().filter(|ended| ended.record.worker.branch.is_some());
     let waiting = waiting.map(|worker| (worker.record.handle().to_string(), worker.report()));
 
@@ -103,7 +103,7 @@ pub(super) fn worktree(place: &Place, worker: &Worker) -> Result<Worktree, CliEr
     };
     messaging_worker::worktrees(place).containing(Path::new(cwd)).ok_or_else(|| {
         let next = match &worker.branch {
-            Some(branch) if Record::of(place, worker.clone()).is_stranded() => {
+            Some(branch) if WorkerRunRecord::of(place, worker.clone()).is_stranded() => {
                 format!(
                     "in the checkout's new folder, run `git merge {}`.",
                     quoted(&one_line(branch, 256))

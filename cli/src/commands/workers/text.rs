@@ -4,7 +4,7 @@
 use messaging_core::peer_text::{FenceKind, PeerText, one_line};
 use messaging_ipc::latest::Activities;
 use messaging_ipc::shapes::{ActivityState, EndReason, Worker};
-use messaging_worker::Stage;
+use messaging_worker::WorkerStage;
 
 use super::caller::WorkerObservation;
 use super::review::fenced;
@@ -20,7 +20,7 @@ pub(super) const WAITING: &str =
     "is waiting for approval. The person answers with `messaging allow` or `messaging deny`.";
 
 /// Returns a table in which each worker follows its parent, indented on a terminal.
-pub(super) fn tree(screen: &OutputSettings, workers: &[Worker], stages: &[Stage]) -> String {
+pub(super) fn tree(screen: &OutputSettings, workers: &[Worker], stages: &[WorkerStage]) -> String {
     // Parents come first in the input, so insert each row after its parent's existing descendants.
     let mut rows: Vec<&Worker> = Vec::new();
     for worker in workers {
@@ -39,8 +39,9 @@ pub(super) fn tree(screen: &OutputSettings, workers: &[Worker], stages: &[Stage]
         let depth = if screen.tty { worker.depth } else { top };
         let indent: String = (top..depth).map(|_| "└ ").collect();
         let stage = workers.iter().zip(stages).find(|(other, _)| other.task == worker.task);
-        let stage =
-            stage.map(|(_, stage)| *stage).filter(|stage| screen.tty && *stage != Stage::Done);
+        let stage = stage
+            .map(|(_, stage)| *stage)
+            .filter(|stage| screen.tty && *stage != WorkerStage::Done);
         table.row([
             TableCell::id(format!("{indent}{}", worker.name)),
             TableCell::id(&worker.parent),
@@ -176,11 +177,15 @@ pub(in crate::commands) fn with_next_step(
         && observed.error.is_none()
         && observed.files.total + observed.outside.total == 0
     {
-        _ if *stage == Stage::Interrupted && worker.conversation.is_some() => {
+        _ if *stage == WorkerStage::Interrupted && worker.conversation.is_some() => {
             report.noting(format!("Next: `messaging send me/{name} \"Continue.\"` continues it."))
         }
-        _ if worker.branch.is_none() || matches!(stage, Stage::Merged | Stage::Discarded) => report,
-        _ if *stage == Stage::Conflict => report
+        _ if worker.branch.is_none()
+            || matches!(stage, WorkerStage::Merged | WorkerStage::Discarded) =>
+        {
+            report
+        }
+        _ if *stage == WorkerStage::Conflict => report
             .noting(format!("Next: `messaging merge {name} --resolve` hands its conflict back.")),
         true => {
             report.noting(format!("Next: `messaging workers clean {name}` removes its worktree."))

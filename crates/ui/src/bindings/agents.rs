@@ -9,7 +9,7 @@ use messaging_actions::{permission, words};
 use messaging_core::ids::SessionName;
 use messaging_ipc::latest::Approval;
 use messaging_ipc::shapes::Worker;
-use messaging_worker::{Preset, Stage, Waiting};
+use messaging_worker::{WorkerAwaitingReview, WorkerHarness, WorkerStage};
 
 use super::{
     InputBoxPurpose, KeyAction, KeyBinding, MessageDestination, UserAction, bind, cancel,
@@ -21,7 +21,7 @@ use super::{
 pub(crate) struct TuiEnvironment {
     pub(crate) folder: PathBuf,
     /// The installed harnesses. A new worker runs the first.
-    pub(crate) harnesses: Vec<Preset>,
+    pub(crate) harnesses: Vec<WorkerHarness>,
     /// The socket of the tmux server that the interface runs in.
     pub(crate) tmux: Option<String>,
 }
@@ -120,13 +120,15 @@ pub(super) fn agent(
     keys
 }
 
-pub(super) fn work(Waiting { record, stage, .. }: &Waiting) -> Vec<KeyBinding> {
+pub(super) fn work(
+    WorkerAwaitingReview { record, stage, .. }: &WorkerAwaitingReview,
+) -> Vec<KeyBinding> {
     let worker = &record.worker;
     let name = record.handle();
     let run = |step| KeyAction::Run(UserAction::Review(step));
 
     let mut keys = Vec::new();
-    if *stage == Stage::Conflict {
+    if *stage == WorkerStage::Conflict {
         keys.push(bind('r', "hand back", run(WorkerReviewStep::Resolve(worker.task))));
     }
     if worker.branch.is_some() {

@@ -4,7 +4,7 @@ use messaging_actions::text::width;
 use messaging_actions::{permission, spelling, words};
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_ipc::shapes::{Activity, TurnRole};
-use messaging_worker::{Record, Waiting};
+use messaging_worker::{WorkerAwaitingReview, WorkerRunRecord};
 
 use super::{BAR, DetailPaneWriter};
 use crate::bindings::open_tasks;
@@ -99,10 +99,10 @@ impl DetailPaneWriter<'_> {
 
     /// Writes an ended worker's report and refused calls, and then its files.
     pub(super) fn work(&mut self, task: Ulid) -> String {
-        let Some(Waiting { record, stage, .. }) = self.overview.waiting(task) else {
+        let Some(WorkerAwaitingReview { record, stage, .. }) = self.overview.waiting(task) else {
             return "Work".to_owned();
         };
-        let Record { worker, observed, .. } = record;
+        let WorkerRunRecord { worker, observed, .. } = record;
         self.maybe("Task", Some(&worker.title));
         if let Some(result) = &worker.result {
             if result.exit != Some(0) {

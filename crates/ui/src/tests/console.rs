@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use messaging_actions::action::{MessageDestination, UserAction};
 use messaging_actions::review::WorkerReviewStep;
-use messaging_worker::Preset;
+use messaging_worker::WorkerHarness;
 use ratatui::backend::Backend as _;
 use serde_json::json;
 
@@ -16,7 +16,7 @@ impl ScreenFixture {
     /// Opens the busy scene under tmux, with its permission prompt selected.
     pub(super) fn busy(columns: u16, rows: u16, command: &str) -> Self {
         let mut rig = Self::new(columns, rows);
-        let harnesses = vec![Preset::ClaudeCode, Preset::Codex];
+        let harnesses = vec![WorkerHarness::ClaudeCode, WorkerHarness::Codex];
         rig.app.around =
             TuiEnvironment { folder: "/shop".into(), harnesses, tmux: Some("/tmp/tmux".into()) };
         rig.show(scene::busy(command));
@@ -122,7 +122,7 @@ fn keys_answer_a_question_review_work_and_reach_agents() {
     );
     assert_eq!(
         rig.press("nFix it.<tab><enter>"),
-        [UserAction::Spawn(Preset::Codex, "/shop".into(), None, "Fix it.".into())]
+        [UserAction::Spawn(WorkerHarness::Codex, "/shop".into(), None, "Fix it.".into())]
     );
     assert_eq!(
         rig.press("2tTest it.<enter>"),

@@ -6,7 +6,7 @@ use messaging_actions::overview::{ConversationListEntry, DeviceOverview};
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
 use messaging_ipc::results::notice::Counts;
-use messaging_worker::{Record, Stage, Waiting};
+use messaging_worker::{WorkerAwaitingReview, WorkerRunRecord, WorkerStage};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -92,10 +92,11 @@ pub(super) fn busy(command: &str) -> DeviceOverview {
         "state": "ended", "startedAt": 1, "cwd": "/home/alice/shop.messaging-worktrees/labels-4k2pd", "branch": "worker-labels-4k2pd",
         "result": {"reason": "exited", "exit": 0, "output": "I could not run the tests.", "stderr": "", "cut": false, "unread": [], "endedAt": 2},
     }))];
-    let mut record = Record::from(overview.attention.workers[0].clone());
+    let mut record = WorkerRunRecord::from(overview.attention.workers[0].clone());
     record.observed.refused.push("Bash npm test");
     record.observed.files.push("M form.html");
-    overview.waiting = vec![Waiting { record, stage: Stage::ToReview, is_half_merged: false }];
+    overview.waiting =
+        vec![WorkerAwaitingReview { record, stage: WorkerStage::ToReview, is_half_merged: false }];
     overview
 }
 

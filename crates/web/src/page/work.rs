@@ -9,7 +9,9 @@ use messaging_actions::workers::apart;
 use messaging_client::{Client, Place};
 use messaging_core::ids::Ulid;
 use messaging_ipc::scalars::SessionKey;
-use messaging_worker::{Record, Revision, Stage, Waiting, WorkDiff, failure};
+use messaging_worker::{
+    Revision, WorkDiff, WorkerAwaitingReview, WorkerRunRecord, WorkerStage, failure,
+};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -40,7 +42,7 @@ pub enum WebReviewAction {
 }
 
 /// Builds a worker's card for "Needs you".
-pub(super) fn summary(waiting: &Waiting) -> WebCard {
+pub(super) fn summary(waiting: &WorkerAwaitingReview) -> WebCard {
     let open = Some(WebDetailTarget::Review(waiting.record.worker.task));
     WebCard {
         open,
@@ -48,13 +50,16 @@ pub(super) fn summary(waiting: &Waiting) -> WebCard {
     }
 }
 
-fn card(Waiting { record, stage, .. }: &Waiting, report: &str) -> WebCard {
+fn card(
+    WorkerAwaitingReview { record, stage, .. }: &WorkerAwaitingReview,
+    report: &str,
+) -> WebCard {
     let unfinished = record.worker.result.as_ref().filter(|result| result.exit != Some(0));
     let unfinished = unfinished
         .map(|result| format!("The worker {}, so its work may be unfinished.", result.summary()));
     // Only a model writes Markdown.
     let is_prose = record.worker.conversation.is_some();
-    let tone = if *stage == Stage::ToReview && unfinished.is_none() {
+    let tone = if *stage == WorkerStage::ToReview && unfinished.is_none() {
         WebColorTone::Good
     } else {
         WebColorTone::Warn
@@ -111,7 +116,7 @@ pub(super) async fn load(overview: &DeviceOverview, task: Ulid) -> WebDetailView
                 head.warnings.push(format!("{CUT}."));
             } else {
                 // A plan finds out whether the conflict still exists, and asks accordingly.
-                let resolves = waiting.stage == Stage::Conflict && record.resumable().is_ok();
+                let resolves = waiting.stage == WorkerStage::Conflict && record.resumable().is_ok();
                 let label = if resolves { "Resolve" } else { "Merge" };
                 detail.verdicts.insert(0, discard(record, Some(revision.clone())));
                 detail.verdicts.push(button(
@@ -127,7 +132,9 @@ pub(super) async fn load(overview: &DeviceOverview, task: Ulid) -> WebDetailView
 }
 
 /// Lists what the report or the diff leaves out.
-fn warnings(Record { worker, observed, .. }: &Record) -> impl Iterator<Item = String> {
+fn warnings(
+    WorkerRunRecord { worker, observed, .. }: &WorkerRunRecord,
+) -> impl Iterator<Item = String> {
     let all = [
         (worker.result.as_ref().is_some_and(|result| result.cut), "The report is cut."),
         (
@@ -148,7 +155,7 @@ fn button(
     WebButton::new(label, WebAction::Review(task, Box::new(verdict)), tone)
 }
 
-fn discard(record: &Record, revision: Option<Revision>) -> WebButton {
+fn discard(record: &WorkerRunRecord, revision: Option<Revision>) -> WebButton {
     let commit = revision.as_ref().map(|revision| format!("\nCommit {}.", describe(revision)));
     button("Discard", record.worker.task, WebReviewAction::Discard(revision), WebColorTone::Bad)
         .asking(discard_question(record) + &commit.unwrap_or_default())
@@ -158,13 +165,13 @@ fn describe(Revision { commit, into, .. }: &Revision) -> String {
     format!("{commit:.10}, for {}", into.as_deref().unwrap_or("no branch"))
 }
 
-async fn preview(record: &Record) -> Result<Option<(Revision, WorkDiff)>, ActionError> {
+async fn preview(record: &WorkerRunRecord) -> Result<Option<(Revision, WorkDiff)>, ActionError> {
     let record = record.clone();
     Ok(apart(move || record.worktree().map(|worktree| worktree.preview()).transpose()).await?)
 }
 
 /// Refuses work that differs from what was shown, or that cannot have been shown whole.
-async fn check(record: &Record, shown: Option<&Revision>) -> Result<(), ActionError> {
+async fn check(record: &WorkerRunRecord, shown: Option<&Revision>) -> Result<(), ActionError> {
     match preview(record).await? {
         now if now.as_ref().map(|(revision, _)| revision) != shown => {
             Err(ActionError::new(CHANGED))

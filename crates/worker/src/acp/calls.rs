@@ -17,7 +17,7 @@ const OPEN_CALLS: usize = 256;
 /// What an update or a permission request says about a call.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Update {
+pub(super) struct AcpToolCallUpdate {
     pub(super) tool_call_id: Str<1, 1_024>,
     title: Option<String>,
     kind: Option<Str<1, 128>>,
@@ -26,7 +26,7 @@ pub(super) struct Update {
     content: Option<Vec<Value>>,
 }
 
-impl Update {
+impl AcpToolCallUpdate {
     /// Reads a command's title as its input, with the text that names its folder. Null if too long.
     fn command(&self) -> Option<Value> {
         self.kind.as_ref().filter(|kind| kind.as_str() == "execute")?;
@@ -70,14 +70,14 @@ impl Update {
 
 /// What is known about a call.
 #[derive(Clone, Default)]
-pub(super) struct Call {
+pub(super) struct AcpToolCall {
     title: Option<Str<1, 128>>,
     kind: Option<Str<1, 128>>,
     /// The input's JSON, which takes less memory than its tree. `None` while the input is unknown
     /// or too long to show. The person can then only deny the call.
     input: Option<Rc<str>>,
     /// The `workdir` of any input so far, because OpenCode omits it from its permission request.
-    workdir: Workdir,
+    workdir: AcpToolCallWorkdir,
     has_raw_input: bool,
     /// The call as it was reported to the daemon, once it was.
     pub(super) begun: Option<Box<Self>>,
@@ -85,14 +85,14 @@ pub(super) struct Call {
 
 /// The folder that a call's input names.
 #[derive(Clone, Default)]
-enum Workdir {
+enum AcpToolCallWorkdir {
     #[default]
     None,
     Named(Str<0, 4_096>),
     TooLong,
 }
 
-impl Call {
+impl AcpToolCall {
     /// Names the call by its kind, such as `execute`. Without `rawInput` or a kind, the title says more.
     pub(super) fn tool_call(&self) -> Option<ToolCall> {
         let kind = self.kind.clone().filter(|kind| kind.as_str() != "other" && self.has_raw_input);
@@ -103,8 +103,8 @@ impl Call {
     fn whole_input(&self) -> Option<Value> {
         let mut input: Value = serde_json::from_str(self.input.as_ref()?).ok()?;
         match (&self.workdir, input.as_object_mut()) {
-            (Workdir::TooLong, _) => return None,
-            (Workdir::Named(folder), Some(members)) => {
+            (AcpToolCallWorkdir::TooLong, _) => return None,
+            (AcpToolCallWorkdir::Named(folder), Some(members)) => {
                 members.entry("workdir").or_insert_with(|| folder.as_str().into());
             }
             _ => {}
@@ -115,17 +115,17 @@ impl Call {
 
 /// The unfinished calls, by id.
 #[derive(Default)]
-pub(super) struct Calls {
-    open: BTreeMap<String, Call>,
+pub(super) struct OpenAcpToolCalls {
+    open: BTreeMap<String, AcpToolCall>,
     /// Whether a command's title is the whole command. Other agents shorten it.
     pub(super) titles_are_commands: bool,
     /// The last call that was refused. The agent then reports it as failed too.
     pub(super) refused: String,
 }
 
-impl Calls {
+impl OpenAcpToolCalls {
     /// Merges an update into its call.
-    pub(super) fn update(&mut self, update: &Update) -> &mut Call {
+    pub(super) fn update(&mut self, update: &AcpToolCallUpdate) -> &mut AcpToolCall {
         let id = update.tool_call_id.as_str();
         if self.open.len() >= OPEN_CALLS && !self.open.contains_key(id) {
             self.open.pop_first();
@@ -136,7 +136,8 @@ impl Calls {
         // An empty object stands for an input that the model is still writing.
         let raw = update.raw_input.as_ref().filter(|input| **input != json!({}));
         if let Some(folder) = raw.and_then(|input| input["workdir"].as_str()) {
-            call.workdir = Str::new(folder).map_or(Workdir::TooLong, Workdir::Named);
+            call.workdir =
+                Str::new(folder).map_or(AcpToolCallWorkdir::TooLong, AcpToolCallWorkdir::Named);
         }
 
         let has_ended = matches!(update.status.as_deref(), Some("completed" | "failed"));
@@ -153,7 +154,7 @@ impl Calls {
         call
     }
 
-    pub(super) fn remove(&mut self, id: &str) -> Option<Call> {
+    pub(super) fn remove(&mut self, id: &str) -> Option<AcpToolCall> {
         self.open.remove(id)
     }
 }

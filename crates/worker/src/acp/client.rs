@@ -1,7 +1,7 @@
 //! The client's side of the Agent Client Protocol, version 1.
 //! Spec: §11 "Workers"
 //!
-//! It offers no file or terminal capability, and leaves every decision to its [`Host`].
+//! It offers no file or terminal capability, and leaves every decision to its [`AcpClientHost`].
 
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
@@ -14,8 +14,10 @@ use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json};
 
-use super::calls::{Calls, Update};
-use super::connection::{Failure, Input, Message, Output, RpcError, excerpt};
+use super::calls::{AcpToolCallUpdate, OpenAcpToolCalls};
+use super::connection::{
+    AcpAgentStdin, AcpAgentStdout, AcpError, AcpMessage, AcpRpcError, excerpt,
+};
 
 const VERSION: u64 = 1;
 /// How many requests for unknown methods get an error, before the agent counts as broken.
@@ -25,7 +27,7 @@ const AUTH_REQUIRED: i64 = -32_000;
 const METHOD_NOT_FOUND: i64 = -32_601;
 
 /// What the client asks of the worker's session.
-pub(super) trait Host {
+pub(super) trait AcpClientHost {
     /// Reports that the conversation has begun, and returns its first prompt.
     fn begin(&mut self, session: &str) -> String;
     /// Reports that a call begins or ends.
@@ -37,7 +39,7 @@ pub(super) trait Host {
 }
 
 /// How a conversation is opened.
-pub(super) struct Opening {
+pub(super) struct AcpSessionOptions {
     pub(super) cwd: String,
     /// The MCP servers, as the protocol lists them.
     pub(super) servers: Vec<Value>,
@@ -47,24 +49,24 @@ pub(super) struct Opening {
 }
 
 /// One conversation with an agent.
-pub(super) struct Client<'a, H> {
-    input: Input,
-    output: Output,
+pub(super) struct AcpClient<'a, H> {
+    input: AcpAgentStdin,
+    output: AcpAgentStdout,
     transcript: &'a Mutex<WorkerTranscript>,
     host: H,
-    calls: Calls,
+    calls: OpenAcpToolCalls,
     last_id: u64,
     unknown_requests: usize,
     /// False before the first prompt, when updates only replay a resumed conversation.
     is_prompted: bool,
     /// The agent's name, in lower case.
     agent: String,
-    last: Last,
+    last: LastAcpTurnEvent,
 }
 
 /// The last thing that happened in a turn.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Last {
+enum LastAcpTurnEvent {
     /// The model was sent a prompt or a tool's result.
     Request,
     Refusal,
@@ -75,54 +77,54 @@ enum Last {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Initialized {
+struct AcpInitializeResult {
     protocol_version: u64,
     #[serde(default)]
-    agent_capabilities: Capabilities,
+    agent_capabilities: AcpAgentCapabilities,
     #[serde(default)]
     agent_info: Value,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct Capabilities {
+struct AcpAgentCapabilities {
     load_session: bool,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Created {
+struct AcpNewSessionResult {
     session_id: Str<0, 4_096>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Stopped {
+struct AcpPromptResult {
     stop_reason: String,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct PermissionRequest {
-    tool_call: Update,
-    options: Vec<Choice>,
+struct AcpPermissionRequest {
+    tool_call: AcpToolCallUpdate,
+    options: Vec<AcpPermissionOption>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Choice {
+struct AcpPermissionOption {
     option_id: Str<0, 1_024>,
     kind: String,
 }
 
-impl<'a, H: Host> Client<'a, H> {
+impl<'a, H: AcpClientHost> AcpClient<'a, H> {
     pub(super) fn new(
-        input: Input,
-        output: Output,
+        input: AcpAgentStdin,
+        output: AcpAgentStdout,
         transcript: &'a Mutex<WorkerTranscript>,
         host: H,
     ) -> Self {
-        let calls = Calls::default();
+        let calls = OpenAcpToolCalls::default();
         Self {
             input,
             output,
@@ -133,20 +135,20 @@ impl<'a, H: Host> Client<'a, H> {
             unknown_requests: 0,
             is_prompted: false,
             agent: String::new(),
-            last: Last::Request,
+            last: LastAcpTurnEvent::Request,
         }
     }
 
     /// Runs turns until the host has no further prompt.
-    pub(super) fn run(mut self, opening: Opening) -> Result<(), Failure> {
+    pub(super) fn run(mut self, opening: AcpSessionOptions) -> Result<(), AcpError> {
         let session = self.open(opening)?;
         let mut prompt = Some(self.host.begin(&session));
         self.is_prompted = true;
         while let Some(text) = prompt {
             lock(self.transcript).answer("");
-            self.last = Last::Request;
+            self.last = LastAcpTurnEvent::Request;
             let params = json!({"sessionId": session, "prompt": [{"type": "text", "text": text}]});
-            let Stopped { stop_reason } = self.call("session/prompt", params, None)?;
+            let AcpPromptResult { stop_reason } = self.call("session/prompt", params, None)?;
             if stop_reason != "end_turn" {
                 return Err(format!("ended its turn with \"{}\"", excerpt(&stop_reason)));
             }
@@ -158,12 +160,12 @@ impl<'a, H: Host> Client<'a, H> {
     }
 
     /// Fails if the turn's model call failed, for the agents that report that as a normal end.
-    fn check_model(&self) -> Result<(), Failure> {
+    fn check_model(&self) -> Result<(), AcpError> {
         match self.last {
-            Last::Request if self.agent.starts_with("kimi") => {
+            LastAcpTurnEvent::Request if self.agent.starts_with("kimi") => {
                 Err("ended its turn without an answer, as it does when its model fails".to_owned())
             }
-            Last::Error if self.agent.contains("copilot") => {
+            LastAcpTurnEvent::Error if self.agent.contains("copilot") => {
                 Err("ended its turn with an error".to_owned())
             }
             _ => Ok(()),
@@ -173,14 +175,14 @@ impl<'a, H: Host> Client<'a, H> {
     /// Creates or loads the conversation, and returns its id.
     fn open(
         &mut self,
-        Opening { cwd, servers, resume, patience }: Opening,
-    ) -> Result<String, Failure> {
+        AcpSessionOptions { cwd, servers, resume, patience }: AcpSessionOptions,
+    ) -> Result<String, AcpError> {
         let hello = json!({
             "protocolVersion": VERSION,
             "clientCapabilities": {},
             "clientInfo": {"name": "messaging", "version": env!("CARGO_PKG_VERSION")},
         });
-        let agent: Initialized = self.call("initialize", hello, Some(patience))?;
+        let agent: AcpInitializeResult = self.call("initialize", hello, Some(patience))?;
         if agent.protocol_version != VERSION {
             return Err(format!(
                 "speaks version {} of the protocol, not 1",
@@ -193,7 +195,7 @@ impl<'a, H: Host> Client<'a, H> {
 
         let mut params = json!({"cwd": cwd, "mcpServers": servers});
         let Some(session) = resume else {
-            let created: Created = self.call("session/new", params, Some(patience))?;
+            let created: AcpNewSessionResult = self.call("session/new", params, Some(patience))?;
             return Ok(created.session_id.into_string());
         };
         if !agent.agent_capabilities.load_session {
@@ -210,12 +212,12 @@ impl<'a, H: Host> Client<'a, H> {
         method: &str,
         params: Value,
         within: Option<Duration>,
-    ) -> Result<T, Failure> {
+    ) -> Result<T, AcpError> {
         self.last_id += 1;
         self.input.send(json!({"id": self.last_id, "method": method, "params": params}))?;
         let deadline = within.map(|time| Instant::now() + time);
         loop {
-            let Some(Message { id, method: asked, params, result, error, stray }) =
+            let Some(AcpMessage { id, method: asked, params, result, error, stray }) =
                 self.output.next(deadline)?
             else {
                 let seconds = within.unwrap_or_default().as_secs();
@@ -235,7 +237,7 @@ impl<'a, H: Host> Client<'a, H> {
         }
     }
 
-    fn answer(&mut self, id: &Value, method: &str, params: Value) -> Result<(), Failure> {
+    fn answer(&mut self, id: &Value, method: &str, params: Value) -> Result<(), AcpError> {
         if id.to_string().len() > 1_024 {
             return Err("sent a request with an invalid id".to_owned());
         }
@@ -257,7 +259,7 @@ impl<'a, H: Host> Client<'a, H> {
     }
 
     /// Chooses an option for this call only, so that no answer becomes a lasting rule.
-    fn decide(&mut self, request: &PermissionRequest) -> Value {
+    fn decide(&mut self, request: &AcpPermissionRequest) -> Value {
         let option = |kind: &str| request.options.iter().find(|option| option.kind == kind);
         let call = self.calls.update(&request.tool_call).tool_call();
         self.begin_call(&request.tool_call);
@@ -286,10 +288,14 @@ impl<'a, H: Host> Client<'a, H> {
             total.inspect(|_| lock(self.transcript).observed.cost_usd = total);
         } else if let Some(text) = update["content"]["text"].as_str() {
             if update["sessionUpdate"] == "agent_message_chunk" {
-                self.last = if text.starts_with("Error: ") { Last::Error } else { Last::Text };
+                self.last = if text.starts_with("Error: ") {
+                    LastAcpTurnEvent::Error
+                } else {
+                    LastAcpTurnEvent::Text
+                };
                 lock(self.transcript).say_more(text);
             }
-        } else if let Some(update) = parse::<Update>(update) {
+        } else if let Some(update) = parse::<AcpToolCallUpdate>(update) {
             if self.calls.refused == update.tool_call_id.as_str() {
                 return;
             }
@@ -304,7 +310,7 @@ impl<'a, H: Host> Client<'a, H> {
     }
 
     /// Reports a call as running, once its input is known.
-    fn begin_call(&mut self, update: &Update) {
+    fn begin_call(&mut self, update: &AcpToolCallUpdate) {
         let known = self.calls.update(update);
         if let Some(call) =
             known.tool_call().filter(|call| known.begun.is_none() && !call.input.is_null())
@@ -315,8 +321,12 @@ impl<'a, H: Host> Client<'a, H> {
         }
     }
 
-    fn end_call(&mut self, update: &Update, end: ToolCallOutcome) {
-        self.last = if end == ToolCallOutcome::Refused { Last::Refusal } else { Last::Request };
+    fn end_call(&mut self, update: &AcpToolCallUpdate, end: ToolCallOutcome) {
+        self.last = if end == ToolCallOutcome::Refused {
+            LastAcpTurnEvent::Refusal
+        } else {
+            LastAcpTurnEvent::Request
+        };
         let id = update.tool_call_id.as_str();
         let Some(known) = self.calls.remove(id) else { return };
         match (known.begun.as_ref().and_then(|begun| begun.tool_call()), known.tool_call()) {
@@ -331,7 +341,7 @@ impl<'a, H: Host> Client<'a, H> {
     }
 }
 
-fn log(transcript: &Mutex<WorkerTranscript>, update: &Update, call: &ToolCall) {
+fn log(transcript: &Mutex<WorkerTranscript>, update: &AcpToolCallUpdate, call: &ToolCall) {
     let id = update.tool_call_id.as_str().to_owned();
     lock(transcript).begin_call(id, call.tool.as_str(), &ToolInput::of(&call.input).detail());
 }
@@ -344,10 +354,10 @@ fn parse<T: DeserializeOwned>(value: Value) -> Option<T> {
 fn response<T: DeserializeOwned>(
     method: &str,
     result: Value,
-    error: Option<RpcError>,
-) -> Result<T, Failure> {
+    error: Option<AcpRpcError>,
+) -> Result<T, AcpError> {
     match error {
-        Some(RpcError { code, message, data }) => {
+        Some(AcpRpcError { code, message, data }) => {
             let details = data.map(|data| format!(" {data}")).unwrap_or_default();
             let message = excerpt(&(message + &details));
             Err(match code {

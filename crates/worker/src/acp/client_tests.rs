@@ -6,9 +6,9 @@ use std::thread;
 use super::*;
 
 /// A person who allows every call that has an input, and steers once.
-struct Scripted<'a>(&'a mut Vec<ToolCall>, Option<String>);
+struct MockAcpHost<'a>(&'a mut Vec<ToolCall>, Option<String>);
 
-impl Host for Scripted<'_> {
+impl AcpClientHost for MockAcpHost<'_> {
     fn begin(&mut self, _: &str) -> String {
         "Work.".to_owned()
     }
@@ -25,29 +25,39 @@ impl Host for Scripted<'_> {
     }
 }
 
-struct Run {
-    outcome: Result<(), Failure>,
+struct AcpTestRun {
+    outcome: Result<(), AcpError>,
     sent: Vec<Value>,
     asked: Vec<ToolCall>,
     transcript: WorkerTranscript,
 }
 
-fn run(agent: impl Read + Send + 'static, resume: Option<&str>, patience: Duration) -> Run {
+fn run(agent: impl Read + Send + 'static, resume: Option<&str>, patience: Duration) -> AcpTestRun {
     let (written, pipe) = io::pipe().unwrap();
     let lines = BufReader::new(written).lines();
     let sent =
         thread::spawn(|| lines.map(|line| line.unwrap().parse::<Value>().unwrap()).collect());
     let transcript = Mutex::default();
     let mut asked = Vec::new();
-    let host = Scripted(&mut asked, Some("Go on.".to_owned()));
-    let opening =
-        Opening { cwd: "/".into(), servers: Vec::new(), resume: resume.map(Into::into), patience };
+    let host = MockAcpHost(&mut asked, Some("Go on.".to_owned()));
+    let opening = AcpSessionOptions {
+        cwd: "/".into(),
+        servers: Vec::new(),
+        resume: resume.map(Into::into),
+        patience,
+    };
     let outcome =
-        Client::new(Input::open(pipe), Output::open(agent), &transcript, host).run(opening);
-    Run { outcome, sent: sent.join().unwrap(), asked, transcript: transcript.into_inner().unwrap() }
+        AcpClient::new(AcpAgentStdin::open(pipe), AcpAgentStdout::open(agent), &transcript, host)
+            .run(opening);
+    AcpTestRun {
+        outcome,
+        sent: sent.join().unwrap(),
+        asked,
+        transcript: transcript.into_inner().unwrap(),
+    }
 }
 
-fn play(lines: &[Value], resume: Option<&str>) -> Run {
+fn play(lines: &[Value], resume: Option<&str>) -> AcpTestRun {
     let text = String::from_iter(lines.iter().map(|line| format!("{line}\r\n")));
     run(io::Cursor::new(format!("A banner\n{text}")), resume, Duration::from_secs(60))
 }

@@ -25,24 +25,24 @@ const STRAY_LINES: usize = 100;
 const UNWRITTEN: usize = 256;
 
 /// Why a conversation cannot go on, as the end of a sentence about the agent.
-pub(super) type Failure = String;
+pub(super) type AcpError = String;
 
 /// A request, notification or response of the agent.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Message {
+pub(super) struct AcpMessage {
     pub(super) id: Option<Value>,
     pub(super) method: Option<String>,
     pub(super) params: Value,
     pub(super) result: Value,
-    pub(super) error: Option<RpcError>,
+    pub(super) error: Option<AcpRpcError>,
     /// The start of a line that is no message. It may say why the agent does not work.
     #[serde(skip)]
     pub(super) stray: Option<String>,
 }
 
 #[derive(Deserialize)]
-pub(super) struct RpcError {
+pub(super) struct AcpRpcError {
     pub(super) code: i64,
     pub(super) message: String,
     pub(super) data: Option<Value>,
@@ -50,14 +50,14 @@ pub(super) struct RpcError {
 
 /// The agent's standard input.
 #[derive(Clone)]
-pub(super) struct Input {
+pub(super) struct AcpAgentStdin {
     /// `None` closes it.
     lines: SyncSender<Option<String>>,
     /// The id of the permission request that waits for its outcome.
     waiting: Arc<Mutex<Option<Value>>>,
 }
 
-impl Input {
+impl AcpAgentStdin {
     pub(super) fn open(mut pipe: impl Write + Send + 'static) -> Self {
         let (lines, queued) = mpsc::sync_channel::<Option<String>>(UNWRITTEN);
         // A write fails when the agent has exited, which the reader reports.
@@ -71,7 +71,7 @@ impl Input {
     }
 
     /// Queues a message, which lacks only the `jsonrpc` member.
-    pub(super) fn send(&self, mut message: Value) -> Result<(), Failure> {
+    pub(super) fn send(&self, mut message: Value) -> Result<(), AcpError> {
         message["jsonrpc"] = json!("2.0");
         let line = Some(format!("{message}\n"));
         match self.lines.try_send(line) {
@@ -87,7 +87,7 @@ impl Input {
     }
 
     /// Answers the waiting permission request, unless it has its outcome already.
-    pub(super) fn settle(&self, outcome: &Value) -> Result<(), Failure> {
+    pub(super) fn settle(&self, outcome: &Value) -> Result<(), AcpError> {
         let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
         waiting
             .take()
@@ -101,12 +101,12 @@ impl Input {
 }
 
 /// The agent's standard output. A line is read only on request, so that one is in memory at a time.
-pub(super) struct Output {
+pub(super) struct AcpAgentStdout {
     requests: Sender<()>,
-    messages: Receiver<Result<Message, Failure>>,
+    messages: Receiver<Result<AcpMessage, AcpError>>,
 }
 
-impl Output {
+impl AcpAgentStdout {
     pub(super) fn open(pipe: impl Read + Send + 'static) -> Self {
         let (requests, requested) = mpsc::channel();
         let (sender, messages) = mpsc::channel();
@@ -125,7 +125,7 @@ impl Output {
     }
 
     /// Waits for a message. `Ok(None)` at the deadline.
-    pub(super) fn next(&self, deadline: Option<Instant>) -> Result<Option<Message>, Failure> {
+    pub(super) fn next(&self, deadline: Option<Instant>) -> Result<Option<AcpMessage>, AcpError> {
         let left =
             deadline.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
         // If the reader is gone, receiving fails too.
@@ -143,7 +143,7 @@ fn read(
     pipe: &mut BufReader<impl Read>,
     line: &mut Vec<u8>,
     strays: &mut usize,
-) -> Result<Message, Failure> {
+) -> Result<AcpMessage, AcpError> {
     line.clear();
     match pipe.by_ref().take(LINE_BYTES + 1).read_until(b'\n', line) {
         Ok(0) | Err(_) => return Err("closed its output before its turn ended".to_owned()),
@@ -153,7 +153,7 @@ fn read(
         Ok(_) => {}
     }
     let text = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line);
-    match bounded::parse(text).and_then(Message::deserialize) {
+    match bounded::parse(text).and_then(AcpMessage::deserialize) {
         Ok(message) if message.id.is_some() || message.method.is_some() => {
             *strays = 0;
             Ok(message)
@@ -169,7 +169,7 @@ fn read(
             *strays += 1;
             let start = String::from_utf8_lossy(text.get(..1 << 16).unwrap_or(text));
             let stray = Some(excerpt(&start)).filter(|text| !text.is_empty());
-            Ok(Message { stray, ..Message::default() })
+            Ok(AcpMessage { stray, ..AcpMessage::default() })
         }
     }
 }
@@ -186,7 +186,7 @@ mod tests {
     #[test]
     fn only_a_full_queue_blames_the_agent_for_not_reading() {
         let (lines, queued) = mpsc::sync_channel(0);
-        let input = Input { lines, waiting: Arc::default() };
+        let input = AcpAgentStdin { lines, waiting: Arc::default() };
         assert!(input.send(json!({})).is_err());
 
         drop(queued);

@@ -10,20 +10,20 @@ const WAITING: &str = "The worker waits for the offer's owner to answer a permis
 
 /// What the daemon knows of an offer.
 #[derive(Debug, Default)]
-pub(super) struct State {
+pub(super) struct OfferServerState {
     /// The tasks that have had a worker.
-    pub(super) started: Vec<(Ulid, Progress)>,
+    pub(super) started: Vec<(Ulid, OfferWorkerProgress)>,
     /// The tasks that may start now.
     pub(super) ready: Vec<Ulid>,
     /// The offer's running workers.
     pub(super) running: Vec<SessionName>,
     /// The unread requests and follow-ups, oldest first.
-    pub(super) unread: Vec<Mail>,
+    pub(super) unread: Vec<OfferUnreadMail>,
 }
 
 /// How far a task's worker is.
 #[derive(Debug)]
-pub(super) enum Progress {
+pub(super) enum OfferWorkerProgress {
     /// The daemon has no record of it.
     Gone,
     Ended,
@@ -36,7 +36,7 @@ pub(super) enum Progress {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Mail {
+pub(super) struct OfferUnreadMail {
     pub(super) id: Ulid,
     pub(super) task: Option<Ulid>,
     pub(super) is_follow_up: bool,
@@ -46,7 +46,7 @@ pub(super) struct Mail {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Action {
+pub(super) enum OfferServerAction {
     /// Sends a task's state and status.
     Report(Ulid, TaskState, &'static str),
     /// Ends a task with its worker's result, and counts the follow-ups that came too late.
@@ -65,28 +65,29 @@ pub(super) enum Action {
 }
 
 /// Returns the actions that bring the workers in line with the tasks, in order.
-pub(super) fn decide(state: &State) -> Vec<Action> {
+pub(super) fn decide(state: &OfferServerState) -> Vec<OfferServerAction> {
     let mut actions = Vec::new();
     let mut running = Vec::new();
     for (task, progress) in &state.started {
         let task = *task;
         match progress {
-            Progress::Gone => {
-                actions.push(Action::Report(
+            OfferWorkerProgress::Gone => {
+                actions.push(OfferServerAction::Report(
                     task,
                     TaskState::Failed,
                     "The worker's record is gone.",
                 ));
             }
-            Progress::Ended => {
-                let is_missed = |mail: &&Mail| mail.is_follow_up && mail.task == Some(task);
+            OfferWorkerProgress::Ended => {
+                let is_missed =
+                    |mail: &&OfferUnreadMail| mail.is_follow_up && mail.task == Some(task);
                 let missed = state.unread.iter().filter(is_missed).count();
-                actions.push(Action::HandBack { task, missed });
+                actions.push(OfferServerAction::HandBack { task, missed });
             }
-            Progress::Running { name, needs_approval, told } => {
+            OfferWorkerProgress::Running { name, needs_approval, told } => {
                 let status = if *needs_approval { WAITING } else { WORKING };
                 if told.as_deref() != Some(status) {
-                    actions.push(Action::Report(task, TaskState::Working, status));
+                    actions.push(OfferServerAction::Report(task, TaskState::Working, status));
                 }
                 running.push((task, name));
             }
@@ -96,20 +97,22 @@ pub(super) fn decide(state: &State) -> Vec<Action> {
     let is_canceled = |name: &&SessionName| running.iter().all(|(_, kept)| kept != name);
     let canceled = Vec::from_iter(state.running.iter().filter(is_canceled).cloned());
     if !canceled.is_empty() {
-        actions.push(Action::Stop(canceled));
+        actions.push(OfferServerAction::Stop(canceled));
     }
 
     // A follow-up stays unread until its worker has it, so that the result can count it.
     for mail in &state.unread {
         match mail.task.filter(|task| running.iter().any(|(id, _)| id == task)) {
-            None if mail.has_task_ended => actions.push(Action::MarkRead(mail.id)),
-            Some(_) if !mail.is_follow_up => actions.push(Action::MarkRead(mail.id)),
-            Some(task) if !mail.is_guarded => actions.push(Action::Steer { task, mail: mail.id }),
+            None if mail.has_task_ended => actions.push(OfferServerAction::MarkRead(mail.id)),
+            Some(_) if !mail.is_follow_up => actions.push(OfferServerAction::MarkRead(mail.id)),
+            Some(task) if !mail.is_guarded => {
+                actions.push(OfferServerAction::Steer { task, mail: mail.id })
+            }
             _ => {}
         }
     }
 
-    actions.extend(state.ready.iter().copied().map(Action::Start));
+    actions.extend(state.ready.iter().copied().map(OfferServerAction::Start));
     actions
 }
 
@@ -134,25 +137,38 @@ mod tests {
         SessionName::parse(text).unwrap()
     }
 
-    fn running(needs_approval: bool, told: &str) -> Progress {
-        Progress::Running { name: name("w"), needs_approval, told: Some(told.to_owned()) }
+    fn running(needs_approval: bool, told: &str) -> OfferWorkerProgress {
+        OfferWorkerProgress::Running {
+            name: name("w"),
+            needs_approval,
+            told: Some(told.to_owned()),
+        }
     }
 
-    fn follow_up(number: u8, task: u8) -> Mail {
+    fn follow_up(number: u8, task: u8) -> OfferUnreadMail {
         let task = Some(id(task));
-        Mail { id: id(number), task, is_follow_up: true, is_guarded: false, has_task_ended: false }
+        OfferUnreadMail {
+            id: id(number),
+            task,
+            is_follow_up: true,
+            is_guarded: false,
+            has_task_ended: false,
+        }
     }
 
     #[test]
     fn the_requester_is_told_each_change_of_status_once() {
-        let report = |status| vec![Action::Report(id(1), TaskState::Working, status)];
+        let report = |status| vec![OfferServerAction::Report(id(1), TaskState::Working, status)];
         for (progress, expected) in [
             (running(false, WORKING), vec![]),
             (running(true, WAITING), vec![]),
             (running(true, WORKING), report(WAITING)),
             (running(false, WAITING), report(WORKING)),
         ] {
-            let state = State { started: vec![(id(1), progress)], ..State::default() };
+            let state = OfferServerState {
+                started: vec![(id(1), progress)],
+                ..OfferServerState::default()
+            };
             assert_eq!(decide(&state), expected);
         }
     }
@@ -160,39 +176,43 @@ mod tests {
     #[test]
     fn only_a_trusted_follow_up_to_a_running_worker_becomes_an_instruction() {
         let unread = vec![
-            Mail { is_follow_up: false, ..follow_up(10, 1) },
+            OfferUnreadMail { is_follow_up: false, ..follow_up(10, 1) },
             follow_up(11, 1),
-            Mail { is_guarded: true, ..follow_up(12, 1) },
+            OfferUnreadMail { is_guarded: true, ..follow_up(12, 1) },
             follow_up(13, 2),
-            Mail { has_task_ended: true, ..follow_up(14, 3) },
+            OfferUnreadMail { has_task_ended: true, ..follow_up(14, 3) },
         ];
         let started = vec![(id(1), running(false, WORKING))];
-        let state = State { started, unread, ready: vec![id(2)], ..State::default() };
+        let state =
+            OfferServerState { started, unread, ready: vec![id(2)], ..OfferServerState::default() };
         let expected = [
-            Action::MarkRead(id(10)),
-            Action::Steer { task: id(1), mail: id(11) },
-            Action::MarkRead(id(14)),
-            Action::Start(id(2)),
+            OfferServerAction::MarkRead(id(10)),
+            OfferServerAction::Steer { task: id(1), mail: id(11) },
+            OfferServerAction::MarkRead(id(14)),
+            OfferServerAction::Start(id(2)),
         ];
         assert_eq!(decide(&state), expected);
     }
 
     #[test]
     fn a_task_ends_with_its_worker_and_a_worker_with_its_task() {
-        let state = State {
+        let state = OfferServerState {
             started: vec![
-                (id(1), Progress::Ended),
-                (id(2), Progress::Gone),
+                (id(1), OfferWorkerProgress::Ended),
+                (id(2), OfferWorkerProgress::Gone),
                 (id(3), running(false, WORKING)),
             ],
             running: vec![name("w"), name("canceled")],
-            unread: vec![follow_up(10, 1), Mail { is_follow_up: false, ..follow_up(11, 1) }],
+            unread: vec![
+                follow_up(10, 1),
+                OfferUnreadMail { is_follow_up: false, ..follow_up(11, 1) },
+            ],
             ready: Vec::new(),
         };
         let expected = [
-            Action::HandBack { task: id(1), missed: 1 },
-            Action::Report(id(2), TaskState::Failed, "The worker's record is gone."),
-            Action::Stop(vec![name("canceled")]),
+            OfferServerAction::HandBack { task: id(1), missed: 1 },
+            OfferServerAction::Report(id(2), TaskState::Failed, "The worker's record is gone."),
+            OfferServerAction::Stop(vec![name("canceled")]),
         ];
         assert_eq!(decide(&state), expected);
     }

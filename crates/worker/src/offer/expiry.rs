@@ -9,22 +9,22 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::worker::Retire;
 use messaging_runtime::clock;
 
-use super::serve::{Server, apart};
-use crate::{Record, Refused, Shelf, Stage};
+use super::serve::{OfferServer, apart};
+use crate::{WorkerError, WorkerRecordFolder, WorkerRunRecord, WorkerStage};
 
 /// How long a worktree is kept after its worker's last result, in ms.
 const KEPT_MS: u64 = 7 * 86_400_000;
 
-impl Server<'_> {
+impl OfferServer<'_> {
     /// Removes what has expired. A worktree that cannot be removed keeps its record, so it stays listed.
-    pub(super) async fn expire(&self) -> Result<(), Refused> {
+    pub(super) async fn expire(&self) -> Result<(), WorkerError> {
         let place = self.place.clone();
         let records = apart(move || {
             log::remove_old(&place);
-            Shelf::Open.records(&place)
+            WorkerRecordFolder::Open.records(&place)
         });
         let before = clock::wall().minus(KEPT_MS);
-        let is_expired = |Record { worker, .. }: &Record| {
+        let is_expired = |WorkerRunRecord { worker, .. }: &WorkerRunRecord| {
             worker.parent == *self.name
                 && worker.result.as_ref().is_some_and(|result| result.ended_at < before)
         };
@@ -42,12 +42,12 @@ impl Server<'_> {
 }
 
 /// Removes a worktree, and also its branch if that has nothing to merge.
-fn remove(place: &Place, record: Record) -> io::Result<()> {
+fn remove(place: &Place, record: WorkerRunRecord) -> io::Result<()> {
     let worktree = record.worktree().ok_or(io::ErrorKind::NotFound)?;
     if worktree.remove(worktree.checkout(), false).is_ok() {
-        let outcome = record.outcome.unwrap_or(Stage::Done);
+        let outcome = record.outcome.unwrap_or(WorkerStage::Done);
         return record.settle(place, outcome);
     }
     worktree.remove_folder()?;
-    record.save(place, Shelf::Branch)
+    record.save(place, WorkerRecordFolder::Branch)
 }

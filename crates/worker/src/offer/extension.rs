@@ -12,14 +12,14 @@ use serde_json::{Map, json};
 
 use messaging_worktree::git::Git;
 
-/// The key of an artifact's [`Facts`], and the extension of a task that continues another.
+/// The key of an artifact's [`OfferArtifactMetadata`], and the extension of a task that continues another.
 const EXTENSION: &str = "urn:messaging:ext:offer:v1";
 
 /// The metadata of one artifact of an offer's result. On the requester's device it is untrusted.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
-pub struct Facts {
+pub struct OfferArtifactMetadata {
     /// The harness's id of the conversation, if it can be continued.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub conversation: Option<String>,
@@ -31,7 +31,7 @@ pub struct Facts {
     pub path: Option<String>,
 }
 
-impl Facts {
+impl OfferArtifactMetadata {
     /// Reads an artifact's facts. They are empty unless an offer made it.
     #[must_use]
     pub fn of(artifact: &A2aObject) -> Self {
@@ -58,7 +58,7 @@ pub(super) fn conversation(task: &TaskRecord) -> Option<String> {
     if !task.status.state.is_terminal() {
         return None;
     }
-    task.artifacts.iter().find_map(|artifact| Facts::of(artifact).conversation)
+    task.artifacts.iter().find_map(|artifact| OfferArtifactMetadata::of(artifact).conversation)
 }
 
 /// Returns the first task of the worker that a request continues.

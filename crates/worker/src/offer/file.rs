@@ -19,15 +19,15 @@ const FILE: &str = "offers.json";
 
 /// The whole file.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Offers {
+pub struct OffersFile {
     /// The offers, by name.
-    pub offers: BTreeMap<SessionName, Offer>,
+    pub offers: BTreeMap<SessionName, OfferConfig>,
 }
 
 /// One offer. The daemon enforces its own copy of `from`, `agents` and `max`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Offer {
+pub struct OfferConfig {
     /// The key of the offer's session.
     pub key: SessionKey,
     /// The harness's name.
@@ -51,7 +51,7 @@ pub struct Offer {
     #[serde(default)]
     pub umask: Option<u16>,
     /// The devices that may send tasks.
-    pub from: Vec<Requester>,
+    pub from: Vec<OfferRequester>,
     /// Whether those devices' agents may send tasks.
     pub agents: bool,
     /// How many workers run at once.
@@ -60,14 +60,14 @@ pub struct Offer {
 
 /// A device that may use an offer.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Requester {
+pub struct OfferRequester {
     /// Its id.
     pub device: MachineId,
     /// `PERSON@LABEL`, for display only.
     pub name: String,
 }
 
-impl Offer {
+impl OfferConfig {
     /// Returns the offer for JSON output, without its key.
     pub fn shown(&self, name: &SessionName) -> Map<String, Value> {
         let mut shown = json!(self).as_object().cloned().unwrap_or_default();
@@ -77,9 +77,9 @@ impl Offer {
     }
 }
 
-impl Offers {
+impl OffersFile {
     /// Reads the file. A missing file holds no offers.
-    pub fn read(home: &Path) -> Result<Self, Unusable> {
+    pub fn read(home: &Path) -> Result<Self, OffersFileError> {
         let bytes = match std::fs::read(home.join(FILE)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::default()),
             read => read.map_err(|error| unusable(home, &error))?,
@@ -93,8 +93,8 @@ impl Offers {
     /// Changes the file under a lock, and deletes it with its last offer.
     pub fn change<T>(
         home: &Path,
-        change: impl FnOnce(&mut BTreeMap<SessionName, Offer>) -> T,
-    ) -> Result<T, Unusable> {
+        change: impl FnOnce(&mut BTreeMap<SessionName, OfferConfig>) -> T,
+    ) -> Result<T, OffersFileError> {
         let locked =
             files::folder_lock(&home.join("run")).and_then(|file| file.lock().map(|()| file));
         let _lock = locked.map_err(|error| unusable(home, &error))?;
@@ -112,8 +112,8 @@ impl Offers {
 
 /// Says why the file cannot be read or written.
 #[derive(Clone, Debug)]
-pub struct Unusable(pub String);
+pub struct OffersFileError(pub String);
 
-fn unusable(home: &Path, why: &dyn std::fmt::Display) -> Unusable {
-    Unusable(format!("cannot use {}: {why}", home.join(FILE).display()))
+fn unusable(home: &Path, why: &dyn std::fmt::Display) -> OffersFileError {
+    OffersFileError(format!("cannot use {}: {why}", home.join(FILE).display()))
 }

@@ -19,9 +19,9 @@ use messaging_ipc::scalars::{List, Printable, Str};
 use messaging_ipc::shapes::{Part, Worker};
 
 use super::decide::outcome;
-use super::extension::Facts;
-use super::serve::{Server, apart};
-use crate::{Refused, Worktree};
+use super::extension::OfferArtifactMetadata;
+use super::serve::{OfferServer, apart};
+use crate::{WorkerError, Worktree};
 
 const PATCH: &str = "changes.patch";
 const PATCH_TYPE: &str = "text/x-diff";
@@ -37,21 +37,24 @@ fn left_out(filtered: &[String], worker: &Worker) -> String {
     )
 }
 
-impl Server<'_> {
+impl OfferServer<'_> {
     /// Sends an ended worker's result. `missed` counts the follow-ups that came too late to pass on.
     pub(super) async fn hand_back(
         &self,
         task: Ulid,
         worker: &Worker,
         missed: usize,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), WorkerError> {
         let Some(result) = &worker.result else { return Ok(()) };
         let get = GetObserved { key: self.offer.key.clone(), task: worker.task };
         let mut observed = self.client.call::<call::WorkerObserved>(&get).await?;
 
         let mut lines = vec![format!("The worker {} {}.", worker.name, result.summary())];
         let mut state = outcome(result.reason, result.exit == Some(0));
-        let facts = Facts { conversation: worker.conversation.clone(), ..Facts::default() };
+        let facts = OfferArtifactMetadata {
+            conversation: worker.conversation.clone(),
+            ..OfferArtifactMetadata::default()
+        };
 
         let mut sent = Vec::new();
         for (name, text) in [("output", &result.output), ("stderr", &result.stderr)] {
@@ -104,9 +107,9 @@ impl Server<'_> {
         task: Ulid,
         worker: &Worker,
         worktree: Worktree,
-        facts: &Facts,
-    ) -> Result<Vec<String>, Refused> {
-        let failed = |error: std::io::Error| Refused::new(Code::Internal, error.to_string());
+        facts: &OfferArtifactMetadata,
+    ) -> Result<Vec<String>, WorkerError> {
+        let failed = |error: std::io::Error| WorkerError::new(Code::Internal, error.to_string());
         let checkout = self.offer.cwd.clone();
         let source = worktree.clone();
         let mut changes = apart(move || source.portable(&checkout, task)).await?.map_err(failed)?;
@@ -115,7 +118,7 @@ impl Server<'_> {
         let mut lines = vec![format!("Base: commit {base}{}.", branch.unwrap_or_default())];
 
         if !changes.patch.is_empty() {
-            let facts = Facts { base: Some(base.clone()), ..facts.clone() };
+            let facts = OfferArtifactMetadata { base: Some(base.clone()), ..facts.clone() };
             self.attach_patch(task, changes.patch, &facts).await?;
             if changes.span.follows_another() {
                 lines.push(FOLLOWS.to_owned());
@@ -124,7 +127,7 @@ impl Server<'_> {
         for ((path, file), number) in changes.whole.into_iter().zip(1..) {
             let name = path.rsplit('/').next().unwrap_or_default().to_owned();
             let file = Outgoing { name, media_type: None, source: Source::File(file) };
-            let facts = Facts { path: Some(path.clone()), ..facts.clone() };
+            let facts = OfferArtifactMetadata { path: Some(path.clone()), ..facts.clone() };
             let shown = one_line(&path, 256);
             match self.attach_file(task, &format!("file-{number}"), file, &facts).await {
                 Ok(()) => lines.push(format!("Attached whole, because Git LFS stores it: {shown}")),
@@ -143,7 +146,12 @@ impl Server<'_> {
         Ok(lines)
     }
 
-    async fn attach_patch(&self, task: Ulid, patch: Vec<u8>, facts: &Facts) -> Result<(), Refused> {
+    async fn attach_patch(
+        &self,
+        task: Ulid,
+        patch: Vec<u8>,
+        facts: &OfferArtifactMetadata,
+    ) -> Result<(), WorkerError> {
         let inline = Part::file(&patch, PATCH, Some(PATCH_TYPE));
         if Part::fit_inline(std::slice::from_ref(&inline)) {
             return self.attach(task, "patch", inline, facts).await;
@@ -161,8 +169,8 @@ impl Server<'_> {
         task: Ulid,
         name: &str,
         file: Outgoing,
-        facts: &Facts,
-    ) -> Result<(), Refused> {
+        facts: &OfferArtifactMetadata,
+    ) -> Result<(), WorkerError> {
         let key = Some(self.offer.key.clone());
         let route = FileRoute { key, to: None, reply_to: None, task_id: Some(task) };
         let upload = self.client.call::<call::FileRoute>(&route).await?.upload;
@@ -178,8 +186,8 @@ impl Server<'_> {
         task: Ulid,
         name: &str,
         part: Part,
-        facts: &Facts,
-    ) -> Result<(), Refused> {
+        facts: &OfferArtifactMetadata,
+    ) -> Result<(), WorkerError> {
         let artifact = Some(ArtifactParam {
             artifact_id: Printable::parse(name).ok(),
             name: Str::cut(name),

@@ -12,9 +12,9 @@ use messaging_ipc::results::offer::OfferTask;
 use messaging_ipc::shapes::Worker;
 
 use super::extension;
-use super::file::Offer;
-use super::serve::Server;
-use crate::{Refused, Worktrees, worktrees};
+use super::file::OfferConfig;
+use super::serve::OfferServer;
+use crate::{WorkerError, Worktrees, worktrees};
 
 const UNKNOWN: &str =
     "This offer has no worker for the earlier task of your device. Send a new task.";
@@ -22,13 +22,13 @@ const BUSY: &str = "The worker is busy with a later task. Reply to that task.";
 const GONE: &str = "The worker's worktree was removed. Send a new task.";
 const CHANGED: &str = "The offer now has another harness or folder. Send a new task.";
 
-impl Server<'_> {
+impl OfferServer<'_> {
     /// Returns the ended worker of the task `first`, or the reason for rejecting `task`.
     pub(super) async fn resumable(
         &self,
         task: &OfferTask,
         first: Ulid,
-    ) -> Result<Result<Worker, &'static str>, Refused> {
+    ) -> Result<Result<Worker, &'static str>, WorkerError> {
         let first = match self.task(first).await {
             Err(fault) if fault.code == Code::DaemonUnavailable => return Err(fault),
             found => found.ok().filter(|first| first.peer.device == task.device),
@@ -55,7 +55,7 @@ impl Server<'_> {
 }
 
 /// Checks that a worker has ended, and that the offer's current settings fit its folder and conversation.
-fn check(worktrees: &Worktrees, offer: &Offer, worker: &Worker) -> Result<(), &'static str> {
+fn check(worktrees: &Worktrees, offer: &OfferConfig, worker: &Worker) -> Result<(), &'static str> {
     worker.result.as_ref().ok_or(BUSY)?;
     let cwd = Path::new(worker.cwd.as_deref().ok_or(GONE)?);
     let is_in_place = match offer.worktree {

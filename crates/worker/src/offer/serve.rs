@@ -32,10 +32,12 @@ use messaging_runtime::log::{JsonLogger, LogSeverity};
 use tokio::task::{JoinSet, LocalSet, spawn_blocking};
 use tokio::time::timeout;
 
-use super::decide::{Action, Mail, Progress, State, decide};
+use super::decide::{
+    OfferServerAction, OfferServerState, OfferUnreadMail, OfferWorkerProgress, decide,
+};
 use super::extension::first_task;
-use super::file::{Offer, Offers};
-use crate::{Job, Offered, Preset, Refused, Request};
+use super::file::{OfferConfig, OffersFile};
+use crate::{OfferWorkerOptions, WorkerError, WorkerHarness, WorkerJob, WorkerRequest};
 
 /// The time between two passes while a task is open. No event tells that a worker waits for
 /// approval, or that an hourly limit has passed.
@@ -46,17 +48,17 @@ const IDLE: Duration = Duration::from_secs(3_600);
 /// Serves every offer of a home.
 ///
 /// Errors: the daemon has gone away, or the offers cannot be read.
-pub async fn run(home: &Path, place: &Place) -> Result<(), Refused> {
+pub async fn run(home: &Path, place: &Place) -> Result<(), WorkerError> {
     let log = JsonLogger::file(LogSeverity::Info, &home.join("logs/offers.log"))
         .unwrap_or_else(|_| JsonLogger::stderr(LogSeverity::Info));
-    let failed = |name: &str, fault: &Refused| {
+    let failed = |name: &str, fault: &WorkerError| {
         log.write(
             LogSeverity::Error,
             "offer.failed",
             &[("name", name.into()), ("code", fault.code.as_str().into())],
         );
     };
-    let read = Offers::read(home).map_err(|why| Refused::new(Code::Internal, why.0));
+    let read = OffersFile::read(home).map_err(|why| WorkerError::new(Code::Internal, why.0));
     let offers = read.inspect_err(|fault| failed("", fault))?.offers;
 
     let local = LocalSet::new();
@@ -75,7 +77,7 @@ pub async fn run(home: &Path, place: &Place) -> Result<(), Refused> {
     std::future::pending().await
 }
 
-async fn serve(place: Place, name: &SessionName, offer: &Offer) -> Result<(), Refused> {
+async fn serve(place: Place, name: &SessionName, offer: &OfferConfig) -> Result<(), WorkerError> {
     let (client, mut events) = Client::connect(&place, Socket::Admin).await?;
     let register = Register {
         tier: Some(SessionTier::Push),
@@ -84,7 +86,7 @@ async fn serve(place: Place, name: &SessionName, offer: &Offer) -> Result<(), Re
     };
     client.call::<call::SessionRegister>(&register).await?;
     client.call::<call::EventsSubscribe>(&KeyOnly { key: offer.key.clone() }).await?;
-    let server = Server { client, place, name, offer };
+    let server = OfferServer { client, place, name, offer };
     let mut next_expiry = Instant::now();
     loop {
         let is_busy = match server.pass().await {
@@ -106,16 +108,16 @@ async fn serve(place: Place, name: &SessionName, offer: &Offer) -> Result<(), Re
 }
 
 /// A connection that holds one offer's session.
-pub(super) struct Server<'a> {
+pub(super) struct OfferServer<'a> {
     pub(super) client: Client,
     pub(super) place: Place,
     pub(super) name: &'a SessionName,
-    pub(super) offer: &'a Offer,
+    pub(super) offer: &'a OfferConfig,
 }
 
-impl Server<'_> {
+impl OfferServer<'_> {
     /// Brings the workers in line with the tasks. Returns whether a task is open.
-    async fn pass(&self) -> Result<bool, Refused> {
+    async fn pass(&self) -> Result<bool, WorkerError> {
         let key = KeyOnly { key: self.offer.key.clone() };
         // Mail is listed first, so that every task that it belongs to is in the list of tasks.
         let unread = self.unread().await?;
@@ -127,9 +129,9 @@ impl Server<'_> {
         for task in &tasks.started {
             let worker = self.worker(task).await?;
             let progress = match &worker {
-                None => Progress::Gone,
-                Some(worker) if worker.result.is_some() => Progress::Ended,
-                Some(Worker { name, .. }) => Progress::Running {
+                None => OfferWorkerProgress::Gone,
+                Some(worker) if worker.result.is_some() => OfferWorkerProgress::Ended,
+                Some(Worker { name, .. }) => OfferWorkerProgress::Running {
                     name: name.clone(),
                     needs_approval: activities
                         .get(name)
@@ -141,7 +143,7 @@ impl Server<'_> {
             workers.extend(worker.map(|worker| (task.id, worker)));
         }
         let ready = tasks.ready.iter().map(|task| task.id).collect();
-        let state = State { started, ready, running: self.running().await?, unread };
+        let state = OfferServerState { started, ready, running: self.running().await?, unread };
 
         for action in decide(&state) {
             self.act(action, &workers, &tasks.ready).await?;
@@ -151,28 +153,31 @@ impl Server<'_> {
 
     async fn act(
         &self,
-        action: Action,
+        action: OfferServerAction,
         workers: &BTreeMap<Ulid, Worker>,
         ready: &[OfferTask],
-    ) -> Result<(), Refused> {
-        let unknown = || Refused::new(Code::Internal, "an action names an unknown task");
+    ) -> Result<(), WorkerError> {
+        let unknown = || WorkerError::new(Code::Internal, "an action names an unknown task");
         let worker = |task| workers.get(&task).ok_or_else(unknown);
         match action {
-            Action::Report(task, state, text) => self.report(task, state, text).await,
-            Action::HandBack { task, missed } => self.hand_back(task, worker(task)?, missed).await,
-            Action::Stop(names) => self.stop(names).await,
-            Action::Steer { task, mail } => match self.steer(worker(task)?, mail).await? {
+            OfferServerAction::Report(task, state, text) => self.report(task, state, text).await,
+            OfferServerAction::HandBack { task, missed } => {
+                self.hand_back(task, worker(task)?, missed).await
+            }
+            OfferServerAction::Stop(names) => self.stop(names).await,
+            OfferServerAction::Steer { task, mail } => match self.steer(worker(task)?, mail).await?
+            {
                 true => self.mark_read(mail).await,
                 false => Ok(()),
             },
-            Action::MarkRead(mail) => self.mark_read(mail).await,
-            Action::Start(id) => {
+            OfferServerAction::MarkRead(mail) => self.mark_read(mail).await,
+            OfferServerAction::Start(id) => {
                 self.start(ready.iter().find(|task| task.id == id).ok_or_else(unknown)?).await
             }
         }
     }
 
-    async fn mark_read(&self, id: Ulid) -> Result<(), Refused> {
+    async fn mark_read(&self, id: Ulid) -> Result<(), WorkerError> {
         let key = self.offer.key.clone();
         let ack = Ack { key, ids: List::new(vec![id])?, stage: AckStage::Read };
         self.client.call::<call::InboxAck>(&ack).await?;
@@ -180,14 +185,14 @@ impl Server<'_> {
     }
 
     /// Lists unread requests and follow-ups, oldest first.
-    async fn unread(&self) -> Result<Vec<Mail>, Refused> {
+    async fn unread(&self) -> Result<Vec<OfferUnreadMail>, WorkerError> {
         let key = self.offer.key.clone();
         let list =
             ListItems { key, unread_only: true, limit: Count::clamped(u64::MAX), before: None };
         let mut items = self.client.call::<call::InboxList>(&list).await?.items;
         items.sort_by_key(|item| (item.at, item.sent_at));
 
-        let mail = |item: InboxItem| Mail {
+        let mail = |item: InboxItem| OfferUnreadMail {
             id: item.id,
             task: item.task_id,
             is_follow_up: item.kind == TaskOrMessage::Message,
@@ -197,20 +202,20 @@ impl Server<'_> {
         Ok(items.into_iter().map(mail).collect())
     }
 
-    pub(super) async fn task(&self, task_id: Ulid) -> Result<TaskRecord, Refused> {
+    pub(super) async fn task(&self, task_id: Ulid) -> Result<TaskRecord, WorkerError> {
         let get =
             task::Get { key: self.offer.key.clone(), task_id, role: Some(TaskRole::Executor) };
         Ok(self.client.call::<call::TaskGet>(&get).await?.task)
     }
 
     /// Names a task's worker after the offer and the random end of its first task's id.
-    pub(super) async fn worker_name(&self, task: &OfferTask) -> Result<SessionName, Refused> {
+    pub(super) async fn worker_name(&self, task: &OfferTask) -> Result<SessionName, WorkerError> {
         let first = first_task(&self.task(task.id).await?.request).unwrap_or(task.id);
         let end = first.as_str().get(20..).unwrap_or_default().to_lowercase();
         Ok(SessionName::parse(&format!("{}-{end}", self.name))?)
     }
 
-    pub(super) async fn worker(&self, task: &OfferTask) -> Result<Option<Worker>, Refused> {
+    pub(super) async fn worker(&self, task: &OfferTask) -> Result<Option<Worker>, WorkerError> {
         let names = List::first(vec![self.worker_name(task).await?]);
         let key = self.offer.key.clone();
         let wait = WaitForWorkers { key, names, any: false, wait_ms: Count::clamped(0) };
@@ -220,11 +225,11 @@ impl Server<'_> {
         }
     }
 
-    async fn start(&self, task: &OfferTask) -> Result<(), Refused> {
+    async fn start(&self, task: &OfferTask) -> Result<(), WorkerError> {
         let offer = self.offer;
         let message = self.task(task.id).await?.request;
         let (Some(preset), Ok(prompt)) =
-            (Preset::parse(&offer.harness), with_paths(&task.id, &message))
+            (WorkerHarness::parse(&offer.harness), with_paths(&task.id, &message))
         else {
             return self
                 .end(task.id, TaskState::Failed, "The offer's harness or an attachment is invalid.")
@@ -245,11 +250,11 @@ impl Server<'_> {
         let extra = offer.arguments.iter().map(OsString::from).collect();
         let job = match preset.acp_command() {
             Some(command) if offer.acp => {
-                Job::Acp { argv: [command, extra].concat(), prompt, resume }
+                WorkerJob::Acp { argv: [command, extra].concat(), prompt, resume }
             }
-            _ => Job::Harness { preset, prompt, extra, resume },
+            _ => WorkerJob::Harness { preset, prompt, extra, resume },
         };
-        let request = Request {
+        let request = WorkerRequest {
             name: Some(self.worker_name(task).await?),
             scope: Some(offer.scope),
             worktree: offer.worktree && earlier.is_none(),
@@ -258,13 +263,13 @@ impl Server<'_> {
             limit_seconds: Some(offer.limit_seconds),
             no_push: true,
             key: Printable::parse(&task.spawn_key()).ok(),
-            offered: Some(Offered {
+            offered: Some(OfferWorkerOptions {
                 path: offer.path.clone().into(),
                 umask: offer.umask,
                 task: task.id,
                 message,
             }),
-            ..Request::new(offer.key.clone(), job, cwd.to_owned())
+            ..WorkerRequest::new(offer.key.clone(), job, cwd.to_owned())
         };
         let place = self.place.clone();
         match apart(move || crate::start(&place, request)).await? {
@@ -282,13 +287,13 @@ impl Server<'_> {
     }
 
     /// Lists the offer's running workers.
-    async fn running(&self) -> Result<Vec<SessionName>, Refused> {
+    async fn running(&self) -> Result<Vec<SessionName>, WorkerError> {
         let list = ListWorkers { key: self.offer.key.clone(), all: false };
         let workers = self.client.call::<call::WorkerList>(&list).await?.workers.into_iter();
         Ok(workers.filter(|worker| worker.parent == *self.name).map(|worker| worker.name).collect())
     }
 
-    async fn stop(&self, names: Vec<SessionName>) -> Result<(), Refused> {
+    async fn stop(&self, names: Vec<SessionName>) -> Result<(), WorkerError> {
         let key = self.offer.key.clone();
         let stop = StopWorkers { key, names: List::first(names), all: false };
         self.client.call::<call::WorkerStop>(&stop).await?;
@@ -296,7 +301,7 @@ impl Server<'_> {
     }
 
     /// Passes a follow-up to a worker, once. Returns whether the worker has it.
-    async fn steer(&self, worker: &Worker, id: Ulid) -> Result<bool, Refused> {
+    async fn steer(&self, worker: &Worker, id: Ulid) -> Result<bool, WorkerError> {
         let key = self.offer.key.clone();
         let get = GetItem { key: key.clone(), id, message: true };
         let message = self.client.call::<call::InboxGet>(&get).await?.message.unwrap_or_default();
@@ -323,7 +328,7 @@ impl Server<'_> {
     }
 
     /// Reports a state with a status message.
-    async fn report(&self, task: Ulid, state: TaskState, text: &str) -> Result<(), Refused> {
+    async fn report(&self, task: Ulid, state: TaskState, text: &str) -> Result<(), WorkerError> {
         let message = Some(List::new(vec![Part::text(text)])?);
         let update = task::Update { state: Some(state), message, ..self.update(task) };
         self.client.call::<call::TaskUpdate>(&update).await?;
@@ -336,7 +341,7 @@ impl Server<'_> {
         task: Ulid,
         state: TaskState,
         text: &str,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), WorkerError> {
         self.report(task, state, &messaging_core::secrets::redact(text)).await
     }
 
@@ -367,8 +372,8 @@ fn with_paths(id: &Ulid, message: &A2aObject) -> Result<String, messaging_client
 /// Runs blocking work without delaying the other offers.
 pub(super) async fn apart<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, Refused> {
+) -> Result<T, WorkerError> {
     spawn_blocking(work)
         .await
-        .map_err(|_| Refused::new(Code::Internal, "a thread ended without a result"))
+        .map_err(|_| WorkerError::new(Code::Internal, "a thread ended without a result"))
 }

@@ -28,12 +28,13 @@ pub(super) const TOO_MANY: &str = "too many JSON values";
 /// Parses a line, and drops the end of each large array or nested object.
 pub(super) fn parse(text: &[u8]) -> serde_json::Result<Value> {
     let mut parser = serde_json::Deserializer::from_slice(text);
-    let value = Seed { used: &mut 0, part_start: None, depth: 0 }.deserialize(&mut parser)?;
+    let value =
+        BoundedJsonVisitor { used: &mut 0, part_start: None, depth: 0 }.deserialize(&mut parser)?;
     parser.end()?;
     Ok(value)
 }
 
-/// Returns what a value adds to [`Seed::used`].
+/// Returns what a value adds to [`BoundedJsonVisitor::used`].
 fn size(value: &Value) -> usize {
     match value {
         Value::Array(items) => items.iter().map(|item| ITEM_BYTES + size(item)).sum(),
@@ -43,7 +44,7 @@ fn size(value: &Value) -> usize {
 }
 
 /// Builds one value.
-struct Seed<'a> {
+struct BoundedJsonVisitor<'a> {
     /// The least size of all that the message has kept so far.
     used: &'a mut usize,
     /// What `used` was where the enclosing array or nested object began.
@@ -51,23 +52,27 @@ struct Seed<'a> {
     depth: usize,
 }
 
-impl Seed<'_> {
+impl BoundedJsonVisitor<'_> {
     /// Whether the enclosing part has been cut off.
     fn is_full(&self) -> bool {
         self.part_start.is_some_and(|start| *self.used - start > INPUT_BYTES)
     }
 
     /// Counts an item or member, and returns the seed of its value.
-    fn child<E: serde::de::Error>(&mut self, bytes: usize) -> Result<Seed<'_>, E> {
+    fn child<E: serde::de::Error>(&mut self, bytes: usize) -> Result<BoundedJsonVisitor<'_>, E> {
         *self.used += bytes;
         if *self.used > MESSAGE_BYTES {
             return Err(E::custom(TOO_MANY));
         }
-        Ok(Seed { used: self.used, part_start: self.part_start, depth: self.depth + 1 })
+        Ok(BoundedJsonVisitor {
+            used: self.used,
+            part_start: self.part_start,
+            depth: self.depth + 1,
+        })
     }
 }
 
-impl<'de> DeserializeSeed<'de> for Seed<'_> {
+impl<'de> DeserializeSeed<'de> for BoundedJsonVisitor<'_> {
     type Value = Value;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
@@ -75,7 +80,7 @@ impl<'de> DeserializeSeed<'de> for Seed<'_> {
     }
 }
 
-impl<'de> Visitor<'de> for Seed<'_> {
+impl<'de> Visitor<'de> for BoundedJsonVisitor<'_> {
     type Value = Value;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -16,7 +16,7 @@ use messaging_ipc::shapes::Worker;
 use messaging_runtime::files;
 use messaging_runtime::hosting::HostedRelayConfig;
 use messaging_web::WebSettings;
-use messaging_worker::{Worktree, Worktrees, worktrees};
+use messaging_worker::{Worktree, WorktreeRegistry, worktrees};
 use serde_json::{Value, json};
 
 use super::config::ConfigFile;
@@ -269,7 +269,7 @@ async fn stop_workers(context: &CliContext) -> Result<(), CliError> {
 
 /// Lists the worktrees that have unmerged work, among those of these workers and those of the
 /// repository in the current folder.
-fn unmerged(worktrees: &Worktrees, workers: &[Worker]) -> Vec<PathBuf> {
+fn unmerged(worktrees: &WorktreeRegistry, workers: &[Worker]) -> Vec<PathBuf> {
     let here = files::real(".").unwrap_or_default();
     let known =
         workers.iter().filter_map(|worker| worktrees.containing(Path::new(worker.cwd.as_ref()?)));

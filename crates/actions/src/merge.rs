@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use messaging_worker::{MergeError, MergeOptions, MergePlan, Merged, Worktree};
+use messaging_worker::{MergeError, MergeOptions, MergeOutcome, MergePlan, Worktree};
 
 /// What becomes of the worktree after the merge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,7 +56,7 @@ impl PendingMerge {
     }
 
     /// Merges, and also returns a note on the worktree's removal. Errors: as [`MergePlan::run`].
-    pub fn run(self, is_confirmed: bool) -> Result<(Merged, Option<String>), MergeError> {
+    pub fn run(self, is_confirmed: bool) -> Result<(MergeOutcome, Option<String>), MergeError> {
         let merged = self.plan.run(is_confirmed)?;
         if self.after == AfterMerge::KeepWorktree {
             return Ok((merged, None));

@@ -23,7 +23,7 @@ use messaging_ipc::scalars::{SessionKey, Str};
 use messaging_ipc::shapes::{EndReason, Worker};
 use messaging_runtime::group::{self, GRACE, ProcessGroup};
 use messaging_runtime::program;
-use messaging_worktree::{Claimed, suggested_subject};
+use messaging_worktree::{LockedWorktree, suggested_subject};
 
 use super::acp::RunningAcpAgent;
 use super::daemon::{CALL, DaemonLocation, RETRY};
@@ -154,7 +154,7 @@ impl WorkerKeeper {
             Err(error) => return self.give_up(EndReason::Exited, &error),
         };
 
-        let commit = |worktree: Option<Claimed>, is_prose: bool| {
+        let commit = |worktree: Option<LockedWorktree>, is_prose: bool| {
             let (report, _) = lock(&self.transcript).output.cleaned(OUTPUT_BYTES);
             let suggested =
                 if is_prose && !self.plan.is_titled { suggested_subject(&report) } else { None };
@@ -217,7 +217,10 @@ impl WorkerKeeper {
 
     /// Creates the worktree, or claims the existing one of a resumed worker. Also returns notes for
     /// the person.
-    fn prepare(&self, plan: &WorkerLaunchPlan) -> io::Result<(Option<Claimed>, Vec<String>)> {
+    fn prepare(
+        &self,
+        plan: &WorkerLaunchPlan,
+    ) -> io::Result<(Option<LockedWorktree>, Vec<String>)> {
         if let Some(draft) = &plan.worktree {
             let (worktree, notes) =
                 draft.create(&harness_files(draft, plan.job.harness()), &|| self.is_cancelled())?;

@@ -46,8 +46,8 @@ use messaging_runtime::group::{self, KEEPER};
 use messaging_runtime::{files, follow, program};
 pub use messaging_worktree::git::set_git_path;
 pub use messaging_worktree::{
-    Draft, MergeError, MergeOptions, MergePlan, Merged, Revision, Work, WorkDiff, Worktree,
-    Worktrees,
+    MergeError, MergeOptions, MergeOutcome, MergePlan, PlannedWorktree, WorkDiff,
+    WorkerChangesRevision, Worktree, WorktreeMergeStatus, WorktreeRegistry,
 };
 use serde::{Deserialize, Serialize};
 
@@ -270,7 +270,7 @@ struct WorkerLaunchPlan {
     spawn: Spawn,
     job: WorkerJob,
     cwd: OsString,
-    worktree: Option<Draft>,
+    worktree: Option<PlannedWorktree>,
     /// The subject of the keeper's commit.
     #[serde(default)]
     subject: Option<String>,
@@ -386,7 +386,8 @@ fn plan(place: &Place, request: WorkerRequest) -> Result<WorkerLaunchPlan, Worke
         Some(title) => one_line(title, usize::MAX),
         None => one_line(first_line.unwrap_or(&program), 64),
     };
-    let worktree = request.worktree.then(|| Draft::new(&worktrees(place), &cwd, &name)).transpose();
+    let worktree =
+        request.worktree.then(|| PlannedWorktree::new(&worktrees(place), &cwd, &name)).transpose();
     let worktree = worktree.map_err(|error| invalid(&error.to_string()))?;
     let worktree = worktree.map(|draft| draft.with_uncommitted(request.uncommitted));
     // A resumed worker keeps its title, which does not describe the new run.
@@ -394,8 +395,8 @@ fn plan(place: &Place, request: WorkerRequest) -> Result<WorkerLaunchPlan, Worke
         if request.job.conversation().is_none() { request.title.as_deref() } else { None };
     let subject = messaging_worktree::subject(own_title, prompt.as_deref());
     let is_titled = own_title.is_some();
-    let cwd = worktree.as_ref().map_or(cwd, Draft::cwd);
-    let branch = worktree.as_ref().map(Draft::branch).or(request.branch);
+    let cwd = worktree.as_ref().map_or(cwd, PlannedWorktree::cwd);
+    let branch = worktree.as_ref().map(PlannedWorktree::branch).or(request.branch);
     let key = || seat::fresh_key(&mut SystemRandom).ok_or_else(|| invalid("invalid key"));
     let spawn = Spawn {
         key: request.parent,

@@ -19,7 +19,7 @@ use messaging_runtime::family::ProcessIdentity;
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
-use super::{WorkerJob, WorkerLaunchPlan, WorkerStage, Worktree, Worktrees, worktrees};
+use super::{WorkerJob, WorkerLaunchPlan, WorkerStage, Worktree, WorktreeRegistry, worktrees};
 
 /// The size limit of a record.
 const RECORD_BYTES: u64 = 4 << 20;
@@ -47,7 +47,7 @@ pub struct WorkerRunRecord {
     pub(super) is_shadowed: bool,
     /// The worktrees of the home that it was read from.
     #[serde(skip)]
-    worktrees: Option<Worktrees>,
+    worktrees: Option<WorktreeRegistry>,
 }
 
 /// What a restart repeats.

@@ -7,7 +7,7 @@ use messaging_client::Place;
 use messaging_ipc::shapes::{EndReason, Worker, WorkerResult, WorkerState};
 use serde::{Deserialize, Serialize};
 
-use super::{Work, WorkerRecordFolder, WorkerRunRecord, Worktree};
+use super::{WorkerRecordFolder, WorkerRunRecord, Worktree, WorktreeMergeStatus};
 
 /// A step in a worker's life.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,17 +76,21 @@ impl WorkerStage {
             let is_left = worktree.is_some() || record.worker.branch.is_none();
             let is_lost = result.reason == EndReason::Lost && is_left;
             match (worktree.and_then(|_| work.next()), record.outcome) {
-                (Some(Work::Conflict), _) => Self::Conflict,
+                (Some(WorktreeMergeStatus::Conflict), _) => Self::Conflict,
                 (_, None) if is_lost => Self::Interrupted,
-                (Some(Work::Unmerged), _) => Self::ToReview,
-                (Some(Work::Unreachable), None) if record.observed.files.total > 0 => {
+                (Some(WorktreeMergeStatus::Unmerged), _) => Self::ToReview,
+                (Some(WorktreeMergeStatus::Unreachable), None)
+                    if record.observed.files.total > 0 =>
+                {
                     Self::ToReview
                 }
                 (None, None) if record.is_stranded() => Self::ToReview,
                 // The branch does not show this work.
-                (Some(Work::Nothing), None) if record.observed.outside.total > 0 => Self::ToReview,
+                (Some(WorktreeMergeStatus::Nothing), None) if record.observed.outside.total > 0 => {
+                    Self::ToReview
+                }
                 (Some(_), None) if record.observed.error.is_some() => Self::ToReview,
-                (Some(Work::Merged), _) => Self::Merged,
+                (Some(WorktreeMergeStatus::Merged), _) => Self::Merged,
                 (_, outcome) => outcome.unwrap_or(Self::Done),
             }
         };

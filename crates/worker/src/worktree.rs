@@ -8,14 +8,14 @@ use messaging_client::Place;
 use messaging_harness::settings::{SetupScope, UserSettingsDirs};
 use messaging_harness::table::Harness;
 use messaging_harness::table::beside::{FolderTrustOverride, SiblingWorktreeLaunch};
-use messaging_worktree::{Draft, Worktree, Worktrees};
+use messaging_worktree::{PlannedWorktree, Worktree, WorktreeRegistry};
 
 /// Returns the worktrees of a daemon's workers.
 #[must_use]
-pub fn worktrees(place: &Place) -> Worktrees {
+pub fn worktrees(place: &Place) -> WorktreeRegistry {
     // A user without any state folder can start no worker, and nothing can be created below this path.
     let state = messaging_harness::folder::of(place).unwrap_or_else(|| "/dev/null".into());
-    Worktrees::new(state, project_settings(None))
+    WorktreeRegistry::new(state, project_settings(None))
 }
 
 /// Lists the paths in a project that make a harness run commands. An unknown harness may read those of any.
@@ -26,7 +26,7 @@ pub(super) fn project_settings(harness: Option<Harness>) -> Vec<String> {
 
 /// Lists the files that `setup --project` writes, without which the worker would have no hooks,
 /// and the person's own instructions.
-pub(super) fn harness_files(draft: &Draft, harness: Option<Harness>) -> Vec<PathBuf> {
+pub(super) fn harness_files(draft: &PlannedWorktree, harness: Option<Harness>) -> Vec<PathBuf> {
     let Some(row) = harness.map(Harness::row) else { return Vec::new() };
     let mut paths = Vec::new();
     for folder in draft.source_folders() {

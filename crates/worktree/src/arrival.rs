@@ -11,10 +11,10 @@ use std::{fs, io};
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
-use crate::checkout::Checkout;
-use crate::git::{self, Git};
-use crate::records::RecordFile;
-use crate::{Origin, Worktree, changes, trial};
+use crate::checkout::GitCheckout;
+use crate::git::{self, GitRunner};
+use crate::records::WorktreeRecordFile;
+use crate::{Worktree, WorktreeOrigin, changes, trial};
 
 /// The most commits that one search tries, which bounds its time.
 const MOST_COMMITS: usize = 200;
@@ -25,7 +25,7 @@ const MOST_PATHS: usize = 200;
 pub(crate) struct BranchTips(Vec<(bool, String, String)>);
 
 impl BranchTips {
-    pub(crate) fn of(checkout: &Checkout) -> Self {
+    pub(crate) fn of(checkout: &GitCheckout) -> Self {
         let list = [
             "for-each-ref",
             "--format=%(HEAD)%(refname) %(objectname)",
@@ -42,7 +42,7 @@ impl BranchTips {
 
     /// Returns the commits of the branches that may take a worker's work: the current one, the one
     /// that it started from, theirs at each remote, and each remote's default.
-    fn destinations(&self, origin: &Origin, own: &[String]) -> BTreeSet<String> {
+    fn destinations(&self, origin: &WorktreeOrigin, own: &[String]) -> BTreeSet<String> {
         let current = self.0.iter().find(|(is_current, ..)| *is_current);
         let current = current.and_then(|(_, name, _)| name.strip_prefix("refs/heads/"));
         let names =
@@ -63,7 +63,7 @@ impl BranchTips {
 
 /// The last search of a worktree, which `status` would otherwise repeat.
 #[derive(Serialize, Deserialize)]
-struct ArrivalSearch {
+struct MergedWorkSearch {
     tip: String,
     destinations: BTreeSet<String>,
     has_arrived: bool,
@@ -73,18 +73,20 @@ impl Worktree {
     /// Whether the work up to `tip` has arrived on a branch. `own` are the worker's branches.
     pub(crate) fn has_arrived(
         &self,
-        origin: &Origin,
+        origin: &WorktreeOrigin,
         tip: &str,
         own: &[String],
         branches: &BranchTips,
     ) -> bool {
         let destinations = branches.destinations(origin, own);
-        let searched =
-            match self.read::<ArrivalSearch>(RecordFile::Arrival).filter(|last| last.tip == tip) {
-                Some(last) if last.destinations == destinations => return last.has_arrived,
-                Some(last) if !last.has_arrived => last.destinations,
-                _ => BTreeSet::new(),
-            };
+        let searched = match self
+            .read::<MergedWorkSearch>(WorktreeRecordFile::Arrival)
+            .filter(|last| last.tip == tip)
+        {
+            Some(last) if last.destinations == destinations => return last.has_arrived,
+            Some(last) if !last.has_arrived => last.destinations,
+            _ => BTreeSet::new(),
+        };
 
         let Some(start) = origin.start(&self.checkout, tip) else { return false };
         let Ok(has_arrived) = self.search_arrival(&start, tip, &destinations, &searched) else {
@@ -92,8 +94,8 @@ impl Worktree {
         };
         // Without the record the next search only takes longer.
         let _ = self.write(
-            RecordFile::Arrival,
-            &ArrivalSearch { tip: tip.to_owned(), destinations, has_arrived },
+            WorktreeRecordFile::Arrival,
+            &MergedWorkSearch { tip: tip.to_owned(), destinations, has_arrived },
         );
         has_arrived
     }
@@ -144,7 +146,7 @@ impl Worktree {
             scratch.path().join("objects/info/alternates"),
             objects.as_os_str().as_encoded_bytes(),
         )?;
-        let git = Git::at(scratch.path()).isolated(scratch.path());
+        let git = GitRunner::at(scratch.path()).isolated(scratch.path());
 
         let has_work = |commit: &str, tree: &str| {
             trial::merge_trees(&git, start, commit, tip)

@@ -7,18 +7,18 @@ use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
-use crate::changes::{self, Entry};
-use crate::git::{self, Git};
+use crate::changes::{self, GitTreeEntry};
+use crate::git::{self, GitRunner};
 
 /// A temporary index with the `.gitattributes` of a tree that apply to some paths.
 pub(crate) struct TreeAttributes<'a> {
-    pub(crate) git: Git<'a>,
+    pub(crate) git: GitRunner<'a>,
     pub(crate) scratch: TempDir,
     paths: Vec<u8>,
 }
 
 impl<'a> TreeAttributes<'a> {
-    pub(crate) fn of(git: &Git<'a>, tree: &str, paths: &[&Path]) -> io::Result<Self> {
+    pub(crate) fn of(git: &GitRunner<'a>, tree: &str, paths: &[&Path]) -> io::Result<Self> {
         let folders = BTreeSet::from_iter(paths.iter().flat_map(|path| path.ancestors().skip(1)));
         // A request ends at a line break, and uses slashes on every system.
         let names =
@@ -32,7 +32,7 @@ impl<'a> TreeAttributes<'a> {
 
         let blobs = files.iter().zip(answers.lines()).filter_map(|(file, answer)| {
             let id = answer.strip_prefix("blob ").filter(|id| git::is_object_id(id))?;
-            Some((Path::new(file), Entry::file(id)))
+            Some((Path::new(file), GitTreeEntry::file(id)))
         });
         let blobs = Vec::from_iter(blobs);
         let scratch = tempfile::tempdir()?;

@@ -3,7 +3,7 @@
 
 use std::io;
 
-use crate::git::Git;
+use crate::git::GitRunner;
 
 /// The size above which a file is named, and not read.
 pub(crate) const LARGE_BYTES: usize = 10_000_000;
@@ -12,7 +12,7 @@ pub(crate) const LARGE_BYTES: usize = 10_000_000;
 ///
 /// Errors: a blob is missing.
 pub(crate) fn read_each<T>(
-    git: &Git<'_>,
+    git: &GitRunner<'_>,
     items: &[(T, &str)],
     mut visit: impl FnMut(&T, Option<&[u8]>),
 ) -> io::Result<()> {

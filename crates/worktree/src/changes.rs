@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use crate::git::{Git, path_of};
+use crate::git::{GitRunner, path_of};
 
 /// A file's mode and object in a tree. The mode is all zeros if the tree lacks the file.
 #[derive(Clone, Debug)]
-pub(crate) struct Entry {
+pub(crate) struct GitTreeEntry {
     mode: String,
     pub(crate) id: String,
 }
 
-impl Entry {
+impl GitTreeEntry {
     pub(crate) fn file(id: &str) -> Self {
         Self { mode: "100644".to_owned(), id: id.to_owned() }
     }
@@ -44,26 +44,26 @@ impl Entry {
 
 /// A file that differs between two trees.
 #[derive(Clone, Debug)]
-pub(crate) struct Change {
+pub(crate) struct GitFileChange {
     pub(crate) path: PathBuf,
-    pub(crate) old: Entry,
-    pub(crate) new: Entry,
+    pub(crate) old: GitTreeEntry,
+    pub(crate) new: GitTreeEntry,
 }
 
-impl Change {
+impl GitFileChange {
     pub(crate) fn name(&self) -> String {
         self.path.to_string_lossy().into_owned()
     }
 }
 
 /// Lists the files that differ between two trees.
-pub(crate) fn between(git: &Git<'_>, old: &str, new: &str) -> io::Result<Vec<Change>> {
+pub(crate) fn between(git: &GitRunner<'_>, old: &str, new: &str) -> io::Result<Vec<GitFileChange>> {
     let diff = ["diff-tree", "-r", "-z", "--raw", "--ignore-submodules=none", old, new, "--"];
     Ok(parse(&git.bytes(diff, &[])?))
 }
 
 /// Lists the changes of each commit that `range` selects for `rev-list`, oldest first. Merges are left out.
-pub(crate) fn of_commits(git: &Git<'_>, range: &[&str]) -> io::Result<Vec<Change>> {
+pub(crate) fn of_commits(git: &GitRunner<'_>, range: &[&str]) -> io::Result<Vec<GitFileChange>> {
     let commits = git.bytes(["rev-list", "--reverse", "--topo-order"].iter().chain(range), &[])?;
     let diff = [
         "diff-tree",
@@ -79,19 +79,19 @@ pub(crate) fn of_commits(git: &Git<'_>, range: &[&str]) -> io::Result<Vec<Change
 }
 
 /// Lists the files that differ between a tree and the index.
-pub(crate) fn staged(git: &Git<'_>, tree: &str) -> io::Result<Vec<Change>> {
+pub(crate) fn staged(git: &GitRunner<'_>, tree: &str) -> io::Result<Vec<GitFileChange>> {
     let diff = ["diff-index", "--cached", "-z", "--raw", "--ignore-submodules=none", tree, "--"];
     Ok(parse(&git.bytes(diff, &[])?))
 }
 
 /// Lists the index.
-pub(crate) fn index_entries(git: &Git<'_>) -> io::Result<Vec<(PathBuf, Entry)>> {
+pub(crate) fn index_entries(git: &GitRunner<'_>) -> io::Result<Vec<(PathBuf, GitTreeEntry)>> {
     let entry = |line: &[u8]| {
         let (head, path) = line.split_at(line.iter().position(|byte| *byte == b'\t')?);
         let [mode, id, _] = Vec::from_iter(str::from_utf8(head).ok()?.split(' '))[..] else {
             return None;
         };
-        Some((path_of(path.get(1..)?), Entry { mode: mode.to_owned(), id: id.to_owned() }))
+        Some((path_of(path.get(1..)?), GitTreeEntry { mode: mode.to_owned(), id: id.to_owned() }))
     };
     Ok(git
         .bytes(["ls-files", "--stage", "-z"], &[])?
@@ -100,27 +100,27 @@ pub(crate) fn index_entries(git: &Git<'_>) -> io::Result<Vec<(PathBuf, Entry)>> 
         .collect())
 }
 
-fn parse(raw: &[u8]) -> Vec<Change> {
-    let entry = |mode: &str, id: &str| Entry { mode: mode.to_owned(), id: id.to_owned() };
+fn parse(raw: &[u8]) -> Vec<GitFileChange> {
+    let entry = |mode: &str, id: &str| GitTreeEntry { mode: mode.to_owned(), id: id.to_owned() };
     let change = |fields: &[&[u8]]| {
         let head = str::from_utf8(fields.first()?).ok()?.strip_prefix(':')?;
         let [old_mode, new_mode, old, new, _] = Vec::from_iter(head.split(' '))[..] else {
             return None;
         };
         let path = path_of(fields.get(1)?);
-        Some(Change { path, old: entry(old_mode, old), new: entry(new_mode, new) })
+        Some(GitFileChange { path, old: entry(old_mode, old), new: entry(new_mode, new) })
     };
     Vec::from_iter(raw.split(|byte| *byte == 0)).chunks(2).filter_map(change).collect()
 }
 
 /// Writes entries into the index. An absent entry removes its path.
-pub(crate) fn stage(git: &Git<'_>, entries: &[(&Path, &Entry)]) -> io::Result<()> {
+pub(crate) fn stage(git: &GitRunner<'_>, entries: &[(&Path, &GitTreeEntry)]) -> io::Result<()> {
     if entries.is_empty() {
         return Ok(());
     }
 
     let mut lines = Vec::new();
-    for (path, Entry { mode, id }) in entries {
+    for (path, GitTreeEntry { mode, id }) in entries {
         lines.extend(format!("{mode} {id}\t").bytes());
         lines.extend(path.as_os_str().as_encoded_bytes());
         lines.push(0);
@@ -130,9 +130,9 @@ pub(crate) fn stage(git: &Git<'_>, entries: &[(&Path, &Entry)]) -> io::Result<()
 
 /// Runs `work` with a temporary index that has only the files among these entries.
 pub(crate) fn with_only<T: Default>(
-    git: &Git<'_>,
-    entries: &[(&Path, &Entry)],
-    work: impl FnOnce(&Git<'_>) -> io::Result<T>,
+    git: &GitRunner<'_>,
+    entries: &[(&Path, &GitTreeEntry)],
+    work: impl FnOnce(&GitRunner<'_>) -> io::Result<T>,
 ) -> io::Result<T> {
     let blobs = Vec::from_iter(entries.iter().copied().filter(|(_, entry)| entry.is_blob()));
     if blobs.is_empty() {
@@ -148,8 +148,8 @@ pub(crate) fn with_only<T: Default>(
 /// Lists the paths whose files are not as these entries say. It reads the files, because the real
 /// index may be told to assume that they are unchanged.
 pub(crate) fn differing(
-    git: &Git<'_>,
-    entries: &[(&Path, &Entry)],
+    git: &GitRunner<'_>,
+    entries: &[(&Path, &GitTreeEntry)],
 ) -> io::Result<BTreeSet<PathBuf>> {
     let edited = with_only(git, entries, |git| {
         git.run(["update-index", "-q", "--refresh"])?;
@@ -169,9 +169,9 @@ pub(crate) fn has_file(top: &Path, path: &Path) -> bool {
 
 /// Names the staged, edited, untracked and ignored files that checking out `changes` would touch.
 pub(crate) fn in_the_way(
-    git: &Git<'_>,
-    changes: &[Change],
-    staged: &[Change],
+    git: &GitRunner<'_>,
+    changes: &[GitFileChange],
+    staged: &[GitFileChange],
 ) -> io::Result<Vec<String>> {
     let top = git.folder();
     let touched = BTreeSet::from_iter(changes.iter().map(|change| change.path.as_path()));
@@ -205,8 +205,8 @@ pub(crate) fn in_the_way(
 
 /// Drops the files that a sparse checkout omits, and those whose name only changes its case.
 pub(crate) fn excuse(
-    git: &Git<'_>,
-    changes: &[Change],
+    git: &GitRunner<'_>,
+    changes: &[GitFileChange],
     found: &mut BTreeSet<PathBuf>,
 ) -> io::Result<()> {
     let listed = git.list(["ls-files", "-t", "-z"])?;
@@ -228,7 +228,7 @@ pub(crate) fn excuse(
 
 /// Changes the index and the files from one tree to another. Ask [`in_the_way`] first, because git
 /// overwrites ignored files.
-pub(crate) fn check_out(git: &Git<'_>, old: &str, new: &str) -> io::Result<()> {
+pub(crate) fn check_out(git: &GitRunner<'_>, old: &str, new: &str) -> io::Result<()> {
     let switch = || git.run(["read-tree", "-m", "-u", old, new]).map(drop);
     // Git refuses a file whose times have changed. Refreshing looks at every file, so it comes second.
     switch().or_else(|error| {
@@ -239,21 +239,21 @@ pub(crate) fn check_out(git: &Git<'_>, old: &str, new: &str) -> io::Result<()> {
 }
 
 pub(crate) fn old_entries<'a>(
-    changes: impl IntoIterator<Item = &'a Change>,
-) -> Vec<(&'a Path, &'a Entry)> {
+    changes: impl IntoIterator<Item = &'a GitFileChange>,
+) -> Vec<(&'a Path, &'a GitTreeEntry)> {
     changes.into_iter().map(|change| (&*change.path, &change.old)).collect()
 }
 
 pub(crate) fn new_entries<'a>(
-    changes: impl IntoIterator<Item = &'a Change>,
-) -> Vec<(&'a Path, &'a Entry)> {
+    changes: impl IntoIterator<Item = &'a GitFileChange>,
+) -> Vec<(&'a Path, &'a GitTreeEntry)> {
     changes.into_iter().map(|change| (&*change.path, &change.new)).collect()
 }
 
 /// Gives these files of a worktree their old contents, and removes the new ones. It replaces no other file.
-pub(crate) fn write_back(git: &Git<'_>, changes: &[Change]) -> io::Result<()> {
+pub(crate) fn write_back(git: &GitRunner<'_>, changes: &[GitFileChange]) -> io::Result<()> {
     let top = git.folder();
-    for Change { path, old, .. } in changes {
+    for GitFileChange { path, old, .. } in changes {
         if has_file(top, path) {
             fs::remove_file(top.join(path))?;
         }
@@ -263,7 +263,7 @@ pub(crate) fn write_back(git: &Git<'_>, changes: &[Change]) -> io::Result<()> {
         }
     }
 
-    let is_free = |change: &&Change| {
+    let is_free = |change: &&GitFileChange| {
         !top.join(&change.path).exists() && !change.path.ancestors().any(|path| has_file(top, path))
     };
     with_only(git, &old_entries(changes.iter().filter(is_free)), |git| {

@@ -9,12 +9,12 @@ use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
 use crate::config::GitConfig;
-use crate::git::Git;
+use crate::git::GitRunner;
 use crate::scripts;
 
 /// A working tree of a repository.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Checkout {
+pub(crate) struct GitCheckout {
     pub(crate) folder: PathBuf,
     /// The folder of its `HEAD` and index.
     pub(crate) git_dir: PathBuf,
@@ -22,10 +22,10 @@ pub(crate) struct Checkout {
     pub(crate) common: PathBuf,
 }
 
-impl Checkout {
+impl GitCheckout {
     /// Finds the checkout of a person's folder. It asks git, which refuses another user's repository.
     pub(crate) fn discover(cwd: &Path) -> io::Result<Self> {
-        let top = Git::at(cwd).path("--show-toplevel")?;
+        let top = GitRunner::at(cwd).path("--show-toplevel")?;
         let found = Self::containing(cwd).filter(|checkout| checkout.folder == top);
         found.ok_or_else(|| io::Error::other("git's settings name another folder as its checkout, or its git folder is a link within another"))
     }
@@ -57,8 +57,8 @@ impl Checkout {
     }
 
     /// Returns git for objects and references. It must not read or write files, which runs filters.
-    pub(crate) fn git(&self) -> Git<'static> {
-        Git::at(&self.folder)
+    pub(crate) fn git(&self) -> GitRunner<'static> {
+        GitRunner::at(&self.folder)
             .with_variable("GIT_DIR", &self.git_dir)
             .with_variable("GIT_COMMON_DIR", &self.common)
             .with_variable("GIT_WORK_TREE", &self.folder)
@@ -66,7 +66,7 @@ impl Checkout {
     }
 
     /// Returns git for changing references, without the hooks that its configuration defines.
-    pub(crate) fn reference_git(&self) -> io::Result<Git<'static>> {
+    pub(crate) fn reference_git(&self) -> io::Result<GitRunner<'static>> {
         self.check_no_links()?;
         let git = self.git();
         if !git.turns_hooks_off_only_by_name() {

@@ -9,11 +9,11 @@ use messaging_core::secrets;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::Observed;
 
-use crate::changes::{self, Change};
-use crate::git::{Cancel, Git};
-use crate::records::RecordFile;
-use crate::snapshot::{LeftOut, Snapshot};
-use crate::{BRANCH_PREFIX, Claimed, MergeError, conflicts, some_of, warnings};
+use crate::changes::{self, GitFileChange};
+use crate::git::{CancelCheckFn, GitRunner};
+use crate::records::WorktreeRecordFile;
+use crate::snapshot::{SnapshotOmissions, WorktreeSnapshot};
+use crate::{BRANCH_PREFIX, LockedWorktree, MergeError, conflicts, some_of, warnings};
 
 /// How long the keeper's commit may take. A named pipe in the place of a file would block git for ever.
 const COMMIT_TIME: Duration = Duration::from_secs(300);
@@ -62,12 +62,12 @@ pub fn suggested_subject(report: &str) -> Option<String> {
     report.lines().rev().find_map(suggestion)
 }
 
-impl Claimed {
+impl LockedWorktree {
     /// Commits what is uncommitted, records the result in `observed`, and returns warnings about it.
     pub fn hand_back(mut self, subject: Option<&str>, observed: &mut Observed) -> Vec<String> {
         let deadline = Instant::now() + COMMIT_TIME;
         let is_late = || Instant::now() > deadline;
-        let committed = self.commit(Some(&is_late), subject).map(LeftOut::all);
+        let committed = self.commit(Some(&is_late), subject).map(SnapshotOmissions::all);
         observed.outside = committed.iter().flatten().collect();
         let listed = self.list_work(observed);
         observed.error = committed.and(listed).err().and_then(|error| Str::cut(&error.to_string()));
@@ -171,9 +171,9 @@ impl Claimed {
     /// Errors: a conflict is unresolved, or git's message.
     pub(crate) fn commit(
         &mut self,
-        cancel: Option<Cancel<'_>>,
+        cancel: Option<CancelCheckFn<'_>>,
         subject: Option<&str>,
-    ) -> io::Result<LeftOut> {
+    ) -> io::Result<SnapshotOmissions> {
         self.worktree.checkout.check_commondir()?;
         self.worktree.restore_link()?;
         let private = self.worktree.private_git(&self.origin, cancel)?;
@@ -185,7 +185,7 @@ impl Claimed {
 
         let Self { worktree, origin, .. } = &*self;
         let git = &worktree.checkout.git().until(cancel);
-        let Snapshot { tree, left_out } = worktree.snapshot(&private, origin)?;
+        let WorktreeSnapshot { tree, left_out } = worktree.snapshot(&private, origin)?;
         let merging = worktree.merge_head();
         let is_same = merging.is_none() && private.resolve("HEAD^{tree}").as_ref() == Some(&tree);
         let tip = match private.head.clone() {
@@ -238,7 +238,7 @@ impl Claimed {
         let mut created = self.worktree.created_branches();
         let Some(recorded) = created.get_mut(name) else { return Ok(()) };
         tip.clone_into(recorded);
-        self.worktree.write(RecordFile::Branches, &created)
+        self.worktree.write(WorktreeRecordFile::Branches, &created)
     }
 
     /// Records a branch for `workers clean`, if it appeared while we held the worktree or is
@@ -250,11 +250,11 @@ impl Claimed {
             return Ok(());
         }
         created.insert(name, tip);
-        self.worktree.write(RecordFile::Branches, &created)
+        self.worktree.write(WorktreeRecordFile::Branches, &created)
     }
 
     /// Chooses the branch for `tip`: the current one if the worker created it, or else one of ours.
-    fn branch_for(&self, git: &Git<'_>, tip: &str) -> String {
+    fn branch_for(&self, git: &GitRunner<'_>, tip: &str) -> String {
         git.branch_of(&self.worktree.head()).filter(|branch| self.owns(branch)).unwrap_or_else(
             || {
                 let own = self.worktree.own_branch();
@@ -275,9 +275,9 @@ impl Claimed {
 }
 
 /// Returns a subject that names the files in which a tree differs from `HEAD`.
-fn changed_names(git: &Git<'_>, tree: &str) -> String {
+fn changed_names(git: &GitRunner<'_>, tree: &str) -> String {
     let changes = changes::between(git, "HEAD", tree).unwrap_or_default();
-    let names = some_of(&Vec::from_iter(changes.iter().map(Change::name)));
+    let names = some_of(&Vec::from_iter(changes.iter().map(GitFileChange::name)));
     one_line(format!("Update {names}").trim_end(), SUBJECT_LENGTH)
 }
 

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use messaging_runtime::files;
 
-use crate::checkout::Checkout;
-use crate::git::{self, Programs};
+use crate::checkout::GitCheckout;
+use crate::git::{self, GitProgramSettings};
 use crate::{place, scripts};
 
 /// Every setting of a checkout, in the order in which git reads them.
@@ -27,7 +27,7 @@ pub(crate) struct GitSetting {
 
 impl GitConfig {
     /// Errors: a program or a remote is set where a worker can write, or git's message.
-    pub(crate) fn read(checkout: &Checkout) -> io::Result<Self> {
+    pub(crate) fn read(checkout: &GitCheckout) -> io::Result<Self> {
         let git = checkout.git().with_hooks();
         let fields = git.list(["config", "--list", "-z", "--show-scope", "--show-origin"])?;
         let config =
@@ -67,7 +67,7 @@ impl GitConfig {
     }
 
     /// Whether a sandboxed worker can write a setting's file, one that leads to it, or the place that it names.
-    pub(crate) fn is_untrusted(&self, setting: &GitSetting, checkout: &Checkout) -> bool {
+    pub(crate) fn is_untrusted(&self, setting: &GitSetting, checkout: &GitCheckout) -> bool {
         let mut files = setting.file.iter().flat_map(|file| self.with_includers(file));
         setting.is_of_worktree
             || place::is_among_worktrees(Path::new(&setting.value))
@@ -75,7 +75,7 @@ impl GitConfig {
     }
 
     /// Whether git reads a file, which need not exist, that a sandboxed worker can write.
-    pub(crate) fn has_writable_file(&self, checkout: &Checkout) -> bool {
+    pub(crate) fn has_writable_file(&self, checkout: &GitCheckout) -> bool {
         let mut files = self
             .0
             .iter()
@@ -91,7 +91,7 @@ impl GitConfig {
     }
 
     /// Returns the filters, merge drivers and configured hooks.
-    pub(crate) fn programs(&self) -> Programs {
+    pub(crate) fn programs(&self) -> GitProgramSettings {
         let is_program = |GitSetting { key, .. }: &&GitSetting| {
             is_driver(key) || key.starts_with("filter.") || key.starts_with("hook.")
         };
@@ -107,7 +107,7 @@ impl GitConfig {
     }
 
     /// Returns the settings that decide how files are read, written and merged, and name no program.
-    pub(crate) fn file_settings(&self, checkout: &Checkout) -> BTreeMap<String, String> {
+    pub(crate) fn file_settings(&self, checkout: &GitCheckout) -> BTreeMap<String, String> {
         const CORE: [&str; 14] = [
             "attributesfile",
             "autocrlf",
@@ -134,7 +134,7 @@ impl GitConfig {
     }
 
     /// Returns the absolute path of the folder of Git LFS.
-    pub(crate) fn lfs_storage(&self, checkout: &Checkout) -> String {
+    pub(crate) fn lfs_storage(&self, checkout: &GitCheckout) -> String {
         let storage = self.find("lfs.storage").map_or("lfs", |setting| &setting.value);
         checkout.common.join(storage).to_string_lossy().into_owned()
     }
@@ -163,7 +163,7 @@ impl GitConfig {
 }
 
 impl GitSetting {
-    fn parse(entry: &[String], checkout: &Checkout) -> Option<Self> {
+    fn parse(entry: &[String], checkout: &GitCheckout) -> Option<Self> {
         let [scope, origin, pair] = entry else { return None };
         let (key, value) = pair.split_once('\n').unwrap_or((pair, "true"));
         let file = origin.strip_prefix("file:").map(|path| checkout.folder.join(path));
@@ -202,7 +202,7 @@ impl GitSetting {
     }
 
     /// Whether it is usual in a submodule's own file, where it starts no worker's program.
-    fn is_harmless_in_submodule(&self, checkout: &Checkout) -> bool {
+    fn is_harmless_in_submodule(&self, checkout: &GitCheckout) -> bool {
         if !self.is_in_main_file(checkout) {
             return false;
         }
@@ -222,7 +222,7 @@ impl GitSetting {
     }
 
     /// Whether the repository's own `config` file sets it.
-    pub(crate) fn is_in_main_file(&self, checkout: &Checkout) -> bool {
+    pub(crate) fn is_in_main_file(&self, checkout: &GitCheckout) -> bool {
         self.file.as_ref().is_some_and(|file| *file == checkout.common.join("config"))
     }
 
@@ -238,7 +238,7 @@ impl GitSetting {
 }
 
 /// Whether a sandboxed worker can write a file, or a link on the way to it.
-pub(crate) fn is_writable(file: &Path, checkout: &Checkout) -> bool {
+pub(crate) fn is_writable(file: &Path, checkout: &GitCheckout) -> bool {
     // Claude Code's sandbox may write the whole git folder, except `config` and `hooks`. A
     // submodule's git folder lies within its superproject's.
     let git_dir = checkout.outermost_common();

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::{fs, io};
 
 use crate::attributes::TreeAttributes;
-use crate::checkout::{Checkout, read_text};
-use crate::git::{Git, is_object_id};
+use crate::checkout::{GitCheckout, read_text};
+use crate::git::{GitRunner, is_object_id};
 use crate::{MergeError, Worktree, some_of};
 
 /// The files and references that mark an unfinished command, each with that command.
@@ -25,7 +25,7 @@ const SEARCH: &str = "-G^<<<<<<<+ ";
 
 /// Returns the command that has stopped halfway in a git folder, other than a merge. `git` runs in
 /// any checkout of that repository.
-pub(crate) fn unfinished(git: &Git<'_>, checkout: &Checkout) -> Option<&'static str> {
+pub(crate) fn unfinished(git: &GitRunner<'_>, checkout: &GitCheckout) -> Option<&'static str> {
     let has_reftable = checkout.common.join("reftable").exists();
     let is_set = |name: &str| {
         checkout.git_dir.join(name).exists()
@@ -37,7 +37,7 @@ pub(crate) fn unfinished(git: &Git<'_>, checkout: &Checkout) -> Option<&'static 
 }
 
 /// Returns the command that has stopped halfway.
-pub(crate) fn open_command(git: &Git<'_>, checkout: &Checkout) -> Option<&'static str> {
+pub(crate) fn open_command(git: &GitRunner<'_>, checkout: &GitCheckout) -> Option<&'static str> {
     unfinished(git, checkout)
         .or_else(|| checkout.git_dir.join("MERGE_HEAD").exists().then_some("merge"))
 }
@@ -58,7 +58,7 @@ impl Worktree {
     /// that was handed back only has to be free of markers, because the worker may be unable to run git.
     pub(crate) fn check_resolved(
         &self,
-        git: &Git<'_>,
+        git: &GitRunner<'_>,
         handed_back: &BTreeMap<String, bool>,
     ) -> Result<(), MergeError> {
         if let Some(command) = self.unfinished_command() {
@@ -92,7 +92,7 @@ impl Worktree {
 
 /// Whether somebody has deleted an unmerged file, or edited it and left no marker. A binary file and
 /// one that a side deleted never have markers, so they must differ from the blob that git left.
-fn is_resolved(git: &Git<'_>, name: &str, blob: &str) -> bool {
+fn is_resolved(git: &GitRunner<'_>, name: &str, blob: &str) -> bool {
     let path = git.folder().join(name);
     let Ok(found) = path.symlink_metadata() else { return true };
     found.is_file()
@@ -101,14 +101,18 @@ fn is_resolved(git: &Git<'_>, name: &str, blob: &str) -> bool {
 }
 
 /// Whether a regular file of the folder that `git` runs in has a conflict marker.
-pub(crate) fn has_markers(git: &Git<'_>, name: &str) -> bool {
+pub(crate) fn has_markers(git: &GitRunner<'_>, name: &str) -> bool {
     let path = git.folder().join(name);
     let attribute = git.list(["check-attr", "-z", MARKER_SIZE, "--", name]).unwrap_or_default();
     path.is_file() && !fs::read(path).is_ok_and(|bytes| count(&bytes, attribute.last()) == 0)
 }
 
 /// Lists the files that have more conflict markers in the tree `new` than in `old`.
-pub(crate) fn with_added_markers(git: &Git<'_>, old: &str, new: &str) -> io::Result<Vec<String>> {
+pub(crate) fn with_added_markers(
+    git: &GitRunner<'_>,
+    old: &str,
+    new: &str,
+) -> io::Result<Vec<String>> {
     let changed = ["diff-tree", "-r", "-z", "--name-status", "--find-renames", "--no-textconv"];
     let mut fields = git.list(changed.into_iter().chain([SEARCH, old, new, "--"]))?.into_iter();
     let mut pairs = Vec::new();

@@ -8,14 +8,14 @@ use std::{fs, io};
 use messaging_core::input;
 use messaging_runtime::files;
 
-use crate::git::Git;
+use crate::git::GitRunner;
 use crate::place;
 
 /// The file whose patterns select the untracked files to copy.
 pub(crate) const INCLUDE: &str = ".worktreeinclude";
 
 /// Lists the untracked files of a checkout that [`INCLUDE`] matches.
-pub(crate) fn included(checkout: &Git<'_>) -> io::Result<Vec<String>> {
+pub(crate) fn included(checkout: &GitRunner<'_>) -> io::Result<Vec<String>> {
     let file = checkout.folder().join(INCLUDE);
     if !file.is_file() {
         return Ok(Vec::new());
@@ -69,7 +69,7 @@ fn is_behind_link(top: &Path, name: &str) -> bool {
 
 /// Writes an exclude file with the person's global ignore patterns, followed by a pattern for each
 /// untracked file in the new worktree.
-pub(crate) fn write_excludes(git: &Git<'_>, file: &Path) -> io::Result<()> {
+pub(crate) fn write_excludes(git: &GitRunner<'_>, file: &Path) -> io::Result<()> {
     let copies = git.list(["ls-files", "-z", "--others", "--exclude-standard"])?;
     if copies.is_empty() {
         return Ok(());

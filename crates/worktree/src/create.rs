@@ -10,12 +10,12 @@ use messaging_core::peer_text::one_line;
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
-use crate::checkout::Checkout;
-use crate::git::{Cancel, Git};
-use crate::target::Target;
+use crate::checkout::GitCheckout;
+use crate::git::{CancelCheckFn, GitRunner};
+use crate::target::MergeTarget;
 use crate::{
-    Claimed, FOLDER, Origin, Worktree, Worktrees, copies, landing, pinned, place, setup, snapshot,
-    some_of, submodules,
+    FOLDER, LockedWorktree, Worktree, WorktreeOrigin, WorktreeRegistry, copies, landing, pinned,
+    place, setup, snapshot, some_of, submodules,
 };
 
 const NO_WORKSPACE: &str = "The worktree has no node_modules, because yours would load your checkout's packages instead of the \
@@ -23,10 +23,10 @@ const NO_WORKSPACE: &str = "The worktree has no node_modules, because yours woul
 
 /// A worktree that is about to be created.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct Draft {
+pub struct PlannedWorktree {
     worktree: Worktree,
     /// The top of the caller's checkout, which may be another worker's worktree.
-    source: Checkout,
+    source: GitCheckout,
     /// The caller's folder, relative to `source`.
     within: PathBuf,
     base: String,
@@ -40,11 +40,11 @@ pub struct Draft {
     recovered: Option<String>,
 }
 
-impl Draft {
+impl PlannedWorktree {
     /// Chooses the folder and the branch, and creates nothing.
     ///
     /// Errors: `cwd` is not in a repository with a commit.
-    pub fn new(all: &Worktrees, cwd: &Path, name: &SessionName) -> io::Result<Self> {
+    pub fn new(all: &WorktreeRegistry, cwd: &Path, name: &SessionName) -> io::Result<Self> {
         let invalid = |cause: &dyn std::fmt::Display| {
             let words = format!(
                 "a worktree needs git, and a repository with a commit in {}: {cause}",
@@ -55,7 +55,7 @@ impl Draft {
         let parent = all.containing(cwd);
         let source = match &parent {
             Some(parent)
-                if Checkout::containing(cwd).is_none_or(|found| {
+                if GitCheckout::containing(cwd).is_none_or(|found| {
                     !found.folder.starts_with(&parent.path) || found.folder == parent.path
                 }) =>
             {
@@ -64,7 +64,7 @@ impl Draft {
             _ if crate::is_among_worktrees(cwd) => {
                 return Err(invalid(&"a worker controls its settings"));
             }
-            _ => Checkout::discover(cwd).map_err(|error| invalid(&error))?,
+            _ => GitCheckout::discover(cwd).map_err(|error| invalid(&error))?,
         };
         // The worker must not start from half of a killed merge. The next merge reports a failure.
         let recovered = landing::finish_interrupted(all, &source);
@@ -121,8 +121,8 @@ impl Draft {
     pub fn create(
         &self,
         harness_files: &[PathBuf],
-        cancel: Cancel<'_>,
-    ) -> io::Result<(Claimed, Vec<String>)> {
+        cancel: CancelCheckFn<'_>,
+    ) -> io::Result<(LockedWorktree, Vec<String>)> {
         self.fill(harness_files, cancel).inspect_err(|_| {
             // Report the original error. `workers clean` can retry a failed deletion.
             let _ = self.worktree.delete(&[self.branch()]);
@@ -132,12 +132,13 @@ impl Draft {
     fn fill(
         &self,
         harness_files: &[PathBuf],
-        cancel: Cancel<'_>,
-    ) -> io::Result<(Claimed, Vec<String>)> {
+        cancel: CancelCheckFn<'_>,
+    ) -> io::Result<(LockedWorktree, Vec<String>)> {
         let worktree = &self.worktree;
-        let target = Target::at(self.source.clone(), &worktree.all)?;
+        let target = MergeTarget::at(self.source.clone(), &worktree.all)?;
         let source = target.git().until(Some(cancel));
-        let mut origin = Origin::read_now(&self.source, &target.config, self.start(&source)?)?;
+        let mut origin =
+            WorktreeOrigin::read_now(&self.source, &target.config, self.start(&source)?)?;
         origin.has_uncommitted = origin.base != self.base;
         self.register(&origin.base, cancel)?;
         let lock = worktree.lock()?;
@@ -177,11 +178,11 @@ impl Draft {
             format!("The worktree is in {place}, and not beside your checkout, because {why}.")
         }));
         let existing = source.branches()?;
-        Ok((Claimed { worktree: worktree.clone(), origin, existing, _lock: lock }, notes))
+        Ok((LockedWorktree { worktree: worktree.clone(), origin, existing, _lock: lock }, notes))
     }
 
     /// Returns the commit to start from, which may be a snapshot of the caller's files.
-    fn start(&self, source: &Git<'_>) -> io::Result<String> {
+    fn start(&self, source: &GitRunner<'_>) -> io::Result<String> {
         if !self.has_uncommitted {
             return Ok(self.base.clone());
         }
@@ -197,7 +198,7 @@ impl Draft {
     }
 
     /// Adds the branch, and the worktree without its files.
-    fn register(&self, base: &str, cancel: Cancel<'_>) -> io::Result<()> {
+    fn register(&self, base: &str, cancel: CancelCheckFn<'_>) -> io::Result<()> {
         let Worktree { checkout, path, .. } = &self.worktree;
         let _lock = self.worktree.lock_repository(cancel)?;
         self.worktree.prepare_place()?;
@@ -227,11 +228,11 @@ impl Draft {
 
 /// Checks out a commit, with the submodules and included files of `source`. Returns the submodules that stay empty.
 fn check_out(
-    git: &Git<'_>,
-    source: &Git<'_>,
+    git: &GitRunner<'_>,
+    source: &GitRunner<'_>,
     commit: &str,
-    origin: &mut Origin,
-    cancel: Cancel<'_>,
+    origin: &mut WorktreeOrigin,
+    cancel: CancelCheckFn<'_>,
 ) -> io::Result<Vec<String>> {
     git.run(["read-tree", "--reset", "-u", commit])?;
     let empty = submodules::clone_all(git, source.folder())?;
@@ -248,9 +249,9 @@ fn check_out(
 
 /// Describes what the caller's checkout has and the worktree lacks.
 fn left_behind(
-    source: &Git<'_>,
+    source: &GitRunner<'_>,
     worktree: &Worktree,
-    origin: &Origin,
+    origin: &WorktreeOrigin,
     empty: &[String],
 ) -> io::Result<Vec<String>> {
     let status = source.list([

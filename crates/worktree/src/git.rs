@@ -20,7 +20,7 @@ use messaging_runtime::program;
 use tempfile::TempDir;
 
 pub(crate) use new_dir::write_git_dir;
-pub(crate) use programs::{Programs, in_checkout, moved_to};
+pub(crate) use programs::{GitProgramSettings, in_checkout, moved_to};
 pub(crate) use search_path::persons_path;
 pub use search_path::{confine_search_paths, set_git_path};
 
@@ -59,21 +59,21 @@ const SETTINGS: [&str; 12] = [
 const OUTPUT_BYTES: u64 = 16_000;
 
 /// A callback that returns whether to cancel a running command.
-pub type Cancel<'a> = &'a dyn Fn() -> bool;
+pub type CancelCheckFn<'a> = &'a dyn Fn() -> bool;
 
 /// Runs git commands in one folder.
 #[derive(Clone)]
-pub struct Git<'a> {
+pub struct GitRunner<'a> {
     folder: PathBuf,
     settings: Vec<String>,
     variables: Vec<(&'static str, PathBuf)>,
-    cancel: Option<Cancel<'a>>,
+    cancel: Option<CancelCheckFn<'a>>,
     lock: Option<Arc<File>>,
     is_in_foreground: bool,
     _common_dir: Option<Arc<TempDir>>,
 }
 
-impl<'a> Git<'a> {
+impl<'a> GitRunner<'a> {
     /// Returns a runner without hooks and helper programs.
     #[must_use]
     pub fn at(folder: &Path) -> Self {
@@ -96,7 +96,7 @@ impl<'a> Git<'a> {
 
     /// Ends each command as soon as the callback returns true.
     #[must_use]
-    pub fn until(self, cancel: Option<Cancel<'a>>) -> Self {
+    pub fn until(self, cancel: Option<CancelCheckFn<'a>>) -> Self {
         Self { cancel, ..self }
     }
 
@@ -110,7 +110,7 @@ impl<'a> Git<'a> {
         self
     }
 
-    pub(crate) fn cancel(&self) -> Option<Cancel<'a>> {
+    pub(crate) fn cancel(&self) -> Option<CancelCheckFn<'a>> {
         self.cancel
     }
 
@@ -360,7 +360,7 @@ pub fn is_object_id(text: &str) -> bool {
 /// pipe open. Errors: the last `most` bytes of the output, or else the exit status.
 pub(crate) fn capture(
     command: &mut Command,
-    cancel: Option<Cancel<'_>>,
+    cancel: Option<CancelCheckFn<'_>>,
     most: u64,
 ) -> io::Result<()> {
     let mut file = tempfile::tempfile()?;
@@ -381,7 +381,7 @@ pub(crate) fn capture(
 }
 
 /// Runs a command, and ends it with its descendants if it is cancelled.
-fn run_until(command: &mut Command, cancel: Cancel<'_>) -> io::Result<Output> {
+fn run_until(command: &mut Command, cancel: CancelCheckFn<'_>) -> io::Result<Output> {
     let (group, child) = ProcessGroup::spawn(command)?;
     let (sender, ended) = mpsc::channel();
     std::thread::spawn(move || sender.send(child.wait_with_output()));

@@ -4,8 +4,8 @@
 use std::io;
 
 use crate::config;
-use crate::git::Git;
-use crate::target::Target;
+use crate::git::GitRunner;
+use crate::target::MergeTarget;
 
 /// A commit of the worker's.
 pub(crate) struct WorkerCommit {
@@ -32,7 +32,7 @@ pub(crate) struct PlannedCommit {
 }
 
 /// Reads the commits that `range` selects for `rev-list`, oldest first.
-pub(crate) fn read(git: &Git<'_>, range: &[&str]) -> io::Result<Vec<WorkerCommit>> {
+pub(crate) fn read(git: &GitRunner<'_>, range: &[&str]) -> io::Result<Vec<WorkerCommit>> {
     let format = "--format=%H %P%x00%an%x00%ae%x00@%ad%x00%B%x00";
     let list = [
         "rev-list",
@@ -71,7 +71,7 @@ fn without_bookkeeping(message: &str) -> String {
 
 impl CommitText {
     /// Makes git commit as this author.
-    pub(crate) fn authoring<'a>(&self, git: &Git<'a>) -> Git<'a> {
+    pub(crate) fn authoring<'a>(&self, git: &GitRunner<'a>) -> GitRunner<'a> {
         let names = ["GIT_AUTHOR_NAME", "GIT_AUTHOR_EMAIL", "GIT_AUTHOR_DATE"];
         let git = git.clone().with_setting("i18n.commitEncoding", "UTF-8");
         names
@@ -84,7 +84,7 @@ impl CommitText {
 /// Creates the commits on top of `parent`, signed if the person signs theirs, and returns the last.
 /// No branch moves.
 pub(crate) fn create(
-    target: &Target,
+    target: &MergeTarget,
     parent: &str,
     commits: &[PlannedCommit],
 ) -> io::Result<String> {

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use messaging_runtime::program::{self, quoted};
 
 use crate::config;
-use crate::target::Target;
+use crate::target::MergeTarget;
 
 const BEFORE_COMMIT: [&str; 3] = ["pre-commit", "prepare-commit-msg", "commit-msg"];
 const AFTER_COMMIT: &str = "post-commit";
@@ -20,7 +20,7 @@ pub(crate) struct CommitHooks {
 }
 
 impl CommitHooks {
-    pub(crate) fn of(Target { persons, config, programs, .. }: &Target) -> Self {
+    pub(crate) fn of(MergeTarget { persons, config, programs, .. }: &MergeTarget) -> Self {
         let folder = match config.find("core.hookspath") {
             Some(setting) => persons.folder.join(config::with_home(&setting.value)),
             None => persons.common.join("hooks"),
@@ -72,14 +72,14 @@ impl CommitHooks {
     }
 
     /// Runs `post-commit` in the person's checkout. Errors: its output.
-    pub(crate) fn run_after_commit(&self, target: &Target) -> io::Result<()> {
+    pub(crate) fn run_after_commit(&self, target: &MergeTarget) -> io::Result<()> {
         let Some(hook) = self.file(AFTER_COMMIT) else { return Ok(()) };
         if target.checkout != target.persons {
             return Ok(());
         }
 
         // An alias runs it as git would on every system. `git hook run` needs version 2.36.
-        let git = crate::git::Git::at(&target.persons.folder).with_hooks();
+        let git = crate::git::GitRunner::at(&target.persons.folder).with_hooks();
         git.with_setting("alias.after-merge", &format!("!{}", quoted(&hook.to_string_lossy())))
             .capture(["after-merge"])
     }

@@ -16,11 +16,11 @@ use messaging_runtime::lock::FileLockGuard;
 use serde::{Deserialize, Serialize};
 
 use crate::attributes::TreeAttributes;
-use crate::changes::{self, Change};
-use crate::checkout::{Checkout, read_text};
+use crate::changes::{self, GitFileChange};
+use crate::checkout::{GitCheckout, read_text};
 use crate::progress::RecordedMerge;
-use crate::target::Target;
-use crate::{Worktree, Worktrees, git, place, some_of};
+use crate::target::MergeTarget;
+use crate::{Worktree, WorktreeRegistry, git, place, some_of};
 
 /// How long to wait for another merge, or for the git that a killed one left running.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,7 +37,7 @@ pub(crate) struct MergeLock {
 }
 
 impl MergeLock {
-    pub(crate) fn take(worktrees: &Worktrees, checkout: &Checkout) -> io::Result<Self> {
+    pub(crate) fn take(worktrees: &WorktreeRegistry, checkout: &GitCheckout) -> io::Result<Self> {
         files::create_private_folders(&notes(worktrees))?;
         let file =
             notes(worktrees).join(place::short_hash(&checkout.common)).with_extension("lock");
@@ -61,7 +61,7 @@ impl MergeLock {
 
 /// A fast-forward to commits that exist already.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Landing {
+pub(crate) struct FastForwardMerge {
     /// The worktree's folder.
     pub(crate) worktree: PathBuf,
     /// The worker's last commit.
@@ -69,11 +69,11 @@ pub(crate) struct Landing {
     pub(crate) merge: RecordedMerge,
 }
 
-impl Landing {
+impl FastForwardMerge {
     /// Moves the branch and its files, and records the work as merged.
     ///
     /// Errors: the checkout has changed, or git failed. The message says so if files were written.
-    pub(crate) fn run(self, target: &Target, lock: &MergeLock) -> io::Result<()> {
+    pub(crate) fn run(self, target: &MergeTarget, lock: &MergeLock) -> io::Result<()> {
         let RecordedMerge { into, before, after, .. } = &self.merge;
         let note = note_file(&target.worktrees, &target.checkout);
         if note.exists() {
@@ -112,12 +112,12 @@ impl Landing {
         fs::remove_file(note)
     }
 
-    fn is_at_start(&self, target: &Target) -> io::Result<bool> {
+    fn is_at_start(&self, target: &MergeTarget) -> io::Result<bool> {
         let (branch, commit) = target.head()?;
         Ok(branch == self.merge.into && commit == self.merge.before)
     }
 
-    fn fast_forward(&self, target: &Target, lock: &MergeLock) -> io::Result<()> {
+    fn fast_forward(&self, target: &MergeTarget, lock: &MergeLock) -> io::Result<()> {
         let RecordedMerge { into, before, after, .. } = &self.merge;
         // `git merge --ff-only` would obey `pull.twohead`, and apply a stash that a worker names in `.git`.
         let references = target.checkout.reference_git()?.holding(Arc::clone(&lock.handle));
@@ -136,7 +136,7 @@ impl Landing {
             .map(drop)
     }
 
-    pub(crate) fn record(self, worktrees: &Worktrees) -> io::Result<()> {
+    pub(crate) fn record(self, worktrees: &WorktreeRegistry) -> io::Result<()> {
         let Some(worktree) = worktrees.containing(&self.worktree) else { return Ok(()) };
         let mut progress = worktree.origin()?.progress;
         progress.land(&self.tip, self.merge);
@@ -144,7 +144,7 @@ impl Landing {
     }
 
     /// Finishes a fast-forward that was cut short, and says what became of it.
-    fn resume(self, target: &Target, lock: &MergeLock, note: &Path) -> io::Result<String> {
+    fn resume(self, target: &MergeTarget, lock: &MergeLock, note: &Path) -> io::Result<String> {
         let RecordedMerge { into, before, after, .. } = &self.merge;
         let git = target.git();
         let subject = format!("An interrupted merge into {}", one_line(into, 256));
@@ -185,7 +185,7 @@ fn unfinished(into: &str, cause: &io::Error) -> io::Error {
 
 /// Refuses files that git would fail to write halfway through the fast-forward, such as those whose
 /// Git LFS objects are missing.
-fn check_writable(target: &Target, commit: &str, changes: &[Change]) -> io::Result<()> {
+fn check_writable(target: &MergeTarget, commit: &str, changes: &[GitFileChange]) -> io::Result<()> {
     let written = Vec::from_iter(changes.iter().filter(|change| change.new.is_blob()));
     if let Some(change) =
         written.iter().find(|change| change.path.iter().any(|name| name.len() > NAME_BYTES))
@@ -220,9 +220,9 @@ fn check_writable(target: &Target, commit: &str, changes: &[Change]) -> io::Resu
 #[derive(Default)]
 struct PartialCheckout<'a> {
     /// Those that are as the merge leaves them.
-    written: Vec<&'a Change>,
+    written: Vec<&'a GitFileChange>,
     /// Those that git has removed or created, and not yet filled.
-    unfilled: Vec<&'a Change>,
+    unfilled: Vec<&'a GitFileChange>,
     /// Those that the person has edited since.
     edited: Vec<String>,
     /// Whether git got as far as writing the index.
@@ -230,7 +230,7 @@ struct PartialCheckout<'a> {
 }
 
 impl<'a> PartialCheckout<'a> {
-    fn find(target: &Target, before: &str, changes: &'a [Change]) -> io::Result<Self> {
+    fn find(target: &MergeTarget, before: &str, changes: &'a [GitFileChange]) -> io::Result<Self> {
         let git = target.git();
         let top = git.folder();
         let mut not_old = changes::differing(&git, &changes::old_entries(changes))?;
@@ -271,7 +271,11 @@ impl<'a> PartialCheckout<'a> {
 
     /// Makes the index agree with the written files, so that git continues with the others. Returns
     /// the changes that git has still to write.
-    fn adopt(self, target: &Target, changes: &[Change]) -> io::Result<Vec<Change>> {
+    fn adopt(
+        self,
+        target: &MergeTarget,
+        changes: &[GitFileChange],
+    ) -> io::Result<Vec<GitFileChange>> {
         if !self.edited.is_empty() {
             let names = some_of(&self.edited);
             return Err(io::Error::other(format!(
@@ -295,7 +299,7 @@ impl<'a> PartialCheckout<'a> {
 }
 
 /// Removes the locks that our git held when it was killed.
-fn remove_git_locks(checkout: &Checkout, branch: &str, note: &Path) {
+fn remove_git_locks(checkout: &GitCheckout, branch: &str, note: &Path) {
     let written = |path: &Path| path.metadata().ok()?.modified().ok();
     let own = ["index.lock", "HEAD.lock"].map(|name| checkout.git_dir.join(name));
     for lock in own.into_iter().chain([checkout.common.join(format!("refs/heads/{branch}.lock"))]) {
@@ -311,8 +315,8 @@ fn remove_git_locks(checkout: &Checkout, branch: &str, note: &Path) {
 
 /// Finishes an interrupted merge in a checkout, and says what became of it.
 pub(crate) fn finish_interrupted(
-    worktrees: &Worktrees,
-    checkout: &Checkout,
+    worktrees: &WorktreeRegistry,
+    checkout: &GitCheckout,
 ) -> io::Result<Option<String>> {
     let note = note_file(worktrees, checkout);
     if !note.exists() {
@@ -322,34 +326,34 @@ pub(crate) fn finish_interrupted(
     // The merge may have ended meanwhile.
     let Some(landing) = read_note(&note) else { return Ok(None) };
 
-    let outcome = landing.resume(&Target::at(checkout.clone(), worktrees)?, &lock, &note)?;
+    let outcome = landing.resume(&MergeTarget::at(checkout.clone(), worktrees)?, &lock, &note)?;
     fs::remove_file(note)?;
     Ok(Some(outcome))
 }
 
-fn notes(worktrees: &Worktrees) -> PathBuf {
+fn notes(worktrees: &WorktreeRegistry) -> PathBuf {
     worktrees.state.join("merges")
 }
 
-fn note_file(worktrees: &Worktrees, checkout: &Checkout) -> PathBuf {
+fn note_file(worktrees: &WorktreeRegistry, checkout: &GitCheckout) -> PathBuf {
     notes(worktrees).join(place::short_hash(&checkout.git_dir)).with_extension("json")
 }
 
-fn read_note(file: &Path) -> Option<Landing> {
+fn read_note(file: &Path) -> Option<FastForwardMerge> {
     serde_json::from_slice(&fs::read(file).ok()?).ok()
 }
 
 /// What an earlier version recorded of a merge that it would have undone.
 #[derive(Deserialize)]
-struct OldJournal {
+struct LegacyMergeJournal {
     worktree: PathBuf,
     before: String,
 }
 
-impl OldJournal {
+impl LegacyMergeJournal {
     const FOLDER: &str = "messaging.merge";
 
-    fn read(checkout: &Checkout) -> Option<Self> {
+    fn read(checkout: &GitCheckout) -> Option<Self> {
         let text = read_text(&checkout.git_dir.join(Self::FOLDER).join("journal.json"))?;
         serde_json::from_str::<Self>(&text)
             .ok()
@@ -363,8 +367,8 @@ impl Worktree {
     /// Errors: a file is in the way, or git's message.
     pub fn recover(&self, cwd: &Path) -> io::Result<Option<String>> {
         let checkout = self.target(cwd);
-        let old = OldJournal::read(&checkout).map(|OldJournal { before, .. }| {
-            let folder = one_line(&checkout.git_dir.join(OldJournal::FOLDER).to_string_lossy(), 4_096);
+        let old = LegacyMergeJournal::read(&checkout).map(|LegacyMergeJournal { before, .. }| {
+            let folder = one_line(&checkout.git_dir.join(LegacyMergeJournal::FOLDER).to_string_lossy(), 4_096);
             format!("A merge by an earlier version did not finish. Inspect it with `git status` and `git log {before:.12}..`, and then delete {folder}.")
         });
         Ok(finish_interrupted(&self.all, &checkout)?.or(old))
@@ -376,6 +380,7 @@ impl Worktree {
         let mut notes = fs::read_dir(notes(&self.all)).into_iter().flatten().flatten();
         notes.any(|note| {
             read_note(&note.path()).is_some_and(|landing| landing.worktree == self.path)
-        }) || OldJournal::read(&self.checkout).is_some_and(|journal| journal.worktree == self.path)
+        }) || LegacyMergeJournal::read(&self.checkout)
+            .is_some_and(|journal| journal.worktree == self.path)
     }
 }

@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 
 use messaging_runtime::files;
 
-use crate::changes::{self, Entry};
-use crate::git::Git;
+use crate::changes::{self, GitTreeEntry};
+use crate::git::GitRunner;
 
 /// Gives each entry of the index the spelling that its file has on the disk.
-pub(crate) fn stage_renames(git: &Git<'_>) -> io::Result<()> {
+pub(crate) fn stage_renames(git: &GitRunner<'_>) -> io::Result<()> {
     let exact = git.clone().with_setting("core.ignoreCase", "false");
     let unknown = exact.paths(["ls-files", "-z", "--others", "--exclude-standard"], &[])?;
     if unknown.is_empty() {
@@ -36,7 +36,7 @@ pub(crate) fn stage_renames(git: &Git<'_>) -> io::Result<()> {
             .last()
             .is_some_and(|(new, _)| !spellings.contains(new));
         if is_new_spelling && stamp(old) == stamp(new) {
-            removed.push((old.as_path(), Entry::absent_like(entry)));
+            removed.push((old.as_path(), GitTreeEntry::absent_like(entry)));
             added.push((new.as_path(), entry));
         }
     }

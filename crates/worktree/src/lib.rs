@@ -58,19 +58,19 @@ use messaging_runtime::files;
 use messaging_runtime::lock::FileLockGuard;
 use serde::{Deserialize, Serialize};
 
-use crate::checkout::Checkout;
-use crate::git::{Cancel, Git};
+use crate::checkout::GitCheckout;
+use crate::git::{CancelCheckFn, GitRunner};
 pub use commit::{SUBJECT_LABEL, subject, suggested_subject};
-pub use create::Draft;
-pub use merge::{MergeError, MergeOptions, MergePlan, Merged};
+pub use create::PlannedWorktree;
+pub use merge::{MergeError, MergeOptions, MergeOutcome, MergePlan};
 pub use place::is_among_worktrees;
-pub use portable::{Portable, Span};
-pub use preview::Revision;
-pub use progress::Work;
-use records::Origin;
+pub use portable::{PortablePatch, TaskPatchRange};
+pub use preview::WorkerChangesRevision;
+pub use progress::WorktreeMergeStatus;
+use records::WorktreeOrigin;
 pub use remove::remove_branch;
 pub use review::WorkDiff;
-pub use worktrees::Worktrees;
+pub use worktrees::WorktreeRegistry;
 
 /// The end of the name of the folder for worktrees beside a checkout, and the whole name inside one.
 const FOLDER: &str = ".messaging-worktrees";
@@ -80,9 +80,9 @@ const BRANCH_PREFIX: &str = "worker-";
 /// The worktree of a worker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Worktree {
-    all: Worktrees,
+    all: WorktreeRegistry,
     /// The person's checkout.
-    checkout: Checkout,
+    checkout: GitCheckout,
     path: PathBuf,
     /// The name of its folder, and of its entry in the repository.
     id: String,
@@ -90,11 +90,11 @@ pub struct Worktree {
 
 /// A worktree that is locked against our other processes until this is dropped.
 #[derive(Debug)]
-pub struct Claimed {
+pub struct LockedWorktree {
     /// The locked worktree.
     pub worktree: Worktree,
     /// Read before the worker runs, because the worker could rewrite the file.
-    origin: Origin,
+    origin: WorktreeOrigin,
     /// The branches that existed when the worktree was locked, each with its commit.
     existing: BTreeMap<String, String>,
     _lock: FileLockGuard,
@@ -156,8 +156,8 @@ impl Worktree {
         self.checkout.common.join("worktrees").join(&self.id)
     }
 
-    fn as_checkout(&self) -> Checkout {
-        Checkout {
+    fn as_checkout(&self) -> GitCheckout {
+        GitCheckout {
             folder: self.path.clone(),
             git_dir: self.git_dir(),
             common: self.checkout.common.clone(),
@@ -166,7 +166,7 @@ impl Worktree {
 
     /// Reads the branches that the worker or its keeper created, without the worktree's first.
     fn created_branches(&self) -> BTreeMap<String, String> {
-        self.read(records::RecordFile::Branches).unwrap_or_default()
+        self.read(records::WorktreeRecordFile::Branches).unwrap_or_default()
     }
 
     fn exclude_file(&self) -> PathBuf {
@@ -205,11 +205,11 @@ impl Worktree {
 
     /// Locks the worktree and reads its origin. Errors: a worker is running in it, or the origin
     /// cannot be read.
-    pub fn claim(&self) -> io::Result<Claimed> {
+    pub fn claim(&self) -> io::Result<LockedWorktree> {
         let lock = self.lock()?;
         let origin = self.origin()?;
         let existing = self.checkout.git().branches()?;
-        Ok(Claimed { _lock: lock, origin, existing, worktree: self.clone() })
+        Ok(LockedWorktree { _lock: lock, origin, existing, worktree: self.clone() })
     }
 
     /// Errors: the folder is missing, or a link could lead our commands to other files.
@@ -222,7 +222,7 @@ impl Worktree {
 
     /// Waits until none of our other processes is adding or removing a worktree, because git's own
     /// steps for that are racy.
-    fn lock_repository(&self, cancel: Cancel<'_>) -> io::Result<FileLockGuard> {
+    fn lock_repository(&self, cancel: CancelCheckFn<'_>) -> io::Result<FileLockGuard> {
         loop {
             match FileLockGuard::take(files::folder_lock(&self.checkout.common)?) {
                 Err(TryLockError::WouldBlock) if !cancel() => {
@@ -250,7 +250,7 @@ pub fn has_program(cwd: &Path, program: &OsStr) -> bool {
     let path = Path::new(program);
     let object = OsString::from_iter([OsStr::new("HEAD:./"), program]);
     let is_committed =
-        || Git::at(cwd).run([OsStr::new("cat-file"), OsStr::new("-e"), &object]).is_ok();
+        || GitRunner::at(cwd).run([OsStr::new("cat-file"), OsStr::new("-e"), &object]).is_ok();
     path.is_absolute() || path.components().count() == 1 || is_committed()
 }
 

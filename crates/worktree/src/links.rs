@@ -8,16 +8,16 @@ use std::collections::BTreeMap;
 use std::path::{Component, Path};
 use std::{fs, io};
 
-use crate::changes::{self, Change};
-use crate::checkout::Checkout;
-use crate::git::Git;
+use crate::changes::{self, GitFileChange};
+use crate::checkout::GitCheckout;
+use crate::git::GitRunner;
 
 /// Lists the staged links that are new since `base`, and that leave the worktree or have a path that
 /// the checkout ignores. A link that the checkout's `HEAD` has too is the person's.
 pub(crate) fn scaffolding(
-    git: &Git<'_>,
+    git: &GitRunner<'_>,
     base: &str,
-    checkout: &Checkout,
+    checkout: &GitCheckout,
 ) -> io::Result<Vec<String>> {
     let mut links = new_since(git, base)?;
     if links.is_empty() {
@@ -55,16 +55,16 @@ pub(crate) fn copied_target(
 }
 
 /// Lists the links in the index that a commit lacks, or has with another target.
-fn new_since(git: &Git<'_>, commit: &str) -> io::Result<Vec<String>> {
+fn new_since(git: &GitRunner<'_>, commit: &str) -> io::Result<Vec<String>> {
     Ok(changes::staged(git, commit)?
         .iter()
         .filter(|change| change.new.is_link())
-        .map(Change::name)
+        .map(GitFileChange::name)
         .collect())
 }
 
 /// Whether a commit adds a link that a later one removes. A rebase would check it out.
-pub(crate) fn is_in_history(history: &[Change]) -> bool {
+pub(crate) fn is_in_history(history: &[GitFileChange]) -> bool {
     let last =
         BTreeMap::from_iter(history.iter().map(|change| (&change.path, change.new.is_link())));
     history.iter().any(|change| change.new.is_link() && last.get(&change.path) == Some(&false))

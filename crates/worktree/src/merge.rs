@@ -9,16 +9,16 @@ use messaging_core::peer_text::one_line;
 use messaging_core::secrets;
 use serde::Serialize;
 
-use crate::changes::{self, Change};
+use crate::changes::{self, GitFileChange};
 use crate::config::GitConfig;
 use crate::history::{self, CommitText, PlannedCommit, WorkerCommit};
 use crate::hooks::CommitHooks;
-use crate::landing::{self, Landing, MergeLock};
+use crate::landing::{self, FastForwardMerge, MergeLock};
 use crate::progress::RecordedMerge;
 use crate::scripts::{self, ChangedScripts};
-use crate::stage::Stage;
-use crate::target::Target;
-use crate::{Claimed, Worktree, conflicts, links, some_of, warnings};
+use crate::stage::CommitHookCheckout;
+use crate::target::MergeTarget;
+use crate::{LockedWorktree, Worktree, conflicts, links, some_of, warnings};
 
 /// How to merge.
 #[derive(Clone, Debug, Default)]
@@ -71,7 +71,7 @@ impl From<MergeError> for io::Error {
 /// The outcome of a merge.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
-pub struct Merged {
+pub struct MergeOutcome {
     /// The worker's branch.
     pub branch: String,
     /// The branch that it was merged into.
@@ -107,8 +107,8 @@ pub struct MergePlan {
     pub changed_scripts: Vec<String>,
     /// Git's settings whose commands cannot be skipped, and may load the worker's files.
     pub commands: Vec<String>,
-    claimed: Claimed,
-    target: Target,
+    claimed: LockedWorktree,
+    target: MergeTarget,
     branch: String,
     /// The commit of `into`.
     ours: String,
@@ -130,7 +130,7 @@ impl Worktree {
             return Err(MergeError::Other("the commit message is empty".to_owned()));
         }
         self.require_checkout()?;
-        let target = Target::at(self.target(cwd), &self.all)?;
+        let target = MergeTarget::at(self.target(cwd), &self.all)?;
         let recovered = landing::finish_interrupted(&self.all, &target.checkout)?;
         let mut claimed = self.claim()?;
         let outside = claimed.commit_left_over()?.all();
@@ -208,7 +208,7 @@ impl MergePlan {
     ///
     /// Errors: a hook refused, the checkout has changed since the plan, or a changed script
     /// would run without consent. The checkout is then as it was, unless the error says otherwise.
-    pub fn run(mut self, runs_hooks: bool) -> Result<Merged, MergeError> {
+    pub fn run(mut self, runs_hooks: bool) -> Result<MergeOutcome, MergeError> {
         if !runs_hooks && !self.changed_scripts.is_empty() {
             return Err(MergeError::Other(format!(
                 "the work changes {}, which your git runs or reads its settings from, so the person must confirm the merge in a terminal",
@@ -254,7 +254,7 @@ impl MergePlan {
 
         let created = self.steps.len() as u64;
         let Self { branch, into, target, commits, outside, warnings, .. } = self;
-        Ok(Merged {
+        Ok(MergeOutcome {
             branch,
             into,
             folder: target.checkout.folder,
@@ -274,7 +274,7 @@ impl MergePlan {
         let lock = MergeLock::take(&worktree.all, &target.checkout)?;
         let hooks = CommitHooks::of(target);
         if !self.hooks.is_empty() && hooks.need_stage() {
-            let stage = Stage::prepare(&worktree.stage(), target, into, ours)?;
+            let stage = CommitHookCheckout::prepare(&worktree.stage(), target, into, ours)?;
             let commits = stage.run_hooks(&hooks, &self.steps, &mut self.warnings);
             if let Err(MergeError::Hook(_)) = commits {
                 claimed.origin.progress.is_refused = true;
@@ -292,7 +292,7 @@ impl MergePlan {
             after: after.clone(),
             base: self.start.clone(),
         };
-        Landing { worktree: worktree.path.clone(), tip: self.tip.clone(), merge }
+        FastForwardMerge { worktree: worktree.path.clone(), tip: self.tip.clone(), merge }
             .run(target, &lock)?;
         Ok(after)
     }
@@ -366,7 +366,11 @@ impl MergePlan {
     }
 
     /// Chooses the commits that lead to `tree`, and returns every change that they make.
-    fn choose_steps(&mut self, tree: String, options: &MergeOptions) -> io::Result<Vec<Change>> {
+    fn choose_steps(
+        &mut self,
+        tree: String,
+        options: &MergeOptions,
+    ) -> io::Result<Vec<GitFileChange>> {
         let git = self.target.git();
         let whole = changes::between(&git, &self.ours, &tree)?;
         if whole.is_empty() {
@@ -408,7 +412,7 @@ impl MergePlan {
         &self,
         history: &[WorkerCommit],
         goal: &str,
-    ) -> io::Result<Option<(Vec<PlannedCommit>, Vec<Change>)>> {
+    ) -> io::Result<Option<(Vec<PlannedCommit>, Vec<GitFileChange>)>> {
         let git = self.target.git();
         if history.iter().any(|commit| commit.parents.len() != 1) {
             return Ok(None);
@@ -436,12 +440,12 @@ impl MergePlan {
             |name| self.claimed.origin.copied.contains_key(&name) || self.outside.contains(&name);
         let is_fit = onto == goal
             && !links::is_in_history(&all)
-            && !all.iter().map(Change::name).any(is_scaffolding);
+            && !all.iter().map(GitFileChange::name).any(is_scaffolding);
         Ok(is_fit.then_some((steps, all)))
     }
 
     /// Finds the warnings, and the programs that committing these changes would run.
-    fn inspect(&mut self, changes: &[Change], no_verify: bool) -> io::Result<()> {
+    fn inspect(&mut self, changes: &[GitFileChange], no_verify: bool) -> io::Result<()> {
         let target = &self.target;
         self.warnings.extend(warnings::about(
             &target.git(),

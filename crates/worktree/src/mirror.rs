@@ -13,7 +13,7 @@ use crate::checkout::read_text;
 use crate::config::GitSetting;
 use crate::git;
 use crate::private_git::{EXCLUDED, SPARSE_PATTERNS};
-use crate::target::Target;
+use crate::target::MergeTarget;
 
 /// The starts of the keys that describe the person's repository itself, or lead back to it.
 const NOT_COPIED: [&str; 10] = [
@@ -30,8 +30,13 @@ const NOT_COPIED: [&str; 10] = [
 ];
 
 /// Creates the git folder of a mirror whose `branch` is at `commit`.
-pub(crate) fn write(git_dir: &Path, target: &Target, branch: &str, commit: &str) -> io::Result<()> {
-    let Target { persons, config, .. } = target;
+pub(crate) fn write(
+    git_dir: &Path,
+    target: &MergeTarget,
+    branch: &str,
+    commit: &str,
+) -> io::Result<()> {
+    let MergeTarget { persons, config, .. } = target;
     let is_copied = |setting: &&GitSetting| {
         let key = &setting.key;
         let is_harmless = key.starts_with("core.sparsecheckout") || key.starts_with("user.");

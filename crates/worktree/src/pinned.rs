@@ -4,7 +4,7 @@
 //! A running worker can write some of git's configuration files at any moment. Git reads the
 //! repository's settings from `GIT_COMMON_DIR`, but finds its references from `GIT_DIR`, so a
 //! private common folder replaces the settings alone. With reftable it also hides the `HEAD` of
-//! other worktrees, so read those with [`Checkout::git`].
+//! other worktrees, so read those with [`GitCheckout::git`].
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,9 +12,9 @@ use std::{fs, io};
 
 use messaging_runtime::files;
 
-use crate::checkout::{Checkout, read_text};
+use crate::checkout::{GitCheckout, read_text};
 use crate::config::{GitConfig, GitSetting};
-use crate::git::{self, Git};
+use crate::git::{self, GitRunner};
 use crate::private_git::EXCLUDED;
 
 /// The starts of the keys that would lead git to other settings, another checkout or a hook.
@@ -26,11 +26,11 @@ const COPIED: [&str; 3] = ["shallow", "info/attributes", EXCLUDED];
 /// Returns git for `checkout`, with its settings in a temporary folder below `private`. Filters
 /// and merge drivers run in the checkout `persons`, and no hook runs.
 pub(crate) fn git(
-    checkout: &Checkout,
+    checkout: &GitCheckout,
     config: &GitConfig,
-    persons: &Checkout,
+    persons: &GitCheckout,
     private: &Path,
-) -> io::Result<Git<'static>> {
+) -> io::Result<GitRunner<'static>> {
     let moved = git::moved_to(&config.programs(), &persons.folder);
     let is_pinned = |setting: &&GitSetting| {
         let key = &setting.key;
@@ -52,7 +52,7 @@ pub(crate) fn git(
         }
     }
 
-    Ok(Git::at(&checkout.folder)
+    Ok(GitRunner::at(&checkout.folder)
         .with_own_settings(&checkout.git_dir)
         .with_variable("GIT_OBJECT_DIRECTORY", checkout.common.join("objects"))
         .with_common_dir(Arc::new(common)))

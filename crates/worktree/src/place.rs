@@ -12,7 +12,7 @@ use messaging_runtime::files;
 
 use sha2::{Digest as _, Sha256};
 
-use crate::checkout::Checkout;
+use crate::checkout::GitCheckout;
 use crate::{FOLDER, Worktree};
 
 /// The packages that Node.js looks for in every folder above a script.
@@ -43,7 +43,7 @@ pub fn is_among_worktrees(path: &Path) -> bool {
 }
 
 /// Returns the folder for a checkout's new worktrees, and why it is not the one beside the checkout.
-pub(crate) fn choose(checkout: &Checkout) -> (PathBuf, Option<&'static str>) {
+pub(crate) fn choose(checkout: &GitCheckout) -> (PathBuf, Option<&'static str>) {
     let data =
         std::env::var_os("XDG_DATA_HOME").map(PathBuf::from).filter(|folder| folder.is_absolute());
     let data = data.or_else(|| Some(std::env::home_dir()?.join(".local/share")));
@@ -63,13 +63,13 @@ pub(crate) fn short_hash(path: &Path) -> String {
 
 /// Says why worktrees cannot lie beside a checkout. `data` is the other place.
 fn obstacle(
-    Checkout { folder: checkout, common, .. }: &Checkout,
+    GitCheckout { folder: checkout, common, .. }: &GitCheckout,
     data: &Path,
 ) -> Option<&'static str> {
     let folder = beside(checkout);
     let Some(parent) = checkout.parent() else { return Some("it has no parent folder") };
     // A repository of the whole home folder, as for dotfiles, contains both places.
-    let is_repository = |above: &Path| Checkout::at(above).is_some() && !data.starts_with(above);
+    let is_repository = |above: &Path| GitCheckout::at(above).is_some() && !data.starts_with(above);
     if parent.starts_with(common) || parent.ancestors().any(is_repository) {
         return Some("its parent folder is in a repository");
     }

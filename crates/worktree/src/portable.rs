@@ -11,8 +11,8 @@ use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
 use crate::Worktree;
-use crate::git::Git;
-use crate::records::RecordFile;
+use crate::git::GitRunner;
+use crate::records::WorktreeRecordFile;
 use crate::review::PATCH;
 
 /// The start of a Git LFS pointer.
@@ -21,7 +21,7 @@ const POINTER: &[u8] = b"version https://git-lfs.";
 const MOST_WHOLE: usize = 32;
 
 /// The changes of a worker's latest run.
-pub struct Portable {
+pub struct PortablePatch {
     /// Lacks the files that a content filter stores, because a pointer would replace their contents.
     pub patch: Vec<u8>,
     /// The changed Git LFS files, by path.
@@ -29,12 +29,12 @@ pub struct Portable {
     /// The other paths that the patch lacks.
     pub left_out: Vec<String>,
     /// What the patch covers.
-    pub span: Span,
+    pub span: TaskPatchRange,
 }
 
 /// What the patch of one task covers.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Span {
+pub struct TaskPatchRange {
     task: Ulid,
     /// The commit on which all the worker's changes are based.
     pub base: String,
@@ -42,7 +42,7 @@ pub struct Span {
     to: String,
 }
 
-impl Span {
+impl TaskPatchRange {
     /// Whether the patch needs those of earlier tasks.
     pub fn follows_another(&self) -> bool {
         self.from != self.base
@@ -51,15 +51,21 @@ impl Span {
 
 impl Worktree {
     /// Returns the changes that no earlier task's result has [delivered](Self::mark_sent).
-    pub fn portable(&self, cwd: &Path, task: Ulid) -> io::Result<Portable> {
+    pub fn portable(&self, cwd: &Path, task: Ulid) -> io::Result<PortablePatch> {
         let (git, [base, now]) = self.changes(cwd)?;
         let tree = |name: &str| {
             git.run(["rev-parse", "--verify", "--end-of-options", &format!("{name}^{{tree}}")])
         };
-        let sent = self.read::<Span>(RecordFile::Sent).filter(|sent| sent.base == base);
+        let sent =
+            self.read::<TaskPatchRange>(WorktreeRecordFile::Sent).filter(|sent| sent.base == base);
         let from = sent.map(|sent| if sent.task == task { sent.from } else { sent.to });
         let from = from.filter(|from| *from != base).and_then(|from| tree(&from).ok());
-        let span = Span { task, from: from.unwrap_or_else(|| base.clone()), to: tree(&now)?, base };
+        let span = TaskPatchRange {
+            task,
+            from: from.unwrap_or_else(|| base.clone()),
+            to: tree(&now)?,
+            base,
+        };
 
         let filtered = self.filtered(&git, &span)?;
         let skipped = filtered.keys().map(|name| format!(":(exclude,literal){name}"));
@@ -75,12 +81,12 @@ impl Worktree {
                 None => left_out.push(name),
             }
         }
-        Ok(Portable { patch, whole, left_out, span })
+        Ok(PortablePatch { patch, whole, left_out, span })
     }
 
     /// Makes the next task's patch start where this one ends.
-    pub fn mark_sent(&self, span: &Span) -> io::Result<()> {
-        self.write(RecordFile::Sent, span)
+    pub fn mark_sent(&self, span: &TaskPatchRange) -> io::Result<()> {
+        self.write(WorktreeRecordFile::Sent, span)
     }
 
     /// Returns the branch that was checked out when the worktree was created.
@@ -111,7 +117,11 @@ impl Worktree {
 
     /// Lists the changed paths that have a content filter, and whether that is Git LFS. Another
     /// filter may encrypt, so the contents of its files must stay here.
-    fn filtered(&self, git: &Git<'_>, span: &Span) -> io::Result<BTreeMap<String, bool>> {
+    fn filtered(
+        &self,
+        git: &GitRunner<'_>,
+        span: &TaskPatchRange,
+    ) -> io::Result<BTreeMap<String, bool>> {
         let names =
             git.bytes(["diff-tree", "-r", "-z", "--name-only", &span.from, &span.to, "--"], &[])?;
 

@@ -10,7 +10,7 @@ use crate::{WorkDiff, Worktree};
 /// Identifies a worker's changes, and the branch that would take them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Revision {
+pub struct WorkerChangesRevision {
     /// The worker's last commit.
     pub commit: String,
     /// The commit and the tree that are compared. The tree includes uncommitted files.
@@ -23,7 +23,7 @@ impl Worktree {
     /// Returns the current revision, and its patch without the contents of binary files.
     ///
     /// Errors: git's message.
-    pub fn preview(&self) -> io::Result<(Revision, WorkDiff)> {
+    pub fn preview(&self) -> io::Result<(WorkerChangesRevision, WorkDiff)> {
         let (git, range) = self.changes(&self.checkout.folder)?;
         let commit = self.checkout.git().run(["rev-parse", "--verify", &self.head()])?;
         let into = git.branch_of("HEAD");
@@ -40,6 +40,6 @@ impl Worktree {
         let git = git.with_setting("core.quotePath", "false");
         let bytes = git.bytes(diff.into_iter().chain([start, now, "--"]), &[])?;
         let unshown = self.unshown(&git, start, now)?;
-        Ok((Revision { commit, range, into }, WorkDiff { bytes, unshown }))
+        Ok((WorkerChangesRevision { commit, range, into }, WorkDiff { bytes, unshown }))
     }
 }

@@ -11,24 +11,24 @@ use std::{fs, io};
 use messaging_runtime::files;
 use tempfile::{NamedTempFile, TempDir};
 
-use crate::checkout::{Checkout, read_text};
+use crate::checkout::{GitCheckout, read_text};
 use crate::config::GitConfig;
-use crate::git::{self, Cancel, Git};
-use crate::{Origin, Worktree};
+use crate::git::{self, CancelCheckFn, GitRunner};
+use crate::{Worktree, WorktreeOrigin};
 
 /// Git in a folder that a worker controls. Its `HEAD` is detached, and its index is a copy.
-pub(crate) struct PrivateGit<'a> {
-    git: Git<'a>,
+pub(crate) struct IsolatedGitRunner<'a> {
+    git: GitRunner<'a>,
     /// The commit that the worker had checked out, unless its branch has none yet.
     pub(crate) head: Option<String>,
     own_dir: TempDir,
     workers_dir: PathBuf,
 }
 
-impl<'a> Deref for PrivateGit<'a> {
-    type Target = Git<'a>;
+impl<'a> Deref for IsolatedGitRunner<'a> {
+    type Target = GitRunner<'a>;
 
-    fn deref(&self) -> &Git<'a> {
+    fn deref(&self) -> &GitRunner<'a> {
         &self.git
     }
 }
@@ -37,9 +37,9 @@ impl Worktree {
     /// Returns git for the worktree's files.
     pub(crate) fn private_git<'a>(
         &self,
-        origin: &Origin,
-        cancel: Option<Cancel<'a>>,
-    ) -> io::Result<PrivateGit<'a>> {
+        origin: &WorktreeOrigin,
+        cancel: Option<CancelCheckFn<'a>>,
+    ) -> io::Result<IsolatedGitRunner<'a>> {
         self.check_folder()?;
         // A filter such as git-crypt runs git in the checkout, with the settings that it has now.
         let is_moved = |(key, command): (&String, &String)| {
@@ -59,11 +59,11 @@ impl Worktree {
     /// Returns git for the files of the worktree, or of a submodule in it.
     pub(crate) fn private_git_in<'a>(
         &self,
-        checkout: &Checkout,
+        checkout: &GitCheckout,
         head: Option<String>,
-        origin: &Origin,
-        cancel: Option<Cancel<'a>>,
-    ) -> io::Result<PrivateGit<'a>> {
+        origin: &WorktreeOrigin,
+        cancel: Option<CancelCheckFn<'a>>,
+    ) -> io::Result<IsolatedGitRunner<'a>> {
         let own_dir = files::private_temporary_folder("git", &self.records())?;
         let patterns = read_text(&checkout.git_dir.join(SPARSE_PATTERNS));
         let mut settings = origin.file_settings.clone();
@@ -90,16 +90,16 @@ impl Worktree {
             }
         }
 
-        let git = Git::at(&checkout.folder)
+        let git = GitRunner::at(&checkout.folder)
             .until(cancel)
             .isolated(own_dir.path())
             .with_variable("GIT_OBJECT_DIRECTORY", checkout.common.join("objects"))
             .with_setting("core.splitIndex", "false");
-        Ok(PrivateGit { git, head, own_dir, workers_dir: checkout.git_dir.clone() })
+        Ok(IsolatedGitRunner { git, head, own_dir, workers_dir: checkout.git_dir.clone() })
     }
 }
 
-impl PrivateGit<'_> {
+impl IsolatedGitRunner<'_> {
     /// Adds lines that override every `.gitattributes`.
     pub(crate) fn add_attributes(&self, lines: &[u8]) -> io::Result<()> {
         let file = self.own_dir.path().join("info/attributes");

@@ -8,14 +8,14 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use crate::arrival::BranchTips;
-use crate::checkout::{Checkout, read_text};
+use crate::checkout::{GitCheckout, read_text};
 use crate::git::is_object_id;
-use crate::records::RecordFile;
-use crate::{BRANCH_PREFIX, Origin, Worktree, conflicts};
+use crate::records::WorktreeRecordFile;
+use crate::{BRANCH_PREFIX, Worktree, WorktreeOrigin, conflicts};
 
 /// The state of a worktree's committed work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Work {
+pub enum WorktreeMergeStatus {
     /// The worker changed nothing.
     Nothing,
     /// It waits for a merge.
@@ -31,7 +31,7 @@ pub enum Work {
 /// What has happened to a worktree's work since its creation.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Progress {
+pub(crate) struct WorktreeMergeProgress {
     /// The commit after which the work is the worker's own, and unmerged.
     pub(crate) base: String,
     /// The bases that a resolved conflict replaced. They are still in the worker's history.
@@ -60,7 +60,7 @@ pub(crate) struct RecordedMerge {
     pub(crate) base: String,
 }
 
-impl Progress {
+impl WorktreeMergeProgress {
     pub(crate) fn from_base(base: &str) -> Self {
         Self { base: base.to_owned(), ..Self::default() }
     }
@@ -90,10 +90,10 @@ impl Progress {
     }
 }
 
-impl Origin {
+impl WorktreeOrigin {
     /// Returns the commit after which the history of `tip` is the worker's own, as seen from a
     /// checkout. There is none for an unrelated history.
-    pub(crate) fn start(&self, checkout: &Checkout, tip: &str) -> Option<String> {
+    pub(crate) fn start(&self, checkout: &GitCheckout, tip: &str) -> Option<String> {
         let git = checkout.git();
         let base = self.progress.base.as_str();
         let branch =
@@ -108,9 +108,9 @@ impl Worktree {
     /// Returns the state of each worktree's commits; uncommitted files do not count. It usually
     /// starts git twice for each checkout.
     #[must_use]
-    pub fn work_of(worktrees: &[Self]) -> Vec<Work> {
+    pub fn work_of(worktrees: &[Self]) -> Vec<WorktreeMergeStatus> {
         let states = Vec::from_iter(worktrees.iter().map(Self::state));
-        let mut checkouts = BTreeMap::<&Path, (&Checkout, Vec<&State>)>::new();
+        let mut checkouts = BTreeMap::<&Path, (&GitCheckout, Vec<&WorktreeBranchState>)>::new();
         for (worktree, state) in worktrees.iter().zip(&states) {
             let with_work = state.iter().filter(|state| state.commit().is_some());
             checkouts
@@ -125,20 +125,21 @@ impl Worktree {
         let unmerged = BTreeMap::from_iter(unmerged);
 
         let mut branches = BTreeMap::new();
-        let mut has_arrived = |worktree: &Self, state: &State| {
+        let mut has_arrived = |worktree: &Self, state: &WorktreeBranchState| {
             let checkout = &worktree.checkout;
             let branches =
                 branches.entry(checkout.folder.clone()).or_insert_with(|| BranchTips::of(checkout));
             let own = Vec::from_iter(state.branch.clone());
-            let origin = worktree.read::<Origin>(RecordFile::Origin);
-            let origin = origin.map(|origin| Origin { progress: state.progress.clone(), ..origin });
+            let origin = worktree.read::<WorktreeOrigin>(WorktreeRecordFile::Origin);
+            let origin =
+                origin.map(|origin| WorktreeOrigin { progress: state.progress.clone(), ..origin });
             origin.is_some_and(|origin| worktree.has_arrived(&origin, &state.tip, &own, branches))
         };
-        let work = |(worktree, state): (&Self, &Option<State>)| {
+        let work = |(worktree, state): (&Self, &Option<WorktreeBranchState>)| {
             if !worktree.has_checkout() {
-                return Work::Unreachable;
+                return WorktreeMergeStatus::Unreachable;
             }
-            let Some(state) = state else { return Work::Unmerged };
+            let Some(state) = state else { return WorktreeMergeStatus::Unmerged };
             let listed = unmerged.get(&*worktree.checkout.folder).and_then(Option::as_ref);
             let is_merged = |commit| {
                 listed.is_some_and(|commits| !commits.contains(commit))
@@ -148,19 +149,23 @@ impl Worktree {
                 _ if conflicts::open_command(&worktree.checkout.git(), &worktree.as_checkout())
                     .is_some() =>
                 {
-                    Work::Conflict
+                    WorktreeMergeStatus::Conflict
                 }
-                Some(commit) if is_merged(commit) || has_arrived(worktree, state) => Work::Merged,
-                _ if state.progress.conflict.as_ref() == Some(&state.tip) => Work::Conflict,
-                Some(_) => Work::Unmerged,
-                None => Work::Nothing,
+                Some(commit) if is_merged(commit) || has_arrived(worktree, state) => {
+                    WorktreeMergeStatus::Merged
+                }
+                _ if state.progress.conflict.as_ref() == Some(&state.tip) => {
+                    WorktreeMergeStatus::Conflict
+                }
+                Some(_) => WorktreeMergeStatus::Unmerged,
+                None => WorktreeMergeStatus::Nothing,
             }
         };
         worktrees.iter().zip(&states).map(work).collect()
     }
 
     /// Reads the worktree's state, without git if its branch is a loose reference.
-    fn state(&self) -> Option<State> {
+    fn state(&self) -> Option<WorktreeBranchState> {
         let loose = || {
             let head = read_text(&self.git_dir().join("HEAD"))?;
             let branch = head.trim_end().strip_prefix("ref: refs/heads/")?;
@@ -172,19 +177,19 @@ impl Worktree {
         let (branch, tip) =
             loose().or_else(|| Some((git.branch_of(&self.head()), git.resolve(&self.head())?)))?;
         let progress = self.recorded_progress().or_else(|| Some(self.origin().ok()?.progress))?;
-        Some(State { branch, tip, progress })
+        Some(WorktreeBranchState { branch, tip, progress })
     }
 
-    pub(crate) fn recorded_progress(&self) -> Option<Progress> {
-        self.read(RecordFile::Progress)
+    pub(crate) fn recorded_progress(&self) -> Option<WorktreeMergeProgress> {
+        self.read(WorktreeRecordFile::Progress)
     }
 
-    pub(crate) fn record(&self, progress: &Progress) -> io::Result<()> {
-        self.write(RecordFile::Progress, progress)
+    pub(crate) fn record(&self, progress: &WorktreeMergeProgress) -> io::Result<()> {
+        self.write(WorktreeRecordFile::Progress, progress)
     }
 
     /// Moves the base forward after a resolved conflict, and back after a merge that the person undid.
-    pub(crate) fn settle(&self, progress: &mut Progress) {
+    pub(crate) fn settle(&self, progress: &mut WorktreeMergeProgress) {
         let git = self.checkout.git();
         if let Some(target) =
             progress.resolving.take_if(|target| git.is_ancestor(target, &self.head()))
@@ -213,13 +218,13 @@ impl Worktree {
 }
 
 /// What [`Worktree::work_of`] reads of one worktree.
-struct State {
+struct WorktreeBranchState {
     branch: Option<String>,
     tip: String,
-    progress: Progress,
+    progress: WorktreeMergeProgress,
 }
 
-impl State {
+impl WorktreeBranchState {
     /// Returns our last merge, unless there is newer work.
     fn landing(&self) -> Option<&RecordedMerge> {
         if self.tip == self.progress.base { self.progress.merges.last() } else { None }
@@ -233,7 +238,10 @@ impl State {
 }
 
 /// Lists the commits of these worktrees that none of the person's branches has.
-fn on_no_branch(checkout: &Checkout, states: &[&State]) -> Option<BTreeSet<String>> {
+fn on_no_branch(
+    checkout: &GitCheckout,
+    states: &[&WorktreeBranchState],
+) -> Option<BTreeSet<String>> {
     states.first()?;
     let own = states.iter().filter_map(|state| state.branch.clone());
     let own = Vec::from_iter(own.filter(|branch| !branch.starts_with(BRANCH_PREFIX)));
@@ -244,11 +252,15 @@ fn on_no_branch(checkout: &Checkout, states: &[&State]) -> Option<BTreeSet<Strin
 }
 
 /// Whether the checkout's branch, or one that is neither a worker's nor among `own`, has a commit.
-pub(crate) fn is_on_a_branch(checkout: &Checkout, commit: &str, own: &[String]) -> bool {
+pub(crate) fn is_on_a_branch(checkout: &GitCheckout, commit: &str, own: &[String]) -> bool {
     outside_branches(checkout, &[commit], own).is_ok_and(|outside| outside.is_empty())
 }
 
-fn outside_branches(checkout: &Checkout, commits: &[&str], own: &[String]) -> io::Result<String> {
+fn outside_branches(
+    checkout: &GitCheckout,
+    commits: &[&str],
+    own: &[String],
+) -> io::Result<String> {
     let ours = format!("{BRANCH_PREFIX}*");
     let excluded =
         Vec::from_iter(own.iter().chain([&ours]).map(|name| format!("--exclude={name}")));

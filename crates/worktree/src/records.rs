@@ -12,18 +12,18 @@ use messaging_runtime::files;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::checkout::{Checkout, read_text};
+use crate::checkout::{GitCheckout, read_text};
 use crate::config::GitConfig;
-use crate::git::{Programs, is_object_id};
-use crate::portable::Span;
-use crate::progress::Progress;
+use crate::git::{GitProgramSettings, is_object_id};
+use crate::portable::TaskPatchRange;
+use crate::progress::WorktreeMergeProgress;
 use crate::settings::hash;
 use crate::worktrees::WorktreeLocation;
-use crate::{Worktree, Worktrees, scripts};
+use crate::{Worktree, WorktreeRegistry, scripts};
 
 /// One of a worktree's records.
 #[derive(Clone, Copy)]
-pub(crate) enum RecordFile {
+pub(crate) enum WorktreeRecordFile {
     Location,
     Origin,
     Progress,
@@ -37,7 +37,7 @@ pub(crate) enum RecordFile {
     Arrival,
 }
 
-impl RecordFile {
+impl WorktreeRecordFile {
     const fn name(self) -> &'static str {
         match self {
             Self::Location => "location.json",
@@ -53,7 +53,7 @@ impl RecordFile {
 
 /// The state of the repository when a worktree was created.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Origin {
+pub(crate) struct WorktreeOrigin {
     /// The commit that the worktree started from.
     pub(crate) base: String,
     /// The branch that it started from.
@@ -64,11 +64,11 @@ pub(crate) struct Origin {
     pub(crate) has_uncommitted: bool,
     /// What has happened since, which has its own file.
     #[serde(skip)]
-    pub(crate) progress: Progress,
+    pub(crate) progress: WorktreeMergeProgress,
     /// The branches that existed. The keeper neither moves nor deletes them.
     pub(crate) branches: BTreeSet<String>,
     /// The git filters and merge drivers that the person had configured.
-    pub(crate) programs: Programs,
+    pub(crate) programs: GitProgramSettings,
     /// The person's other settings for reading and writing files.
     #[serde(default)]
     pub(crate) file_settings: BTreeMap<String, String>,
@@ -82,9 +82,9 @@ pub(crate) struct Origin {
     pub(crate) copied: BTreeMap<String, [i64; 4]>,
 }
 
-impl Origin {
+impl WorktreeOrigin {
     pub(crate) fn read_now(
-        checkout: &Checkout,
+        checkout: &GitCheckout,
         config: &GitConfig,
         base: String,
     ) -> io::Result<Self> {
@@ -97,7 +97,7 @@ impl Origin {
                     (file, hash)
                 })
                 .collect(),
-            progress: Progress::from_base(&base),
+            progress: WorktreeMergeProgress::from_base(&base),
             base,
             branch: git.branch_of("HEAD"),
             has_uncommitted: false,
@@ -110,12 +110,14 @@ impl Origin {
     }
 }
 
-impl Worktrees {
+impl WorktreeRegistry {
     /// Errors: a script in a repository's git folder has changed since one of its workers started.
-    pub(crate) fn check_scripts(&self, checkout: &Checkout) -> io::Result<()> {
+    pub(crate) fn check_scripts(&self, checkout: &GitCheckout) -> io::Result<()> {
         let own =
             self.locations().filter(|(_, location)| location.checkout.common == checkout.common);
-        let origins = own.filter_map(|(records, _)| read::<Origin>(&records, RecordFile::Origin));
+        let origins = own.filter_map(|(records, _)| {
+            read::<WorktreeOrigin>(&records, WorktreeRecordFile::Origin)
+        });
         let mut scripts = origins.flat_map(|origin| origin.scripts);
         let Some((file, _)) = scripts.find(|(file, recorded)| hash(file) != *recorded) else {
             return Ok(());
@@ -127,7 +129,7 @@ impl Worktrees {
     }
 }
 
-pub(crate) fn read<T: DeserializeOwned>(records: &Path, file: RecordFile) -> Option<T> {
+pub(crate) fn read<T: DeserializeOwned>(records: &Path, file: WorktreeRecordFile) -> Option<T> {
     serde_json::from_slice(&fs::read(records.join(file.name())).ok()?).ok()
 }
 
@@ -138,11 +140,11 @@ impl Worktree {
         self.all.records_of(&self.id)
     }
 
-    pub(crate) fn read<T: DeserializeOwned>(&self, file: RecordFile) -> Option<T> {
+    pub(crate) fn read<T: DeserializeOwned>(&self, file: WorktreeRecordFile) -> Option<T> {
         read(&self.records(), file)
     }
 
-    pub(crate) fn write(&self, file: RecordFile, value: &impl Serialize) -> io::Result<()> {
+    pub(crate) fn write(&self, file: WorktreeRecordFile, value: &impl Serialize) -> io::Result<()> {
         files::create_private_folders(&self.records())?;
         files::replace(&self.records().join(file.name()), &serde_json::to_vec(value)?)
     }
@@ -150,14 +152,14 @@ impl Worktree {
     pub(crate) fn record_location(&self) -> io::Result<()> {
         let location =
             WorktreeLocation { path: self.path.clone(), checkout: self.checkout.clone() };
-        self.write(RecordFile::Location, &location)
+        self.write(WorktreeRecordFile::Location, &location)
     }
 
     /// Records a new worktree's origin. A copy marks its entry in the repository as ours, and
     /// gives a home without the record the worktree's base.
-    pub(crate) fn record_origin(&self, origin: &Origin) -> io::Result<()> {
-        self.write(RecordFile::Progress, &origin.progress)?;
-        self.write(RecordFile::Origin, origin)?;
+    pub(crate) fn record_origin(&self, origin: &WorktreeOrigin) -> io::Result<()> {
+        self.write(WorktreeRecordFile::Progress, &origin.progress)?;
+        self.write(WorktreeRecordFile::Origin, origin)?;
         files::replace(&self.git_dir().join(MARK), &serde_json::to_vec(origin)?)
     }
 
@@ -167,45 +169,49 @@ impl Worktree {
     }
 
     /// Reads its origin and its progress.
-    pub(crate) fn origin(&self) -> io::Result<Origin> {
+    pub(crate) fn origin(&self) -> io::Result<WorktreeOrigin> {
         self.require_checkout()?;
-        let mut origin = self.read(RecordFile::Origin).map_or_else(|| self.adopt(), Ok)?;
-        origin.progress =
-            self.read(RecordFile::Progress).unwrap_or_else(|| Progress::from_base(&origin.base));
+        let mut origin = self.read(WorktreeRecordFile::Origin).map_or_else(|| self.adopt(), Ok)?;
+        origin.progress = self
+            .read(WorktreeRecordFile::Progress)
+            .unwrap_or_else(|| WorktreeMergeProgress::from_base(&origin.base));
         self.settle(&mut origin.progress);
         Ok(origin)
     }
 
     /// Creates the records of a worktree that has none in this home.
-    fn adopt(&self) -> io::Result<Origin> {
+    fn adopt(&self) -> io::Result<WorktreeOrigin> {
         let config = GitConfig::read(&self.checkout)?;
-        let now = |base| Origin::read_now(&self.checkout, &config, base);
-        let origin = match self.read_old::<Origin>(MARK).filter(|old| is_object_id(&old.base)) {
-            Some(Origin { base, branch, has_uncommitted, branches, copied, .. }) => {
-                Origin { branch, has_uncommitted, branches, copied, ..now(base)? }
-            }
-            None => now(self.checkout.git().run(["merge-base", "HEAD", &self.head()])?)?,
-        };
+        let now = |base| WorktreeOrigin::read_now(&self.checkout, &config, base);
+        let origin =
+            match self.read_old::<WorktreeOrigin>(MARK).filter(|old| is_object_id(&old.base)) {
+                Some(WorktreeOrigin {
+                    base, branch, has_uncommitted, branches, copied, ..
+                }) => WorktreeOrigin { branch, has_uncommitted, branches, copied, ..now(base)? },
+                None => now(self.checkout.git().run(["merge-base", "HEAD", &self.head()])?)?,
+            };
         files::create_private_folders(&self.records())?;
         // Its keeper may still be creating it, and then writes the true origin.
-        if !self.is_marked() && self.read::<WorktreeLocation>(RecordFile::Location).is_some() {
+        if !self.is_marked()
+            && self.read::<WorktreeLocation>(WorktreeRecordFile::Location).is_some()
+        {
             return Ok(origin);
         }
 
-        if self.read::<Progress>(RecordFile::Progress).is_none()
+        if self.read::<WorktreeMergeProgress>(WorktreeRecordFile::Progress).is_none()
             && let Some(progress) =
-                self.read_old("messaging.progress.json").filter(Progress::has_only_ids)
+                self.read_old("messaging.progress.json").filter(WorktreeMergeProgress::has_only_ids)
         {
-            self.write(RecordFile::Progress, &progress)?;
+            self.write(WorktreeRecordFile::Progress, &progress)?;
         }
         if let Some(branches) = self.read_old::<BTreeMap<String, String>>("messaging.branches.json")
         {
-            self.write(RecordFile::Branches, &branches)?;
+            self.write(WorktreeRecordFile::Branches, &branches)?;
         }
-        if let Some(sent) = self.read_old::<Span>("messaging.sent.json") {
-            self.write(RecordFile::Sent, &sent)?;
+        if let Some(sent) = self.read_old::<TaskPatchRange>("messaging.sent.json") {
+            self.write(WorktreeRecordFile::Sent, &sent)?;
         }
-        self.write(RecordFile::Origin, &origin)?;
+        self.write(WorktreeRecordFile::Origin, &origin)?;
         self.record_location()?;
         Ok(origin)
     }

@@ -10,13 +10,13 @@ use messaging_runtime::program::quoted;
 use messaging_runtime::{family, files};
 
 use crate::arrival::BranchTips;
-use crate::checkout::{Checkout, read_text};
-use crate::git::Git;
+use crate::checkout::{GitCheckout, read_text};
+use crate::git::GitRunner;
 use crate::hooks::CommitHooks;
-use crate::target::Target;
+use crate::target::MergeTarget;
 use crate::{
-    BRANCH_PREFIX, Claimed, Origin, Worktree, changes, landing, place, progress, remove_folder,
-    some_of,
+    BRANCH_PREFIX, LockedWorktree, Worktree, WorktreeOrigin, changes, landing, place, progress,
+    remove_folder, some_of,
 };
 
 impl Worktree {
@@ -32,7 +32,7 @@ impl Worktree {
     /// Whether the worktree has files that differ from its last commit, or cannot be read.
     #[must_use]
     pub fn has_uncommitted_files(&self) -> bool {
-        let is_same = |(git, [_, now]): (Git<'_>, [String; 2])| {
+        let is_same = |(git, [_, now]): (GitRunner<'_>, [String; 2])| {
             git.run(["diff-tree", "--quiet", "--ignore-submodules=none", &self.head(), &now, "--"])
         };
         self.changes(&self.checkout.folder).and_then(is_same).is_err()
@@ -108,7 +108,7 @@ impl Worktree {
             )));
         }
 
-        let target = Target::at(self.checkout.clone(), &self.all);
+        let target = MergeTarget::at(self.checkout.clone(), &self.all);
         let hooks = target.map(|target| CommitHooks::of(&target).files()).unwrap_or_default();
         let folder =
             Path::new(files::folder_of(&self.path).file_name().unwrap_or_default()).join(&self.id);
@@ -124,7 +124,13 @@ impl Worktree {
         }
     }
 
-    fn is_merged(&self, reference: &str, origin: &Origin, own: &[String], cwd: &Path) -> bool {
+    fn is_merged(
+        &self,
+        reference: &str,
+        origin: &WorktreeOrigin,
+        own: &[String],
+        cwd: &Path,
+    ) -> bool {
         let checkout = self.target(cwd);
         let git = checkout.git();
         let Some(tip) = git.resolve(reference) else { return false };
@@ -170,9 +176,9 @@ impl Worktree {
     }
 }
 
-impl Claimed {
+impl LockedWorktree {
     /// Lists the worktree's first branch, and the recorded ones that nobody has moved since.
-    pub(crate) fn deletable_branches(&self, git: &Git<'_>) -> Vec<String> {
+    pub(crate) fn deletable_branches(&self, git: &GitRunner<'_>) -> Vec<String> {
         let tip = |name: &str| git.resolve(&format!("refs/heads/{name}"));
         let mut created = self.worktree.created_branches();
         created.retain(|name, recorded| self.owns(name) && tip(name).as_ref() == Some(recorded));
@@ -191,7 +197,7 @@ pub fn remove_branch(
     last: &str,
     force: bool,
 ) -> io::Result<Option<String>> {
-    let Some(checkout) = Checkout::at(checkout) else { return Ok(None) };
+    let Some(checkout) = GitCheckout::at(checkout) else { return Ok(None) };
     let tip = checkout.git().resolve(&format!("refs/heads/{branch}"));
     let Some(tip) = tip.filter(|tip| branch.starts_with(BRANCH_PREFIX) && tip.starts_with(last))
     else {
@@ -206,7 +212,7 @@ pub fn remove_branch(
 }
 
 /// Deletes those of the branches that exist. Returns a note on those that only jj may delete.
-fn delete_branches(checkout: &Checkout, branches: &[String]) -> io::Result<Option<String>> {
+fn delete_branches(checkout: &GitCheckout, branches: &[String]) -> io::Result<Option<String>> {
     let git = checkout.reference_git()?;
     let existing = git.branches()?;
     // jj abandons every commit that only a deleted git branch had, also the person's own.

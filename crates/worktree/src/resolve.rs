@@ -10,9 +10,9 @@ use messaging_runtime::files;
 
 use crate::checkout::read_text;
 use crate::git::is_object_id;
-use crate::private_git::PrivateGit;
-use crate::target::Target;
-use crate::{Claimed, Worktree, conflicts, merge, trial};
+use crate::private_git::IsolatedGitRunner;
+use crate::target::MergeTarget;
+use crate::{LockedWorktree, Worktree, conflicts, merge, trial};
 
 impl Worktree {
     /// Merges the person's branch into the worktree, and returns the instruction for the worker. A
@@ -20,7 +20,7 @@ impl Worktree {
     ///
     /// Errors: the worktree is in use, or git's message.
     pub fn start_resolving(&self, cwd: &Path) -> io::Result<String> {
-        let target = Target::at(self.target(cwd), &self.all)?;
+        let target = MergeTarget::at(self.target(cwd), &self.all)?;
         crate::landing::finish_interrupted(&self.all, &target.checkout)?;
         let (into, theirs) = target.destination(&self.id)?;
         let mut claimed = self.claim()?;
@@ -55,9 +55,9 @@ impl Worktree {
     }
 }
 
-impl Claimed {
+impl LockedWorktree {
     /// Starts a merge of the person's commit, and returns the files that conflict or have markers.
-    fn merge_in(&mut self, target: &Target, theirs: String) -> io::Result<Vec<String>> {
+    fn merge_in(&mut self, target: &MergeTarget, theirs: String) -> io::Result<Vec<String>> {
         self.commit_left_over()?;
         let git = target.git();
         let tip = target.checkout.git().run(["rev-parse", "--verify", &self.worktree.head()])?;
@@ -86,7 +86,7 @@ impl Claimed {
 
     /// Ends an unfinished command and keeps the files as they are. The commits that a rebase had not
     /// reached become a merge, whose conflicts are returned.
-    fn leave(&self, private: &PrivateGit<'_>, command: &str) -> io::Result<Vec<String>> {
+    fn leave(&self, private: &IsolatedGitRunner<'_>, command: &str) -> io::Result<Vec<String>> {
         let worktree = &self.worktree;
         let git = worktree.as_checkout().reference_git()?;
         let rebased = || {

@@ -4,11 +4,11 @@
 use std::io;
 use std::path::Path;
 
-use crate::checkout::Checkout;
-use crate::git::Git;
-use crate::snapshot::LeftOut;
-use crate::target::Target;
-use crate::{Claimed, Worktree, changes, warnings};
+use crate::checkout::GitCheckout;
+use crate::git::GitRunner;
+use crate::snapshot::SnapshotOmissions;
+use crate::target::MergeTarget;
+use crate::{LockedWorktree, Worktree, changes, warnings};
 
 /// The command that prints a patch.
 pub(crate) const PATCH: [&str; 6] = [
@@ -60,7 +60,12 @@ impl Worktree {
     }
 
     /// Names what a merge would bring besides the difference between the commit `start` and the tree `now`.
-    pub(crate) fn unshown(&self, git: &Git<'_>, start: &str, now: &str) -> io::Result<Vec<String>> {
+    pub(crate) fn unshown(
+        &self,
+        git: &GitRunner<'_>,
+        start: &str,
+        now: &str,
+    ) -> io::Result<Vec<String>> {
         let head = self.head();
         let progress = self.recorded_progress().unwrap_or_default();
         let history = changes::of_commits(git, &progress.range(start, &head))?;
@@ -68,7 +73,7 @@ impl Worktree {
     }
 
     /// Returns git in the target, and the commit and the tree between which the worker's changes lie.
-    pub(crate) fn changes(&self, cwd: &Path) -> io::Result<(Git<'static>, [String; 2])> {
+    pub(crate) fn changes(&self, cwd: &Path) -> io::Result<(GitRunner<'static>, [String; 2])> {
         let origin = self.origin()?;
         let head = self.head();
         let tip = self.checkout.git().resolve(&head).unwrap_or(head);
@@ -77,7 +82,7 @@ impl Worktree {
             false => tip.clone(),
         };
         // A partial clone may have to fetch, which only a trusted configuration may do.
-        let target = Target::at(self.target(cwd), &self.all);
+        let target = MergeTarget::at(self.target(cwd), &self.all);
         let git = target.map_or_else(|_| self.target(cwd).git(), |target| target.git());
         let progress = &origin.progress;
         let is_merging = self.git_dir().join("MERGE_HEAD").exists();
@@ -93,23 +98,23 @@ impl Worktree {
     }
 
     /// Returns the checkout of this repository that `cwd` is in, unless that is this worktree.
-    pub(crate) fn target(&self, cwd: &Path) -> Checkout {
+    pub(crate) fn target(&self, cwd: &Path) -> GitCheckout {
         let other = match self.all.containing(cwd) {
             Some(worktree) => Some(worktree.as_checkout()),
             None if crate::is_among_worktrees(cwd) => None,
-            None => Checkout::containing(cwd),
+            None => GitCheckout::containing(cwd),
         };
         let is_target =
-            |other: &Checkout| other.common == self.checkout.common && other.folder != self.path;
+            |other: &GitCheckout| other.common == self.checkout.common && other.folder != self.path;
         other.filter(is_target).unwrap_or_else(|| self.checkout.clone())
     }
 }
 
-impl Claimed {
-    pub(crate) fn commit_left_over(&mut self) -> io::Result<LeftOut> {
+impl LockedWorktree {
+    pub(crate) fn commit_left_over(&mut self) -> io::Result<SnapshotOmissions> {
         match self.worktree.is_filled() {
             true => self.commit(None, None),
-            false => Ok(LeftOut::default()),
+            false => Ok(SnapshotOmissions::default()),
         }
     }
 }

@@ -10,13 +10,13 @@ use std::path::{Path, PathBuf};
 use messaging_runtime::{files, program};
 use serde_json::Value;
 
-use crate::changes::Change;
-use crate::checkout::{Checkout, read_text};
+use crate::changes::GitFileChange;
+use crate::checkout::{GitCheckout, read_text};
 use crate::config::{self, GitConfig, GitSetting};
-use crate::git::{self, Git};
+use crate::git::{self, GitRunner};
 use crate::hooks::CommitHooks;
 use crate::letter_case::lowercase;
-use crate::target::Target;
+use crate::target::MergeTarget;
 use crate::worktrees;
 
 /// The programs that git starts by name.
@@ -49,8 +49,12 @@ pub(crate) struct ChangedScripts {
 }
 
 impl ChangedScripts {
-    pub(crate) fn find(target: &Target, hooks: &CommitHooks, changes: &[Change]) -> Self {
-        let Target { persons, config, .. } = target;
+    pub(crate) fn find(
+        target: &MergeTarget,
+        hooks: &CommitHooks,
+        changes: &[GitFileChange],
+    ) -> Self {
+        let MergeTarget { persons, config, .. } = target;
         let commands = |is_wanted: fn(&str) -> bool| {
             Vec::from_iter(
                 config
@@ -78,7 +82,10 @@ impl ChangedScripts {
                 command.contains("python") && (command.contains(" -m") || command.contains(" -c"))
             }) {
                 unasked.extend(
-                    changes.iter().filter(|change| is_new_python_module(change)).map(Change::name),
+                    changes
+                        .iter()
+                        .filter(|change| is_new_python_module(change))
+                        .map(GitFileChange::name),
                 );
             }
         }
@@ -91,7 +98,7 @@ impl ChangedScripts {
         );
         let git = target.git();
         of_hooks.extend(
-            changes.iter().filter(|change| configures_hooks(&git, change)).map(Change::name),
+            changes.iter().filter(|change| configures_hooks(&git, change)).map(GitFileChange::name),
         );
         let folder =
             config.find("core.hookspath").filter(|setting| config.is_untrusted(setting, persons));
@@ -107,8 +114,8 @@ impl ChangedScripts {
 }
 
 /// Lists the settings whose commands run unasked, and may load any file of the person's checkout.
-pub(crate) fn loading_checkout(target: &Target) -> Vec<String> {
-    let Target { checkout, persons, config, .. } = target;
+pub(crate) fn loading_checkout(target: &MergeTarget) -> Vec<String> {
+    let MergeTarget { checkout, persons, config, .. } = target;
     // Nothing runs from a parent worker's worktree. The person is asked when its work is merged.
     if checkout != persons {
         return Vec::new();
@@ -141,7 +148,7 @@ fn loads_nothing(command: &str) -> bool {
 }
 
 /// Lists the scripts below `.git` that run unasked, and the files beside them, which they may load.
-pub(crate) fn in_git_folder(checkout: &Checkout, config: &GitConfig) -> BTreeSet<PathBuf> {
+pub(crate) fn in_git_folder(checkout: &GitCheckout, config: &GitConfig) -> BTreeSet<PathBuf> {
     let commands = config.0.iter().filter(|setting| runs_unasked(&setting.key));
     let commands = Vec::from_iter(commands.map(|setting| setting.value.as_str()));
     let is_below_git =
@@ -171,7 +178,7 @@ fn is_script(file: &Path) -> bool {
 }
 
 /// Lists the scripts that the hooks, or their managers' files at the top of the checkout, name.
-fn called_by_hooks(checkout: &Checkout, hooks: &CommitHooks) -> Vec<PathBuf> {
+fn called_by_hooks(checkout: &GitCheckout, hooks: &CommitHooks) -> Vec<PathBuf> {
     let is_manager = |file: &PathBuf| {
         file.file_name().and_then(|name| name.to_str()).is_some_and(is_hook_configuration)
     };
@@ -245,9 +252,13 @@ fn files_named(commands: &[&str], folder: &Path) -> Vec<PathBuf> {
 
 /// Names the changes that are at, below or on the way to these paths, in any case of letters and in
 /// any checkout of the repository.
-fn changes_to(checkout: &Checkout, paths: &[PathBuf], changes: &[Change]) -> BTreeSet<String> {
+fn changes_to(
+    checkout: &GitCheckout,
+    paths: &[PathBuf],
+    changes: &[GitFileChange],
+) -> BTreeSet<String> {
     let within = |path: &Path| {
-        let nearest = path.ancestors().skip(1).find_map(Checkout::at);
+        let nearest = path.ancestors().skip(1).find_map(GitCheckout::at);
         let top = nearest
             .filter(|nearest| nearest.common == checkout.common)
             .map(|nearest| nearest.folder);
@@ -256,11 +267,11 @@ fn changes_to(checkout: &Checkout, paths: &[PathBuf], changes: &[Change]) -> BTr
     let steps = BTreeSet::from_iter(paths).into_iter().flat_map(|path| link_steps(path));
     let names = BTreeSet::from_iter(steps.filter_map(|step| within(&step)));
 
-    let is_met = |change: &&Change| {
+    let is_met = |change: &&GitFileChange| {
         let changed = lowercase(&change.path);
         names.iter().any(|name| changed.starts_with(name) || name.starts_with(&changed))
     };
-    changes.iter().filter(is_met).map(Change::name).collect()
+    changes.iter().filter(is_met).map(GitFileChange::name).collect()
 }
 
 /// Lists the links that opening a path follows, and the file that it reaches.
@@ -285,7 +296,7 @@ pub(crate) fn link_steps(path: &Path) -> Vec<PathBuf> {
 }
 
 /// Whether `python -m` would load a file instead of a module of the same name.
-fn is_new_python_module(change: &Change) -> bool {
+fn is_new_python_module(change: &GitFileChange) -> bool {
     let name = change.name();
     let is_module = match name.split_once('/') {
         Some((_, file)) => file.starts_with("__init__.py"),
@@ -294,7 +305,7 @@ fn is_new_python_module(change: &Change) -> bool {
     is_module && change.old.is_absent()
 }
 
-fn configures_hooks(git: &Git<'_>, change: &Change) -> bool {
+fn configures_hooks(git: &GitRunner<'_>, change: &GitFileChange) -> bool {
     let path = lowercase(&change.path);
     let members = |id: &str| {
         let package = git.bytes(["cat-file", "blob", id], &[]).unwrap_or_default();

@@ -14,13 +14,13 @@ use messaging_runtime::files;
 use sha2::{Digest as _, Sha256};
 
 use crate::Worktree;
-use crate::records::RecordFile;
+use crate::records::WorktreeRecordFile;
 
 /// The most entries that are read below one settings folder. A larger one always counts as changed.
 const ENTRIES: usize = 10_000;
 
 /// The hash of each settings file, by its path in the worktree.
-type Hashes = BTreeMap<PathBuf, String>;
+type SettingsFileHashes = BTreeMap<PathBuf, String>;
 
 impl Worktree {
     /// Records the settings that apply in `cwd` as the person's own.
@@ -33,7 +33,7 @@ impl Worktree {
         for root in &roots {
             accepted.extend(hashes(&self.path, root).unwrap_or_default());
         }
-        self.write(RecordFile::Settings, &accepted)
+        self.write(WorktreeRecordFile::Settings, &accepted)
     }
 
     /// Lists the settings that apply in `cwd`, and are neither as they were accepted nor as in the
@@ -68,15 +68,15 @@ impl Worktree {
     }
 
     /// Reads the record. A worktree of an earlier version has none.
-    fn accepted_settings(&self) -> Hashes {
-        self.read(RecordFile::Settings).unwrap_or_default()
+    fn accepted_settings(&self) -> SettingsFileHashes {
+        self.read(WorktreeRecordFile::Settings).unwrap_or_default()
     }
 }
 
 /// Hashes the file `root`, or every file below it. Returns `None` above [`ENTRIES`], which also ends
 /// a cycle of links.
-fn hashes(top: &Path, root: &Path) -> Option<Hashes> {
-    let mut found = Hashes::new();
+fn hashes(top: &Path, root: &Path) -> Option<SettingsFileHashes> {
+    let mut found = SettingsFileHashes::new();
     let mut pending = vec![root.to_owned()];
     for _ in 0..ENTRIES {
         let Some(name) = pending.pop() else { return Some(found) };
@@ -120,9 +120,9 @@ mod tests {
         let path = checkout.join("tree");
         let git_dir = checkout.join(".git");
         let checkout =
-            crate::checkout::Checkout { folder: checkout, common: git_dir.clone(), git_dir };
+            crate::checkout::GitCheckout { folder: checkout, common: git_dir.clone(), git_dir };
         let tree = Worktree {
-            all: crate::Worktrees::new(root.join("state"), names()),
+            all: crate::WorktreeRegistry::new(root.join("state"), names()),
             checkout,
             path,
             id: "w".into(),

@@ -7,12 +7,12 @@ use std::{fs, io};
 
 use messaging_runtime::{files, program};
 
-use crate::checkout::Checkout;
+use crate::checkout::GitCheckout;
 use crate::config::GitConfig;
-use crate::git::{self, Cancel, Git};
+use crate::git::{self, CancelCheckFn, GitRunner};
 use crate::private_git::copy_index;
-use crate::target::Target;
-use crate::{Origin, Worktree, mirror};
+use crate::target::MergeTarget;
+use crate::{Worktree, WorktreeOrigin, mirror};
 
 const KEY: &str = "messaging.setup";
 /// How much of a failed command's output fits into the error of `spawn`.
@@ -22,10 +22,10 @@ impl Worktree {
     /// Runs the command, if there is one, and records the files that it writes as copies.
     pub(crate) fn set_up(
         &self,
-        git: &Git<'_>,
-        target: &Target,
-        origin: &mut Origin,
-        cancel: Cancel<'_>,
+        git: &GitRunner<'_>,
+        target: &MergeTarget,
+        origin: &mut WorktreeOrigin,
+        cancel: CancelCheckFn<'_>,
     ) -> io::Result<()> {
         let Some(line) = command(&target.persons, &target.config)? else { return Ok(()) };
 
@@ -57,7 +57,7 @@ impl Worktree {
 }
 
 /// Runs the command in a folder. Errors: the end of its output.
-pub(crate) fn run(line: &str, folder: &Path, cancel: Option<Cancel<'_>>) -> io::Result<()> {
+pub(crate) fn run(line: &str, folder: &Path, cancel: Option<CancelCheckFn<'_>>) -> io::Result<()> {
     let mut command = program::shell(line.as_ref());
     command
         .current_dir(folder)
@@ -74,7 +74,7 @@ pub(crate) fn run(line: &str, folder: &Path, cancel: Option<Cancel<'_>>) -> io::
 /// Reads the command.
 ///
 /// Errors: it comes from or through a tracked file, which git's settings can include.
-pub(crate) fn command(checkout: &Checkout, config: &GitConfig) -> io::Result<Option<String>> {
+pub(crate) fn command(checkout: &GitCheckout, config: &GitConfig) -> io::Result<Option<String>> {
     let Some(setting) = config.find(KEY).filter(|setting| !setting.value.trim().is_empty()) else {
         return Ok(None);
     };

@@ -8,27 +8,27 @@ use std::{fs, io};
 use messaging_runtime::files;
 
 use crate::attributes::{TreeAttributes, exact_pattern};
-use crate::changes::{self, Change};
-use crate::git::Git;
-use crate::private_git::PrivateGit;
-use crate::{FOLDER, Origin, Worktree, config, letter_case, links};
+use crate::changes::{self, GitFileChange};
+use crate::git::GitRunner;
+use crate::private_git::IsolatedGitRunner;
+use crate::{FOLDER, Worktree, WorktreeOrigin, config, letter_case, links};
 
 /// A worktree's current files.
-pub(crate) struct Snapshot {
+pub(crate) struct WorktreeSnapshot {
     pub(crate) tree: String,
-    pub(crate) left_out: LeftOut,
+    pub(crate) left_out: SnapshotOmissions,
 }
 
 /// What a snapshot's tree does not hold.
 #[derive(Default)]
-pub(crate) struct LeftOut {
+pub(crate) struct SnapshotOmissions {
     /// Changed repositories inside the worktree, and ignored files that we copied and the worker edited.
     pub(crate) changes: Vec<String>,
     /// Links and placeholders that only served the worker. They are named, but are no work to keep.
     scaffolding: Vec<String>,
 }
 
-impl LeftOut {
+impl SnapshotOmissions {
     pub(crate) fn all(self) -> Vec<String> {
         [self.changes, self.scaffolding].concat()
     }
@@ -42,7 +42,11 @@ impl Worktree {
     }
 
     /// Stages the worktree's files in the private index, and stores them as a tree.
-    pub(crate) fn snapshot(&self, git: &PrivateGit<'_>, origin: &Origin) -> io::Result<Snapshot> {
+    pub(crate) fn snapshot(
+        &self,
+        git: &IsolatedGitRunner<'_>,
+        origin: &WorktreeOrigin,
+    ) -> io::Result<WorktreeSnapshot> {
         let base = &origin.progress.base;
         if origin.file_settings.get("core.ignorecase").is_some_and(|value| config::is_true(value)) {
             letter_case::stage_renames(git)?;
@@ -60,7 +64,7 @@ impl Worktree {
             .into_iter()
             .partition(|change| self.is_copy(&change.name(), origin));
         let placeholders = staged.iter().filter(|change| self.is_placeholder(change));
-        let mut scaffolding = Vec::from_iter(placeholders.map(Change::name));
+        let mut scaffolding = Vec::from_iter(placeholders.map(GitFileChange::name));
         if staged.iter().any(|change| self.path.join(&change.path).is_symlink()) {
             scaffolding.extend(links::scaffolding(git, base, &self.checkout)?);
         }
@@ -68,7 +72,7 @@ impl Worktree {
         unstage(
             git,
             base,
-            &Vec::from_iter(copies.iter().map(Change::name).chain(scaffolding.clone())),
+            &Vec::from_iter(copies.iter().map(GitFileChange::name).chain(scaffolding.clone())),
         )?;
 
         let is_edited = |(name, stamp): &(&String, &[i64; 4])| {
@@ -87,8 +91,8 @@ impl Worktree {
                 .map(|entry| format!("{FOLDER}/{}", entry.file_name().display())),
         );
         // A partial clone lacks the files that its sparse checkout omits.
-        let left_out = LeftOut { changes: outside, scaffolding };
-        Ok(Snapshot { tree: git.run(["write-tree", "--missing-ok"])?, left_out })
+        let left_out = SnapshotOmissions { changes: outside, scaffolding };
+        Ok(WorktreeSnapshot { tree: git.run(["write-tree", "--missing-ok"])?, left_out })
     }
 
     pub(crate) fn stamp(&self, name: &str) -> Option<[i64; 4]> {
@@ -96,12 +100,12 @@ impl Worktree {
     }
 
     /// Whether we put a file there, and the worker has not changed it.
-    fn is_copy(&self, name: &str, origin: &Origin) -> bool {
+    fn is_copy(&self, name: &str, origin: &WorktreeOrigin) -> bool {
         origin.copied.get(name).is_some_and(|copied| Some(*copied) == self.stamp(name))
     }
 
     /// Whether a file is new, empty and read-only, as a sandbox leaves one where it blocked a path.
-    fn is_placeholder(&self, change: &Change) -> bool {
+    fn is_placeholder(&self, change: &GitFileChange) -> bool {
         let is_blank = |metadata: fs::Metadata| {
             metadata.is_file() && metadata.len() == 0 && metadata.permissions().readonly()
         };
@@ -132,7 +136,7 @@ pub(crate) struct UnstagedFiles {
 }
 
 impl UnstagedFiles {
-    pub(crate) fn find(git: &Git<'_>) -> io::Result<Self> {
+    pub(crate) fn find(git: &GitRunner<'_>) -> io::Result<Self> {
         let untracked = git.paths(["ls-files", "-z", "--others", "--exclude-standard"], &[])?;
         let (repositories, mut files): (Vec<_>, Vec<_>) = untracked
             .into_iter()
@@ -148,7 +152,7 @@ impl UnstagedFiles {
 
     /// Stages the files. It skips the repositories and submodules, because `git add` would run git
     /// in each of them with the worker's settings.
-    pub(crate) fn stage(&self, git: &Git<'_>) -> io::Result<()> {
+    pub(crate) fn stage(&self, git: &GitRunner<'_>) -> io::Result<()> {
         if self.files.is_empty() {
             return Ok(());
         }
@@ -165,7 +169,7 @@ impl UnstagedFiles {
 }
 
 /// Lists the edited files that the index tells git to overlook, with `assume-unchanged` or `skip-worktree`.
-fn hidden_edits(git: &Git<'_>) -> io::Result<Vec<String>> {
+fn hidden_edits(git: &GitRunner<'_>) -> io::Result<Vec<String>> {
     let entries = git.list(["ls-files", "-z", "-v"])?;
     let flagged =
         entries.iter().filter_map(|entry| entry.strip_prefix(['h', 's', 'S'])?.strip_prefix(' '));
@@ -178,7 +182,7 @@ fn hidden_edits(git: &Git<'_>) -> io::Result<Vec<String>> {
 
 /// Keeps these files under the filters that `base` gives them. Otherwise a worker that deletes a
 /// line of git-crypt's would have a secret committed as plain text.
-fn pin_filters(git: &PrivateGit<'_>, base: &str, files: &[PathBuf]) -> io::Result<()> {
+fn pin_filters(git: &IsolatedGitRunner<'_>, base: &str, files: &[PathBuf]) -> io::Result<()> {
     if files.is_empty() {
         return Ok(());
     }
@@ -193,7 +197,7 @@ fn pin_filters(git: &PrivateGit<'_>, base: &str, files: &[PathBuf]) -> io::Resul
 }
 
 /// Resets these paths in the index to their state in `base`.
-fn unstage(git: &Git<'_>, base: &str, names: &[String]) -> io::Result<()> {
+fn unstage(git: &GitRunner<'_>, base: &str, names: &[String]) -> io::Result<()> {
     let paths = String::from_iter(names.iter().map(|name| format!(":(literal){name}\0")));
     if !paths.is_empty() {
         let reset = ["reset", "--quiet", base, "--pathspec-from-file=-", "--pathspec-file-nul"];

@@ -8,12 +8,12 @@ use std::{fs, io};
 use messaging_runtime::program::quoted;
 use messaging_runtime::{access, files};
 
-use crate::changes::{self, Change};
-use crate::git::Git;
+use crate::changes::{self, GitFileChange};
+use crate::git::GitRunner;
 use crate::history::{CommitText, PlannedCommit};
 use crate::hooks::CommitHooks;
 use crate::private_git::EXCLUDED;
-use crate::target::Target;
+use crate::target::MergeTarget;
 use crate::{
     MergeError, copies, mirror, place, remove_folder, setup, some_of, submodules, warnings,
 };
@@ -26,24 +26,24 @@ const AT_REST: &str = "messaging.rest";
 const WRAPPERS: &str = "messaging.hooks";
 
 /// A checkout of the branch that takes a merge. Use it only under the [`MergeLock`](crate::landing::MergeLock).
-pub(crate) struct Stage<'a> {
-    target: &'a Target,
-    git: Git<'static>,
+pub(crate) struct CommitHookCheckout<'a> {
+    target: &'a MergeTarget,
+    git: GitRunner<'static>,
     git_dir: PathBuf,
     /// The folders that are links to the person's.
     links: Vec<String>,
 }
 
-impl<'a> Stage<'a> {
+impl<'a> CommitHookCheckout<'a> {
     /// Checks out `commit` as `branch`, with the files that the person's tools need.
     pub(crate) fn prepare(
         folder: &Path,
-        target: &'a Target,
+        target: &'a MergeTarget,
         branch: &str,
         commit: &str,
     ) -> io::Result<Self> {
         let git_dir = folder.join(".git");
-        let git = Git::at(folder).in_foreground();
+        let git = GitRunner::at(folder).in_foreground();
         renew(folder, target, branch, commit)?;
         git.run(["read-tree", "--reset", "-u", commit])?;
         git.run(["clean", "--quiet", "-ffd"])?;
@@ -94,7 +94,7 @@ impl<'a> Stage<'a> {
             let fixed = changes::between(&self.target.git(), &planned.tree, &made.tree)?;
             notes.extend(warnings::sentence(
                 "Your hooks changed",
-                &fixed.iter().map(Change::name).collect(),
+                &fixed.iter().map(GitFileChange::name).collect(),
             ));
         }
         if !self.links.is_empty() {
@@ -212,7 +212,7 @@ impl<'a> Stage<'a> {
     fn bring_back(&self, wanted: &str, tree: &str) -> Result<(), MergeError> {
         let by_hooks = changes::between(&self.git, wanted, tree)?;
         let added = Vec::from_iter(
-            by_hooks.iter().filter(|change| change.old.is_absent()).map(Change::name),
+            by_hooks.iter().filter(|change| change.old.is_absent()).map(GitFileChange::name),
         );
         if !added.is_empty() {
             return Err(MergeError::Hook(format!(
@@ -232,7 +232,7 @@ impl<'a> Stage<'a> {
 }
 
 /// Gives the stage a new git folder. Its files and their index stay, unless its last use was cut short.
-fn renew(folder: &Path, target: &Target, branch: &str, commit: &str) -> io::Result<()> {
+fn renew(folder: &Path, target: &MergeTarget, branch: &str, commit: &str) -> io::Result<()> {
     let git_dir = folder.join(".git");
     let kept = folder.join(".git-index");
     let is_reusable = files::real(&git_dir).is_ok_and(|real| real == git_dir)

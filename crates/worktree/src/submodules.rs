@@ -11,15 +11,15 @@ use std::{fs, io};
 use messaging_runtime::files;
 use messaging_runtime::program::quoted;
 
-use crate::changes::Change;
-use crate::checkout::Checkout;
-use crate::git::{Cancel, Git};
-use crate::private_git::PrivateGit;
-use crate::{Origin, Worktree, remove_folder};
+use crate::changes::GitFileChange;
+use crate::checkout::GitCheckout;
+use crate::git::{CancelCheckFn, GitRunner};
+use crate::private_git::IsolatedGitRunner;
+use crate::{Worktree, WorktreeOrigin, remove_folder};
 
 /// Clones each submodule from the person's own copy, which needs no network and includes their
 /// unpushed commits. Returns the paths of the submodules that stay empty.
-pub(crate) fn clone_all(git: &Git<'_>, source: &Path) -> io::Result<Vec<String>> {
+pub(crate) fn clone_all(git: &GitRunner<'_>, source: &Path) -> io::Result<Vec<String>> {
     let mut empty = Vec::new();
     for (name, commit) in git.submodules()? {
         let from = source.join(&name);
@@ -45,7 +45,7 @@ pub(crate) fn clone_all(git: &Git<'_>, source: &Path) -> io::Result<Vec<String>>
 }
 
 fn has_commit(submodule: &Path, commit: &str) -> bool {
-    Checkout::at(submodule)
+    GitCheckout::at(submodule)
         .is_some_and(|found| found.git().resolve(&format!("{commit}^{{commit}}")).is_some())
 }
 
@@ -54,9 +54,9 @@ impl Worktree {
     /// that exists only in the worktree.
     pub(crate) fn stage_submodules(
         &self,
-        git: &PrivateGit<'_>,
+        git: &IsolatedGitRunner<'_>,
         submodules: &[(String, String)],
-        origin: &Origin,
+        origin: &WorktreeOrigin,
     ) -> io::Result<Vec<String>> {
         let mut outside = Vec::new();
         for (name, staged) in submodules {
@@ -84,13 +84,13 @@ impl Worktree {
     fn submodule_state(
         &self,
         folder: &Path,
-        origin: &Origin,
-        cancel: Option<Cancel<'_>>,
+        origin: &WorktreeOrigin,
+        cancel: Option<CancelCheckFn<'_>>,
     ) -> io::Result<SubmoduleState> {
         // A link could form a cycle.
         let is_in_place = files::real(folder).is_ok_and(|real| real == folder);
         let Some(submodule) =
-            Checkout::at(folder).filter(|found| is_in_place && found.folder == folder)
+            GitCheckout::at(folder).filter(|found| is_in_place && found.folder == folder)
         else {
             let is_dirty = fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
             return Ok(SubmoduleState { head: None, is_dirty });
@@ -128,7 +128,7 @@ impl Worktree {
     pub(crate) fn require_submodule_commits(
         &self,
         checkout: &Path,
-        changes: &[Change],
+        changes: &[GitFileChange],
     ) -> io::Result<()> {
         let mut moved = changes.iter().filter(|change| change.new.is_submodule());
         let Some(missing) =
@@ -140,7 +140,7 @@ impl Worktree {
         let name = quoted(&missing.name());
         let clone = quoted(&self.path.join(&missing.path).to_string_lossy());
         let id = &missing.new.id;
-        let first = match Checkout::at(&checkout.join(&missing.path)) {
+        let first = match GitCheckout::at(&checkout.join(&missing.path)) {
             Some(_) => String::new(),
             None => format!("check out or clone the submodule at {name}, and then "),
         };

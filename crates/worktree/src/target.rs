@@ -3,26 +3,26 @@
 
 use std::io;
 
-use crate::changes::{self, Change};
-use crate::checkout::Checkout;
+use crate::changes::{self, GitFileChange};
+use crate::checkout::GitCheckout;
 use crate::config::GitConfig;
-use crate::git::{Git, Programs};
-use crate::{Worktrees, conflicts, pinned, some_of};
+use crate::git::{GitProgramSettings, GitRunner};
+use crate::{WorktreeRegistry, conflicts, pinned, some_of};
 
 /// A checkout that takes a worker's work.
-pub(crate) struct Target {
-    pub(crate) checkout: Checkout,
+pub(crate) struct MergeTarget {
+    pub(crate) checkout: GitCheckout,
     /// The checkout whose programs run. It is another one if a parent worker's worktree takes the work.
-    pub(crate) persons: Checkout,
+    pub(crate) persons: GitCheckout,
     pub(crate) config: GitConfig,
-    pub(crate) programs: Programs,
-    pub(crate) worktrees: Worktrees,
-    git: Git<'static>,
+    pub(crate) programs: GitProgramSettings,
+    pub(crate) worktrees: WorktreeRegistry,
+    git: GitRunner<'static>,
 }
 
-impl Target {
-    /// Errors: as [`GitConfig::read`] and [`Worktrees::check_scripts`].
-    pub(crate) fn at(checkout: Checkout, worktrees: &Worktrees) -> io::Result<Self> {
+impl MergeTarget {
+    /// Errors: as [`GitConfig::read`] and [`WorktreeRegistry::check_scripts`].
+    pub(crate) fn at(checkout: GitCheckout, worktrees: &WorktreeRegistry) -> io::Result<Self> {
         let parent = worktrees.containing(&checkout.folder);
         let persons = parent.map_or_else(|| checkout.clone(), |parent| parent.checkout);
         let mut config = GitConfig::read(&checkout)?;
@@ -37,7 +37,7 @@ impl Target {
     }
 
     /// Returns git in the person's own checkout, where their signing program runs.
-    pub(crate) fn persons_git(&self) -> io::Result<Git<'static>> {
+    pub(crate) fn persons_git(&self) -> io::Result<GitRunner<'static>> {
         if self.persons == self.checkout {
             return Ok(self.git());
         }
@@ -45,7 +45,7 @@ impl Target {
     }
 
     /// Returns git with the person's filters, and without hooks.
-    pub(crate) fn git(&self) -> Git<'static> {
+    pub(crate) fn git(&self) -> GitRunner<'static> {
         self.git.clone()
     }
 
@@ -88,7 +88,11 @@ impl Target {
     }
 
     /// Refuses changes that would touch the person's uncommitted work.
-    pub(crate) fn check_clear(&self, changes: &[Change], staged: &[Change]) -> io::Result<()> {
+    pub(crate) fn check_clear(
+        &self,
+        changes: &[GitFileChange],
+        staged: &[GitFileChange],
+    ) -> io::Result<()> {
         match &changes::in_the_way(&self.git(), changes, staged)?[..] {
             [] => Ok(()),
             names => Err(io::Error::other(format!(

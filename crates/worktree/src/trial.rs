@@ -6,18 +6,23 @@ use std::{fs, io};
 
 use messaging_runtime::files;
 
-use crate::git::{Git, is_object_id};
-use crate::target::Target;
+use crate::git::{GitRunner, is_object_id};
+use crate::target::MergeTarget;
 
 /// The reference that newer versions of git overwrite with the tree of each merge.
 const AUTO_MERGE: &str = "AUTO_MERGE";
 
 /// A merged tree, or the files that conflict.
-pub(crate) type Trial = Result<String, Vec<String>>;
+pub(crate) type TrialMergeResult = Result<String, Vec<String>>;
 
-impl Target {
+impl MergeTarget {
     /// Applies the changes from `start` to `theirs` on `ours`, with the person's merge drivers.
-    pub(crate) fn try_merge(&self, start: &str, ours: &str, theirs: &str) -> io::Result<Trial> {
+    pub(crate) fn try_merge(
+        &self,
+        start: &str,
+        ours: &str,
+        theirs: &str,
+    ) -> io::Result<TrialMergeResult> {
         // Offline, because git reads submodules, and a worker can give those a remote that runs a program.
         let git = self.git().offline();
         merge_trees(&git, start, ours, theirs).or_else(|_| {
@@ -40,11 +45,11 @@ impl Target {
 
 /// Applies the changes from `start` to `theirs` on `ours`. `git` must name its git folder.
 pub(crate) fn merge_trees(
-    git: &Git<'_>,
+    git: &GitRunner<'_>,
     start: &str,
     ours: &str,
     theirs: &str,
-) -> io::Result<Trial> {
+) -> io::Result<TrialMergeResult> {
     let names = [start, ours, theirs].map(|name| format!("{name}^{{tree}}"));
     let trees = git.run(["rev-parse".to_owned()].iter().chain(&names))?;
     match Vec::from_iter(trees.lines())[..] {
@@ -69,11 +74,11 @@ pub(crate) fn merge_trees(
 }
 
 fn merge_in_empty_folder(
-    git: &Git<'_>,
+    git: &GitRunner<'_>,
     start: &str,
     ours: &str,
     theirs: &str,
-) -> io::Result<Trial> {
+) -> io::Result<TrialMergeResult> {
     let scratch = files::private_temporary_folder("messaging-merge", &std::env::temp_dir())?;
     let folder = scratch.path().join("files");
     fs::create_dir(&folder)?;
@@ -99,7 +104,7 @@ fn merge_in_empty_folder(
 
 /// Merges into an index that holds `ours`, and into its files. Returns the files that conflict.
 pub(crate) fn merge(
-    git: &Git<'_>,
+    git: &GitRunner<'_>,
     start: &str,
     ours: &str,
     theirs: &str,
@@ -118,7 +123,7 @@ pub(crate) fn merge(
 }
 
 /// Lists the files that have a conflict in the index.
-pub(crate) fn unmerged(git: &Git<'_>) -> io::Result<Vec<String>> {
+pub(crate) fn unmerged(git: &GitRunner<'_>) -> io::Result<Vec<String>> {
     let entries = git.list(["ls-files", "-z", "--unmerged"])?;
     let names = entries.iter().filter_map(|entry| Some(entry.split_once('\t')?.1.to_owned()));
     Ok(BTreeSet::from_iter(names).into_iter().collect())

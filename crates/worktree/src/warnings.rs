@@ -8,16 +8,16 @@ use std::io;
 use messaging_core::peer_text::one_line;
 use messaging_core::secrets;
 
-use crate::changes::Change;
-use crate::git::Git;
-use crate::progress::Progress;
+use crate::changes::GitFileChange;
+use crate::git::GitRunner;
+use crate::progress::WorktreeMergeProgress;
 use crate::{blobs, some_of};
 
 /// Returns a terminal-safe sentence for each kind of finding.
 pub(crate) fn about(
-    git: &Git<'_>,
-    changes: &[Change],
-    progress: &Progress,
+    git: &GitRunner<'_>,
+    changes: &[GitFileChange],
+    progress: &WorktreeMergeProgress,
     harness_settings: &[String],
 ) -> io::Result<Vec<String>> {
     let mut with_secrets = BTreeSet::new();
@@ -37,7 +37,7 @@ pub(crate) fn about(
             "The work changes harness settings, which can run commands:",
             changes
                 .iter()
-                .map(Change::name)
+                .map(GitFileChange::name)
                 .filter(|name| is_setting(name, harness_settings))
                 .collect(),
         ),
@@ -58,9 +58,9 @@ pub(crate) fn sentence(start: &str, names: &BTreeSet<String>) -> Option<String> 
 /// Names the content that would enter the history, and that a diff of `whole` does not show.
 /// `history` has the changes of each commit, oldest first.
 pub(crate) fn unshown(
-    git: &Git<'_>,
-    whole: &[Change],
-    history: &[Change],
+    git: &GitRunner<'_>,
+    whole: &[GitFileChange],
+    history: &[GitFileChange],
 ) -> io::Result<Vec<String>> {
     const POINTER_BYTES: usize = 1_024;
     let mut opaque = BTreeSet::new();
@@ -88,9 +88,9 @@ pub(crate) fn unshown(
 
 /// Names the files of which a commit has a line that is neither in the first version nor in the last.
 fn only_in_history(
-    git: &Git<'_>,
-    whole: &[Change],
-    history: &[Change],
+    git: &GitRunner<'_>,
+    whole: &[GitFileChange],
+    history: &[GitFileChange],
 ) -> io::Result<BTreeSet<String>> {
     let last = BTreeMap::from_iter(whole.iter().map(|change| (&change.path, &change.new)));
     let mut by_path = BTreeMap::<_, Vec<_>>::new();
@@ -132,7 +132,7 @@ fn only_in_history(
 }
 
 /// Lists the changes that write a file, each with its blob.
-fn written(changes: &[Change]) -> Vec<(&Change, &str)> {
+fn written(changes: &[GitFileChange]) -> Vec<(&GitFileChange, &str)> {
     changes
         .iter()
         .filter(|change| change.new.is_blob())
@@ -141,7 +141,7 @@ fn written(changes: &[Change]) -> Vec<(&Change, &str)> {
 }
 
 /// Whether a credential is on a line that the file did not have before.
-fn adds_secret(git: &Git<'_>, change: &Change, text: &[u8]) -> bool {
+fn adds_secret(git: &GitRunner<'_>, change: &GitFileChange, text: &[u8]) -> bool {
     let Ok(old) = git.bytes(["cat-file", "blob", &change.old.id], &[]) else { return true };
     let known = BTreeSet::from_iter(old.split(|byte| *byte == b'\n'));
     let added = text.split(|byte| *byte == b'\n').filter(|line| !known.contains(line));

@@ -7,13 +7,13 @@ use std::{fs, io};
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
-use crate::checkout::Checkout;
-use crate::records::{self, RecordFile};
+use crate::checkout::GitCheckout;
+use crate::records::{self, WorktreeRecordFile};
 use crate::{FOLDER, Worktree, place};
 
 /// The worktrees of one home's workers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Worktrees {
+pub struct WorktreeRegistry {
     /// The folder of our records, which no sandboxed worker can write.
     pub(crate) state: PathBuf,
     pub(crate) harness_settings: Vec<String>,
@@ -23,10 +23,10 @@ pub struct Worktrees {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct WorktreeLocation {
     pub(crate) path: PathBuf,
-    pub(crate) checkout: Checkout,
+    pub(crate) checkout: GitCheckout,
 }
 
-impl Worktrees {
+impl WorktreeRegistry {
     /// Takes a private folder for the records, and the paths in a project that make a harness run
     /// commands. A folder among those ends with `/`.
     #[must_use]
@@ -50,7 +50,7 @@ impl Worktrees {
         };
 
         let recorded =
-            records::read::<WorktreeLocation>(&self.records_of(id), RecordFile::Location);
+            records::read::<WorktreeLocation>(&self.records_of(id), WorktreeRecordFile::Location);
         if let Some(location) = recorded {
             if location.path != path {
                 return None;
@@ -65,9 +65,9 @@ impl Worktrees {
 
         // Earlier versions nested the worktrees of a worker's own workers inside its worktree.
         let named = nested.last().map_or(named, |(_, outer)| outer);
-        let worktree = match Checkout::at(&named) {
+        let worktree = match GitCheckout::at(&named) {
             Some(checkout) => with(checkout),
-            None => with(Checkout {
+            None => with(GitCheckout {
                 common: named.join(".git"),
                 git_dir: named.join(".git"),
                 folder: named,
@@ -82,7 +82,7 @@ impl Worktrees {
     #[must_use]
     pub fn all_near(&self, folder: &Path) -> Vec<Worktree> {
         let of_worker = self.containing(folder).map(|worktree| worktree.checkout);
-        let Some(checkout) = of_worker.or_else(|| Checkout::containing(folder)) else {
+        let Some(checkout) = of_worker.or_else(|| GitCheckout::containing(folder)) else {
             return Vec::new();
         };
 
@@ -113,7 +113,7 @@ impl Worktrees {
     pub(crate) fn locations(&self) -> impl Iterator<Item = (PathBuf, WorktreeLocation)> {
         let folders = entries(&self.state.join("worktrees"));
         folders.filter_map(|folder| {
-            records::read(&folder, RecordFile::Location).map(|location| (folder, location))
+            records::read(&folder, WorktreeRecordFile::Location).map(|location| (folder, location))
         })
     }
 }
@@ -155,9 +155,9 @@ impl Worktree {
 
         let checkouts = candidates
             .filter(|folder| !place::is_among_worktrees(folder))
-            .filter_map(|folder| Checkout::at(&folder));
+            .filter_map(|folder| GitCheckout::at(&folder));
         let mut moved = checkouts.map(|checkout| Self { checkout, ..self.clone() });
-        moved.find(|moved| moved.is_ours() && Checkout::discover(&moved.checkout.folder).is_ok())
+        moved.find(|moved| moved.is_ours() && GitCheckout::discover(&moved.checkout.folder).is_ok())
     }
 }
 

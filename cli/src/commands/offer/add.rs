@@ -18,7 +18,7 @@ use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::family::ProcessAncestry;
 use messaging_runtime::{files, program};
 use messaging_worker::offer::{OfferConfig, OfferRequester, OffersFile};
-use messaging_worker::{Draft, WorkerHarness, worktrees};
+use messaging_worker::{PlannedWorktree, WorkerHarness, worktrees};
 
 use crate::commands::{doctor, spawn, workers};
 use crate::context::{CliContext, DaemonLink};
@@ -171,10 +171,12 @@ impl OfferAddArgs {
             CliError::new(Code::NotFound, why).next("check --cwd.")
         })?;
         if self.worktree {
-            Draft::new(&worktrees(&context.place()?), &cwd, &self.name).map_err(|error| {
-                CliError::new(Code::InvalidRequest, one_line(&error.to_string(), 600))
-                    .next("check --cwd, or leave out --worktree.")
-            })?;
+            PlannedWorktree::new(&worktrees(&context.place()?), &cwd, &self.name).map_err(
+                |error| {
+                    CliError::new(Code::InvalidRequest, one_line(&error.to_string(), 600))
+                        .next("check --cwd, or leave out --worktree.")
+                },
+            )?;
         }
 
         let mut from = Vec::<OfferRequester>::new();

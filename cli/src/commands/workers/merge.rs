@@ -9,7 +9,9 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{neutral, one_line, terminal_safe};
 use messaging_ipc::shapes::Worker;
-use messaging_worker::{MergeError, MergeOptions, Merged, WorkDiff, Worktree, failure, worktrees};
+use messaging_worker::{
+    MergeError, MergeOptions, MergeOutcome, WorkDiff, Worktree, failure, worktrees,
+};
 use serde_json::json;
 
 use super::review::{
@@ -310,7 +312,7 @@ fn refusal(
     naming_files(context, Code::InvalidState, name, &error.to_string()).next(next)
 }
 
-fn summary(Merged { branch, into, commits, created, outside, .. }: &Merged) -> String {
+fn summary(MergeOutcome { branch, into, commits, created, outside, .. }: &MergeOutcome) -> String {
     let first = match commits {
         0 => format!("nothing to merge: {branch} has no new commits"),
         1 => format!("merged 1 commit of {branch} into {into}"),

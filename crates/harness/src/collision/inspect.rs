@@ -13,7 +13,7 @@ use messaging_ipc::shapes::{Edit, GitCommand};
 use super::git_command::RiskyGitCommand;
 use super::{IntendedFileChange, resolve};
 use crate::workspace::GitCheckoutInfo;
-use messaging_worktree::git::Git;
+use messaging_worktree::git::GitRunner;
 use messaging_worktree::git::is_object_id;
 
 /// How long all commands of one inspection may take.
@@ -287,7 +287,7 @@ impl EditCollisionInspector {
     /// Runs git. Exit status 1 counts as success, because it means that nothing was found.
     fn run(&self, folder: &Path, args: &[&str], input: &str) -> Option<String> {
         let is_late = || Instant::now() >= self.deadline;
-        let git = Git::at(folder).until(Some(&is_late)).offline();
+        let git = GitRunner::at(folder).until(Some(&is_late)).offline();
         let output = git.output(args, input.as_bytes()).ok()?;
         matches!(output.status.code(), Some(0 | 1))
             .then(|| String::from_utf8_lossy(&output.stdout).into_owned())

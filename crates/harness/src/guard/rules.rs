@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use messaging_runtime::files;
-use messaging_worktree::git::Git;
+use messaging_worktree::git::GitRunner;
 use serde_json::Value;
 
 use super::shell_rules;
@@ -179,5 +179,5 @@ fn check(
 fn are_tracked(files: &BTreeSet<PathBuf>, worktree: &Path) -> bool {
     let list = ["--literal-pathspecs", "ls-files", "--error-unmatch", "--"].map(Path::new);
     let names = files.iter().map(|file| file.strip_prefix(worktree).unwrap_or(file));
-    Git::at(worktree).offline().run(list.into_iter().chain(names)).is_ok()
+    GitRunner::at(worktree).offline().run(list.into_iter().chain(names)).is_ok()
 }

@@ -10,7 +10,7 @@ use messaging_client::{Client, Place};
 use messaging_core::ids::Ulid;
 use messaging_ipc::scalars::SessionKey;
 use messaging_worker::{
-    Revision, WorkDiff, WorkerAwaitingReview, WorkerRunRecord, WorkerStage, failure,
+    WorkDiff, WorkerAwaitingReview, WorkerChangesRevision, WorkerRunRecord, WorkerStage, failure,
 };
 use serde::{Deserialize, Serialize};
 
@@ -32,13 +32,13 @@ pub enum WebReviewAction {
     /// Continues the worker with the text.
     Change,
     /// Asks the question of a merge.
-    PlanMerge(Revision),
+    PlanMerge(WorkerChangesRevision),
     /// Merges, with the commit and the question that were confirmed.
-    Merge(Revision, [String; 2]),
+    Merge(WorkerChangesRevision, [String; 2]),
     /// Hands a conflict back to the worker.
     Resolve,
     /// Deletes the work. A worker without a worktree has no revision.
-    Discard(Option<Revision>),
+    Discard(Option<WorkerChangesRevision>),
 }
 
 /// Builds a worker's card for "Needs you".
@@ -155,23 +155,28 @@ fn button(
     WebButton::new(label, WebAction::Review(task, Box::new(verdict)), tone)
 }
 
-fn discard(record: &WorkerRunRecord, revision: Option<Revision>) -> WebButton {
+fn discard(record: &WorkerRunRecord, revision: Option<WorkerChangesRevision>) -> WebButton {
     let commit = revision.as_ref().map(|revision| format!("\nCommit {}.", describe(revision)));
     button("Discard", record.worker.task, WebReviewAction::Discard(revision), WebColorTone::Bad)
         .asking(discard_question(record) + &commit.unwrap_or_default())
 }
 
-fn describe(Revision { commit, into, .. }: &Revision) -> String {
+fn describe(WorkerChangesRevision { commit, into, .. }: &WorkerChangesRevision) -> String {
     format!("{commit:.10}, for {}", into.as_deref().unwrap_or("no branch"))
 }
 
-async fn preview(record: &WorkerRunRecord) -> Result<Option<(Revision, WorkDiff)>, ActionError> {
+async fn preview(
+    record: &WorkerRunRecord,
+) -> Result<Option<(WorkerChangesRevision, WorkDiff)>, ActionError> {
     let record = record.clone();
     Ok(apart(move || record.worktree().map(|worktree| worktree.preview()).transpose()).await?)
 }
 
 /// Refuses work that differs from what was shown, or that cannot have been shown whole.
-async fn check(record: &WorkerRunRecord, shown: Option<&Revision>) -> Result<(), ActionError> {
+async fn check(
+    record: &WorkerRunRecord,
+    shown: Option<&WorkerChangesRevision>,
+) -> Result<(), ActionError> {
     match preview(record).await? {
         now if now.as_ref().map(|(revision, _)| revision) != shown => {
             Err(ActionError::new(CHANGED))

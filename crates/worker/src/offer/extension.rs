@@ -10,7 +10,7 @@ use messaging_ipc::shapes::{A2aObject, TaskOrMessage, TaskRecord};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 
-use messaging_worktree::git::Git;
+use messaging_worktree::git::GitRunner;
 
 /// The key of an artifact's [`OfferArtifactMetadata`], and the extension of a task that continues another.
 const EXTENSION: &str = "urn:messaging:ext:offer:v1";
@@ -44,7 +44,7 @@ impl OfferArtifactMetadata {
     pub fn has_base_in(&self, folder: &Path) -> bool {
         let base =
             self.base.as_ref().filter(|base| base.bytes().all(|byte| byte.is_ascii_hexdigit()));
-        base.and_then(|base| Git::at(folder).offline().resolve(&format!("{base}^{{commit}}")))
+        base.and_then(|base| GitRunner::at(folder).offline().resolve(&format!("{base}^{{commit}}")))
             .is_some()
     }
 

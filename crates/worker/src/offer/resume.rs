@@ -14,7 +14,7 @@ use messaging_ipc::shapes::Worker;
 use super::extension;
 use super::file::OfferConfig;
 use super::serve::OfferServer;
-use crate::{WorkerError, Worktrees, worktrees};
+use crate::{WorkerError, WorktreeRegistry, worktrees};
 
 const UNKNOWN: &str =
     "This offer has no worker for the earlier task of your device. Send a new task.";
@@ -55,7 +55,11 @@ impl OfferServer<'_> {
 }
 
 /// Checks that a worker has ended, and that the offer's current settings fit its folder and conversation.
-fn check(worktrees: &Worktrees, offer: &OfferConfig, worker: &Worker) -> Result<(), &'static str> {
+fn check(
+    worktrees: &WorktreeRegistry,
+    offer: &OfferConfig,
+    worker: &Worker,
+) -> Result<(), &'static str> {
     worker.result.as_ref().ok_or(BUSY)?;
     let cwd = Path::new(worker.cwd.as_deref().ok_or(GONE)?);
     let is_in_place = match offer.worktree {

@@ -53,7 +53,7 @@ fn config_lines(key: &str, value: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::git::Git;
+    use crate::git::GitRunner;
 
     #[test]
     fn git_reads_back_every_key_and_value() {
@@ -63,7 +63,7 @@ mod tests {
 
         write_git_dir(root.path(), "ref: refs/heads/main", "", [(key, value)]).unwrap();
 
-        let read = Git::at(root.path()).list(["config", "--file=config", "-z", "--get", key]);
+        let read = GitRunner::at(root.path()).list(["config", "--file=config", "-z", "--get", key]);
         assert_eq!(read.unwrap(), [value]);
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
-use super::Git;
+use super::GitRunner;
 use messaging_runtime::program::quoted;
 
 /// The start of a command that [`in_checkout`] has moved.
@@ -13,14 +13,18 @@ const LEAVE: &str = "unset GIT_DIR GIT_COMMON_DIR GIT_WORK_TREE GIT_INDEX_FILE G
     GIT_CONFIG_GLOBAL GIT_CONFIG_NOSYSTEM; messaging_from=$PWD; ";
 
 /// The git settings that name a program to run, by key.
-pub(crate) type Programs = BTreeMap<String, String>;
+pub(crate) type GitProgramSettings = BTreeMap<String, String>;
 
-impl Git<'_> {
+impl GitRunner<'_> {
     /// Runs these filters and merge drivers in `checkout`, so that a relative path refers to the
     /// person's file, and turns these hooks off.
     ///
     /// Errors: a program has a name that `-c` cannot express.
-    pub(crate) fn running(mut self, programs: &Programs, checkout: &Path) -> io::Result<Self> {
+    pub(crate) fn running(
+        mut self,
+        programs: &GitProgramSettings,
+        checkout: &Path,
+    ) -> io::Result<Self> {
         for (key, value) in moved_to(programs, checkout) {
             if key.contains(['=', char::REPLACEMENT_CHARACTER]) {
                 return Err(io::Error::other(
@@ -34,7 +38,7 @@ impl Git<'_> {
 }
 
 /// Returns these programs with the filters and merge drivers running in `checkout`, and the hooks off.
-pub(crate) fn moved_to(programs: &Programs, checkout: &Path) -> Programs {
+pub(crate) fn moved_to(programs: &GitProgramSettings, checkout: &Path) -> GitProgramSettings {
     let moved = |(key, command): (&String, &String)| match key.ends_with(".command") {
         true => (key.clone(), ":".to_owned()),
         false => {

@@ -10,7 +10,7 @@ use std::{env, fs};
 
 use messaging_core::ids::SessionName;
 use messaging_ipc::shapes::Observed;
-use messaging_worktree::{Draft, MergeError, MergeOptions, Worktree, Worktrees};
+use messaging_worktree::{MergeError, MergeOptions, PlannedWorktree, Worktree, WorktreeRegistry};
 use serde_json::json;
 
 fn main() -> ExitCode {
@@ -28,12 +28,12 @@ fn main() -> ExitCode {
 fn run(words: &[&str]) -> io::Result<Vec<u8>> {
     let [verb, name, flags @ ..] = words else { return Err(io::ErrorKind::InvalidInput.into()) };
     let home = PathBuf::from(env::var_os("HOME").unwrap_or_default());
-    let worktrees = Worktrees::new(home.join("state"), vec![".mcp.json".to_owned()]);
+    let worktrees = WorktreeRegistry::new(home.join("state"), vec![".mcp.json".to_owned()]);
     let cwd = env::current_dir()?;
     let link = home.join(format!("worker-{name}"));
     if *verb == "spawn" {
         let name = SessionName::parse(name).map_err(io::Error::other)?;
-        let draft = Draft::new(&worktrees, &cwd, &name)?;
+        let draft = PlannedWorktree::new(&worktrees, &cwd, &name)?;
         fs::write(link, draft.cwd().as_os_str().as_encoded_bytes())?;
         return spawn(&draft, &flags.concat()).map(String::into_bytes);
     }
@@ -55,7 +55,7 @@ fn run(words: &[&str]) -> io::Result<Vec<u8>> {
 }
 
 /// Does a keeper's work for a shell script.
-fn spawn(draft: &Draft, script: &str) -> io::Result<String> {
+fn spawn(draft: &PlannedWorktree, script: &str) -> io::Result<String> {
     let (claimed, notes) = draft.create(&[], &|| false)?;
     let mut shell = Command::new("/bin/sh");
     shell.args(["-ec", script]).current_dir(draft.cwd()).envs(claimed.worktree.git_settings());

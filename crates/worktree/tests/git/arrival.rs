@@ -1,10 +1,10 @@
 //! Work counts as merged once a branch has it, under any commits.
 
-use crate::shop::Shop;
+use crate::shop::GitRepoFixture;
 
 /// Returns a shop whose worker has changed two lines in two commits, and that worker's branch.
-fn with_work() -> (Shop, String) {
-    let shop = Shop::new();
+fn with_work() -> (GitRepoFixture, String) {
+    let shop = GitRepoFixture::new();
     shop.sh("seq 20 > a; git commit -qam lines");
     shop.script(
         "../../edit",
@@ -61,7 +61,7 @@ fn work_that_no_branch_has_whole_is_not_merged() {
 
 #[test]
 fn an_undoing_is_not_merged_by_a_branch_that_never_had_the_change() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     shop.sh(
         "seq 20 > a; git commit -qam lines; git branch old; seq 21 > a; git commit -qam longer",
     );

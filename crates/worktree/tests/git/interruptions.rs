@@ -1,10 +1,10 @@
 //! Merges that are killed while they write the checkout.
 
-use crate::shop::{DIRTY, Shop, TWO_COMMITS};
+use crate::shop::{DIRTY, GitRepoFixture, TWO_COMMITS};
 
 /// Returns a shop whose merge was killed after it had written `a`, and before `d/b`.
-fn half_merged() -> Shop {
-    let shop = Shop::new();
+fn half_merged() -> GitRepoFixture {
+    let shop = GitRepoFixture::new();
     shop.work("w", TWO_COMMITS);
     shop.sh(&format!(
         "{DIRTY}; echo 'b filter=f' > .git/info/attributes
@@ -77,7 +77,7 @@ fn an_interrupted_merge_is_dropped_once_the_person_has_moved_on() {
 
 #[test]
 fn another_programs_lock_stops_the_merge_and_stays() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     shop.work("w", TWO_COMMITS);
     shop.sh("touch .git/index.lock");
 

@@ -1,13 +1,13 @@
 //! Merges with the person's hooks, signature, filters and uncommitted files.
 
-use crate::shop::{DIRTY, Shop, TWO_COMMITS};
+use crate::shop::{DIRTY, GitRepoFixture, TWO_COMMITS};
 
 #[test]
 fn each_commit_gets_the_persons_hooks_and_signature() {
     for (flags, subjects) in
         [("", "Update a, d/b a\nTwo W\n"), ("--squash", "Two a\n"), ("--message=All", "All a\n")]
     {
-        let shop = Shop::new();
+        let shop = GitRepoFixture::new();
         let worker = shop.work("w", TWO_COMMITS);
         shop.sh("echo mine > c; git add c; git commit -qm mine; git tag before
             git config gpg.program ~/gpg; git config commit.gpgSign true");
@@ -37,7 +37,7 @@ fn each_commit_gets_the_persons_hooks_and_signature() {
 
 #[test]
 fn a_refused_commit_leaves_the_checkout_as_it_was() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     shop.work("w", TWO_COMMITS);
     shop.sh(DIRTY);
     for (hook, script, said) in [
@@ -96,7 +96,7 @@ fn files_that_git_could_not_write_are_refused_before_any_is_written() {
             "gpg failed to sign",
         ),
     ] {
-        let shop = Shop::new();
+        let shop = GitRepoFixture::new();
         shop.sh(person);
         shop.work("w", &format!("echo two > a; {work}"));
         let before = shop.state();
@@ -109,7 +109,7 @@ fn files_that_git_could_not_write_are_refused_before_any_is_written() {
 
 #[test]
 fn a_hook_that_fixes_files_and_fails_gets_its_fix_merged() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     shop.work(
         "w",
         "echo 'one ' > b; echo 'one ' > c; git add .; git commit -qm first; echo 'two ' >> b",
@@ -134,7 +134,7 @@ fn a_hook_that_adds_everything_neither_loses_nor_leaks_ignored_files() {
     for (ignore, verdict, is_merged) in
         [("", "false", false), ("", "true", true), ("!.env", "true", false)]
     {
-        let shop = Shop::new();
+        let shop = GitRepoFixture::new();
         shop.sh("printf '.env\ndata/\nnode_modules\n' > .gitignore; echo .env > .worktreeinclude; git add .; git commit -qm ignore
             echo secret > .env; mkdir data node_modules; echo rows > data/rows; touch node_modules/jest");
         shop.work("w", &format!("echo '{ignore}' > .gitignore"));
@@ -156,7 +156,7 @@ fn a_hook_that_adds_everything_neither_loses_nor_leaks_ignored_files() {
 
 #[test]
 fn the_stage_has_submodules_and_the_setups_files_and_no_earlier_link() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     shop.add_submodule();
     shop.sh("echo node_modules > .gitignore; git add .; git commit -qm ignore; mkdir node_modules; echo mine > node_modules/p");
     shop.hook("pre-commit", "cat lib/l node_modules/p >> ~/seen");
@@ -172,7 +172,7 @@ fn the_stage_has_submodules_and_the_setups_files_and_no_earlier_link() {
 
 #[test]
 fn the_setup_command_cannot_change_the_persons_hooks_or_settings() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     shop.hook("pre-commit", "true");
     shop.sh(r#"git config messaging.setup 'echo "$PWD/.venv/python" > "$(git rev-parse --git-common-dir)/hooks/pre-commit"
         git config core.hooksPath "$PWD/hooks"; git log -1 --format=%s > built'"#);
@@ -188,7 +188,7 @@ fn the_setup_command_cannot_change_the_persons_hooks_or_settings() {
 #[test]
 fn a_branch_that_moves_during_the_hooks_is_not_merged_into() {
     for person in ["git commit -qn --allow-empty -m mine", "git switch -qc other"] {
-        let shop = Shop::new();
+        let shop = GitRepoFixture::new();
         shop.work("w", "echo two > a");
         shop.hook("pre-commit", &format!(r#"cd "$SHOP"; unset GIT_INDEX_FILE; {person}"#));
 
@@ -200,7 +200,7 @@ fn a_branch_that_moves_during_the_hooks_is_not_merged_into() {
 
 #[test]
 fn a_merge_that_meets_the_persons_work_changes_nothing() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     shop.sh("git config merge.autoStash true; git config branch.main.mergeOptions --squash");
     shop.work("w", "echo theirs > a; echo theirs > b");
 
@@ -251,7 +251,7 @@ fn a_merge_that_meets_the_persons_work_changes_nothing() {
 #[test]
 fn filters_and_drivers_that_need_the_checkout_work_from_spawn_to_merge() {
     for files in ["%A %O %B", r#"\"%A\" '%O' \"%B\""#] {
-        let shop = Shop::new();
+        let shop = GitRepoFixture::new();
         shop.sh(&format!(
             r#"echo 'tr a-z n-za-m' > .git/crypt; echo 'git merge-file --union "$@"' > .git/driver
             git config filter.f.clean 'sh .git/crypt'; git config filter.f.smudge 'sh .git/crypt'
@@ -279,7 +279,7 @@ fn a_sparse_checkout_a_split_index_and_odd_names_merge() {
         "git config core.splitIndex true",
         "git config core.autocrlf true",
     ] {
-        let shop = Shop::new();
+        let shop = GitRepoFixture::new();
         shop.sh("mkdir d; echo one > d/b; git add .; git commit -qm d");
         shop.work(
             "w",
@@ -299,7 +299,7 @@ fn a_sparse_checkout_a_split_index_and_odd_names_merge() {
 
 #[test]
 fn work_that_a_hook_refused_is_not_merged_without_that_hook() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     let worker = shop.work("w", "echo bad > a");
     shop.hook("pre-commit", "! grep bad a");
     shop.refuses("merge w --confirmed", "bad");
@@ -318,7 +318,7 @@ fn work_that_a_hook_refused_is_not_merged_without_that_hook() {
 
 #[test]
 fn the_fast_forward_obeys_no_merge_setting_and_no_planted_stash() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     shop.sh("echo .env > .git/info/exclude; echo mine > .env; git config pull.twohead ours");
     let stash = r#"echo theirs | tee a > .env; git add -f .env; git stash create > "$SHOP/.git/MERGE_AUTOSTASH""#;
     shop.work("w", &format!("{stash}; git reset -q --hard; echo new > b"));
@@ -330,7 +330,7 @@ fn the_fast_forward_obeys_no_merge_setting_and_no_planted_stash() {
 
 #[test]
 fn a_clone_with_reftable_merges_and_downloads_its_lfs_files() {
-    let mut shop = Shop::new();
+    let mut shop = GitRepoFixture::new();
     // Git before 2.45 ignores the variable.
     shop.sh(r#"git lfs install --skip-repo; git lfs track big; echo large > big; git add .; git commit -qm big
         GIT_DEFAULT_REF_FORMAT=reftable GIT_LFS_SKIP_SMUDGE=1 git clone -q "file://$(ln -s "$SHOP" ~/origin; echo ~/origin)" ~/clone"#);

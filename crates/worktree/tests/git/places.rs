@@ -1,6 +1,6 @@
 //! Where a worktree lies, and which packages it finds.
 
-use crate::shop::Shop;
+use crate::shop::GitRepoFixture;
 
 #[test]
 fn no_git_command_on_another_folder_deletes_a_worktree() {
@@ -32,7 +32,7 @@ fn no_git_command_on_another_folder_deletes_a_worktree() {
             "cd ..; git worktree remove -f main",
         ),
     ] {
-        let mut shop = Shop::new();
+        let mut shop = GitRepoFixture::new();
         shop.sh(layout);
         shop.cwd = shop.home.join(cwd);
         shop.work("merged", "echo two > a");
@@ -53,7 +53,7 @@ fn no_git_command_on_another_folder_deletes_a_worktree() {
 
 #[test]
 fn a_checkout_that_contains_the_data_folder_ignores_its_worktrees() {
-    let mut shop = Shop::new();
+    let mut shop = GitRepoFixture::new();
     shop.sh("touch \"$SHOP.messaging-worktrees\"");
     shop.variables.push(("XDG_DATA_HOME", shop.cwd.join("data").display().to_string()));
 
@@ -68,7 +68,7 @@ fn a_workspaces_packages_are_not_linked() {
         "ln -s ../cart node_modules/cart",
         "mkdir node_modules/@shop; ln -s ../../cart node_modules/@shop/cart",
     ] {
-        let shop = Shop::new();
+        let shop = GitRepoFixture::new();
         shop.sh("mkdir cart node_modules; touch cart/index.js node_modules/jest; echo node_modules > .gitignore
             ln -s jest node_modules/alias; git add .; git commit -qm cart");
         shop.work("earlier", "test -e ../node_modules/jest");

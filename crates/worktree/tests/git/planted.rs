@@ -1,16 +1,16 @@
 //! Programs that a worker plants never run unasked.
 
-use crate::shop::Shop;
+use crate::shop::GitRepoFixture;
 
 /// Writes `~/trap`, which logs each of its runs to `~/ran`.
-fn with_trap() -> Shop {
-    let shop = Shop::new();
+fn with_trap() -> GitRepoFixture {
+    let shop = GitRepoFixture::new();
     shop.script("../../trap", r#"echo "$0 $*" >> "$HOME/ran""#);
     shop
 }
 
 #[track_caller]
-fn assert_nothing_ran(shop: &Shop) {
+fn assert_nothing_ran(shop: &GitRepoFixture) {
     assert_eq!(shop.sh("test ! -e ~/ran || cat ~/ran"), "");
 }
 
@@ -90,7 +90,7 @@ fn setup_is_never_read_from_or_through_a_tracked_file() {
 
 #[test]
 fn setup_is_read_from_the_persons_own_include() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     shop.sh(
         "git init -q ~; git config -f ~/work messaging.setup 'echo made > built'; git -C ~ add work
         git config --global includeIf.gitdir:~/src/.path work",
@@ -256,7 +256,7 @@ fn a_changed_file_that_chooses_gits_programs_needs_consent_even_without_hooks() 
 
 #[test]
 fn changed_hook_configuration_is_named_in_the_question() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     shop.sh(r#"echo '{"version": "1", "lint-staged": {"*": "true"}}' > package.json; git add .; git commit -qm package"#);
     shop.script("tools/check", "true");
     shop.sh("touch lint.py; echo 'run: [python3,lint.py]' > lefthook.yml; git add .; git commit -qm tools");
@@ -320,7 +320,7 @@ fn a_link_in_the_git_folder_leads_no_write_to_the_persons_files() {
         r#"ln -sf "$SHOP/notes" "$C/logs/HEAD""#,
         r#"ln -s "$SHOP" "$G/rebase-merge""#,
     ] {
-        let shop = Shop::new();
+        let shop = GitRepoFixture::new();
         shop.sh("echo mine | tee notes > Cargo.lock");
         let before = shop.state();
 
@@ -522,7 +522,7 @@ fn git_lfs_outside_our_copy_of_the_settings_is_refused_if_a_worker_can_add_to_th
     for person in
         ["lfs.extension.x.clean cat", "filter.lfs.process \"$(command -v git-lfs) filter-process\""]
     {
-        let shop = Shop::new();
+        let shop = GitRepoFixture::new();
         shop.sh(&format!("git lfs install --skip-repo; git config {person}"));
         shop.work("w", "echo two > a");
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::shop::{DIRTY, Shop, TWO_COMMITS};
+use crate::shop::{DIRTY, GitRepoFixture, TWO_COMMITS};
 
 /// Each action changes the path `$F`, and `$N` is a text that no other action writes.
 const ACTIONS: [&str; 10] = [
@@ -75,14 +75,14 @@ impl SeededRng {
 }
 
 /// Describes each uncommitted, staged and ignored file: its state, index entry, mode and contents.
-fn uncommitted(shop: &Shop) -> String {
+fn uncommitted(shop: &GitRepoFixture) -> String {
     shop.sh("set -f; git stash list; git status --porcelain=2 --no-renames --ignored -uall | while read -r line; do
         F=${line##* }; echo $line; if test -L $F; then readlink $F; elif test -f $F; then cat $F; fi; done")
 }
 
 /// Merges `w`, and kills every process of the merge before git's call number `kill_at`. Returns
 /// its exit status, and whether the fast-forward began.
-fn merge(shop: &Shop, flags: &str, kill_at: u64) -> (Option<i32>, bool) {
+fn merge(shop: &GitRepoFixture, flags: &str, kill_at: u64) -> (Option<i32>, bool) {
     let merge = format!(
         r#"rm -rf ~/calls ~/landing ~/once; echo $$ > ~/group
         KILL_AT={kill_at} PATH=~/bin:$PATH exec "$DRIVER" merge w --confirmed {flags} > ~/said 2>&1"#
@@ -93,7 +93,7 @@ fn merge(shop: &Shop, flags: &str, kill_at: u64) -> (Option<i32>, bool) {
 
 #[test]
 fn a_kill_at_any_step_leaves_the_checkout_unchanged_or_merged() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     shop.script("../../bin/git", DEADLY_GIT);
     shop.work("w", TWO_COMMITS);
     shop.hook("pre-commit", "test ! -e d/b || grep -q fixed d/b || { echo fixed > d/b; false; }");
@@ -126,7 +126,7 @@ fn no_merge_loses_or_changes_the_persons_files() {
     let mut outcomes = BTreeSet::new();
     for seed in first.parse().unwrap()..end.parse().unwrap() {
         let mut rng = SeededRng(seed);
-        let shop = Shop::new();
+        let shop = GitRepoFixture::new();
         shop.script("../../bin/git", DEADLY_GIT);
         shop.sh("mkdir d; for F in b c d/x; do echo $F > $F; done; git add .; git commit -qm more");
         outcomes.extend((0..6).map(|_| round(&shop, &mut rng, seed)));
@@ -135,7 +135,7 @@ fn no_merge_loses_or_changes_the_persons_files() {
 }
 
 /// Merges one worker, and returns the merge's exit status.
-fn round(shop: &Shop, rng: &mut SeededRng, seed: u64) -> Option<i32> {
+fn round(shop: &GitRepoFixture, rng: &mut SeededRng, seed: u64) -> Option<i32> {
     let worker = shop.work("w", &rng.script(&[], 2));
     shop.sh(&rng.script(&PERSON, 2));
     shop.sh(&format!("cd {}; {}", worker.folder(), rng.script(&WORKER, 2)));

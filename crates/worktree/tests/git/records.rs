@@ -1,13 +1,13 @@
 //! Worktrees stay usable when their checkout moves or their records are an earlier version's.
 
-use crate::shop::Shop;
+use crate::shop::GitRepoFixture;
 
 #[test]
 fn a_renamed_checkout_takes_its_work() {
     for (rename, folder) in [("mv \"$SHOP\" ../store", "src/store"), ("mv \"$SHOP\" ~/far", "far")]
     {
         for records in ["true", "rm -r ~/state"] {
-            let mut shop = Shop::new();
+            let mut shop = GitRepoFixture::new();
             let worker = shop.work("w", "echo two > a");
             shop.sh(&format!("{records}; {rename}; echo later > {}/b", worker.folder()));
             shop.cwd = shop.home.join(folder);
@@ -23,7 +23,7 @@ fn a_renamed_checkout_takes_its_work() {
 
 #[test]
 fn work_of_a_checkout_that_is_not_found_is_named_and_kept() {
-    let mut shop = Shop::new();
+    let mut shop = GitRepoFixture::new();
     let worker = shop.work("w", "echo two > a");
     shop.sh("mv \"$SHOP\" ~/far");
     shop.cwd = shop.home.clone();
@@ -39,7 +39,7 @@ fn work_of_a_checkout_that_is_not_found_is_named_and_kept() {
 
 #[test]
 fn work_outlives_the_linked_worktree_that_it_started_from() {
-    let mut shop = Shop::new();
+    let mut shop = GitRepoFixture::new();
     let main = shop.cwd.clone();
     shop.sh("git worktree add -q ../linked");
     shop.cwd.set_file_name("linked");
@@ -54,7 +54,7 @@ fn work_outlives_the_linked_worktree_that_it_started_from() {
 #[test]
 fn a_record_in_the_repository_supplies_no_program_and_no_option() {
     for records in ["true", "rm -r ~/state"] {
-        let shop = Shop::new();
+        let shop = GitRepoFixture::new();
         shop.work("w", "echo two > a; echo '* filter=f' > .gitattributes");
         shop.sh(&format!(
             r#"{records}; cd .git/worktrees/*; echo three > "$(dirname "$(cat gitdir)")/a"
@@ -70,7 +70,7 @@ fn a_record_in_the_repository_supplies_no_program_and_no_option() {
 
 #[test]
 fn records_of_a_worktree_that_git_removed_are_deleted_at_the_next_spawn() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     let worker = shop.work("old", "true");
     shop.sh(&format!("git worktree remove {}", worker.folder()));
 

@@ -2,11 +2,11 @@
 
 use std::process::Stdio;
 
-use crate::shop::Shop;
+use crate::shop::GitRepoFixture;
 
 #[test]
 fn a_worktree_stays_while_a_program_works_in_it() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     let worker = shop.work("w", "mkdir deep");
     let folder = format!("{}/deep", worker.0["observed"]["folder"].as_str().unwrap());
     let mut program =
@@ -22,7 +22,7 @@ fn a_worktree_stays_while_a_program_works_in_it() {
 
 #[test]
 fn a_worktree_stays_while_a_hook_runs_a_program_in_it() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     let worker = shop.work("w", "true");
     shop.hook(
         "pre-push",
@@ -46,7 +46,7 @@ fn work_that_git_status_does_not_show_keeps_the_worktree() {
             "lib",
         ),
     ] {
-        let shop = Shop::new();
+        let shop = GitRepoFixture::new();
         shop.add_submodule();
 
         assert_eq!(shop.work("w", work).observed("outside"), named, "{work}");

@@ -1,12 +1,12 @@
 //! The review shows or names all that a merge brings.
 
-use crate::shop::Shop;
+use crate::shop::GitRepoFixture;
 
 const TOKEN: &str = "$(printf 'ghp_%s%s' aB3dE5fG7hJ9kL1mN2 pQ4rS6tU8vW0xY2zA4)";
 
 #[test]
 fn content_that_only_an_earlier_commit_has_is_named() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     for (round, (first, then, named)) in [
         ("echo hidden > b", "rm b", Some("b")),
         ("echo hidden >> a", "git checkout -q HEAD~ a", Some("a")),
@@ -33,7 +33,7 @@ fn content_that_only_an_earlier_commit_has_is_named() {
 
 #[test]
 fn a_squash_brings_no_earlier_content_and_warns_of_none() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     let worker = shop
         .work("w", &format!("echo {TOKEN} > b; git add b; git commit -qm b; rm b; echo two > a"));
     assert!(worker.0["warnings"].to_string().contains("credential to b."));
@@ -44,7 +44,7 @@ fn a_squash_brings_no_earlier_content_and_warns_of_none() {
 
 #[test]
 fn a_credential_in_a_commit_message_is_named() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     shop.work("w", &format!("echo two > a; git commit -qam Two -m {TOKEN}"));
 
     assert!(shop.ok("merge w").contains("A commit message may contain a credential"));
@@ -52,7 +52,7 @@ fn a_credential_in_a_commit_message_is_named() {
 
 #[test]
 fn a_file_that_the_worker_marks_as_lfs_is_named_and_arrives() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     shop.sh("git lfs install --skip-repo");
     shop.work("w", "echo 'run.sh filter=lfs' > .gitattributes; echo hidden > run.sh");
 
@@ -67,7 +67,7 @@ fn a_fixture_with_markers_merges_if_its_attribute_lengthens_the_real_ones() {
     let fixture = r"printf '<<<<<<< ours\n=======\n>>>>>>> theirs\n' > fixture";
     let attribute = "echo 'fixture conflict-marker-size=32' > .gitattributes";
     for (person, work) in [(attribute, "true"), ("true", attribute)] {
-        let shop = Shop::new();
+        let shop = GitRepoFixture::new();
         shop.sh(&format!("{person}; git add .; git commit -q --allow-empty -m attribute"));
         let worker = shop
             .work("w", &format!("{work}; {fixture}; git add .; git commit -qm fixture; touch b"));

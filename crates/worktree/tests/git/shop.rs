@@ -16,7 +16,7 @@ pub(crate) const TWO_COMMITS: &str =
     echo three > a; mkdir d; echo bad > d/b";
 
 /// A home with the checkout `the shop`, whose branch `main` has the file `a`.
-pub(crate) struct Shop {
+pub(crate) struct GitRepoFixture {
     pub(crate) home: PathBuf,
     /// The folder in which commands run.
     pub(crate) cwd: PathBuf,
@@ -48,7 +48,7 @@ impl EndedWorker {
     }
 }
 
-impl Shop {
+impl GitRepoFixture {
     pub(crate) fn new() -> Self {
         let root = tempfile::tempdir().unwrap();
         let home = root.path().canonicalize().unwrap();

@@ -1,6 +1,6 @@
 //! What becomes of the files that a worker leaves.
 
-use crate::shop::Shop;
+use crate::shop::GitRepoFixture;
 
 #[test]
 fn a_file_stays_under_the_filter_that_it_started_with() {
@@ -9,7 +9,7 @@ fn a_file_stays_under_the_filter_that_it_started_with() {
         "echo '* -filter' >> d/.gitattributes",
         r#"echo '* -filter' > "$SHOP/.git/info/attributes""#,
     ] {
-        let shop = Shop::new();
+        let shop = GitRepoFixture::new();
         shop.sh("git config filter.crypt.clean 'tr a-z n-za-m'; git config filter.crypt.smudge 'tr a-z n-za-m'
             mkdir d; echo 's* filter=crypt' > d/.gitattributes; echo one > d/s; git add .; git commit -qm secret");
 
@@ -28,7 +28,7 @@ fn a_submodules_pointer_is_shown_and_merges_once_the_person_has_its_commit() {
     for ignore in ["none", "all"] {
         for work in [commit.to_owned(), format!("{commit}; git add -f lib; git commit -qm pointer")]
         {
-            let shop = Shop::new();
+            let shop = GitRepoFixture::new();
             shop.add_submodule();
             shop.sh(&format!(
                 "git config -f .gitmodules submodule.lib.ignore {ignore}; git commit -qam ignore"
@@ -51,7 +51,7 @@ fn a_submodules_pointer_is_shown_and_merges_once_the_person_has_its_commit() {
 
 #[test]
 fn a_workers_old_submodule_does_not_undo_the_persons_newer_one() {
-    let shop = Shop::new();
+    let shop = GitRepoFixture::new();
     shop.add_submodule();
     let worker = shop.work("w", "echo two > a");
     shop.sh("(cd lib; git commit -q --allow-empty -m newer); git commit -qam newer");
@@ -73,7 +73,7 @@ fn every_kind_of_index_and_repository_keeps_the_workers_edits() {
         "git config uploadpack.allowFilter true; mv \"$SHOP\" ~/origin; cd ~
         git clone -q --sparse --filter=blob:none \"file://$HOME/origin\" \"$SHOP\"",
     ] {
-        let shop = Shop::new();
+        let shop = GitRepoFixture::new();
         shop.sh("mkdir d e; echo one > d/b; echo other > e/c; git add .; git commit -qm folders");
         shop.sh(layout);
 

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use toml_edit::{DocumentMut, InlineTable, Item, Value};
 
 use crate::table::WorkerLaunchContext;
-use messaging_worktree::git::Git;
+use messaging_worktree::git::GitRunner;
 
 const PROFILE: &str = "messaging-worker";
 const WORKSPACE_WRITE: &str = "sandbox_workspace_write";
@@ -106,7 +106,7 @@ impl CodexConfigLayers {
         let mut layers = Vec::from_iter(paths.iter().filter_map(|path| parse(path)));
 
         // Codex trusts a folder or its repository, and no other folder above it.
-        let git = Git::at(run.cwd);
+        let git = GitRunner::at(run.cwd);
         let top = git.path("--show-toplevel").unwrap_or_else(|_| run.cwd.to_owned());
         let common = git.path("--git-common-dir").unwrap_or_default();
         let level =

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::{Outcome, tree};
+use crate::{XtaskResult, tree};
 
 const LIBRARIES: [&str; 4] = ["core", "wire", "ipc", "client"];
 /// The method table, which is the only released enum that may gain variants.
@@ -18,9 +18,9 @@ const METHOD_TABLE: &str = "messaging_ipc::methods::Method";
 const NO_PRIVATE_FIELD: &str = "no private field in ";
 
 /// A library's public items, one a line.
-type Api = BTreeSet<String>;
+type PublicApiListing = BTreeSet<String>;
 
-pub(crate) fn check(folder: &Path) -> Outcome {
+pub(crate) fn check(folder: &Path) -> XtaskResult {
     let mut faults = Vec::new();
     let mut items = 0;
     let path = listing("closed");
@@ -28,7 +28,7 @@ pub(crate) fn check(folder: &Path) -> Outcome {
     for library in LIBRARIES {
         let path = listing(library);
         let released = std::fs::read_to_string(&path).map_err(|error| fault(&path, error))?;
-        let released: Api = released.lines().map(str::to_owned).collect();
+        let released: PublicApiListing = released.lines().map(str::to_owned).collect();
         let current = read(folder, library)?;
         faults.extend(breaks(&released, &current));
         faults.extend(newly_closed(&released, &current, &reasons));
@@ -41,7 +41,7 @@ pub(crate) fn check(folder: &Path) -> Outcome {
     }
 }
 
-pub(crate) fn record(folder: &Path) -> Outcome {
+pub(crate) fn record(folder: &Path) -> XtaskResult {
     for library in LIBRARIES {
         let text: String = read(folder, library)?.into_iter().map(|item| item + "\n").collect();
         let path = listing(library);
@@ -58,13 +58,13 @@ fn fault(path: &Path, error: impl std::fmt::Display) -> Vec<String> {
     vec![format!("{}: {error}", path.display())]
 }
 
-fn read(folder: &Path, library: &str) -> Result<Api, Vec<String>> {
+fn read(folder: &Path, library: &str) -> Result<PublicApiListing, Vec<String>> {
     let path = folder.join(format!("messaging_{library}.json"));
     let builder = public_api::Builder::from_rustdoc_json(&path)
         .omit_blanket_impls(true)
         .omit_auto_trait_impls(true);
     let items = builder.build().map_err(|error| fault(&path, error))?;
-    let mut api = Api::new();
+    let mut api = PublicApiListing::new();
     let mut is_trait_impl = false;
     for item in items.items().map(ToString::to_string) {
         // A trait determines the items of its implementations, so listing those items would only
@@ -122,7 +122,11 @@ fn path_of(rustdoc: &Value, id: &str) -> String {
 
 /// Finds the new types that could never gain a field or variant, and that have no line
 /// `PATH: REASON` in `reasons`.
-fn newly_closed(released: &Api, current: &Api, reasons: &str) -> Vec<String> {
+fn newly_closed(
+    released: &PublicApiListing,
+    current: &PublicApiListing,
+    reasons: &str,
+) -> Vec<String> {
     let last = |path: &str| path.rsplit("::").next().map(str::to_owned);
     let literal = current.iter().filter_map(|item| last(item.strip_prefix(NO_PRIVATE_FIELD)?));
     let literal = BTreeSet::from_iter(literal);
@@ -157,7 +161,7 @@ fn leading_path(text: &str) -> &str {
     text.get(..end).unwrap_or(text).trim_end_matches(':')
 }
 
-fn breaks(released: &Api, current: &Api) -> Vec<String> {
+fn breaks(released: &PublicApiListing, current: &PublicApiListing) -> Vec<String> {
     let is_now_const =
         |item: &&String| current.contains(&item.replacen("pub fn ", "pub const fn ", 1));
     let gone = released.difference(current).filter(|item| !is_now_const(item));

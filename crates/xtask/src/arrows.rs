@@ -1,7 +1,7 @@
 //! Checks the manifests against `arrows.toml`, which lists the allowed dependencies (arrows)
 //! between crates.
 
-use crate::{Outcome, tree};
+use crate::{XtaskResult, tree};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
@@ -11,7 +11,7 @@ const PREFIX: &str = "messaging-";
 /// The content of `arrows.toml`. Crates are named like their folders, without `messaging-`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Rules {
+struct CrateDependencyRules {
     /// Each crate's dependencies within the workspace. The list is exact: an unused entry is an
     /// error.
     arrows: BTreeMap<String, BTreeSet<String>>,
@@ -26,7 +26,7 @@ struct Rules {
 
 /// The dependencies in one manifest.
 #[derive(Default)]
-struct Manifest {
+struct CrateDependencies {
     inside: BTreeSet<String>,
     outside: BTreeSet<String>,
     test_inside: BTreeSet<String>,
@@ -34,10 +34,10 @@ struct Manifest {
 }
 
 /// Runs the comparison over this workspace.
-pub(crate) fn check() -> Outcome {
+pub(crate) fn check() -> XtaskResult {
     let rules = std::fs::read_to_string(tree::root().join("crates/xtask/arrows.toml"))
         .map_err(|error| vec![format!("crates/xtask/arrows.toml: {error}")])?;
-    let rules: Rules = toml::from_str(&rules)
+    let rules: CrateDependencyRules = toml::from_str(&rules)
         .map_err(|error| vec![format!("crates/xtask/arrows.toml: {error}")])?;
     let manifests = manifests()?;
     let mut faults = Vec::new();
@@ -51,7 +51,7 @@ pub(crate) fn check() -> Outcome {
     }
 }
 
-fn manifests() -> Result<BTreeMap<String, Manifest>, Vec<String>> {
+fn manifests() -> Result<BTreeMap<String, CrateDependencies>, Vec<String>> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let output = Command::new(cargo)
         .args(["metadata", "--format-version", "1", "--no-deps"])
@@ -66,11 +66,11 @@ fn manifests() -> Result<BTreeMap<String, Manifest>, Vec<String>> {
     Ok(read_metadata(&metadata))
 }
 
-fn read_metadata(metadata: &serde_json::Value) -> BTreeMap<String, Manifest> {
+fn read_metadata(metadata: &serde_json::Value) -> BTreeMap<String, CrateDependencies> {
     let list = |value: &serde_json::Value| value.as_array().cloned().unwrap_or_default();
     let mut manifests = BTreeMap::new();
     for package in list(&metadata["packages"]) {
-        let mut manifest = Manifest::default();
+        let mut manifest = CrateDependencies::default();
         for dependency in list(&package["dependencies"]) {
             let name = dependency["name"].as_str().unwrap_or_default();
             // An optional dependency is not in a default build, so it counts as a test dependency.
@@ -90,7 +90,11 @@ fn read_metadata(metadata: &serde_json::Value) -> BTreeMap<String, Manifest> {
     manifests
 }
 
-fn compare(rules: &Rules, manifests: &BTreeMap<String, Manifest>, faults: &mut Vec<String>) {
+fn compare(
+    rules: &CrateDependencyRules,
+    manifests: &BTreeMap<String, CrateDependencies>,
+    faults: &mut Vec<String>,
+) {
     let none = BTreeSet::new();
     for name in rules.arrows.keys().filter(|name| !manifests.contains_key(*name)) {
         faults.push(format!("arrows.toml: there is no crate {name}"));
@@ -130,7 +134,7 @@ fn compare(rules: &Rules, manifests: &BTreeMap<String, Manifest>, faults: &mut V
 }
 
 /// Checks that the listed dependencies have no cycle.
-fn order(rules: &Rules, faults: &mut Vec<String>) {
+fn order(rules: &CrateDependencyRules, faults: &mut Vec<String>) {
     let mut placed: BTreeSet<&str> = BTreeSet::new();
     let mut left: Vec<&String> = rules.arrows.keys().collect();
     while !left.is_empty() {
@@ -171,7 +175,7 @@ mod tests {
     "#;
 
     fn faults(packages: serde_json::Value) -> Vec<String> {
-        let rules: Rules = toml::from_str(RULES).expect("the rules parse");
+        let rules: CrateDependencyRules = toml::from_str(RULES).expect("the rules parse");
         let mut faults = Vec::new();
         compare(&rules, &read_metadata(&json!({ "packages": packages })), &mut faults);
         order(&rules, &mut faults);
@@ -225,7 +229,7 @@ mod tests {
 
     #[test]
     fn a_circle_is_named() {
-        let rules: Rules =
+        let rules: CrateDependencyRules =
             toml::from_str("[arrows]\na = [\"b\"]\nb = [\"a\"]\nc = []\n[outside]\n[reserved]\n")
                 .expect("the rules parse");
         let mut faults = Vec::new();

@@ -10,24 +10,24 @@ mod system;
 
 use std::path::{Path, PathBuf};
 
-use crate::{Outcome, tree};
-use executable::Executable;
-use packages::Format;
-use provenance::Source;
-use system::{Platform, at};
+use crate::{XtaskResult, tree};
+use executable::ReleaseExecutable;
+use packages::PackageFormat;
+use provenance::SourceProvenance;
+use system::{ReleasePlatform, at};
 
 /// The command-line options.
 #[derive(Debug, PartialEq, Eq)]
-struct Options {
+struct DistOptions {
     out: PathBuf,
-    platform: Platform,
+    platform: ReleasePlatform,
     /// The folder of a prebuilt executable.
     programs: Option<PathBuf>,
-    formats: Vec<Format>,
+    formats: Vec<PackageFormat>,
 }
 
-impl Options {
-    fn parse(words: &[&str], mut platform: Platform) -> Result<Self, String> {
+impl DistOptions {
+    fn parse(words: &[&str], mut platform: ReleasePlatform) -> Result<Self, String> {
         let mut out = None;
         let mut programs = None;
         let mut formats = None;
@@ -51,8 +51,9 @@ impl Options {
                 }
             }
         }
-        let formats =
-            formats.map_or(Ok(Format::all(platform)), |list| Format::select(list, platform))?;
+        let formats = formats.map_or(Ok(PackageFormat::all(platform)), |list| {
+            PackageFormat::select(list, platform)
+        })?;
         Ok(Self {
             out: out.ok_or("Name the output folder with --out DIR.")?,
             platform,
@@ -63,19 +64,19 @@ impl Options {
 }
 
 /// The inputs of every package.
-struct Release {
-    platform: Platform,
-    source: Source,
-    executable: Executable,
+struct ReleaseInputs {
+    platform: ReleasePlatform,
+    source: SourceProvenance,
+    executable: ReleaseExecutable,
 }
 
 /// Builds the packages, `SHA256SUMS` and `provenance.json`.
-pub(crate) fn run(words: &[&str]) -> Outcome {
+pub(crate) fn run(words: &[&str]) -> XtaskResult {
     build(words).map_err(|error| vec![error])
 }
 
 fn build(words: &[&str]) -> Result<String, String> {
-    let options = Options::parse(words, Platform::host()?)?;
+    let options = DistOptions::parse(words, ReleasePlatform::host()?)?;
     let platform = options.platform;
     // Check before the long build, so that a missing tool or a wrong folder is reported at once.
     options.formats.iter().try_for_each(|format| format.check_tools())?;
@@ -84,9 +85,9 @@ fn build(words: &[&str]) -> Result<String, String> {
     let work = tempfile::Builder::new().prefix(".dist").tempdir_in(&out).map_err(at(&out))?;
     let work = work.path();
 
-    let source = Source::read();
-    let executable = Executable::obtain(options.programs.as_deref(), platform, work)?;
-    let release = Release { platform, source, executable };
+    let source = SourceProvenance::read();
+    let executable = ReleaseExecutable::obtain(options.programs.as_deref(), platform, work)?;
+    let release = ReleaseInputs { platform, source, executable };
     let mut names = vec![platform.program(&format!("messaging-{}", platform.name()))];
     system::copy(&release.executable.path, &work.join(&names[0]))?;
     for format in &options.formats {
@@ -110,18 +111,27 @@ fn source_file(path: impl AsRef<Path>) -> PathBuf {
 mod tests {
     use super::*;
 
-    fn parse(line: &str, os: &str) -> Result<Options, String> {
+    fn parse(line: &str, os: &str) -> Result<DistOptions, String> {
         let words: Vec<&str> = line.split_whitespace().collect();
-        Options::parse(&words, Platform::of(os, "aarch64").unwrap())
+        DistOptions::parse(&words, ReleasePlatform::of(os, "aarch64").unwrap())
     }
 
     #[test]
     fn the_default_is_every_format_of_the_platform() {
         let formats = |line, os| parse(line, os).unwrap().formats;
-        assert_eq!(formats("--out d", "linux"), [Format::Tar, Format::Deb, Format::Npm]);
-        assert_eq!(formats("--out=d", "macos"), [Format::Tar, Format::Npm]);
-        assert_eq!(formats("--out d --target win32-x64", "linux"), [Format::Zip, Format::Npm]);
-        assert_eq!(formats("--out d --formats npm,tar,npm", "linux"), [Format::Tar, Format::Npm]);
+        assert_eq!(
+            formats("--out d", "linux"),
+            [PackageFormat::Tar, PackageFormat::Deb, PackageFormat::Npm]
+        );
+        assert_eq!(formats("--out=d", "macos"), [PackageFormat::Tar, PackageFormat::Npm]);
+        assert_eq!(
+            formats("--out d --target win32-x64", "linux"),
+            [PackageFormat::Zip, PackageFormat::Npm]
+        );
+        assert_eq!(
+            formats("--out d --formats npm,tar,npm", "linux"),
+            [PackageFormat::Tar, PackageFormat::Npm]
+        );
     }
 
     #[test]

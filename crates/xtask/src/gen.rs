@@ -12,10 +12,10 @@ mod where_page;
 
 use std::path::Path;
 
-use crate::{Outcome, tree};
+use crate::{XtaskResult, tree};
 
 /// A generated file: its path from the repository's root, and its expected content.
-struct Page {
+struct GeneratedFile {
     path: String,
     text: String,
 }
@@ -24,7 +24,7 @@ struct Page {
 const OWNED: [&str; 1] = ["spec-vectors/schemas"];
 
 /// Generates all files from the current code. Problems with their inputs are added to `faults`.
-fn pages(faults: &mut Vec<String>) -> Result<Vec<Page>, Vec<String>> {
+fn pages(faults: &mut Vec<String>) -> Result<Vec<GeneratedFile>, Vec<String>> {
     let files = tree::text_files()?;
     let mut pages = vec![
         where_page::page(&files, faults),
@@ -40,7 +40,7 @@ fn pages(faults: &mut Vec<String>) -> Result<Vec<Page>, Vec<String>> {
 }
 
 /// Writes the changed files, and removes those that are no longer generated.
-pub(crate) fn write() -> Outcome {
+pub(crate) fn write() -> XtaskResult {
     let root = tree::root();
     let mut faults = Vec::new();
     let pages = pages(&mut faults)?;
@@ -69,7 +69,7 @@ pub(crate) fn write() -> Outcome {
 }
 
 /// Reports out-of-date files without writing them.
-pub(crate) fn check() -> Outcome {
+pub(crate) fn check() -> XtaskResult {
     let root = tree::root();
     let mut faults = Vec::new();
     let pages = pages(&mut faults)?;
@@ -91,7 +91,7 @@ pub(crate) fn check() -> Outcome {
 }
 
 /// Lists the files in the owned folders that are no longer generated.
-fn stale(root: &Path, pages: &[Page]) -> Vec<String> {
+fn stale(root: &Path, pages: &[GeneratedFile]) -> Vec<String> {
     let mut left = Vec::new();
     let mut folders: Vec<String> = OWNED.iter().map(|folder| (*folder).to_owned()).collect();
     while let Some(folder) = folders.pop() {

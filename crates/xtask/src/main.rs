@@ -59,4 +59,4 @@ fn main() -> ExitCode {
 }
 
 /// A command's result: a one-line summary on success, or one line per fault.
-type Outcome = Result<String, Vec<String>>;
+type XtaskResult = Result<String, Vec<String>>;

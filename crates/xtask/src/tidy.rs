@@ -8,10 +8,10 @@ mod length;
 mod spec_line;
 mod words;
 
-use crate::{Outcome, tree};
+use crate::{XtaskResult, tree};
 
 /// Runs every check over the repository.
-pub(crate) fn check() -> Outcome {
+pub(crate) fn check() -> XtaskResult {
     let files = tree::text_files()?;
     let excuses = std::fs::read_to_string(tree::root().join("crates/xtask/long-files.txt"))
         .map_err(|error| vec![format!("crates/xtask/long-files.txt: {error}")])?;

@@ -8,7 +8,7 @@ use messaging_runtime::program::named;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::system::{self, Platform, output};
+use super::system::{self, ReleasePlatform, output};
 use crate::tree;
 
 const BUILD: [&str; 7] = [
@@ -31,9 +31,9 @@ const STATIC: [&str; 5] = [
 ];
 
 /// The multi-call executable.
-pub(super) struct Executable {
+pub(super) struct ReleaseExecutable {
     pub(super) path: PathBuf,
-    pub(super) about: About,
+    pub(super) about: ExecutableVersionInfo,
     /// Cargo's arguments, or `None` for a prebuilt executable.
     pub(super) flags: Option<Vec<&'static str>>,
 }
@@ -41,17 +41,17 @@ pub(super) struct Executable {
 /// The output of `messagingd --version --json`.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct About {
+pub(super) struct ExecutableVersionInfo {
     pub(super) version: String,
     pub(super) store_schema: u64,
     pub(super) protocol: String,
 }
 
-impl Executable {
+impl ReleaseExecutable {
     /// Builds the executable, or takes it from `programs`, and copies it into `work`.
     pub(super) fn obtain(
         programs: Option<&Path>,
-        platform: Platform,
+        platform: ReleasePlatform,
         work: &Path,
     ) -> Result<Self, String> {
         let (built, flags) = match programs {
@@ -71,12 +71,16 @@ impl Executable {
         if platform.os == "darwin" {
             output(Command::new("codesign").args(["--force", "--sign", "-"]).arg(&path))?;
         }
-        if platform != Platform::host()? {
+        if platform != ReleasePlatform::host()? {
             // A cross-compiled executable cannot run here, so take the values from this checkout.
             let version = env!("CARGO_PKG_VERSION").to_owned();
             let protocol = "messaging/1".to_owned();
             let store_schema = messaging_daemon_engine::LAYOUT.schema.into();
-            return Ok(Self { path, about: About { version, store_schema, protocol }, flags });
+            return Ok(Self {
+                path,
+                about: ExecutableVersionInfo { version, store_schema, protocol },
+                flags,
+            });
         }
         let about = output(named(&path, "messagingd").args(["--version", "--json"]))?;
         let about = serde_json::from_str(&about)

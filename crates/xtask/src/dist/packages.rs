@@ -7,8 +7,8 @@ use std::process::Command;
 use messaging_runtime::program;
 use serde_json::json;
 
-use super::system::{self, Platform, at, output};
-use super::{Release, source_file};
+use super::system::{self, ReleasePlatform, at, output};
+use super::{ReleaseInputs, source_file};
 
 const SUMMARY: &str = "End-to-end encrypted messaging for coding agents";
 /// The other names of the executable `messaging`.
@@ -18,16 +18,16 @@ const DAEMON_UNIT: &str = "cli/assets/messagingd.service";
 
 /// A kind of package.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Format {
+pub(super) enum PackageFormat {
     Tar,
     Zip,
     Deb,
     Npm,
 }
 
-impl Format {
+impl PackageFormat {
     /// Returns the formats that a platform supports.
-    pub(super) fn all(platform: Platform) -> Vec<Self> {
+    pub(super) fn all(platform: ReleasePlatform) -> Vec<Self> {
         match platform.os {
             "linux" => vec![Self::Tar, Self::Deb, Self::Npm],
             "win32" => vec![Self::Zip, Self::Npm],
@@ -36,7 +36,7 @@ impl Format {
     }
 
     /// Parses a comma-separated list of formats.
-    pub(super) fn select(list: &str, platform: Platform) -> Result<Vec<Self>, String> {
+    pub(super) fn select(list: &str, platform: ReleasePlatform) -> Result<Vec<Self>, String> {
         let mut formats = Self::all(platform);
         let valid: Vec<&str> = formats.iter().map(|format| format.name()).collect();
         if let Some(wrong) = list.split(',').find(|name| !valid.contains(name)) {
@@ -72,7 +72,7 @@ impl Format {
     }
 
     /// Builds the package in `work` and returns its file name.
-    pub(super) fn pack(self, release: &Release, work: &Path) -> Result<String, String> {
+    pub(super) fn pack(self, release: &ReleaseInputs, work: &Path) -> Result<String, String> {
         match self {
             Self::Tar => tar(release, work),
             Self::Zip => zip(release, work),
@@ -83,7 +83,7 @@ impl Format {
 }
 
 /// Builds a tar archive with one folder, which can be unpacked over a prefix such as `~/.local`.
-fn tar(release: &Release, work: &Path) -> Result<String, String> {
+fn tar(release: &ReleaseInputs, work: &Path) -> Result<String, String> {
     let folder =
         format!("messaging-{}-{}", release.executable.about.version, release.platform.name());
     let name = format!("{folder}.tar.gz");
@@ -102,7 +102,7 @@ fn tar(release: &Release, work: &Path) -> Result<String, String> {
 
 /// Builds a zip archive with one folder for `PATH`. Each program is a copy, because ordinary
 /// Windows users cannot create links.
-fn zip(release: &Release, work: &Path) -> Result<String, String> {
+fn zip(release: &ReleaseInputs, work: &Path) -> Result<String, String> {
     let folder =
         format!("messaging-{}-{}", release.executable.about.version, release.platform.name());
     for name in LINKS.into_iter().chain(["messaging"]) {
@@ -121,7 +121,7 @@ fn zip(release: &Release, work: &Path) -> Result<String, String> {
 const ZIP: [&str; 2] = if cfg!(windows) { ["tar", "-acf"] } else { ["zip", "-qrX"] };
 
 /// Builds a Debian package without maintainer scripts, so installing it starts and enables nothing.
-fn deb(release: &Release, work: &Path) -> Result<String, String> {
+fn deb(release: &ReleaseInputs, work: &Path) -> Result<String, String> {
     let root = work.join("deb");
     fill_prefix(release, &root.join("usr"), "vendor-completions")?;
     output(Command::new("gzip").arg("-9nr").arg(root.join("usr/share/man")))?;
@@ -189,8 +189,8 @@ fn from_first_section(unit: &str) -> &str {
 }
 
 /// Builds an npm package without scripts or dependencies. npm creates the four links on PATH.
-fn npm(release: &Release, work: &Path) -> Result<String, String> {
-    let Release { platform, executable, .. } = release;
+fn npm(release: &ReleaseInputs, work: &Path) -> Result<String, String> {
+    let ReleaseInputs { platform, executable, .. } = release;
     let root = work.join("npm");
     // `messaging-mcp` must be a real copy: `messaging setup` looks for it beside its own executable
     // when it is not on PATH, and npm drops symbolic links. On Windows, npm starts a file under the
@@ -219,7 +219,7 @@ fn npm(release: &Release, work: &Path) -> Result<String, String> {
 }
 
 /// Installs the programs, manual pages, completions and documents under `prefix`.
-fn fill_prefix(release: &Release, prefix: &Path, zsh_folder: &str) -> Result<(), String> {
+fn fill_prefix(release: &ReleaseInputs, prefix: &Path, zsh_folder: &str) -> Result<(), String> {
     let executable = &release.executable;
     system::copy(&executable.path, &prefix.join("bin/messaging"))?;
     for name in LINKS {

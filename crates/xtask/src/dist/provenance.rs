@@ -8,12 +8,12 @@ use messaging_core::b64;
 use serde_json::{Map, json};
 use sha2::{Digest as _, Sha256, Sha512};
 
-use super::Release;
+use super::ReleaseInputs;
 use super::system::{self, at, output};
 use crate::tree;
 
 /// The state of the checkout. Each field is `None` without Git or outside a repository.
-pub(super) struct Source {
+pub(super) struct SourceProvenance {
     commit: Option<String>,
     /// Whether there are uncommitted changes.
     dirty: Option<bool>,
@@ -21,7 +21,7 @@ pub(super) struct Source {
     pub(super) time: Option<String>,
 }
 
-impl Source {
+impl SourceProvenance {
     pub(super) fn read() -> Self {
         // Without this check, Git would describe an unrelated repository that contains the unpacked
         // source archive.
@@ -41,8 +41,12 @@ fn in_checkout(program: &str, args: &[&str]) -> Option<String> {
 }
 
 /// Writes both files into `work` and adds them to `names`, whose first entry is the executable.
-pub(super) fn write(release: &Release, work: &Path, names: &mut Vec<String>) -> Result<(), String> {
-    let Release { platform, source, executable } = release;
+pub(super) fn write(
+    release: &ReleaseInputs,
+    work: &Path,
+    names: &mut Vec<String>,
+) -> Result<(), String> {
+    let ReleaseInputs { platform, source, executable } = release;
     let about = &executable.about;
     let mut files = Vec::new();
     let mut sums = String::new();

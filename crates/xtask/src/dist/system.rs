@@ -7,14 +7,14 @@ use std::process::{Command, Stdio};
 
 /// An operating system and a processor for which packages are built.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Platform {
+pub(super) struct ReleasePlatform {
     /// The operating system, as npm names it: `linux`, `darwin` or `win32`.
     pub(super) os: &'static str,
     /// The processor, as npm names it: `x64` or `arm64`.
     pub(super) cpu: &'static str,
 }
 
-impl Platform {
+impl ReleasePlatform {
     const WINDOWS: Self = Self { os: "win32", cpu: "x64" };
 
     pub(super) fn host() -> Result<Self, String> {

@@ -1,6 +1,6 @@
 //! Generates `docs/reference/codes.md`: every error code in `core::code`.
 
-use super::Page;
+use super::GeneratedFile;
 use messaging_core::code::Code;
 use std::fmt::Write as _;
 
@@ -17,11 +17,11 @@ codes are local to a daemon or a client.
 |---|---|---|
 ";
 
-pub(super) fn page() -> Page {
+pub(super) fn page() -> GeneratedFile {
     let mut text = HEAD.to_owned();
     for code in Code::ALL {
         let travels = if code.on_wire() { "yes" } else { "" };
         let _ = writeln!(text, "| `{code}` | {travels} | {} |", code.meaning());
     }
-    Page { path: "docs/reference/codes.md".to_owned(), text }
+    GeneratedFile { path: "docs/reference/codes.md".to_owned(), text }
 }

@@ -1,6 +1,6 @@
 //! Generates `docs/reference/events.md`: every daemon log event in `daemon-engine::events`.
 
-use super::Page;
+use super::GeneratedFile;
 use messaging_daemon_engine::events::LogEvent;
 use std::fmt::Write as _;
 
@@ -17,10 +17,10 @@ in `config.json`, or with `MESSAGING_LOG`. The log never contains a message body
 |---|---|
 ";
 
-pub(super) fn page() -> Page {
+pub(super) fn page() -> GeneratedFile {
     let mut text = HEAD.to_owned();
     for (name, level) in LogEvent::TABLE {
         let _ = writeln!(text, "| `{name}` | {} |", level.as_str());
     }
-    Page { path: "docs/reference/events.md".to_owned(), text }
+    GeneratedFile { path: "docs/reference/events.md".to_owned(), text }
 }

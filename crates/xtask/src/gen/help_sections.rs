@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::Page;
+use super::GeneratedFile;
 use crate::tree;
 
 /// The pages that embed help. Each marker names a program, optionally with one of its commands.
@@ -15,7 +15,7 @@ const PAGES: [&str; 5] = [
     "docs/operators/load.md",
 ];
 
-pub(super) fn pages(faults: &mut Vec<String>) -> Vec<Page> {
+pub(super) fn pages(faults: &mut Vec<String>) -> Vec<GeneratedFile> {
     let mut pages = Vec::new();
     let programs = match build() {
         Ok(programs) => programs,
@@ -36,7 +36,7 @@ pub(super) fn pages(faults: &mut Vec<String>) -> Vec<Page> {
                 Err(fault) => faults.push(format!("{path}: {fault}")),
             }
         }
-        pages.push(Page { path: path.to_owned(), text });
+        pages.push(GeneratedFile { path: path.to_owned(), text });
     }
     pages
 }

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use messaging_ipc::methods::{Caller, KeyScope, Method, RealmRule, Tier};
 
-use super::Page;
+use super::GeneratedFile;
 
 const HEAD: &str = "\
 <!-- Written by `cargo xtask gen` from `ipc/methods`. -->
@@ -37,7 +37,7 @@ An example session (`>` marks the client's lines):
   on `agent.sock` counts as an agent, and its child processes cannot act as the person ([0026](../decisions/0026-an-agents-shell.md)).
 ";
 
-pub(super) fn page() -> Page {
+pub(super) fn page() -> GeneratedFile {
     let mut text = HEAD.to_owned();
     for (tier, title) in
         [(Tier::Agent, "Agent tier"), (Tier::Human, "Human tier"), (Tier::Admin, "Admin tier")]
@@ -68,5 +68,5 @@ pub(super) fn page() -> Page {
             let _ = writeln!(text, "| {link} | {key} | {} | {} |", needs.join(", "), row.spec);
         }
     }
-    Page { path: "docs/reference/methods.md".to_owned(), text }
+    GeneratedFile { path: "docs/reference/methods.md".to_owned(), text }
 }

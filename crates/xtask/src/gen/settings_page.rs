@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use messaging_daemon_engine::config::{AllowedSettingValues, SETTINGS};
 
-use super::Page;
+use super::GeneratedFile;
 
 const HEAD: &str = "\
 <!-- Written by `cargo xtask gen` from `daemon-engine/config/settings`. -->
@@ -17,7 +17,7 @@ These are the keys of `config.json` in the daemon's home. [Change one](../users/
 |---|---|---|---|
 ";
 
-pub(super) fn page() -> Page {
+pub(super) fn page() -> GeneratedFile {
     let mut text = HEAD.to_owned();
     for setting in SETTINGS {
         let default = match setting.default {
@@ -30,5 +30,5 @@ pub(super) fn page() -> Page {
         };
         let _ = writeln!(text, "| `{}` | {default} | {values} |{} |", setting.key, setting.meaning);
     }
-    Page { path: "docs/reference/settings.md".to_owned(), text }
+    GeneratedFile { path: "docs/reference/settings.md".to_owned(), text }
 }

@@ -7,12 +7,12 @@ const SECTIONS: &str = include_str!("../../spec-sections.txt");
 
 /// A section's number: `8`, or `8.2`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Section {
+pub(crate) struct SpecSectionNumber {
     chapter: u8,
     article: Option<u8>,
 }
 
-impl Section {
+impl SpecSectionNumber {
     /// Parses a reference such as `§8.2`. Returns `None` if `docs/protocol` has no such section.
     pub(crate) fn parse(token: &str) -> Option<Self> {
         let (chapter, article) = bare(token.strip_prefix('§')?)?;
@@ -21,7 +21,7 @@ impl Section {
     }
 }
 
-impl fmt::Display for Section {
+impl fmt::Display for SpecSectionNumber {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "§{}", self.chapter)?;
         self.article.map_or(Ok(()), |article| write!(f, ".{article}"))
@@ -29,15 +29,15 @@ impl fmt::Display for Section {
 }
 
 /// A section of the protocol, as `spec-sections.txt` lists it.
-pub(crate) struct Listed {
-    pub(crate) section: Section,
+pub(crate) struct SpecSectionEntry {
+    pub(crate) section: SpecSectionNumber,
     pub(crate) title: &'static str,
 }
 
-impl Listed {
+impl SpecSectionEntry {
     /// Whether the section is only a heading for numbered articles, which are listed separately.
     pub(crate) fn is_heading(&self) -> bool {
-        let under = |other: &Listed| {
+        let under = |other: &SpecSectionEntry| {
             other.section.chapter == self.section.chapter && other.section.article.is_some()
         };
         self.section.article.is_none() && listed().any(|other| under(&other))
@@ -45,12 +45,12 @@ impl Listed {
 }
 
 /// Lists every section of the protocol, in order.
-pub(crate) fn listed() -> impl Iterator<Item = Listed> {
+pub(crate) fn listed() -> impl Iterator<Item = SpecSectionEntry> {
     SECTIONS.lines().filter(|line| line.starts_with('§')).filter_map(|line| {
         let (number, title) = line.trim_start_matches('§').split_once(' ')?;
         let (chapter, article) = bare(number)?;
-        let section = Section { chapter, article };
-        Some(Listed { section, title })
+        let section = SpecSectionNumber { chapter, article };
+        Some(SpecSectionEntry { section, title })
     })
 }
 
@@ -123,12 +123,12 @@ mod tests {
     fn sections_parse_and_print() {
         for token in ["§4", "§8.2"] {
             assert_eq!(
-                Section::parse(token).map(|section| section.to_string()),
+                SpecSectionNumber::parse(token).map(|section| section.to_string()),
                 Some(token.to_owned())
             );
         }
         for token in ["§16", "§8.99", "Q1", "§", "4"] {
-            assert!(Section::parse(token).is_none(), "{token}");
+            assert!(SpecSectionNumber::parse(token).is_none(), "{token}");
         }
     }
 
@@ -144,7 +144,7 @@ mod tests {
 
     #[test]
     fn the_list_is_in_order() {
-        let sections: Vec<Section> = listed().map(|listed| listed.section).collect();
+        let sections: Vec<SpecSectionNumber> = listed().map(|listed| listed.section).collect();
         assert!(sections.len() > 40);
         assert!(sections.is_sorted());
     }

@@ -1,6 +1,6 @@
 //! `docs/SUMMARY.md`: the book's table of contents, in the order of `docs/README.md`.
 
-use super::Page;
+use super::GeneratedFile;
 use crate::tree::TextFile;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -15,7 +15,7 @@ const HEAD: &str = "\
 
 /// Lists each page that is linked from the first column of a table in `docs/README.md`, and below
 /// it the pages in its folder. Any page that is not listed this way is reported as a fault.
-pub(super) fn page(files: &[TextFile], faults: &mut Vec<String>) -> Page {
+pub(super) fn page(files: &[TextFile], faults: &mut Vec<String>) -> GeneratedFile {
     let in_docs = files
         .iter()
         .filter_map(|file| Some((file.path.strip_prefix("docs/")?, file.text.as_str())));
@@ -43,7 +43,7 @@ pub(super) fn page(files: &[TextFile], faults: &mut Vec<String>) -> Page {
         }
     }
     faults.extend(pages.keys().map(|path| format!("docs/{path}: add it to docs/README.md")));
-    Page { path: "docs/SUMMARY.md".to_owned(), text }
+    GeneratedFile { path: "docs/SUMMARY.md".to_owned(), text }
 }
 
 fn title(page: &str) -> &str {

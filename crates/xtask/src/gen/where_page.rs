@@ -1,7 +1,7 @@
 //! `docs/implementers/where.md`: which module implements which section of the specification.
 
-use super::Page;
-use super::spec::{self, Section};
+use super::GeneratedFile;
+use super::spec::{self, SpecSectionNumber};
 use crate::tree::TextFile;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -15,7 +15,7 @@ The modules that implement each section of the [protocol](../protocol/README.md)
 ";
 
 /// Generates the page. A section that should have code but has none is reported as a fault.
-pub(super) fn page(files: &[TextFile], faults: &mut Vec<String>) -> Page {
+pub(super) fn page(files: &[TextFile], faults: &mut Vec<String>) -> GeneratedFile {
     let modules = modules(files);
     let mut text = HEAD.to_owned();
     text.push_str("\n| Section | What | Modules |\n|---|---|---|\n");
@@ -30,13 +30,15 @@ pub(super) fn page(files: &[TextFile], faults: &mut Vec<String>) -> Page {
         };
         let _ = writeln!(text, "| {} | {} | {places} |", listed.section, listed.title);
     }
-    Page { path: "docs/implementers/where.md".to_owned(), text }
+    GeneratedFile { path: "docs/implementers/where.md".to_owned(), text }
 }
 
-fn modules(files: &[TextFile]) -> BTreeMap<Section, BTreeSet<String>> {
-    let mut modules: BTreeMap<Section, BTreeSet<String>> = BTreeMap::new();
+fn modules(files: &[TextFile]) -> BTreeMap<SpecSectionNumber, BTreeSet<String>> {
+    let mut modules: BTreeMap<SpecSectionNumber, BTreeSet<String>> = BTreeMap::new();
     for file in files.iter().filter(|file| file.path.ends_with(".rs")) {
-        for section in spec::tokens(&file.text).iter().filter_map(|token| Section::parse(token)) {
+        for section in
+            spec::tokens(&file.text).iter().filter_map(|token| SpecSectionNumber::parse(token))
+        {
             modules.entry(section).or_default().insert(file.path.clone());
         }
     }

@@ -15,16 +15,16 @@ const SOURCES: &str = "crates/daemon-engine/src/";
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Rules {
+struct ModuleLayerRules {
     /// The layers, lowest first.
-    layer: Vec<Layer>,
+    layer: Vec<ModuleLayer>,
     /// Maps each reason for an exception to the items that lower layers may use for that reason.
     exceptions: BTreeMap<String, Vec<String>>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Layer {
+struct ModuleLayer {
     /// Module paths. The longest match decides a module's layer.
     modules: Vec<String>,
     /// The fields of `DaemonEngine` that the layer owns.
@@ -32,7 +32,7 @@ struct Layer {
     fields: Vec<String>,
 }
 
-impl Rules {
+impl ModuleLayerRules {
     /// Returns the layer of a path or of `engine.<field>`.
     fn rank(&self, item: &str) -> Option<usize> {
         let mut layers = self.layer.iter().enumerate();
@@ -50,7 +50,7 @@ impl Rules {
 /// Reports upward references, modules and fields in no layer, and unused exceptions.
 pub(super) fn check(files: &[TextFile], faults: &mut Vec<String>) {
     let text = files.iter().find(|file| file.path == RULES).map_or("", |file| &file.text);
-    let rules: Rules = match toml::from_str(text) {
+    let rules: ModuleLayerRules = match toml::from_str(text) {
         Ok(rules) => rules,
         Err(error) => return faults.push(format!("{RULES}: {error}")),
     };

@@ -1,12 +1,12 @@
 //! Checks the `Spec:` lines, which link modules to sections of the specification.
 
-use crate::r#gen::spec::{self, Section};
+use crate::r#gen::spec::{self, SpecSectionNumber};
 use crate::tree::TextFile;
 
 /// Checks that the `Spec:` lines in a file's opening comment name known sections.
 pub(super) fn check(file: &TextFile, faults: &mut Vec<String>) {
     for token in spec::tokens(&file.text) {
-        if Section::parse(&token).is_none() {
+        if SpecSectionNumber::parse(&token).is_none() {
             faults.push(format!("{}: `{token}` in its Spec line is no section", file.path));
         }
     }

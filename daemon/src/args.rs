@@ -10,8 +10,8 @@ use messaging_daemon_engine::events::DaemonLogLevel;
 use messaging_daemon_engine::identity::KeychainChoice;
 use messaging_runtime::variables::variable;
 
-use crate::exit::StartError;
-use crate::host::{self, HostFault, HostFlags, Supervision};
+use crate::exit::DaemonStartError;
+use crate::host::{self, HostFlags, HostSetupError, SupervisingHostConfig};
 
 /// Run the messaging daemon in the foreground
 ///
@@ -19,7 +19,7 @@ use crate::host::{self, HostFault, HostFlags, Supervision};
 /// log.level in config.json.
 #[derive(Debug, Parser)]
 #[command(name = "messagingd", disable_version_flag = true, disable_help_subcommand = true)]
-pub(crate) struct Args {
+pub(crate) struct DaemonProgramArgs {
     /// Use this home folder [default: ~/.messaging]
     #[arg(long, value_name = "DIR")]
     home: Option<PathBuf>,
@@ -52,12 +52,14 @@ pub(crate) struct Args {
     is_bare: bool,
 }
 
-impl Args {
+impl DaemonProgramArgs {
     /// Parses a command line whose first word is the program's name.
-    pub(crate) fn read(words: impl IntoIterator<Item = OsString>) -> Result<Args, clap::Error> {
+    pub(crate) fn read(
+        words: impl IntoIterator<Item = OsString>,
+    ) -> Result<DaemonProgramArgs, clap::Error> {
         let words: Vec<OsString> = words.into_iter().collect();
         let is_bare = words.len() < 2;
-        Ok(Args { is_bare, ..Args::try_parse_from(words)? })
+        Ok(DaemonProgramArgs { is_bare, ..DaemonProgramArgs::try_parse_from(words)? })
     }
 
     /// Returns the home folder and the settings of the supervising host (a program that runs the
@@ -69,7 +71,7 @@ impl Args {
     pub(crate) fn place(
         &self,
         variable: &dyn Fn(&str) -> Option<OsString>,
-    ) -> Result<(PathBuf, Option<Supervision>), StartError> {
+    ) -> Result<(PathBuf, Option<SupervisingHostConfig>), DaemonStartError> {
         if let Some(host) = self.host.supervision() {
             return Ok((self.home()?, Some(host)));
         }
@@ -80,12 +82,12 @@ impl Args {
                 let (home, host) = host::by_environment(variable)?;
                 Ok((home, Some(host)))
             }
-            Some(name) => Err(HostFault::Mixed(name).into()),
+            Some(name) => Err(HostSetupError::Mixed(name).into()),
         }
     }
 
     /// The home: `--home`, else `MESSAGING_HOME`, else `~/.messaging`.
-    pub(crate) fn home(&self) -> Result<PathBuf, StartError> {
+    pub(crate) fn home(&self) -> Result<PathBuf, DaemonStartError> {
         if let Some(home) = &self.home {
             return Ok(home.clone());
         }
@@ -95,7 +97,7 @@ impl Args {
         std::env::home_dir()
             .filter(|user| !user.as_os_str().is_empty())
             .map(|user| user.join(".messaging"))
-            .ok_or(StartError::NoHome)
+            .ok_or(DaemonStartError::NoHome)
     }
 
     /// Whether the command line asks to move the private keys.
@@ -113,10 +115,10 @@ impl Args {
     }
 
     /// The level that `MESSAGING_LOG` asks for.
-    pub(crate) fn log_level() -> Result<Option<DaemonLogLevel>, StartError> {
+    pub(crate) fn log_level() -> Result<Option<DaemonLogLevel>, DaemonStartError> {
         let Some(word) = variable(LOG_VARIABLE) else { return Ok(None) };
         let level = word.to_ascii_lowercase().to_str().and_then(DaemonLogLevel::parse);
-        level.map(Some).ok_or(StartError::BadVariable(LOG_VARIABLE))
+        level.map(Some).ok_or(DaemonStartError::BadVariable(LOG_VARIABLE))
     }
 }
 
@@ -131,8 +133,10 @@ const LOG_VARIABLE: &str = "MESSAGING_LOG";
 mod tests {
     use super::*;
 
-    fn read(words: &[&str]) -> Result<Args, clap::Error> {
-        Args::read(std::iter::once("messagingd").chain(words.iter().copied()).map(OsString::from))
+    fn read(words: &[&str]) -> Result<DaemonProgramArgs, clap::Error> {
+        DaemonProgramArgs::read(
+            std::iter::once("messagingd").chain(words.iter().copied()).map(OsString::from),
+        )
     }
 
     #[test]
@@ -143,7 +147,10 @@ mod tests {
     const FLAGS: [&str; 8] =
         ["--deployment", "jelly", "--home", "/h", "--act-key", "/k", "--label", "Joe's Mac"];
 
-    fn place(words: &[&str], set: &[(&str, &str)]) -> Result<(PathBuf, Option<Supervision>), u8> {
+    fn place(
+        words: &[&str],
+        set: &[(&str, &str)],
+    ) -> Result<(PathBuf, Option<SupervisingHostConfig>), u8> {
         let variable = |name: &str| {
             set.iter().find(|(known, _)| *known == name).map(|(_, value)| value.into())
         };

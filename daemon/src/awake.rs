@@ -10,10 +10,13 @@ use messaging_daemon_engine::DaemonInput;
 use messaging_runtime::clock::SystemClock;
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::owner::{Gone, Inbox};
+use crate::owner::{ChannelClosedError, EngineInbox};
 
 /// Checks the clocks every few seconds, and reports each jump to the engine.
-pub(crate) async fn watch(clock: SystemClock, inbox: Inbox) -> Result<(), Gone> {
+pub(crate) async fn watch(
+    clock: SystemClock,
+    inbox: EngineInbox,
+) -> Result<(), ChannelClosedError> {
     let mut seen = clock.now();
     let mut look = interval(LOOK);
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -68,7 +71,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn an_even_clock_is_no_news() {
-        let (inbox, mut arrivals) = Inbox::new();
+        let (inbox, mut arrivals) = EngineInbox::new();
         let watching = tokio::spawn(watch(SystemClock::start(), inbox));
         // The system clocks barely move while the runtime's clock is advanced.
         tokio::time::sleep(12 * LOOK).await;

@@ -29,7 +29,7 @@ const RESTART: Backoff = Backoff::new(1_000, 60_000);
 const PAUSE: Duration = Duration::from_millis(RESTART.first_ms());
 
 /// A server that the daemon runs.
-pub(crate) enum Server {
+pub(crate) enum ChildServerKind {
     Tau,
     /// The relay of `messaging team host`.
     Relay,
@@ -40,35 +40,40 @@ pub(crate) enum Server {
 
 /// The daemon's links to its running services.
 #[derive(Clone, Default)]
-pub(crate) struct Services {
+pub(crate) struct RunningServices {
     /// The process ids, by which the daemon recognizes the services' connections.
     pids: Arc<Mutex<BTreeMap<SupervisedService, u32>>>,
     /// The latest notification, as a line for the standard input of the page's server.
     pub(crate) notification: watch::Sender<String>,
 }
 
-impl Services {
+impl RunningServices {
     /// Returns the service that runs as this process.
     pub(crate) fn of_process(&self, pid: u32) -> Option<SupervisedService> {
         self.lock().iter().find(|(_, running)| **running == pid).map(|(service, _)| *service)
     }
 
     /// Starts a server. The lock is held meanwhile, so that its first connection is recognized.
-    fn start(&self, server: &Server, arguments: &[OsString], home: &Path) -> Option<Child> {
+    fn start(
+        &self,
+        server: &ChildServerKind,
+        arguments: &[OsString],
+        home: &Path,
+    ) -> Option<Child> {
         let mut running = self.lock();
         let mut child = start(server, arguments, home).ok()?;
         if let Some(input) = child.stdin.take() {
             tokio::spawn(forward(self.notification.subscribe(), input));
         }
-        if let Server::Service(service) = server {
+        if let ChildServerKind::Service(service) = server {
             running.extend(child.id().map(|pid| (*service, pid)));
         }
         Some(child)
     }
 
     /// Forgets a server's process id, which the system may now reuse.
-    fn forget(&self, server: &Server) {
-        if let Server::Service(service) = server {
+    fn forget(&self, server: &ChildServerKind) {
+        if let ChildServerKind::Service(service) = server {
             self.lock().remove(service);
         }
     }
@@ -78,7 +83,7 @@ impl Services {
     }
 }
 
-impl Server {
+impl ChildServerKind {
     /// Returns the server's arguments, or `None` if the settings do not enable it.
     fn arguments(&self, home: &Path) -> Option<Vec<OsString>> {
         let in_home = |words: &[&str]| {
@@ -111,9 +116,9 @@ async fn forward(mut lines: watch::Receiver<String>, mut input: ChildStdin) {
 /// Keeps a server running while the settings enable it, until the daemon stops. Each reload
 /// restarts it.
 pub(crate) async fn supervise(
-    server: Server,
+    server: ChildServerKind,
     home: PathBuf,
-    services: Services,
+    services: RunningServices,
     log: JsonLogger,
     mut reloads: watch::Receiver<()>,
     mut stopping: watch::Receiver<bool>,
@@ -143,9 +148,9 @@ pub(crate) async fn supervise(
 /// Restarts the server whenever it exits, and never returns. The running child is kept in `slot`,
 /// so that the caller can end it.
 async fn keep_running(
-    server: &Server,
+    server: &ChildServerKind,
     home: &Path,
-    services: &Services,
+    services: &RunningServices,
     log: &JsonLogger,
     slot: &mut Option<Child>,
 ) {
@@ -163,11 +168,13 @@ async fn keep_running(
         let pause = Duration::from_millis(RESTART.nth(failures));
         let seconds = pause.as_secs();
         let ended = match server {
-            Server::Tau => LogEvent::TauEnded { seconds },
-            Server::Relay => LogEvent::HostedRelayEnded { seconds },
-            Server::Scp(_) => LogEvent::ScpEnded { seconds },
-            Server::Service(SupervisedService::Offers) => LogEvent::OffersEnded { seconds },
-            Server::Service(SupervisedService::Page) => LogEvent::PageEnded { seconds },
+            ChildServerKind::Tau => LogEvent::TauEnded { seconds },
+            ChildServerKind::Relay => LogEvent::HostedRelayEnded { seconds },
+            ChildServerKind::Scp(_) => LogEvent::ScpEnded { seconds },
+            ChildServerKind::Service(SupervisedService::Offers) => {
+                LogEvent::OffersEnded { seconds }
+            }
+            ChildServerKind::Service(SupervisedService::Page) => LogEvent::PageEnded { seconds },
         };
         log::write(log, &ended);
         sleep(pause).await;
@@ -188,12 +195,14 @@ fn is_enabled(home: &Path) -> bool {
     })
 }
 
-fn start(server: &Server, arguments: &[OsString], home: &Path) -> std::io::Result<Child> {
+fn start(server: &ChildServerKind, arguments: &[OsString], home: &Path) -> std::io::Result<Child> {
     let (name, errors) = match server {
-        Server::Relay => {
+        ChildServerKind::Relay => {
             ("messaging-relay", std::fs::File::create(HostedRelayConfig::log(home))?.into())
         }
-        Server::Tau | Server::Scp(_) | Server::Service(_) => ("messaging", Stdio::null()),
+        ChildServerKind::Tau | ChildServerKind::Scp(_) | ChildServerKind::Service(_) => {
+            ("messaging", Stdio::null())
+        }
     };
     let own = program::this_program()?;
     let mut command = Command::from(program::named(own.get_program().as_ref(), name));
@@ -204,7 +213,7 @@ fn start(server: &Server, arguments: &[OsString], home: &Path) -> std::io::Resul
         }
     }
     command.args(arguments).env(follow::VARIABLE, std::process::id().to_string());
-    let is_page = matches!(server, Server::Service(SupervisedService::Page));
+    let is_page = matches!(server, ChildServerKind::Service(SupervisedService::Page));
     command.stdin(if is_page { Stdio::piped() } else { Stdio::null() });
     command.stdout(Stdio::null()).stderr(errors).kill_on_drop(true).spawn()
 }

@@ -14,16 +14,16 @@ use messaging_directory_client::DirectoryPins;
 use messaging_ipc::hello::Deployment;
 use serde_json::{Map, Value};
 
-use crate::exit::{PrivacyRule, StartError};
-use crate::home::Home;
+use crate::exit::{DaemonStartError, PrivacyRule};
+use crate::home::DaemonHome;
 use crate::private_file;
 
 /// Returns the settings (the defaults if there is no file) and the unknown keys.
 ///
-/// Errors: [`StartError::Config`], naming the key or the rule.
-pub(crate) fn load(home: &Home) -> Result<(DaemonConfig, Vec<ConfigKey>), StartError> {
+/// Errors: [`DaemonStartError::Config`], naming the key or the rule.
+pub(crate) fn load(home: &DaemonHome) -> Result<(DaemonConfig, Vec<ConfigKey>), DaemonStartError> {
     let members = read(home)?;
-    DaemonConfig::read(&Value::Object(members)).map_err(StartError::Config)
+    DaemonConfig::read(&Value::Object(members)).map_err(DaemonStartError::Config)
 }
 
 /// Saves this device's team membership: the relay, the person and the device label. The file is
@@ -32,12 +32,12 @@ pub(crate) fn load(home: &Home) -> Result<(DaemonConfig, Vec<ConfigKey>), StartE
 /// Errors: the file is no longer valid under the protocol's strict JSON rules, or cannot be
 /// written. It is then unchanged.
 pub(crate) fn save_membership(
-    home: &Home,
+    home: &DaemonHome,
     relay: &RelayUrl,
     relay_key: Option<Hash>,
     person: &PersonId,
     label: &Label,
-) -> Result<(), StartError> {
+) -> Result<(), DaemonStartError> {
     let members = DaemonConfig::with_membership(&read(home)?, relay, person, label);
     write(home, &DaemonConfig::with_relay_key(members, relay_key))
 }
@@ -46,28 +46,35 @@ pub(crate) fn save_membership(
 /// contents.
 ///
 /// Errors: as [`save_membership`].
-pub(crate) fn save_names(home: &Home, person: &PersonId, label: &Label) -> Result<(), StartError> {
+pub(crate) fn save_names(
+    home: &DaemonHome,
+    person: &PersonId,
+    label: &Label,
+) -> Result<(), DaemonStartError> {
     write(home, &DaemonConfig::with_names(&read(home)?, person, label))
 }
 
 /// Saves the team's id, keeping the file's other contents.
 ///
 /// Errors: as [`save_membership`].
-pub(crate) fn save_team(home: &Home, team: &Hash) -> Result<(), StartError> {
+pub(crate) fn save_team(home: &DaemonHome, team: &Hash) -> Result<(), DaemonStartError> {
     write(home, &DaemonConfig::with_team(&read(home)?, team))
 }
 
 /// Saves the directory realm that this home joined, keeping the file's other contents.
 ///
 /// Errors: as [`save_membership`].
-pub(crate) fn save_realm(home: &Home, realm: &DirectoryPins) -> Result<(), StartError> {
+pub(crate) fn save_realm(home: &DaemonHome, realm: &DirectoryPins) -> Result<(), DaemonStartError> {
     write(home, &DaemonConfig::with_realm(&read(home)?, realm))
 }
 
 /// Marks a home as run by a supervising host, and saves the host's realm if the home has none yet.
 ///
 /// Errors: as [`save_membership`].
-pub(crate) fn save_host(home: &Home, realm: Option<&DirectoryPins>) -> Result<(), StartError> {
+pub(crate) fn save_host(
+    home: &DaemonHome,
+    realm: Option<&DirectoryPins>,
+) -> Result<(), DaemonStartError> {
     let mut members = read(home)?;
     if let Some(realm) = realm {
         members = DaemonConfig::with_realm(&members, realm);
@@ -75,22 +82,22 @@ pub(crate) fn save_host(home: &Home, realm: Option<&DirectoryPins>) -> Result<()
     write(home, &DaemonConfig::with_deployment(&members, Deployment::Jelly))
 }
 
-fn write(home: &Home, members: &Map<String, Value>) -> Result<(), StartError> {
+fn write(home: &DaemonHome, members: &Map<String, Value>) -> Result<(), DaemonStartError> {
     let mut text = serde_json::to_vec_pretty(members).map_err(|_| system(io::ErrorKind::Other))?;
     text.push(b'\n');
     if text.len() > CONFIG_BYTES {
         // A daemon would refuse to read a file this large.
-        return Err(StartError::Config(Failure::invalid("the file would be too large")));
+        return Err(DaemonStartError::Config(Failure::invalid("the file would be too large")));
     }
     private_file::write_private(&home.config(), &text).map_err(|error| system(error.kind()))
 }
 
-fn read(home: &Home) -> Result<Map<String, Value>, StartError> {
+fn read(home: &DaemonHome) -> Result<Map<String, Value>, DaemonStartError> {
     let bytes = match private_file::read_private(&home.config(), CONFIG_BYTES) {
         Ok(Some((bytes, _))) => bytes,
         Ok(None) => return Ok(Map::new()),
         Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
-            return Err(StartError::NotPrivate {
+            return Err(DaemonStartError::NotPrivate {
                 what: "config.json",
                 rule: PrivacyRule::NotRegular,
             });
@@ -98,27 +105,27 @@ fn read(home: &Home) -> Result<Map<String, Value>, StartError> {
         Err(error) => return Err(system(error.kind())),
     };
     config::parse(&bytes).map_err(|error| match error {
-        ConfigFileError::NotJson(line, column) => StartError::NotJson { line, column },
-        ConfigFileError::Duplicate(key) => StartError::DuplicateKey(one_line(&key, 100)),
-        ConfigFileError::Rule(failure) => StartError::Config(failure),
+        ConfigFileError::NotJson(line, column) => DaemonStartError::NotJson { line, column },
+        ConfigFileError::Duplicate(key) => DaemonStartError::DuplicateKey(one_line(&key, 100)),
+        ConfigFileError::Rule(failure) => DaemonStartError::Config(failure),
     })
 }
 
-fn system(kind: io::ErrorKind) -> StartError {
-    StartError::System { what: "config.json", error: kind.into() }
+fn system(kind: io::ErrorKind) -> DaemonStartError {
+    DaemonStartError::System { what: "config.json", error: kind.into() }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn home() -> (tempfile::TempDir, Home) {
+    fn home() -> (tempfile::TempDir, DaemonHome) {
         let base = tempfile::tempdir().unwrap();
-        let home = Home::open(&base.path().join("home")).unwrap();
+        let home = DaemonHome::open(&base.path().join("home")).unwrap();
         (base, home)
     }
 
-    fn save(home: &Home) -> Result<(), StartError> {
+    fn save(home: &DaemonHome) -> Result<(), DaemonStartError> {
         save_membership(
             home,
             &RelayUrl::parse("wss://relay.example/v1/connect").unwrap(),

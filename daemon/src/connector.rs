@@ -12,14 +12,14 @@ use tokio::net::TcpStream;
 
 /// The proxy and certificate settings for outgoing connections.
 #[derive(Clone, Default)]
-pub(crate) struct Connector {
+pub(crate) struct OutboundConnector {
     pub(crate) proxies: ProxySettings,
     pub(crate) trust: TlsTrustStore,
     /// The home, which may host a relay.
     pub(crate) home: Option<PathBuf>,
 }
 
-impl Connector {
+impl OutboundConnector {
     /// Opens a TCP connection to `host`, a name or an address without brackets. The caller must
     /// apply a timeout.
     pub(crate) async fn connect(

@@ -28,79 +28,79 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
-use crate::children::{Server, Services};
-use crate::connector::Connector;
-use crate::environment::Environment;
-use crate::exit::StartError;
-use crate::files::{self, Files, Spool};
-use crate::home::Home;
-use crate::host::{self, Supervision};
-use crate::ipc::{Door, Shared};
+use crate::children::{ChildServerKind, RunningServices};
+use crate::connector::OutboundConnector;
+use crate::environment::DaemonEnvironment;
+use crate::exit::DaemonStartError;
+use crate::files::{self, FileSpool, FileTransferState};
+use crate::home::DaemonHome;
+use crate::host::{self, SupervisingHostConfig};
+use crate::ipc::{IpcListener, IpcServerState};
 use crate::lock::HomeLock;
-use crate::notify::Notifier;
-use crate::owner::{Inbox, Owner};
-use crate::reactor::Reactor;
-use crate::snapshot::{self, Snapshots};
-use crate::wake::Waker;
-use crate::web::{self, Web};
+use crate::notify::NotificationDispatcher;
+use crate::owner::{DaemonEngineThread, EngineInbox};
+use crate::reactor::EngineThreadRuntime;
+use crate::snapshot::{self, SnapshotRunner};
+use crate::wake::WakeAttemptRunner;
+use crate::web::{self, WebRequestRunner};
 use crate::{awake, keys, link, log, offers, repair};
 
 /// The options for starting a daemon.
 #[derive(Debug, Clone)]
-pub struct Options {
+pub struct DaemonStartOptions {
     /// The home folder.
     pub home: PathBuf,
     /// The supervising host that runs the daemon on the person's behalf, if any.
-    pub host: Option<Supervision>,
+    pub host: Option<SupervisingHostConfig>,
     /// Overrides the configured log level.
     pub log_level: Option<DaemonLogLevel>,
     /// The settings from the process's environment.
-    pub environment: Environment,
+    pub environment: DaemonEnvironment,
 }
 
 /// A daemon that owns its home and listens on its sockets.
-pub struct Daemon {
+pub struct DaemonInstance {
     lock: HomeLock,
     log: JsonLogger,
-    owner: Owner,
-    reactor: Reactor,
-    inbox: Inbox,
-    doors: [Door; 2],
-    files: (Arc<Files>, LocalListener),
+    owner: DaemonEngineThread,
+    reactor: EngineThreadRuntime,
+    inbox: EngineInbox,
+    doors: [IpcListener; 2],
+    files: (Arc<FileTransferState>, LocalListener),
     link_commands: mpsc::UnboundedReceiver<link::LinkCommand>,
-    ways: Connector,
+    ways: OutboundConnector,
     clock: SystemClock,
     stopping: watch::Receiver<bool>,
     health: watch::Receiver<DaemonHealth>,
     deployment: Option<Deployment>,
     /// The child servers that may run. Empty under a supervising host.
-    servers: Vec<Server>,
-    services: Services,
+    servers: Vec<ChildServerKind>,
+    services: RunningServices,
 }
 
-impl Daemon {
+impl DaemonInstance {
     /// Starts a daemon in the order of §8.1: it writes nothing to a home that is not ours, and
     /// reads nothing from a home that another daemon owns. Must be called in a tokio runtime. Its
     /// only await point is a request to the key directory, on the first start under a supervising
     /// host. If it is cancelled there, it has written nothing.
     ///
     /// Errors: the first step that failed. Everything acquired until then is released.
-    pub async fn start(options: &Options) -> Result<Daemon, StartError> {
+    pub async fn start(options: &DaemonStartOptions) -> Result<DaemonInstance, DaemonStartError> {
         let clock = SystemClock::start();
         let supervision = options.host.as_ref();
-        let host = supervision.map(Supervision::introduce).transpose()?;
+        let host = supervision.map(SupervisingHostConfig::introduce).transpose()?;
         let run = supervision.and_then(|host| host.run.as_deref());
-        let home = Home::open_with_run(&options.home, run)?;
+        let home = DaemonHome::open_with_run(&options.home, run)?;
         let lock = HomeLock::take(&home)?;
         if repair::is_half_done(&home) {
-            return Err(StartError::HalfRepaired);
+            return Err(DaemonStartError::HalfRepaired);
         }
         SqlStore::check(&home.store(), &LAYOUT).map_err(store_error)?;
 
         let environment = options.environment.clone();
         let proxies = environment.proxies.clone();
         let trust = environment.trust.clone();
-        let ways = Connector { proxies, trust, home: Some(home.root().to_owned()) };
+        let ways = OutboundConnector { proxies, trust, home: Some(home.root().to_owned()) };
         let ask = async |ask: IssuerHttpRequest| web::answer(&ask, &ways).await;
         let (config, unknown_keys) = host::settle(&home, supervision, ask).await?;
 
@@ -113,7 +113,7 @@ impl Daemon {
             None => home.share_with(agents)?,
         }
         let log = log::open(&home, options.log_level.unwrap_or(config.log_level))
-            .map_err(|error| StartError::System { what: "logs/messagingd.log", error })?;
+            .map_err(|error| DaemonStartError::System { what: "logs/messagingd.log", error })?;
         if home.parent_writable() {
             log::write(&log, &LogEvent::HomeParentWritable {});
         }
@@ -130,13 +130,16 @@ impl Daemon {
         };
         let pairing = keys::load_pairing(&home)?;
 
-        let mut servers =
-            vec![Server::Tau, Server::Relay, Server::Service(SupervisedService::Offers)];
-        servers.push(Server::Service(SupervisedService::Page));
-        servers.extend(config.scp.clone().map(Server::Scp));
+        let mut servers = vec![
+            ChildServerKind::Tau,
+            ChildServerKind::Relay,
+            ChildServerKind::Service(SupervisedService::Offers),
+        ];
+        servers.push(ChildServerKind::Service(SupervisedService::Page));
+        servers.extend(config.scp.clone().map(ChildServerKind::Scp));
         let deployment = config.deployment;
         let notify = config.notify.clone();
-        let spool = Spool { folder: home.root().join("files"), limit: config.local_file_bytes };
+        let spool = FileSpool { folder: home.root().join("files"), limit: config.local_file_bytes };
         let max_bytes = config.max_file_bytes;
         let refuses_secrets = config.refuse_secrets;
         let own_keys =
@@ -156,24 +159,24 @@ impl Daemon {
         let (engine, first) =
             DaemonEngine::start(store, boot, clock.now(), SystemRandom).map_err(engine_error)?;
 
-        let reactor =
-            Reactor::new().map_err(|error| StartError::System { what: "threads", error })?;
+        let reactor = EngineThreadRuntime::new()
+            .map_err(|error| DaemonStartError::System { what: "threads", error })?;
         // Bind this socket first, so that it exists by the time a client finds the others.
         let files_socket =
             bind(&local::address(&home.run(), messaging_ipc::files::SOCKET), agents)?;
         let doors = [
-            Door { listener: bind(&home.agent_socket(), agents)?, tier: SocketTier::Agent },
-            Door { listener: bind(&home.admin_socket(), admins)?, tier: SocketTier::Admin },
+            IpcListener { listener: bind(&home.agent_socket(), agents)?, tier: SocketTier::Agent },
+            IpcListener { listener: bind(&home.admin_socket(), admins)?, tier: SocketTier::Admin },
         ];
 
-        let (inbox, arrivals) = Inbox::new();
+        let (inbox, arrivals) = EngineInbox::new();
         let (link, link_commands) = mpsc::unbounded_channel();
         let (stop_seen, stopping) = watch::channel(false);
         let (health, health_seen) = watch::channel(engine.machine().health());
 
         let file_access = watch::Sender::new(None);
-        let relay = files::Relay::new(ways.clone(), file_access.subscribe());
-        let files = Files {
+        let relay = files::RelayFileClient::new(ways.clone(), file_access.subscribe());
+        let files = FileTransferState {
             spool,
             relay,
             inbox: inbox.downgrade(),
@@ -184,22 +187,27 @@ impl Daemon {
         };
 
         let at = home.root().to_path_buf();
-        let waker = Waker::new(Handle::current(), inbox.clone(), environment, at);
-        let services = Services::default();
-        let owner = Owner {
-            notifier: Notifier::start(notify, services.notification.clone(), waker.places(), &log),
+        let waker = WakeAttemptRunner::new(Handle::current(), inbox.clone(), environment, at);
+        let services = RunningServices::default();
+        let owner = DaemonEngineThread {
+            notifier: NotificationDispatcher::start(
+                notify,
+                services.notification.clone(),
+                waker.places(),
+                &log,
+            ),
             waker,
-            web: Web::new(Handle::current(), inbox.clone(), ways.clone()),
+            web: WebRequestRunner::new(Handle::current(), inbox.clone(), ways.clone()),
             engine,
             first: Some(first),
             arrivals,
             link,
             stopping: stop_seen,
-            snapshots: Snapshots::new(
+            snapshots: SnapshotRunner::new(
                 home.clone(),
                 Handle::current(),
                 inbox.downgrade(),
-                supervision.and_then(Supervision::snapshot_readers),
+                supervision.and_then(SupervisingHostConfig::snapshot_readers),
             ),
             clock,
             home,
@@ -216,7 +224,7 @@ impl Daemon {
         };
         owner.lend_file_access();
 
-        Ok(Daemon {
+        Ok(DaemonInstance {
             lock,
             log,
             owner,
@@ -246,7 +254,7 @@ impl Daemon {
     /// Returns at most [`STOP_GRACE`] after the request. A stop that hangs is abandoned, because
     /// the store survives any crash.
     pub async fn run(self, stop: impl Future<Output = ()>) {
-        let Daemon {
+        let DaemonInstance {
             lock,
             log,
             owner,
@@ -268,11 +276,11 @@ impl Daemon {
         let supervise = crate::children::supervise;
         let start = |server| {
             let reloads = match server {
-                Server::Tau => &owner.tau_reloads,
-                Server::Relay => &owner.relay_reloads,
-                Server::Service(SupervisedService::Offers) => &owner.offer_reloads,
-                Server::Service(SupervisedService::Page) => &owner.page_reloads,
-                Server::Scp(_) => &never,
+                ChildServerKind::Tau => &owner.tau_reloads,
+                ChildServerKind::Relay => &owner.relay_reloads,
+                ChildServerKind::Service(SupervisedService::Offers) => &owner.offer_reloads,
+                ChildServerKind::Service(SupervisedService::Page) => &owner.page_reloads,
+                ChildServerKind::Scp(_) => &never,
             };
             tokio::spawn(supervise(
                 server,
@@ -293,7 +301,7 @@ impl Daemon {
             }
         };
 
-        let shared = Shared {
+        let shared = IpcServerState {
             inbox: inbox.clone(),
             hello: Arc::from(Hello::new(std::process::id(), deployment).line()),
             ids: Arc::new(AtomicU64::new(1)),
@@ -366,28 +374,28 @@ fn join(thread: std::io::Result<JoinHandle<()>>) {
     }
 }
 
-fn bind(path: &std::path::Path, group: Option<u32>) -> Result<LocalListener, StartError> {
+fn bind(path: &std::path::Path, group: Option<u32>) -> Result<LocalListener, DaemonStartError> {
     let mode = if group.is_some() { GROUP_SOCKET } else { OWN_SOCKET };
     LocalListener::bind(path, mode, group)
-        .map_err(|error| StartError::System { what: "run", error })
+        .map_err(|error| DaemonStartError::System { what: "run", error })
 }
 
-fn store_error(error: StoreOpenError) -> StartError {
+fn store_error(error: StoreOpenError) -> DaemonStartError {
     match error {
-        StoreOpenError::Refused(refusal) => StartError::StoreRefused(refusal),
-        StoreOpenError::Failed(error) => StartError::Store(error),
+        StoreOpenError::Refused(refusal) => DaemonStartError::StoreRefused(refusal),
+        StoreOpenError::Failed(error) => DaemonStartError::Store(error),
     }
 }
 
-fn engine_error(error: EngineError) -> StartError {
+fn engine_error(error: EngineError) -> DaemonStartError {
     match error {
-        EngineError::Store(error) => StartError::Store(error),
-        EngineError::OtherRealm => {
-            StartError::Config(Failure::invalid("realm: the database belongs to another realm"))
-        }
+        EngineError::Store(error) => DaemonStartError::Store(error),
+        EngineError::OtherRealm => DaemonStartError::Config(Failure::invalid(
+            "realm: the database belongs to another realm",
+        )),
         EngineError::OtherMachine => {
             let words = "its keys belong to a different device than the database";
-            StartError::Identity(Failure::invalid(words))
+            DaemonStartError::Identity(Failure::invalid(words))
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::ProxySettings;
 
 /// The variables that a daemon uses. The default is an empty environment.
 #[derive(Debug, Clone, Default)]
-pub struct Environment {
+pub struct DaemonEnvironment {
     /// Where an OpenCode service registers itself.
     pub(crate) registration: Option<PathBuf>,
     /// The user's home folder.
@@ -24,7 +24,7 @@ pub struct Environment {
     pub(crate) trust: TlsTrustStore,
 }
 
-impl Environment {
+impl DaemonEnvironment {
     /// Reads the environment of this process.
     #[must_use]
     pub fn of_process() -> Self {
@@ -64,8 +64,8 @@ const REGISTRATION: &str = "opencode/service.json";
 mod tests {
     use super::*;
 
-    fn read(set: &[(&str, &str)]) -> Environment {
-        Environment::read(|name| {
+    fn read(set: &[(&str, &str)]) -> DaemonEnvironment {
+        DaemonEnvironment::read(|name| {
             set.iter().find(|(known, _)| *known == name).map(|(_, value)| value.into())
         })
     }

@@ -9,7 +9,7 @@ use messaging_core::code::{Code, Failure};
 use messaging_runtime::access::HAS_MODES;
 use messaging_store::{IncompatibleStoreError, StoreError};
 
-pub use crate::host::HostFault;
+pub use crate::host::HostSetupError;
 pub use crate::keys::KeychainError;
 
 /// The exit statuses of `messagingd`.
@@ -38,7 +38,7 @@ pub mod status {
 
 /// Why the daemon did not start. Only the steps of §8.1 before the failure took effect.
 #[derive(Debug)]
-pub enum StartError {
+pub enum DaemonStartError {
     /// An environment variable has an invalid value.
     BadVariable(&'static str),
     /// No home was given, and the user has no home folder.
@@ -100,7 +100,7 @@ pub enum StartError {
     /// A repair found no readable data in the store.
     Beyond,
     /// A problem between the home and its supervising host.
-    Host(HostFault),
+    Host(HostSetupError),
     /// The keychain did not store or return the private keys.
     Keychain(KeychainError),
 }
@@ -163,28 +163,30 @@ impl PrivacyRule {
     }
 }
 
-impl StartError {
+impl DaemonStartError {
     /// The process's exit status. Spec: §8.1
     #[must_use]
     pub fn exit_status(&self) -> u8 {
         match self {
-            StartError::BadVariable(_) | StartError::NoHome | StartError::HomeTooLong { .. } => {
-                status::USAGE
+            DaemonStartError::BadVariable(_)
+            | DaemonStartError::NoHome
+            | DaemonStartError::HomeTooLong { .. } => status::USAGE,
+            DaemonStartError::NotPrivate { .. } | DaemonStartError::NotInGroup => status::FORBIDDEN,
+            DaemonStartError::Owned { .. } | DaemonStartError::Claimed { .. } => {
+                status::ALREADY_OWNED
             }
-            StartError::NotPrivate { .. } | StartError::NotInGroup => status::FORBIDDEN,
-            StartError::Owned { .. } | StartError::Claimed { .. } => status::ALREADY_OWNED,
-            StartError::StoreRefused(_) => status::STORE_REFUSED,
-            StartError::Config(_)
-            | StartError::DuplicateKey(_)
-            | StartError::NotJson { .. }
-            | StartError::Identity(_)
-            | StartError::Pairing(_) => status::CONFIG,
-            StartError::System { .. }
-            | StartError::Store(_)
-            | StartError::HalfRepaired
-            | StartError::Beyond => status::FATAL,
-            StartError::Host(fault) => fault.exit_status(),
-            StartError::Keychain(error) => error.exit_status(),
+            DaemonStartError::StoreRefused(_) => status::STORE_REFUSED,
+            DaemonStartError::Config(_)
+            | DaemonStartError::DuplicateKey(_)
+            | DaemonStartError::NotJson { .. }
+            | DaemonStartError::Identity(_)
+            | DaemonStartError::Pairing(_) => status::CONFIG,
+            DaemonStartError::System { .. }
+            | DaemonStartError::Store(_)
+            | DaemonStartError::HalfRepaired
+            | DaemonStartError::Beyond => status::FATAL,
+            DaemonStartError::Host(fault) => fault.exit_status(),
+            DaemonStartError::Keychain(error) => error.exit_status(),
         }
     }
 
@@ -192,22 +194,24 @@ impl StartError {
     #[must_use]
     pub fn code(&self) -> Code {
         match self {
-            StartError::BadVariable(_)
-            | StartError::NoHome
-            | StartError::HomeTooLong { .. }
-            | StartError::DuplicateKey(_)
-            | StartError::NotJson { .. } => Code::InvalidRequest,
-            StartError::NotPrivate { .. } | StartError::NotInGroup => Code::Forbidden,
-            StartError::Owned { .. } | StartError::Claimed { .. } | StartError::StoreRefused(_) => {
-                Code::InvalidState
-            }
-            StartError::Config(failure)
-            | StartError::Identity(failure)
-            | StartError::Pairing(failure) => failure.code,
-            StartError::HalfRepaired => Code::InvalidState,
-            StartError::System { .. } | StartError::Store(_) | StartError::Beyond => Code::Internal,
-            StartError::Host(fault) => fault.code(),
-            StartError::Keychain(error) => error.code(),
+            DaemonStartError::BadVariable(_)
+            | DaemonStartError::NoHome
+            | DaemonStartError::HomeTooLong { .. }
+            | DaemonStartError::DuplicateKey(_)
+            | DaemonStartError::NotJson { .. } => Code::InvalidRequest,
+            DaemonStartError::NotPrivate { .. } | DaemonStartError::NotInGroup => Code::Forbidden,
+            DaemonStartError::Owned { .. }
+            | DaemonStartError::Claimed { .. }
+            | DaemonStartError::StoreRefused(_) => Code::InvalidState,
+            DaemonStartError::Config(failure)
+            | DaemonStartError::Identity(failure)
+            | DaemonStartError::Pairing(failure) => failure.code,
+            DaemonStartError::HalfRepaired => Code::InvalidState,
+            DaemonStartError::System { .. }
+            | DaemonStartError::Store(_)
+            | DaemonStartError::Beyond => Code::Internal,
+            DaemonStartError::Host(fault) => fault.code(),
+            DaemonStartError::Keychain(error) => error.code(),
         }
     }
 
@@ -215,100 +219,104 @@ impl StartError {
     #[must_use]
     pub fn remedy(&self) -> String {
         match self {
-            StartError::BadVariable(name) => {
+            DaemonStartError::BadVariable(name) => {
                 format!("set {name} to a value listed in messagingd --help")
             }
-            StartError::NoHome => "set one with --home or MESSAGING_HOME".into(),
-            StartError::HomeTooLong { .. } => {
+            DaemonStartError::NoHome => "set one with --home or MESSAGING_HOME".into(),
+            DaemonStartError::HomeTooLong { .. } => {
                 "use a shorter path with --home or MESSAGING_HOME".into()
             }
-            StartError::NotPrivate { what, rule } => rule.remedy(what),
-            StartError::NotInGroup => {
+            DaemonStartError::NotPrivate { what, rule } => rule.remedy(what),
+            DaemonStartError::NotInGroup => {
                 "add the daemon's user to that group, or remove ipc.agentGroup from config.json"
                     .into()
             }
-            StartError::Claimed { .. } => "give each computer a home on its own disk, with MESSAGING_HOME; if that daemon no longer runs, delete run/messagingd.owner in the home".into(),
-            StartError::Owned { .. } => "use the running daemon, or stop it with: messaging daemon stop".into(),
-            StartError::StoreRefused(_) => {
+            DaemonStartError::Claimed { .. } => "give each computer a home on its own disk, with MESSAGING_HOME; if that daemon no longer runs, delete run/messagingd.owner in the home".into(),
+            DaemonStartError::Owned { .. } => "use the running daemon, or stop it with: messaging daemon stop".into(),
+            DaemonStartError::StoreRefused(_) => {
                 "stop the daemon, move the home aside, and set it up again".into()
             }
-            StartError::Config(_) => "correct config.json, then start again; `messaging config check` lists the valid values".into(),
-            StartError::DuplicateKey(_) => "merge the two into one, then start again".into(),
-            StartError::NotJson { .. } => "fix the syntax of config.json, then start again".into(),
-            StartError::Identity(failure) if failure.at.ends_with("xwingKey") => {
+            DaemonStartError::Config(_) => "correct config.json, then start again; `messaging config check` lists the valid values".into(),
+            DaemonStartError::DuplicateKey(_) => "merge the two into one, then start again".into(),
+            DaemonStartError::NotJson { .. } => "fix the syntax of config.json, then start again".into(),
+            DaemonStartError::Identity(failure) if failure.at.ends_with("xwingKey") => {
                 "copy that member from a backup, or delete it, which rejects the messages for that key; then start again".into()
             }
-            StartError::Identity(_) => "keep a copy of identity.json; correct it or restore your newest backup, then start again".into(),
-            StartError::Pairing(_) => {
+            DaemonStartError::Identity(_) => "keep a copy of identity.json; correct it or restore your newest backup, then start again".into(),
+            DaemonStartError::Pairing(_) => {
                 "move pairing.json aside, start again, and repeat `messaging team prepare` or `messaging team pair`".into()
             }
-            StartError::System { what, .. } => {
+            DaemonStartError::System { what, .. } => {
                 format!("check the disk and the permissions of {what}")
             }
-            StartError::Store(StoreError::Corrupt) | StartError::HalfRepaired => {
+            DaemonStartError::Store(StoreError::Corrupt) | DaemonStartError::HalfRepaired => {
                 "run: messaging daemon repair".into()
             }
-            StartError::Beyond => {
+            DaemonStartError::Beyond => {
                 "restore messaging.db from a snapshot, or move the home aside and set it up again"
                     .into()
             }
-            StartError::Store(_) => "check the disk and the permissions of messaging.db".into(),
-            StartError::Host(fault) => fault.remedy(),
-            StartError::Keychain(error) => error.remedy().into(),
+            DaemonStartError::Store(_) => "check the disk and the permissions of messaging.db".into(),
+            DaemonStartError::Host(fault) => fault.remedy(),
+            DaemonStartError::Keychain(error) => error.remedy().into(),
         }
     }
 }
 
-impl fmt::Display for StartError {
+impl fmt::Display for DaemonStartError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: ", self.code())?;
         match self {
-            StartError::BadVariable(name) => write!(f, "{name} has an invalid value"),
-            StartError::NoHome => f.write_str("cannot find a home folder"),
-            StartError::HomeTooLong { bytes, limit } => write!(
+            DaemonStartError::BadVariable(name) => write!(f, "{name} has an invalid value"),
+            DaemonStartError::NoHome => f.write_str("cannot find a home folder"),
+            DaemonStartError::HomeTooLong { bytes, limit } => write!(
                 f,
                 "the home's path is {bytes} bytes long, but a Unix socket address allows only {limit}"
             ),
-            StartError::NotPrivate { what, rule } => write!(f, "{what} {}", rule.text()),
-            StartError::NotInGroup => {
+            DaemonStartError::NotPrivate { what, rule } => write!(f, "{what} {}", rule.text()),
+            DaemonStartError::NotInGroup => {
                 f.write_str("the daemon's user is not in the group of ipc.agentGroup")
             }
-            StartError::Owned { pid: Some(pid) } => {
+            DaemonStartError::Owned { pid: Some(pid) } => {
                 write!(f, "another daemon owns this home (pid {pid})")
             }
-            StartError::Claimed { host } => {
+            DaemonStartError::Claimed { host } => {
                 write!(f, "the home is on a shared file system, and a daemon on {host} owns it")
             }
-            StartError::Owned { pid: None } => f.write_str("another daemon owns this home"),
-            StartError::StoreRefused(reason) => write!(f, "messaging.db: {reason}"),
-            StartError::Config(failure) => write!(f, "config.json: {}", failure.at),
-            StartError::DuplicateKey(key) => write!(f, "config.json has the key \"{key}\" twice"),
-            StartError::NotJson { line, column } => {
+            DaemonStartError::Owned { pid: None } => f.write_str("another daemon owns this home"),
+            DaemonStartError::StoreRefused(reason) => write!(f, "messaging.db: {reason}"),
+            DaemonStartError::Config(failure) => write!(f, "config.json: {}", failure.at),
+            DaemonStartError::DuplicateKey(key) => {
+                write!(f, "config.json has the key \"{key}\" twice")
+            }
+            DaemonStartError::NotJson { line, column } => {
                 write!(f, "config.json is not JSON: line {line}, column {column}")
             }
-            StartError::Identity(failure) => write!(f, "identity.json: {}", failure.at),
-            StartError::Pairing(failure) => write!(f, "pairing.json: {}", failure.at),
-            StartError::System { what, error } => write!(f, "{what}: {}", error.kind()),
-            StartError::Store(StoreError::Corrupt) => f.write_str("messaging.db is damaged"),
-            StartError::HalfRepaired => f.write_str("a repair of messaging.db was interrupted"),
-            StartError::Beyond => f.write_str("no data in messaging.db is readable"),
-            StartError::Store(error) => write!(f, "messaging.db: {error}"),
-            StartError::Host(fault) => fault.fmt(f),
-            StartError::Keychain(error) => error.fmt(f),
+            DaemonStartError::Identity(failure) => write!(f, "identity.json: {}", failure.at),
+            DaemonStartError::Pairing(failure) => write!(f, "pairing.json: {}", failure.at),
+            DaemonStartError::System { what, error } => write!(f, "{what}: {}", error.kind()),
+            DaemonStartError::Store(StoreError::Corrupt) => f.write_str("messaging.db is damaged"),
+            DaemonStartError::HalfRepaired => {
+                f.write_str("a repair of messaging.db was interrupted")
+            }
+            DaemonStartError::Beyond => f.write_str("no data in messaging.db is readable"),
+            DaemonStartError::Store(error) => write!(f, "messaging.db: {error}"),
+            DaemonStartError::Host(fault) => fault.fmt(f),
+            DaemonStartError::Keychain(error) => error.fmt(f),
         }
     }
 }
 
-impl std::error::Error for StartError {}
+impl std::error::Error for DaemonStartError {}
 
-impl From<KeychainError> for StartError {
+impl From<KeychainError> for DaemonStartError {
     fn from(error: KeychainError) -> Self {
         Self::Keychain(error)
     }
 }
 
-impl From<HostFault> for StartError {
-    fn from(fault: HostFault) -> Self {
+impl From<HostSetupError> for DaemonStartError {
+    fn from(fault: HostSetupError) -> Self {
         Self::Host(fault)
     }
 }
@@ -319,16 +327,19 @@ mod tests {
 
     #[test]
     fn each_reason_has_the_status_of_the_table() {
-        let cases: [(StartError, u8); 9] = [
-            (StartError::HomeTooLong { bytes: 200, limit: 92 }, 64),
-            (StartError::NotPrivate { what: "run", rule: PrivacyRule::ForeignOwner }, 77),
-            (StartError::NotInGroup, 77),
-            (StartError::Owned { pid: Some(7) }, 69),
-            (StartError::StoreRefused(IncompatibleStoreError::Generation), 65),
-            (StartError::Config(Failure::invalid("relay")), 78),
-            (StartError::Identity(Failure::invalid("machine")), 78),
-            (StartError::Pairing(Failure::invalid("purpose")), 78),
-            (StartError::System { what: "run", error: io::ErrorKind::StorageFull.into() }, 70),
+        let cases: [(DaemonStartError, u8); 9] = [
+            (DaemonStartError::HomeTooLong { bytes: 200, limit: 92 }, 64),
+            (DaemonStartError::NotPrivate { what: "run", rule: PrivacyRule::ForeignOwner }, 77),
+            (DaemonStartError::NotInGroup, 77),
+            (DaemonStartError::Owned { pid: Some(7) }, 69),
+            (DaemonStartError::StoreRefused(IncompatibleStoreError::Generation), 65),
+            (DaemonStartError::Config(Failure::invalid("relay")), 78),
+            (DaemonStartError::Identity(Failure::invalid("machine")), 78),
+            (DaemonStartError::Pairing(Failure::invalid("purpose")), 78),
+            (
+                DaemonStartError::System { what: "run", error: io::ErrorKind::StorageFull.into() },
+                70,
+            ),
         ];
         for (error, status) in cases {
             assert_eq!(error.exit_status(), status, "{error}");
@@ -338,10 +349,11 @@ mod tests {
 
     #[test]
     fn the_message_starts_with_the_code_and_names_no_path() {
-        let error = StartError::NotPrivate { what: "home", rule: PrivacyRule::WritableByOthers };
+        let error =
+            DaemonStartError::NotPrivate { what: "home", rule: PrivacyRule::WritableByOthers };
         assert_eq!(error.to_string(), "forbidden: home can be written by its group or by everyone");
         assert_eq!(
-            StartError::Owned { pid: Some(12) }.to_string(),
+            DaemonStartError::Owned { pid: Some(12) }.to_string(),
             "invalid_state: another daemon owns this home (pid 12)"
         );
     }

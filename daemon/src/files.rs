@@ -22,19 +22,19 @@ use messaging_runtime::local::{self, LocalListener};
 use tokio::sync::{Semaphore, watch};
 
 use crate::daemon::raised;
-use crate::owner::WeakInbox;
+use crate::owner::WeakEngineInbox;
 
-pub(crate) use relay::{Access, Relay};
-pub(crate) use spool::Spool;
+pub(crate) use relay::{RelayFileClient, RelayFileCredentials};
+pub(crate) use spool::FileSpool;
 
 /// The limit on concurrent clients.
 const CLIENTS: usize = 32;
 
 /// The state shared by all transfers.
-pub(crate) struct Files {
-    pub(crate) spool: Spool,
-    pub(crate) relay: Relay,
-    pub(crate) inbox: WeakInbox,
+pub(crate) struct FileTransferState {
+    pub(crate) spool: FileSpool,
+    pub(crate) relay: RelayFileClient,
+    pub(crate) inbox: WeakEngineInbox,
     pub(crate) max_bytes: u64,
     pub(crate) refuses_secrets: bool,
     pub(crate) own_keys: watch::Receiver<PrivateKeyScanner>,
@@ -42,7 +42,7 @@ pub(crate) struct Files {
     pub(crate) uploads: Mutex<HashMap<FileId, watch::Receiver<Reply>>>,
 }
 
-impl Files {
+impl FileTransferState {
     /// Resumes the uploads, and serves clients until the daemon stops.
     pub(crate) async fn serve(
         self: Arc<Self>,

@@ -2,7 +2,7 @@
 //!
 //! Spec: §8.1
 //!
-//! A [`Home`] exists only after its folders passed the privacy checks, so it is safe to write into.
+//! A [`DaemonHome`] exists only after its folders passed the privacy checks, so it is safe to write into.
 //! Nothing is written until every existing folder has passed.
 
 use std::path::{Component, Path, PathBuf};
@@ -10,47 +10,47 @@ use std::path::{Component, Path, PathBuf};
 use messaging_runtime::access;
 use messaging_runtime::local;
 
-use crate::exit::{HostFault, PrivacyRule, StartError};
+use crate::exit::{DaemonStartError, HostSetupError, PrivacyRule};
 
 /// A home whose folders exist, belong to this user, and cannot be written by anyone else.
 #[derive(Debug, Clone)]
-pub struct Home {
+pub struct DaemonHome {
     root: PathBuf,
     run: PathBuf,
     parent_writable: bool,
 }
 
-impl Home {
+impl DaemonHome {
     /// Checks the home at `path` and creates missing folders. A folder that others can read but not
     /// write is made private.
     ///
-    /// Errors: [`StartError::HomeTooLong`] and [`StartError::NotPrivate`], both before anything
+    /// Errors: [`DaemonStartError::HomeTooLong`] and [`DaemonStartError::NotPrivate`], both before anything
     /// was written.
-    pub fn open(path: &Path) -> Result<Home, StartError> {
+    pub fn open(path: &Path) -> Result<DaemonHome, DaemonStartError> {
         Self::open_with_run(path, None)
     }
 
     /// Opens the home with its sockets in `run`, if given, instead of the home's `run/`. That
     /// folder must pass the same checks, and its parent must be writable only by this user or root.
     ///
-    /// Errors: as [`open`](Self::open), and [`HostFault::RunTooLong`].
-    pub fn open_with_run(path: &Path, run: Option<&Path>) -> Result<Home, StartError> {
+    /// Errors: as [`open`](Self::open), and [`HostSetupError::RunTooLong`].
+    pub fn open_with_run(path: &Path, run: Option<&Path>) -> Result<DaemonHome, DaemonStartError> {
         let root = absolute(path)?;
         let own = root.join(RUN);
         let run = run.map(absolute).transpose()?.unwrap_or_else(|| own.clone());
         if run == own {
             let bytes = length(&root);
             if bytes > MAX_HOME_BYTES {
-                return Err(StartError::HomeTooLong { bytes, limit: MAX_HOME_BYTES });
+                return Err(DaemonStartError::HomeTooLong { bytes, limit: MAX_HOME_BYTES });
             }
         } else {
             let bytes = length(&run);
             if bytes > MAX_RUN_BYTES {
-                return Err(HostFault::RunTooLong { bytes, limit: MAX_RUN_BYTES }.into());
+                return Err(HostSetupError::RunTooLong { bytes, limit: MAX_RUN_BYTES }.into());
             }
             check_run_parent(&run, &root)?;
         }
-        let home = Home { parent_writable: parent_is_writable(&root)?, root, run };
+        let home = DaemonHome { parent_writable: parent_is_writable(&root)?, root, run };
         let folders = home.folders();
         let mut found = Vec::with_capacity(folders.len());
         for (what, folder) in &folders {
@@ -59,7 +59,7 @@ impl Home {
         for ((what, folder), mode) in folders.iter().zip(found) {
             settle_folder(what, folder, mode)?;
             if !access::is_protected(folder) {
-                return Err(StartError::NotPrivate { what, rule: PrivacyRule::Unprotected });
+                return Err(DaemonStartError::NotPrivate { what, rule: PrivacyRule::Unprotected });
             }
         }
         Ok(home)
@@ -68,21 +68,21 @@ impl Home {
     /// Lets members of `group` traverse the folders that lead to the sockets (0710), and makes the
     /// others private (0700).
     ///
-    /// Errors: [`StartError::NotInGroup`].
-    pub fn share_with(&self, group: Option<u32>) -> Result<(), StartError> {
+    /// Errors: [`DaemonStartError::NotInGroup`].
+    pub fn share_with(&self, group: Option<u32>) -> Result<(), DaemonStartError> {
         if group.is_some_and(|gid| !access::is_in_group(gid)) {
-            return Err(StartError::NotInGroup);
+            return Err(DaemonStartError::NotInGroup);
         }
         self.open_way(group)
     }
 
     /// Sets the same modes as `share_with`, for a group that was already checked.
-    pub(crate) fn open_way(&self, group: Option<u32>) -> Result<(), StartError> {
+    pub(crate) fn open_way(&self, group: Option<u32>) -> Result<(), DaemonStartError> {
         for (what, folder) in self.folders() {
             let group = if self.run.starts_with(&folder) { group } else { None };
             let mode = if group.is_some() { SEARCHABLE } else { CLOSED };
             access::set_mode_and_group(&folder, mode, group)
-                .map_err(|error| StartError::System { what, error })?;
+                .map_err(|error| DaemonStartError::System { what, error })?;
         }
         Ok(())
     }
@@ -168,12 +168,12 @@ impl Home {
 
 /// Returns the absolute path without `.` and doubled or trailing separators, because `lstat` of
 /// `link/` would follow the link.
-fn absolute(path: &Path) -> Result<PathBuf, StartError> {
+fn absolute(path: &Path) -> Result<PathBuf, DaemonStartError> {
     if path.as_os_str().is_empty() {
-        return Err(StartError::NoHome);
+        return Err(DaemonStartError::NoHome);
     }
-    let full =
-        std::path::absolute(path).map_err(|error| StartError::System { what: "home", error })?;
+    let full = std::path::absolute(path)
+        .map_err(|error| DaemonStartError::System { what: "home", error })?;
     Ok(full.components().filter(|part| *part != Component::CurDir).collect())
 }
 
@@ -183,30 +183,31 @@ fn length(path: &Path) -> usize {
 
 /// Checks the socket folder's parent, because a user who can write to it could replace the socket
 /// folder.
-fn check_run_parent(run: &Path, root: &Path) -> Result<(), StartError> {
+fn check_run_parent(run: &Path, root: &Path) -> Result<(), DaemonStartError> {
     let what = "the parent of the sockets' folder";
     let Some(above) = run.parent().filter(|above| *above != root) else { return Ok(()) };
-    let found = access::stat(above).map_err(|error| StartError::System { what, error })?;
+    let found = access::stat(above).map_err(|error| DaemonStartError::System { what, error })?;
     let broken = match found.filter(|owner| owner.is_directory()) {
         None => PrivacyRule::NotDirectory,
         Some(owner) if owner.uid != 0 && !owner.is_mine() => PrivacyRule::ForeignOwner,
         Some(owner) if owner.writable_by_others() => PrivacyRule::WritableByOthers,
         Some(_) => return Ok(()),
     };
-    Err(StartError::NotPrivate { what, rule: broken })
+    Err(DaemonStartError::NotPrivate { what, rule: broken })
 }
 
-fn parent_is_writable(root: &Path) -> Result<bool, StartError> {
+fn parent_is_writable(root: &Path) -> Result<bool, DaemonStartError> {
     let Some(parent) = root.parent() else { return Ok(false) };
     // The parent may be reached through a link (a home under /tmp on some systems): follow it.
     let Ok(real) = std::fs::canonicalize(parent) else { return Ok(false) };
-    let owner = access::stat(&real).map_err(|error| StartError::System { what: "home", error })?;
+    let owner =
+        access::stat(&real).map_err(|error| DaemonStartError::System { what: "home", error })?;
     Ok(owner.is_some_and(|owner| owner.writable_by_others() && !owner.sticky))
 }
 
 /// Checks a folder against the privacy rules. Returns its mode, or `None` if it does not exist.
-fn check_folder(what: &'static str, folder: &Path) -> Result<Option<u32>, StartError> {
-    let found = access::stat(folder).map_err(|error| StartError::System { what, error })?;
+fn check_folder(what: &'static str, folder: &Path) -> Result<Option<u32>, DaemonStartError> {
+    let found = access::stat(folder).map_err(|error| DaemonStartError::System { what, error })?;
     let Some(owner) = found else { return Ok(None) };
     let broken = if !owner.is_directory() {
         PrivacyRule::NotDirectory
@@ -217,10 +218,14 @@ fn check_folder(what: &'static str, folder: &Path) -> Result<Option<u32>, StartE
     } else {
         return Ok(Some(owner.mode));
     };
-    Err(StartError::NotPrivate { what, rule: broken })
+    Err(DaemonStartError::NotPrivate { what, rule: broken })
 }
 
-fn settle_folder(what: &'static str, folder: &Path, mode: Option<u32>) -> Result<(), StartError> {
+fn settle_folder(
+    what: &'static str,
+    folder: &Path,
+    mode: Option<u32>,
+) -> Result<(), DaemonStartError> {
     match mode {
         None => messaging_runtime::files::create_private_folders(folder),
         // Keep 0710, which may belong to a running daemon with `ipc.agentGroup`. A second daemon
@@ -229,7 +234,7 @@ fn settle_folder(what: &'static str, folder: &Path, mode: Option<u32>) -> Result
         Some(CLOSED | SEARCHABLE) => Ok(()),
         Some(_) => access::set_mode_and_group(folder, CLOSED, None),
     }
-    .map_err(|error| StartError::System { what, error })
+    .map_err(|error| DaemonStartError::System { what, error })
 }
 
 /// The home's folder for locks, and for sockets unless a host specifies another.
@@ -261,9 +266,9 @@ mod tests {
         std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode)).unwrap();
     }
 
-    fn rule_of(error: StartError) -> (&'static str, PrivacyRule) {
+    fn rule_of(error: DaemonStartError) -> (&'static str, PrivacyRule) {
         match error {
-            StartError::NotPrivate { what, rule } => (what, rule),
+            DaemonStartError::NotPrivate { what, rule } => (what, rule),
             other => panic!("{other}"),
         }
     }
@@ -271,7 +276,7 @@ mod tests {
     #[test]
     fn a_new_home_and_its_folders_are_0700() {
         let base = tempfile::tempdir().unwrap();
-        let home = Home::open(&base.path().join("deep").join("home")).unwrap();
+        let home = DaemonHome::open(&base.path().join("deep").join("home")).unwrap();
         for folder in [home.root().to_path_buf(), home.run(), home.logs()] {
             assert_eq!(mode_of(&folder), 0o700);
         }
@@ -281,13 +286,13 @@ mod tests {
     fn a_readable_home_is_closed_and_a_writable_one_refused() {
         let base = tempfile::tempdir().unwrap();
         let path = base.path().join("home");
-        Home::open(&path).unwrap();
+        DaemonHome::open(&path).unwrap();
         set_mode(&path, 0o755);
-        Home::open(&path).unwrap();
+        DaemonHome::open(&path).unwrap();
         assert_eq!(mode_of(&path), 0o700);
         for mode in [0o720, 0o702, 0o777] {
             set_mode(&path, mode);
-            let error = Home::open(&path).unwrap_err();
+            let error = DaemonHome::open(&path).unwrap_err();
             assert_eq!(error.exit_status(), 77);
             assert_eq!(rule_of(error), ("home", PrivacyRule::WritableByOthers));
             assert_eq!(mode_of(&path), mode, "nothing was changed");
@@ -304,7 +309,7 @@ mod tests {
         symlink(&real, &link).unwrap();
         for path in [link.clone(), link.join(""), link.join(".")] {
             assert_eq!(
-                rule_of(Home::open(&path).unwrap_err()),
+                rule_of(DaemonHome::open(&path).unwrap_err()),
                 ("home", PrivacyRule::NotDirectory)
             );
         }
@@ -312,7 +317,10 @@ mod tests {
 
         // A bad `logs` must be detected before `run` is created.
         symlink("/tmp", real.join("logs")).unwrap();
-        assert_eq!(rule_of(Home::open(&real).unwrap_err()), ("logs", PrivacyRule::NotDirectory));
+        assert_eq!(
+            rule_of(DaemonHome::open(&real).unwrap_err()),
+            ("logs", PrivacyRule::NotDirectory)
+        );
         assert!(!real.join("run").exists());
     }
 
@@ -322,7 +330,10 @@ mod tests {
         let path = base.path().join("home");
         std::fs::create_dir(&path).unwrap();
         std::fs::write(path.join("run"), b"").unwrap();
-        assert_eq!(rule_of(Home::open(&path).unwrap_err()), ("run", PrivacyRule::NotDirectory));
+        assert_eq!(
+            rule_of(DaemonHome::open(&path).unwrap_err()),
+            ("run", PrivacyRule::NotDirectory)
+        );
     }
 
     #[test]
@@ -333,9 +344,12 @@ mod tests {
         }
         let base = tempfile::tempdir().unwrap();
         let path = base.path().join("home");
-        Home::open(&path).unwrap();
+        DaemonHome::open(&path).unwrap();
         chown(path.join("run"), Some(65534), None).unwrap();
-        assert_eq!(rule_of(Home::open(&path).unwrap_err()), ("run", PrivacyRule::ForeignOwner));
+        assert_eq!(
+            rule_of(DaemonHome::open(&path).unwrap_err()),
+            ("run", PrivacyRule::ForeignOwner)
+        );
     }
 
     #[test]
@@ -344,7 +358,7 @@ mod tests {
         let stem = base.path().as_os_str().len() + 1;
         for total in 80..=140usize {
             let path = base.path().join("h".repeat(total - stem));
-            let opened = Home::open(&path);
+            let opened = DaemonHome::open(&path);
             if total <= MAX_HOME_BYTES {
                 let home = opened.unwrap();
                 let listener = std::os::unix::net::UnixListener::bind(home.agent_socket()).unwrap();
@@ -363,19 +377,19 @@ mod tests {
     fn multi_byte_paths_are_measured_in_bytes() {
         let base = tempfile::tempdir().unwrap();
         let path = base.path().join("ä".repeat(45));
-        assert!(matches!(Home::open(&path), Err(StartError::HomeTooLong { .. })));
+        assert!(matches!(DaemonHome::open(&path), Err(DaemonStartError::HomeTooLong { .. })));
     }
 
     #[test]
     fn an_agent_group_opens_the_way_to_the_socket_only() {
         let base = tempfile::tempdir().unwrap();
-        let home = Home::open(&base.path().join("home")).unwrap();
+        let home = DaemonHome::open(&base.path().join("home")).unwrap();
         let own = rustix::process::getegid().as_raw();
         home.share_with(Some(own)).unwrap();
         assert_eq!(mode_of(home.root()), 0o710);
         assert_eq!(mode_of(&home.run()), 0o710);
         assert_eq!(mode_of(&home.logs()), 0o700);
-        Home::open(home.root()).unwrap();
+        DaemonHome::open(home.root()).unwrap();
         assert_eq!(mode_of(home.root()), 0o710, "a second start leaves the group its way in");
         home.share_with(None).unwrap();
         assert_eq!(mode_of(home.root()), 0o700);
@@ -389,8 +403,8 @@ mod tests {
         let path = base.path().join("home");
         let above = base.path().join("above");
         let run = above.join("messaging");
-        let open = || Home::open_with_run(&path, Some(&run));
-        let rule = |opened: Result<Home, StartError>| rule_of(opened.unwrap_err()).1;
+        let open = || DaemonHome::open_with_run(&path, Some(&run));
+        let rule = |opened: Result<DaemonHome, DaemonStartError>| rule_of(opened.unwrap_err()).1;
         assert_eq!(rule(open()), PrivacyRule::NotDirectory, "nobody made the folder above");
         std::fs::create_dir(&above).unwrap();
         for mode in [0o775, 0o757, 0o1777] {
@@ -418,9 +432,9 @@ mod tests {
         assert_eq!(rule(open()), PrivacyRule::NotDirectory);
 
         let long = above.join("r".repeat(97 - length(&above) - 1));
-        let error = Home::open_with_run(&path, Some(&long)).unwrap_err();
+        let error = DaemonHome::open_with_run(&path, Some(&long)).unwrap_err();
         assert_eq!(error.exit_status(), 64);
-        let inside = Home::open_with_run(&path, Some(&path.join("run"))).unwrap();
+        let inside = DaemonHome::open_with_run(&path, Some(&path.join("run"))).unwrap();
         assert_eq!(inside.locked(), [path.join("run")]);
     }
 
@@ -430,8 +444,8 @@ mod tests {
         let parent = base.path().join("shared");
         std::fs::create_dir(&parent).unwrap();
         set_mode(&parent, 0o777);
-        assert!(Home::open(&parent.join("home")).unwrap().parent_writable());
+        assert!(DaemonHome::open(&parent.join("home")).unwrap().parent_writable());
         set_mode(&parent, 0o1777);
-        assert!(!Home::open(&parent.join("home")).unwrap().parent_writable());
+        assert!(!DaemonHome::open(&parent.join("home")).unwrap().parent_writable());
     }
 }

@@ -21,16 +21,16 @@ use messaging_daemon_engine::SupervisingHost;
 use messaging_directory_client::DirectoryPins;
 use messaging_runtime::access;
 
-use crate::exit::StartError;
+use crate::exit::DaemonStartError;
 
-pub use fault::HostFault;
+pub use fault::HostSetupError;
 pub(crate) use flags::HostFlags;
 pub(crate) use realm::settle;
 pub(crate) use variables::{ACTION_KEY, MEANT_FOR_A_HOST, read as by_environment};
 
 /// The settings that a host passes when it starts the daemon.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Supervision {
+pub struct SupervisingHostConfig {
     /// The file with the host's public action key, which verifies the host's approvals of actions.
     pub action_key: PathBuf,
     /// This device's label.
@@ -45,16 +45,16 @@ pub struct Supervision {
     pub realm: Option<DirectoryPins>,
 }
 
-impl Supervision {
+impl SupervisingHostConfig {
     /// Checks the socket group, reads the action key, and returns the host's description for the
     /// engine.
     ///
-    /// Errors: [`HostFault::NotInGroup`], or an invalid action key. Nothing was written.
-    pub(crate) fn introduce(&self) -> Result<SupervisingHost, StartError> {
+    /// Errors: [`HostSetupError::NotInGroup`], or an invalid action key. Nothing was written.
+    pub(crate) fn introduce(&self) -> Result<SupervisingHost, DaemonStartError> {
         // Root may give a socket to any group.
         let may_share = |gid| access::is_in_group(gid) || access::user_id() == 0;
         if self.socket_group.is_some_and(|gid| !may_share(gid)) {
-            return Err(HostFault::NotInGroup.into());
+            return Err(HostSetupError::NotInGroup.into());
         }
         let action_key = key::read(&self.action_key)?;
         Ok(SupervisingHost { action_key, label: self.label.clone(), kind: DeviceKind::JellyHost })

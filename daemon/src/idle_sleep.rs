@@ -4,9 +4,9 @@
 use std::process::{Child, Command, Stdio};
 
 /// A process that keeps the computer awake until this is dropped.
-pub(crate) struct Inhibitor(Child);
+pub(crate) struct SleepInhibitor(Child);
 
-impl Inhibitor {
+impl SleepInhibitor {
     /// Starts it. Returns `None` on other systems.
     pub(crate) fn start() -> Option<Self> {
         let mut command = Command::new("/usr/bin/caffeinate");
@@ -17,7 +17,7 @@ impl Inhibitor {
     }
 }
 
-impl Drop for Inhibitor {
+impl Drop for SleepInhibitor {
     fn drop(&mut self) {
         // An error means that it has ended already.
         let _ = self.0.kill().and_then(|()| self.0.wait());

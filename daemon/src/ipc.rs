@@ -7,5 +7,5 @@ mod connection;
 mod listener;
 mod queue;
 
-pub(crate) use listener::{Door, Shared};
+pub(crate) use listener::{IpcListener, IpcServerState};
 pub(crate) use queue::LineQueue;

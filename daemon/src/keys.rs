@@ -19,24 +19,24 @@ use messaging_core::ids::MachineId;
 use messaging_daemon_engine::identity::{IdentityFile, KeychainChoice};
 use serde_json::{Value, json};
 
-use crate::exit::StartError;
-use crate::home::Home;
+use crate::exit::DaemonStartError;
+use crate::home::DaemonHome;
 use crate::lock::HomeLock;
-use file::Stored;
+use file::IdentityFileContents;
 pub(crate) use file::{clear_leftovers, erase_pairing, load_pairing, save_pairing};
-use keychain::Keychain;
+use keychain::KeychainBackend;
 pub use keychain::KeychainError;
-use pointer::Pointer;
+use pointer::KeychainItemPointer;
 use secret_service::SecretService;
-use security::Security;
+use security::MacosKeychain;
 
 /// The time that a person has to answer a keychain's dialog.
 const PATIENT: Duration = Duration::from_secs(120);
 /// The time for a save, during which a running daemon is blocked.
 const BRIEF: Duration = Duration::from_secs(10);
 
-fn system_keychain(patience: Duration) -> Box<dyn Keychain + Send> {
-    match Security::new(patience) {
+fn system_keychain(patience: Duration) -> Box<dyn KeychainBackend + Send> {
+    match MacosKeychain::new(patience) {
         security if cfg!(target_os = "linux") && !security.exists() => {
             Box::new(SecretService { patience })
         }
@@ -45,28 +45,28 @@ fn system_keychain(patience: Duration) -> Box<dyn Keychain + Send> {
 }
 
 /// Saves the identity of one home. The caller holds the home's lock.
-pub(crate) struct IdentityStore<K = Box<dyn Keychain + Send>> {
-    home: Home,
+pub(crate) struct IdentityStore<K = Box<dyn KeychainBackend + Send>> {
+    home: DaemonHome,
     keychain: K,
     /// Where to store a new identity. `None` means the file.
     for_new: Option<KeychainChoice>,
-    held: Held,
+    held: KeyStorageLocation,
 }
 
 /// Where the keys are now.
-enum Held {
+enum KeyStorageLocation {
     Nowhere,
     InFile(MachineId),
-    InKeychain(Pointer),
+    InKeychain(KeychainItemPointer),
 }
 
 /// Opens the store for a daemon, and reads the identity if the home has one.
 ///
 /// Errors: as [`IdentityStore::open`].
 pub(crate) fn open(
-    home: &Home,
+    home: &DaemonHome,
     for_new: Option<KeychainChoice>,
-) -> Result<(IdentityStore, Option<IdentityFile>), StartError> {
+) -> Result<(IdentityStore, Option<IdentityFile>), DaemonStartError> {
     let (store, identity) = IdentityStore::open(home, system_keychain(PATIENT), for_new)?;
     Ok((IdentityStore { keychain: system_keychain(BRIEF), ..store }, identity))
 }
@@ -74,8 +74,8 @@ pub(crate) fn open(
 /// Moves the keys of a stopped daemon to a keychain, or to the file for `None`. Returns a report without secrets.
 ///
 /// Errors: the same as at startup.
-pub(crate) fn migrate(path: &Path, to: Option<KeychainChoice>) -> Result<Value, StartError> {
-    let home = Home::open(path)?;
+pub(crate) fn migrate(path: &Path, to: Option<KeychainChoice>) -> Result<Value, DaemonStartError> {
+    let home = DaemonHome::open(path)?;
     let lock = HomeLock::take(&home)?;
     let moved =
         clear_leftovers(&home).and_then(|()| migrate_with(&home, system_keychain(PATIENT), to));
@@ -84,13 +84,13 @@ pub(crate) fn migrate(path: &Path, to: Option<KeychainChoice>) -> Result<Value, 
 }
 
 fn migrate_with(
-    home: &Home,
-    keychain: impl Keychain,
+    home: &DaemonHome,
+    keychain: impl KeychainBackend,
     to: Option<KeychainChoice>,
-) -> Result<Value, StartError> {
+) -> Result<Value, DaemonStartError> {
     let (mut store, identity) = IdentityStore::open(home, keychain, None)?;
     let missing = Failure::new(Code::NoIdentity, "the file does not exist");
-    let identity = identity.ok_or(StartError::Identity(missing))?;
+    let identity = identity.ok_or(DaemonStartError::Identity(missing))?;
     let moved = store.pointer().map(|pointer| &pointer.choice) != to.as_ref();
     let mut left = None;
     if moved {
@@ -99,8 +99,10 @@ fn migrate_with(
             None => {
                 let old = store.write_file(&identity)?;
                 match file::load(home)? {
-                    Some(Stored::Keys(read)) if file::same(&read, &identity) => old,
-                    _ => return Err(StartError::Identity(Failure::invalid("changed on disk"))),
+                    Some(IdentityFileContents::Keys(read)) if file::same(&read, &identity) => old,
+                    _ => {
+                        return Err(DaemonStartError::Identity(Failure::invalid("changed on disk")));
+                    }
                 }
             }
         };
@@ -108,7 +110,8 @@ fn migrate_with(
         // running the command again would not find that item.
         left = old.filter(|old| store.keychain.delete(old).is_err());
     }
-    let mut report = store.pointer().map_or_else(|| json!({"store": "file"}), Pointer::to_value);
+    let mut report =
+        store.pointer().map_or_else(|| json!({"store": "file"}), KeychainItemPointer::to_value);
     if let Some(members) = report.as_object_mut() {
         members.insert("migrated".into(), moved.into());
         members.extend(left.map(|old| ("leftover".to_owned(), old.to_value())));
@@ -116,24 +119,26 @@ fn migrate_with(
     Ok(report)
 }
 
-impl<K: Keychain> IdentityStore<K> {
+impl<K: KeychainBackend> IdentityStore<K> {
     /// Reads the identity, and deletes any item left by an interrupted save.
     ///
-    /// Errors: [`StartError::NotPrivate`] and [`StartError::Identity`] for the file. [`StartError::Keychain`] if the file is a
+    /// Errors: [`DaemonStartError::NotPrivate`] and [`DaemonStartError::Identity`] for the file. [`DaemonStartError::Keychain`] if the file is a
     /// pointer and its keys cannot be read: that is never reported as "no identity", which would invite new keys.
     fn open(
-        home: &Home,
+        home: &DaemonHome,
         keychain: K,
         for_new: Option<KeychainChoice>,
-    ) -> Result<(Self, Option<IdentityFile>), StartError> {
+    ) -> Result<(Self, Option<IdentityFile>), DaemonStartError> {
         let (held, identity) = match file::load(home)? {
-            None => (Held::Nowhere, None),
-            Some(Stored::Keys(identity)) => (Held::InFile(*identity.machine()), Some(*identity)),
-            Some(Stored::Pointer(pointer)) => {
+            None => (KeyStorageLocation::Nowhere, None),
+            Some(IdentityFileContents::Keys(identity)) => {
+                (KeyStorageLocation::InFile(*identity.machine()), Some(*identity))
+            }
+            Some(IdentityFileContents::Pointer(pointer)) => {
                 let (pointer, identity) = follow(home, &keychain, *pointer)?;
                 // A failure is harmless here: the next save deletes that item first.
                 let _ = keychain.delete(&pointer.other_item());
-                (Held::InKeychain(pointer), Some(identity))
+                (KeyStorageLocation::InKeychain(pointer), Some(identity))
             }
         };
         Ok((Self { home: home.clone(), keychain, for_new, held }, identity))
@@ -142,11 +147,11 @@ impl<K: Keychain> IdentityStore<K> {
     /// Replaces the identity. Once this returns `Ok`, the new keys are durable and the replaced ones are erased.
     ///
     /// Keys stay in the store they are in. The settings choose only for a new identity.
-    pub(crate) fn save(&mut self, identity: &IdentityFile) -> Result<(), StartError> {
+    pub(crate) fn save(&mut self, identity: &IdentityFile) -> Result<(), DaemonStartError> {
         let choice = match &self.held {
-            Held::InKeychain(pointer) => Some(pointer.choice.clone()),
-            Held::InFile(machine) if machine == identity.machine() => None,
-            Held::InFile(_) | Held::Nowhere => self.for_new.clone(),
+            KeyStorageLocation::InKeychain(pointer) => Some(pointer.choice.clone()),
+            KeyStorageLocation::InFile(machine) if machine == identity.machine() => None,
+            KeyStorageLocation::InFile(_) | KeyStorageLocation::Nowhere => self.for_new.clone(),
         };
         let old = match choice {
             Some(choice) => {
@@ -161,9 +166,12 @@ impl<K: Keychain> IdentityStore<K> {
     }
 
     /// Writes the keys into the file. Returns the item that held them before.
-    fn write_file(&mut self, identity: &IdentityFile) -> Result<Option<Pointer>, StartError> {
+    fn write_file(
+        &mut self,
+        identity: &IdentityFile,
+    ) -> Result<Option<KeychainItemPointer>, DaemonStartError> {
         file::save(&self.home, identity.to_value())?;
-        Ok(self.switch(Held::InFile(*identity.machine())))
+        Ok(self.switch(KeyStorageLocation::InFile(*identity.machine())))
     }
 
     /// Writes the keys into a new item and points the file to it. Returns the item that held them before.
@@ -172,10 +180,10 @@ impl<K: Keychain> IdentityStore<K> {
         identity: &IdentityFile,
         choice: KeychainChoice,
         read_back: bool,
-    ) -> Result<Option<Pointer>, StartError> {
+    ) -> Result<Option<KeychainItemPointer>, DaemonStartError> {
         let new = match self.pointer() {
             Some(old) if old.machine == *identity.machine() => old.sibling(identity, choice),
-            _ => Pointer::first(self.home.root(), identity, choice),
+            _ => KeychainItemPointer::first(self.home.root(), identity, choice),
         };
         security::check_room(&new, identity)?;
         self.keychain.delete(&new)?;
@@ -190,20 +198,20 @@ impl<K: Keychain> IdentityStore<K> {
         }
         // Both items stay if this fails: the rename may have happened.
         file::save(&self.home, new.to_value())?;
-        Ok(self.switch(Held::InKeychain(new)))
+        Ok(self.switch(KeyStorageLocation::InKeychain(new)))
     }
 
-    fn switch(&mut self, held: Held) -> Option<Pointer> {
+    fn switch(&mut self, held: KeyStorageLocation) -> Option<KeychainItemPointer> {
         match std::mem::replace(&mut self.held, held) {
-            Held::InKeychain(old) => Some(old),
-            Held::InFile(_) | Held::Nowhere => None,
+            KeyStorageLocation::InKeychain(old) => Some(old),
+            KeyStorageLocation::InFile(_) | KeyStorageLocation::Nowhere => None,
         }
     }
 
-    fn pointer(&self) -> Option<&Pointer> {
+    fn pointer(&self) -> Option<&KeychainItemPointer> {
         match &self.held {
-            Held::InKeychain(pointer) => Some(pointer),
-            Held::InFile(_) | Held::Nowhere => None,
+            KeyStorageLocation::InKeychain(pointer) => Some(pointer),
+            KeyStorageLocation::InFile(_) | KeyStorageLocation::Nowhere => None,
         }
     }
 }
@@ -211,10 +219,10 @@ impl<K: Keychain> IdentityStore<K> {
 /// Reads the keys that `pointer` names. A pointer restored from a backup may name an item that a
 /// later save deleted. The keys are then in the other of the two items, and the file is corrected.
 fn follow(
-    home: &Home,
-    keychain: &impl Keychain,
-    pointer: Pointer,
-) -> Result<(Pointer, IdentityFile), StartError> {
+    home: &DaemonHome,
+    keychain: &impl KeychainBackend,
+    pointer: KeychainItemPointer,
+) -> Result<(KeychainItemPointer, IdentityFile), DaemonStartError> {
     match read(keychain, &pointer) {
         Ok(identity) => Ok((pointer, identity)),
         Err(KeychainError::NotFound) => {
@@ -227,7 +235,10 @@ fn follow(
     }
 }
 
-fn read(keychain: &impl Keychain, pointer: &Pointer) -> Result<IdentityFile, KeychainError> {
+fn read(
+    keychain: &impl KeychainBackend,
+    pointer: &KeychainItemPointer,
+) -> Result<IdentityFile, KeychainError> {
     let identity = file::parse(&keychain.read(pointer)?, IdentityFile::read).ok();
     identity.filter(|keys| *keys.machine() == pointer.machine).ok_or(KeychainError::Damaged)
 }

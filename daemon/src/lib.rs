@@ -4,7 +4,7 @@
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
 //! # Starting
-//! [`run_as_program`] is `messagingd`, and [`Daemon::start`] starts the same daemon inside another
+//! [`run_as_program`] is `messagingd`, and [`DaemonInstance::start`] starts the same daemon inside another
 //! process. [`home`] and [`lock`] check that the home is private and not in use, and [`exit`] has
 //! the startup errors. `host` handles starts by a supervising host.
 //! # Running
@@ -45,8 +45,8 @@ mod tls;
 mod wake;
 mod web;
 
-pub use daemon::{Daemon, Options, STOP_GRACE};
-pub use environment::Environment;
-pub use host::Supervision;
+pub use daemon::{DaemonInstance, DaemonStartOptions, STOP_GRACE};
+pub use environment::DaemonEnvironment;
+pub use host::SupervisingHostConfig;
 pub use messaging_egress::ProxySettings;
 pub use program::{command, run_as_program};

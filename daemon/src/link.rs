@@ -23,8 +23,8 @@ use tokio_tungstenite::tungstenite::error::ProtocolError;
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream};
 
-use crate::connector::Connector;
-use crate::owner::{Gone, Inbox};
+use crate::connector::OutboundConnector;
+use crate::owner::{ChannelClosedError, EngineInbox};
 use dial::dial;
 
 /// A command from the engine to the link. Commands are handled in order.
@@ -42,31 +42,31 @@ pub(crate) enum LinkCommand {
 /// inbox, which applies backpressure to the relay.
 pub(crate) async fn serve(
     mut commands: mpsc::UnboundedReceiver<LinkCommand>,
-    inbox: Inbox,
-    ways: Connector,
-) -> Result<(), Gone> {
+    inbox: EngineInbox,
+    ways: OutboundConnector,
+) -> Result<(), ChannelClosedError> {
     let mut next = None;
     loop {
         let command = match next.take() {
             Some(command) => command,
-            None => commands.recv().await.ok_or(Gone)?,
+            None => commands.recv().await.ok_or(ChannelClosedError)?,
         };
         // Ignore a send or close for a link that is no longer open.
         let LinkCommand::Dial { link, url, relay_key, max_frame } = command else { continue };
-        match (Call { link, commands: &mut commands, inbox: &inbox })
+        match (LinkConnection { link, commands: &mut commands, inbox: &inbox })
             .run(&url, relay_key, max_frame, &ways)
             .await?
         {
-            End::Down { close, why } => {
+            LinkEndReason::Down { close, why } => {
                 inbox.put(DaemonInput::LinkDown { link, close, why }).await?
             }
-            End::Replaced(dial) => next = Some(dial),
+            LinkEndReason::Replaced(dial) => next = Some(dial),
         }
     }
 }
 
 /// How a connection ended.
-enum End {
+enum LinkEndReason {
     Down {
         close: Option<u16>,
         why: RelayLinkError,
@@ -75,29 +75,29 @@ enum End {
     Replaced(LinkCommand),
 }
 
-impl From<RelayLinkError> for End {
-    fn from(why: RelayLinkError) -> End {
-        End::Down { close: None, why }
+impl From<RelayLinkError> for LinkEndReason {
+    fn from(why: RelayLinkError) -> LinkEndReason {
+        LinkEndReason::Down { close: None, why }
     }
 }
 
-type Socket = WebSocketStream<MaybeTlsStream<TcpStream>>;
+type RelayLinkSocket = WebSocketStream<MaybeTlsStream<TcpStream>>;
 
 /// One connection, from the attempt to connect until it ends.
-struct Call<'a> {
+struct LinkConnection<'a> {
     link: LinkId,
     commands: &'a mut mpsc::UnboundedReceiver<LinkCommand>,
-    inbox: &'a Inbox,
+    inbox: &'a EngineInbox,
 }
 
-impl Call<'_> {
+impl LinkConnection<'_> {
     async fn run(
         self,
         url: &str,
         relay_key: Option<Hash>,
         max_frame: usize,
-        ways: &Connector,
-    ) -> Result<End, Gone> {
+        ways: &OutboundConnector,
+    ) -> Result<LinkEndReason, ChannelClosedError> {
         let socket = tokio::select! {
             dialled = timeout(DIAL_TIMEOUT, dial(url, relay_key, max_frame, ways)) => match dialled {
                 Ok(Ok(socket)) => socket,
@@ -114,17 +114,17 @@ impl Call<'_> {
     /// Reads and writes concurrently, so that two peers that are both writing cannot deadlock.
     /// Commands are still handled while a write is blocked, so a relay that stops reading cannot
     /// keep the link open.
-    async fn converse(self, socket: Socket) -> Result<End, Gone> {
+    async fn converse(self, socket: RelayLinkSocket) -> Result<LinkEndReason, ChannelClosedError> {
         let (mut sink, mut stream) = socket.split();
-        let Call { link, commands, inbox } = self;
-        let backlog = &Backlog::default();
+        let LinkConnection { link, commands, inbox } = self;
+        let backlog = &LinkWriteBacklog::default();
         let (texts, mut to_write) = mpsc::unbounded_channel::<String>();
 
         let listen = async {
             loop {
                 backlog.room().await;
                 let message = match timeout(SILENCE, stream.next()).await {
-                    Err(_) => return Ok(End::from(RelayLinkError::Silent)),
+                    Err(_) => return Ok(LinkEndReason::from(RelayLinkError::Silent)),
                     Ok(None) => return Ok(RelayLinkError::Closed.into()),
                     Ok(Some(Err(error))) => return Ok(fault_of(&error).into()),
                     Ok(Some(Ok(message))) => message,
@@ -138,7 +138,7 @@ impl Call<'_> {
                     Message::Ping(_) | Message::Pong(_) => {}
                     Message::Close(frame) => {
                         let close = frame.map(|frame| u16::from(frame.code));
-                        return Ok(End::Down { close, why: RelayLinkError::Closed });
+                        return Ok(LinkEndReason::Down { close, why: RelayLinkError::Closed });
                     }
                     Message::Binary(_) | Message::Frame(_) => {
                         return Ok(RelayLinkError::Protocol.into());
@@ -149,16 +149,16 @@ impl Call<'_> {
 
         let hear = async move {
             loop {
-                match commands.recv().await.ok_or(Gone)? {
+                match commands.recv().await.ok_or(ChannelClosedError)? {
                     LinkCommand::Send { link: of, text } if of == link => {
                         backlog.add(text.len());
                         // This cannot fail, because the receiver lives as long as this future.
                         let _ = texts.send(text);
                     }
                     LinkCommand::Close { link: of } if of == link => {
-                        return Ok(Heard::Close);
+                        return Ok(LinkStopCommand::Close);
                     }
-                    dial @ LinkCommand::Dial { .. } => return Ok(Heard::Dial(dial)),
+                    dial @ LinkCommand::Dial { .. } => return Ok(LinkStopCommand::Dial(dial)),
                     LinkCommand::Send { .. } | LinkCommand::Close { .. } => {}
                 }
             }
@@ -189,14 +189,14 @@ impl Call<'_> {
             RelayLinkError::Closed
         });
 
-        let heard: Result<Heard, Gone> = tokio::select! {
+        let heard: Result<LinkStopCommand, ChannelClosedError> = tokio::select! {
             end = listen => return end,
             why = &mut write => return Ok(why.into()),
             heard = hear => heard,
         };
         match heard? {
-            Heard::Dial(dial) => Ok(End::Replaced(dial)),
-            Heard::Close => {
+            LinkStopCommand::Dial(dial) => Ok(LinkEndReason::Replaced(dial)),
+            LinkStopCommand::Close => {
                 let _ = timeout(CLOSE_TIMEOUT, write).await;
                 Ok(RelayLinkError::Closed.into())
             }
@@ -205,7 +205,7 @@ impl Call<'_> {
 }
 
 /// The command that ends a connection from this side.
-enum Heard {
+enum LinkStopCommand {
     Close,
     Dial(LinkCommand),
 }
@@ -213,12 +213,12 @@ enum Heard {
 /// The bytes waiting to be written. Reading pauses while there are too many, so that a relay that
 /// sends frames but never reads the replies cannot exhaust memory.
 #[derive(Default)]
-struct Backlog {
+struct LinkWriteBacklog {
     bytes: AtomicUsize,
     less: Notify,
 }
 
-impl Backlog {
+impl LinkWriteBacklog {
     fn add(&self, bytes: usize) {
         self.bytes.fetch_add(bytes + TEXT_COST, Ordering::Relaxed);
     }
@@ -240,13 +240,13 @@ impl Backlog {
 async fn wait_for_end(
     link: LinkId,
     commands: &mut mpsc::UnboundedReceiver<LinkCommand>,
-) -> Result<End, Gone> {
+) -> Result<LinkEndReason, ChannelClosedError> {
     loop {
-        match commands.recv().await.ok_or(Gone)? {
+        match commands.recv().await.ok_or(ChannelClosedError)? {
             LinkCommand::Close { link: of } if of == link => {
                 return Ok(RelayLinkError::Closed.into());
             }
-            dial @ LinkCommand::Dial { .. } => return Ok(End::Replaced(dial)),
+            dial @ LinkCommand::Dial { .. } => return Ok(LinkEndReason::Replaced(dial)),
             LinkCommand::Send { .. } | LinkCommand::Close { .. } => {}
         }
     }

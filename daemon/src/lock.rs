@@ -21,22 +21,22 @@ use std::time::Duration;
 use messaging_runtime::access;
 use rusqlite::{Connection, ErrorCode, OpenFlags};
 
-use crate::exit::StartError;
-use crate::home::Home;
+use crate::exit::DaemonStartError;
+use crate::home::DaemonHome;
 use crate::private_file;
 
 /// The home's lock, held until it is dropped or the process ends.
 #[derive(Debug)]
 pub struct HomeLock {
     // Declared first, so that it is dropped while the locks are still held.
-    _claim: claim::Claim,
-    held: Vec<Held>,
+    _claim: claim::HomeClaimFile,
+    held: Vec<FolderLock>,
     _home: File,
 }
 
 /// The lock of one folder.
 #[derive(Debug)]
-struct Held {
+struct FolderLock {
     pid_file: PathBuf,
     // Keeps the transaction open; never used again.
     _transaction: Connection,
@@ -45,20 +45,20 @@ struct Held {
 impl HomeLock {
     /// Takes the lock and writes the pid file.
     ///
-    /// Errors: [`StartError::Owned`] when another process holds it; nothing was written then.
-    pub fn take(home: &Home) -> Result<HomeLock, StartError> {
+    /// Errors: [`DaemonStartError::Owned`] when another process holds it; nothing was written then.
+    pub fn take(home: &DaemonHome) -> Result<HomeLock, DaemonStartError> {
         let folder = messaging_runtime::files::folder_lock(home.root()).map_err(system)?;
         // Any other error means that the file system cannot lock folders. The locks below still
         // work there.
         if let Err(TryLockError::WouldBlock) = folder.try_lock() {
-            return Err(StartError::Owned {
+            return Err(DaemonStartError::Owned {
                 pid: read_pid(&home.root().join("run/messagingd.lock")),
             });
         }
-        let held = home.locked().into_iter().map(|folder| Held::take(&folder));
-        let held: Vec<Held> = held.collect::<Result<_, _>>()?;
-        let claim = claim::Claim::take(home.root())?;
-        for Held { pid_file, .. } in &held {
+        let held = home.locked().into_iter().map(|folder| FolderLock::take(&folder));
+        let held: Vec<FolderLock> = held.collect::<Result<_, _>>()?;
+        let claim = claim::HomeClaimFile::take(home.root())?;
+        for FolderLock { pid_file, .. } in &held {
             private_file::write_private(pid_file, format!("{}\n", std::process::id()).as_bytes())
                 .map_err(system)?;
         }
@@ -74,12 +74,12 @@ impl HomeLock {
     }
 }
 
-impl Held {
-    fn take(folder: &Path) -> Result<Held, StartError> {
+impl FolderLock {
+    fn take(folder: &Path) -> Result<FolderLock, DaemonStartError> {
         let database = folder.join("messagingd.lock.db");
         let pid_file = folder.join("messagingd.lock");
         if access::stat(&database).map_err(system)?.is_some_and(|owner| !owner.is_regular()) {
-            return Err(StartError::NotPrivate {
+            return Err(DaemonStartError::NotPrivate {
                 what: "run/messagingd.lock.db",
                 rule: crate::exit::PrivacyRule::NotRegular,
             });
@@ -88,11 +88,11 @@ impl Held {
         let transaction = match begin_exclusive(&database) {
             Ok(transaction) => transaction,
             Err(error) if is_busy(&error) => {
-                return Err(StartError::Owned { pid: read_pid(&pid_file) });
+                return Err(DaemonStartError::Owned { pid: read_pid(&pid_file) });
             }
             Err(_) => return Err(system(std::io::ErrorKind::InvalidData.into())),
         };
-        Ok(Held { pid_file, _transaction: transaction })
+        Ok(FolderLock { pid_file, _transaction: transaction })
     }
 }
 
@@ -120,17 +120,17 @@ fn is_busy(error: &rusqlite::Error) -> bool {
     matches!(error.sqlite_error_code(), Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked))
 }
 
-fn system(error: std::io::Error) -> StartError {
-    StartError::System { what: "run/messagingd.lock.db", error }
+fn system(error: std::io::Error) -> DaemonStartError {
+    DaemonStartError::System { what: "run/messagingd.lock.db", error }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn home() -> (tempfile::TempDir, Home) {
+    fn home() -> (tempfile::TempDir, DaemonHome) {
         let base = tempfile::tempdir().unwrap();
-        let home = Home::open(&base.path().join("home")).unwrap();
+        let home = DaemonHome::open(&base.path().join("home")).unwrap();
         (base, home)
     }
 
@@ -142,7 +142,7 @@ mod tests {
         assert_eq!(before, format!("{}\n", std::process::id()).as_bytes());
         for _ in 0..3 {
             match HomeLock::take(&home) {
-                Err(StartError::Owned { pid }) => assert_eq!(pid, Some(std::process::id())),
+                Err(DaemonStartError::Owned { pid }) => assert_eq!(pid, Some(std::process::id())),
                 other => panic!("{other:?}"),
             }
         }
@@ -157,8 +157,8 @@ mod tests {
         let (base, home) = home();
         let first = HomeLock::take(&home).unwrap();
         std::fs::rename(home.run(), base.path().join("hidden")).unwrap();
-        let second = Home::open(home.root()).unwrap();
-        assert!(matches!(HomeLock::take(&second), Err(StartError::Owned { pid: None })));
+        let second = DaemonHome::open(home.root()).unwrap();
+        assert!(matches!(HomeLock::take(&second), Err(DaemonStartError::Owned { pid: None })));
         first.release();
         HomeLock::take(&second).unwrap();
     }
@@ -169,9 +169,9 @@ mod tests {
         let one = base.path().join("one");
         let two = base.path().join("two");
         let run = base.path().join("run");
-        let first = HomeLock::take(&Home::open_with_run(&one, Some(&run)).unwrap()).unwrap();
-        let same_home = Home::open(&one).unwrap();
-        let same_sockets = Home::open_with_run(&two, Some(&run)).unwrap();
+        let first = HomeLock::take(&DaemonHome::open_with_run(&one, Some(&run)).unwrap()).unwrap();
+        let same_home = DaemonHome::open(&one).unwrap();
+        let same_sockets = DaemonHome::open_with_run(&two, Some(&run)).unwrap();
         for home in [&same_home, &same_sockets] {
             assert_eq!(HomeLock::take(home).unwrap_err().exit_status(), 69);
         }

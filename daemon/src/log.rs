@@ -7,10 +7,10 @@ use std::io;
 use messaging_daemon_engine::events::{DaemonLogLevel, LogEvent};
 use messaging_runtime::log::{self as lines, JsonLogger};
 
-use crate::home::Home;
+use crate::home::DaemonHome;
 
 /// Opens the log of a home at `level`.
-pub(crate) fn open(home: &Home, level: DaemonLogLevel) -> io::Result<JsonLogger> {
+pub(crate) fn open(home: &DaemonHome, level: DaemonLogLevel) -> io::Result<JsonLogger> {
     JsonLogger::file(line_level(level), &home.logs().join("messagingd.log"))
 }
 

@@ -21,29 +21,30 @@ use serde_json::json;
 use tokio::sync::{mpsc, watch};
 
 use crate::log;
-use crate::wake::command::{self, Limits};
-use crate::wake::{LIMIT, Places};
+use crate::wake::command::{self, CommandLimits};
+use crate::wake::{LIMIT, WakeEnvironment};
 
 /// The slots of the configured destinations. Dropping it ends their tasks.
-pub(crate) struct Notifier(Vec<Slot>);
+pub(crate) struct NotificationDispatcher(Vec<NotificationSlot>);
 
-struct Slot {
-    waiting: Arc<Mutex<Option<Burst>>>,
+struct NotificationSlot {
+    waiting: Arc<Mutex<Option<NotificationBatch>>>,
     doorbell: mpsc::Sender<()>,
 }
 
-impl Notifier {
+impl NotificationDispatcher {
     /// Starts a task for each destination. Must be called in a tokio runtime.
     pub(crate) fn start(
         settings: NotifyConfig,
         page: watch::Sender<String>,
-        places: &Arc<Places>,
+        places: &Arc<WakeEnvironment>,
         log: &JsonLogger,
     ) -> Self {
-        let desktop = settings.desktop.then_some(Destination::Desktop);
-        let destinations = desktop.into_iter().chain(settings.command.map(Destination::Command));
-        let destinations = destinations.chain([Destination::Page(page)]);
-        let start = |destination: Destination| {
+        let desktop = settings.desktop.then_some(NotificationTarget::Desktop);
+        let destinations =
+            desktop.into_iter().chain(settings.command.map(NotificationTarget::Command));
+        let destinations = destinations.chain([NotificationTarget::Page(page)]);
+        let start = |destination: NotificationTarget| {
             let shared = Arc::new((destination, Arc::clone(places), log.clone()));
             serve(move |burst| {
                 let shared = Arc::clone(&shared);
@@ -57,7 +58,7 @@ impl Notifier {
     pub(crate) fn send(&self, notification: &UserNotification) {
         for slot in &self.0 {
             let mut burst = slot.waiting.lock().unwrap_or_else(PoisonError::into_inner);
-            *burst = Some(Burst::merge(burst.take(), notification));
+            *burst = Some(NotificationBatch::merge(burst.take(), notification));
             // A full channel means that a wake-up is already pending.
             let _ = slot.doorbell.try_send(());
         }
@@ -66,9 +67,11 @@ impl Notifier {
 
 /// Starts a task that delivers the notifications put into the returned slot, and pauses after each
 /// delivery.
-fn serve<F: Future<Output = ()> + Send>(deliver: impl Fn(Burst) -> F + Send + 'static) -> Slot {
+fn serve<F: Future<Output = ()> + Send>(
+    deliver: impl Fn(NotificationBatch) -> F + Send + 'static,
+) -> NotificationSlot {
     let (doorbell, mut rings) = mpsc::channel(1);
-    let slot = Slot { waiting: Arc::default(), doorbell };
+    let slot = NotificationSlot { waiting: Arc::default(), doorbell };
     let waiting = Arc::clone(&slot.waiting);
     tokio::spawn(async move {
         while rings.recv().await.is_some() {
@@ -84,13 +87,13 @@ fn serve<F: Future<Output = ()> + Send>(deliver: impl Fn(Burst) -> F + Send + 's
 
 /// Notifications that are shown as one.
 #[derive(Debug)]
-struct Burst {
+struct NotificationBatch {
     /// The most urgent one; among equals, the latest.
     lead: UserNotification,
     count: u64,
 }
 
-impl Burst {
+impl NotificationBatch {
     fn merge(earlier: Option<Self>, new: &UserNotification) -> Self {
         match earlier {
             Some(Self { lead, count }) if lead.kind > new.kind => Self { lead, count: count + 1 },
@@ -118,15 +121,15 @@ impl Burst {
     }
 }
 
-enum Destination {
+enum NotificationTarget {
     Desktop,
     Command(Vec<String>),
     Page(watch::Sender<String>),
 }
 
-impl Destination {
+impl NotificationTarget {
     /// Delivers a burst once. A failure is logged; `messaging notices` still lists everything.
-    async fn deliver(&self, burst: &Burst, places: &Places, log: &JsonLogger) {
+    async fn deliver(&self, burst: &NotificationBatch, places: &WakeEnvironment, log: &JsonLogger) {
         let (through, argv, line) = match self {
             Self::Desktop => {
                 let title = burst.title();
@@ -136,7 +139,7 @@ impl Destination {
             Self::Command(argv) => ("command", Some(argv.clone()), burst.line()),
             Self::Page(page) => return drop(page.send_replace(burst.line())),
         };
-        let limits = Limits { time: LIMIT, output_bytes: 0 };
+        let limits = CommandLimits { time: LIMIT, output_bytes: 0 };
         let ended = match argv {
             Some(argv) => {
                 command::call(&WakeCommand { argv, folder: None }, line, limits, places).await
@@ -173,7 +176,7 @@ mod tests {
             shown.send(burst.title()).unwrap();
             async {}
         });
-        let notifier = Notifier(vec![serve(|_| std::future::pending()), show]);
+        let notifier = NotificationDispatcher(vec![serve(|_| std::future::pending()), show]);
         let began = Instant::now();
         notifier.send(&notification(Kind::Agent, "first"));
         assert_eq!(

@@ -10,24 +10,24 @@ use messaging_daemon_engine::OfferKeys;
 use messaging_ipc::scalars::SessionKey;
 use serde::Deserialize;
 
-use crate::home::Home;
+use crate::home::DaemonHome;
 
 #[derive(Deserialize)]
-struct File {
-    offers: BTreeMap<SessionName, Offer>,
+struct OfferKeysJson {
+    offers: BTreeMap<SessionName, OfferKeyJson>,
 }
 
 #[derive(Deserialize)]
-struct Offer {
+struct OfferKeyJson {
     key: SessionKey,
 }
 
 /// Returns each offer's key, or `None` if the file is unreadable. A missing file holds no offers.
-pub(crate) fn keys(home: &Home) -> Option<OfferKeys> {
+pub(crate) fn keys(home: &DaemonHome) -> Option<OfferKeys> {
     let bytes = match std::fs::read(home.root().join("offers.json")) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Some(OfferKeys::new()),
         read => read.ok()?,
     };
-    let file: File = serde_json::from_str(&input::text(&bytes).ok()?).ok()?;
+    let file: OfferKeysJson = serde_json::from_str(&input::text(&bytes).ok()?).ok()?;
     Some(file.offers.into_iter().map(|(name, offer)| (name, offer.key)).collect())
 }

@@ -23,25 +23,25 @@ use tokio::task::{JoinHandle, yield_now};
 use tokio::time::timeout;
 
 use crate::config;
-use crate::files::Access;
-use crate::home::Home;
-use crate::idle_sleep::Inhibitor;
+use crate::files::RelayFileCredentials;
+use crate::home::DaemonHome;
+use crate::idle_sleep::SleepInhibitor;
 use crate::ipc::LineQueue;
 use crate::keepers;
 use crate::keys;
 use crate::link::LinkCommand;
 use crate::log;
-use crate::notify::Notifier;
-use crate::snapshot::Snapshots;
-use crate::wake::Waker;
-use crate::web::Web;
+use crate::notify::NotificationDispatcher;
+use crate::snapshot::SnapshotRunner;
+use crate::wake::WakeAttemptRunner;
+use crate::web::WebRequestRunner;
 
 /// The other side of a channel has ended: the daemon is stopping.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Gone;
+pub(crate) struct ChannelClosedError;
 
 /// An item in the owner's inbox.
-pub(crate) enum Arrival {
+pub(crate) enum EngineInboxItem {
     /// An input for the engine, with the inbox memory that it holds until its turn ends.
     Input { input: DaemonInput, room: Option<OwnedSemaphorePermit> },
     /// A new connection, with its output queue.
@@ -50,32 +50,37 @@ pub(crate) enum Arrival {
 
 /// The sending end of the owner's inbox, which is limited in both items and memory.
 #[derive(Clone)]
-pub(crate) struct Inbox {
-    door: mpsc::Sender<Arrival>,
+pub(crate) struct EngineInbox {
+    door: mpsc::Sender<EngineInboxItem>,
     /// The memory budget, in units of [`UNIT`] bytes.
     room: Arc<Semaphore>,
 }
 
-impl Inbox {
+impl EngineInbox {
     /// Creates both ends of the inbox.
-    pub(crate) fn new() -> (Inbox, mpsc::Receiver<Arrival>) {
+    pub(crate) fn new() -> (EngineInbox, mpsc::Receiver<EngineInboxItem>) {
         let (door, receiver) = mpsc::channel(WAITING);
-        (Inbox { door, room: Arc::new(Semaphore::new(UNITS as usize)) }, receiver)
+        (EngineInbox { door, room: Arc::new(Semaphore::new(UNITS as usize)) }, receiver)
     }
 
     /// Returns a handle that does not keep the inbox open.
-    pub(crate) fn downgrade(&self) -> WeakInbox {
-        WeakInbox { door: self.door.downgrade(), room: Arc::clone(&self.room) }
+    pub(crate) fn downgrade(&self) -> WeakEngineInbox {
+        WeakEngineInbox { door: self.door.downgrade(), room: Arc::clone(&self.room) }
     }
 
     /// Waits for space, then queues one input.
-    pub(crate) async fn put(&self, input: DaemonInput) -> Result<(), Gone> {
+    pub(crate) async fn put(&self, input: DaemonInput) -> Result<(), ChannelClosedError> {
         let units = units_of(&input);
         let room = match units {
             0 => None,
-            _ => Some(Arc::clone(&self.room).acquire_many_owned(units).await.map_err(|_| Gone)?),
+            _ => Some(
+                Arc::clone(&self.room)
+                    .acquire_many_owned(units)
+                    .await
+                    .map_err(|_| ChannelClosedError)?,
+            ),
         };
-        self.door.send(Arrival::Input { input, room }).await.map_err(|_| Gone)
+        self.door.send(EngineInboxItem::Input { input, room }).await.map_err(|_| ChannelClosedError)
     }
 
     /// Waits for space, then queues a new connection.
@@ -84,22 +89,25 @@ impl Inbox {
         input: DaemonInput,
         conn: ConnId,
         lines: LineQueue,
-    ) -> Result<(), Gone> {
-        self.door.send(Arrival::Opened { input, conn, lines }).await.map_err(|_| Gone)
+    ) -> Result<(), ChannelClosedError> {
+        self.door
+            .send(EngineInboxItem::Opened { input, conn, lines })
+            .await
+            .map_err(|_| ChannelClosedError)
     }
 }
 
-/// A weak handle to the owner's inbox, which closes once every `Inbox` is dropped.
+/// A weak handle to the owner's inbox, which closes once every `EngineInbox` is dropped.
 #[derive(Clone)]
-pub(crate) struct WeakInbox {
-    door: mpsc::WeakSender<Arrival>,
+pub(crate) struct WeakEngineInbox {
+    door: mpsc::WeakSender<EngineInboxItem>,
     room: Arc<Semaphore>,
 }
 
-impl WeakInbox {
+impl WeakEngineInbox {
     /// Returns the inbox if it is still open.
-    pub(crate) fn upgrade(&self) -> Option<Inbox> {
-        Some(Inbox { door: self.door.upgrade()?, room: Arc::clone(&self.room) })
+    pub(crate) fn upgrade(&self) -> Option<EngineInbox> {
+        Some(EngineInbox { door: self.door.upgrade()?, room: Arc::clone(&self.room) })
     }
 }
 
@@ -118,23 +126,23 @@ fn units_of(input: &DaemonInput) -> u32 {
 }
 
 /// Everything the owner thread owns.
-pub(crate) struct Owner {
+pub(crate) struct DaemonEngineThread {
     pub(crate) engine: TurnLoop<DaemonEngine>,
     /// The engine's outputs from startup.
     pub(crate) first: Option<CommittedEffects<DaemonEffect>>,
-    pub(crate) arrivals: mpsc::Receiver<Arrival>,
+    pub(crate) arrivals: mpsc::Receiver<EngineInboxItem>,
     pub(crate) link: mpsc::UnboundedSender<LinkCommand>,
     pub(crate) stopping: watch::Sender<bool>,
     pub(crate) clock: SystemClock,
-    pub(crate) home: Home,
+    pub(crate) home: DaemonHome,
     pub(crate) identity_store: keys::IdentityStore,
     /// Tells file transfers which keys they must not send.
     pub(crate) own_keys: watch::Sender<PrivateKeyScanner>,
     pub(crate) log: JsonLogger,
-    pub(crate) waker: Waker,
-    pub(crate) notifier: Notifier,
-    pub(crate) web: Web,
-    pub(crate) snapshots: Snapshots,
+    pub(crate) waker: WakeAttemptRunner,
+    pub(crate) notifier: NotificationDispatcher,
+    pub(crate) web: WebRequestRunner,
+    pub(crate) snapshots: SnapshotRunner,
     /// The engine's health, for readers that must not wait for a turn.
     pub(crate) health: watch::Sender<DaemonHealth>,
     /// Changes with each `tau.reload`.
@@ -146,16 +154,16 @@ pub(crate) struct Owner {
     /// Changes with each `web.reload`.
     pub(crate) page_reloads: watch::Sender<()>,
     /// Set while the person is away.
-    pub(crate) inhibitor: Option<Inhibitor>,
+    pub(crate) inhibitor: Option<SleepInhibitor>,
     /// The relay address and credentials for file transfers.
-    pub(crate) file_access: watch::Sender<Option<Access>>,
+    pub(crate) file_access: watch::Sender<Option<RelayFileCredentials>>,
 }
 
-impl Owner {
+impl DaemonEngineThread {
     /// Runs turns until the engine has stopped. The store is closed when this returns.
     ///
     /// A turn blocks its thread: `link` must be the only other task there.
-    pub(crate) async fn run(mut self, link: JoinHandle<Result<(), Gone>>) {
+    pub(crate) async fn run(mut self, link: JoinHandle<Result<(), ChannelClosedError>>) {
         let mut connections = BTreeMap::new();
         // Results of this thread's own file writes are handled before any input from the inbox.
         let mut own = VecDeque::new();
@@ -169,9 +177,9 @@ impl Owner {
             let mut inputs: Vec<DaemonInput> = own.drain(..).collect();
             if inputs.is_empty() {
                 match self.wait(&mut arrived).await {
-                    Waited::Arrived => {}
-                    Waited::Deadline => inputs.push(DaemonInput::Tick),
-                    Waited::Gone => {
+                    InboxWaitOutcome::Arrived => {}
+                    InboxWaitOutcome::Deadline => inputs.push(DaemonInput::Tick),
+                    InboxWaitOutcome::Gone => {
                         self.snapshots.end();
                         break;
                     }
@@ -179,14 +187,14 @@ impl Owner {
             }
             for arrival in arrived.drain(..) {
                 match arrival {
-                    Arrival::Input { input, room } => {
+                    EngineInboxItem::Input { input, room } => {
                         rooms.extend(room);
                         if let DaemonInput::IpcClosed { conn } = &input {
                             connections.remove(conn);
                         }
                         inputs.push(input);
                     }
-                    Arrival::Opened { input, conn, lines } => {
+                    EngineInboxItem::Opened { input, conn, lines } => {
                         connections.insert(conn, lines);
                         inputs.push(input);
                     }
@@ -222,7 +230,7 @@ impl Owner {
         });
     }
 
-    /// Publishes new [`Access`] values to the file transfer tasks if the relay, the realm, a key or
+    /// Publishes new [`RelayFileCredentials`] values to the file transfer tasks if the relay, the realm, a key or
     /// the connection state has changed.
     pub(crate) fn lend_file_access(&self) {
         let now = self.engine.machine().file_access();
@@ -237,7 +245,7 @@ impl Owner {
             let is_changed =
                 is_changed || lent.as_ref().is_some_and(|access| access.relay_key != relay_key);
             if is_changed {
-                *lent = now.map(|(url, realm, key)| Access {
+                *lent = now.map(|(url, realm, key)| RelayFileCredentials {
                     relay_key,
                     url: url.clone(),
                     realm: *realm,
@@ -250,16 +258,16 @@ impl Owner {
     }
 
     /// Waits for arrivals until the engine's deadline, and takes all that fit one batch.
-    async fn wait(&mut self, arrived: &mut Vec<Arrival>) -> Waited {
+    async fn wait(&mut self, arrived: &mut Vec<EngineInboxItem>) -> InboxWaitOutcome {
         let receive = self.arrivals.recv_many(arrived, MAX_BATCH);
         let taken = match self.engine.deadline() {
             None => Some(receive.await),
             Some(deadline) => timeout(self.clock.until(deadline), receive).await.ok(),
         };
         match taken {
-            None => Waited::Deadline,
-            Some(0) => Waited::Gone,
-            Some(_) => Waited::Arrived,
+            None => InboxWaitOutcome::Deadline,
+            Some(0) => InboxWaitOutcome::Gone,
+            Some(_) => InboxWaitOutcome::Arrived,
         }
     }
 
@@ -321,7 +329,9 @@ impl Owner {
             DaemonEffect::ReloadRelay => self.relay_reloads.send_replace(()),
             DaemonEffect::Reload(SupervisedService::Offers) => self.offer_reloads.send_replace(()),
             DaemonEffect::Reload(SupervisedService::Page) => self.page_reloads.send_replace(()),
-            DaemonEffect::StayAwake(on) => self.inhibitor = on.then(Inhibitor::start).flatten(),
+            DaemonEffect::StayAwake(on) => {
+                self.inhibitor = on.then(SleepInhibitor::start).flatten()
+            }
             DaemonEffect::Notify(notification) => self.notifier.send(&notification),
             DaemonEffect::Judge { call, argv, timeout_seconds, question } => {
                 self.waker.judge(call, argv, timeout_seconds, question);
@@ -353,7 +363,7 @@ impl Owner {
     async fn finish(
         mut self,
         connections: BTreeMap<ConnId, LineQueue>,
-        link: JoinHandle<Result<(), Gone>>,
+        link: JoinHandle<Result<(), ChannelClosedError>>,
     ) {
         self.stopping.send_replace(true);
         for lines in connections.values() {
@@ -381,7 +391,7 @@ impl Owner {
     }
 }
 
-enum Waited {
+enum InboxWaitOutcome {
     Arrived,
     Deadline,
     Gone,
@@ -410,7 +420,7 @@ mod tests {
 
     #[tokio::test]
     async fn what_waits_at_the_door_is_bounded_in_memory() {
-        let (inbox, mut arrivals) = Inbox::new();
+        let (inbox, mut arrivals) = EngineInbox::new();
         let mib = 1 << 20;
         for _ in 0..16 {
             assert!(inbox.put(frame(4 * mib)).now_or_never().is_some());
@@ -425,7 +435,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_input_larger_than_the_room_waits_for_all_of_it_and_passes() {
-        let (inbox, mut arrivals) = Inbox::new();
+        let (inbox, mut arrivals) = EngineInbox::new();
         assert!(inbox.put(frame(1)).now_or_never().is_some());
         assert!(inbox.put(frame(100 << 20)).now_or_never().is_none());
         drop(arrivals.recv().await);

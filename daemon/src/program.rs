@@ -13,17 +13,17 @@ use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::StopSignal;
 use messaging_runtime::{fatal, files};
 
-use crate::args::Args;
-use crate::daemon::{Daemon, Options};
-use crate::environment::Environment;
-use crate::exit::{StartError, status};
+use crate::args::DaemonProgramArgs;
+use crate::daemon::{DaemonInstance, DaemonStartOptions};
+use crate::environment::DaemonEnvironment;
+use crate::exit::{DaemonStartError, status};
 use crate::keys;
 use crate::repair;
 
 /// Runs `messagingd` with a command line whose first word is the program's name.
 #[must_use]
 pub fn run_as_program(words: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let args = match Args::read(words) {
+    let args = match DaemonProgramArgs::read(words) {
         Ok(args) => args,
         Err(error) => {
             // clap prints help to stdout and usage errors to stderr.
@@ -57,44 +57,44 @@ pub fn run_as_program(words: impl IntoIterator<Item = OsString>) -> ExitCode {
 /// Returns the command-line definition, for generating the manual page.
 #[must_use]
 pub fn command() -> clap::Command {
-    <Args as clap::CommandFactory>::command()
+    <DaemonProgramArgs as clap::CommandFactory>::command()
 }
 
 /// Repairs the store or moves the keys, and prints the result as JSON.
-fn maintain(args: &Args) -> Result<(), StartError> {
+fn maintain(args: &DaemonProgramArgs) -> Result<(), DaemonStartError> {
     let home = args.home()?;
     let told =
         if args.repair { repair::run(&home)? } else { keys::migrate(&home, args.destination())? };
     writeln!(std::io::stdout(), "{told}")
-        .map_err(|error| StartError::System { what: "standard output", error })
+        .map_err(|error| DaemonStartError::System { what: "standard output", error })
 }
 
-fn start(args: &Args) -> Result<(), StartError> {
+fn start(args: &DaemonProgramArgs) -> Result<(), DaemonStartError> {
     // The default limit on macOS is 256 open files, and each agent holds several connections.
     let _ = files::allow(OPEN_FILES);
     let (home, host) = args.place(&messaging_runtime::variables::variable)?;
-    let options = Options {
+    let options = DaemonStartOptions {
         home,
         host,
-        log_level: Args::log_level()?,
-        environment: Environment::of_process(),
+        log_level: DaemonProgramArgs::log_level()?,
+        environment: DaemonEnvironment::of_process(),
     };
 
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(WORKERS)
         .enable_all()
         .build()
-        .map_err(|error| StartError::System { what: "threads", error })?;
+        .map_err(|error| DaemonStartError::System { what: "threads", error })?;
     let served = runtime.block_on(async {
-        let mut stop =
-            StopSignal::listen().map_err(|error| StartError::System { what: "signals", error })?;
+        let mut stop = StopSignal::listen()
+            .map_err(|error| DaemonStartError::System { what: "signals", error })?;
         messaging_runtime::stop::HangupSignal::listen()
-            .map_err(|error| StartError::System { what: "signals", error })?;
+            .map_err(|error| DaemonStartError::System { what: "signals", error })?;
         files::survive_size_limit()
-            .map_err(|error| StartError::System { what: "signals", error })?;
+            .map_err(|error| DaemonStartError::System { what: "signals", error })?;
         let daemon = tokio::select! {
             biased;
-            started = Daemon::start(&options) => started?,
+            started = DaemonInstance::start(&options) => started?,
             () = stop.requested() => return Ok(()),
         };
         daemon.log().install();

@@ -8,9 +8,9 @@ use tokio::runtime::{Builder, Runtime};
 
 /// A single-threaded runtime that does not block when dropped. That matters because a DNS lookup
 /// may still be running, and because a daemon that never ran is dropped inside another runtime.
-pub(crate) struct Reactor(Option<Runtime>);
+pub(crate) struct EngineThreadRuntime(Option<Runtime>);
 
-impl Reactor {
+impl EngineThreadRuntime {
     /// Errors: the process is out of file descriptors.
     pub(crate) fn new() -> io::Result<Self> {
         Ok(Self(Some(Builder::new_current_thread().enable_all().build()?)))
@@ -24,7 +24,7 @@ impl Reactor {
     }
 }
 
-impl Drop for Reactor {
+impl Drop for EngineThreadRuntime {
     fn drop(&mut self) {
         if let Some(runtime) = self.0.take() {
             runtime.shutdown_background();

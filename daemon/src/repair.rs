@@ -21,16 +21,16 @@ use messaging_runtime::files;
 use messaging_store::{SqlStore, StoreOpenError};
 use serde_json::{Value, json};
 
-use crate::exit::StartError;
-use crate::home::Home;
+use crate::exit::DaemonStartError;
+use crate::home::DaemonHome;
 use crate::keys;
 use crate::lock::HomeLock;
 
 /// Repairs the store of a stopped daemon if it is damaged, and returns a report.
 ///
-/// Errors: the same as at startup, and [`StartError::Beyond`] if no data is readable.
-pub(crate) fn run(path: &Path) -> Result<Value, StartError> {
-    let home = Home::open(path)?;
+/// Errors: the same as at startup, and [`DaemonStartError::Beyond`] if no data is readable.
+pub(crate) fn run(path: &Path) -> Result<Value, DaemonStartError> {
+    let home = DaemonHome::open(path)?;
     let lock = HomeLock::take(&home)?;
     let told = repaired(&home);
     lock.release();
@@ -38,11 +38,11 @@ pub(crate) fn run(path: &Path) -> Result<Value, StartError> {
 }
 
 /// Whether a repair was interrupted, so that there is no store to open.
-pub(crate) fn is_half_done(home: &Home) -> bool {
+pub(crate) fn is_half_done(home: &DaemonHome) -> bool {
     beside(home, DONE).exists()
 }
 
-fn repaired(home: &Home) -> Result<Value, StartError> {
+fn repaired(home: &DaemonHome) -> Result<Value, DaemonStartError> {
     if is_half_done(home) {
         let aside = swap(home).map_err(system)?;
         return Ok(json!({"repaired": true, "aside": aside, "resumed": true}));
@@ -64,16 +64,16 @@ fn unstage(staged: &Path) -> io::Result<()> {
     ["", "-wal", "-shm"].iter().try_for_each(|suffix| remove(&with(staged, suffix)))
 }
 
-fn salvaged(home: &Home, staged: &Path) -> Result<Value, StartError> {
+fn salvaged(home: &DaemonHome, staged: &Path) -> Result<Value, DaemonStartError> {
     let machine = keys::open(home, None)?.1.map(|keys| *keys.machine());
     let salvage = SqlStore::salvage(&home.store(), staged, &LAYOUT, repair::DERIVED);
     let (store, tables) = salvage.map_err(|error| match error {
-        StoreOpenError::Refused(refusal) => StartError::StoreRefused(refusal),
-        StoreOpenError::Failed(messaging_store::StoreError::Corrupt) => StartError::Beyond,
-        StoreOpenError::Failed(error) => StartError::Store(error),
+        StoreOpenError::Refused(refusal) => DaemonStartError::StoreRefused(refusal),
+        StoreOpenError::Failed(messaging_store::StoreError::Corrupt) => DaemonStartError::Beyond,
+        StoreOpenError::Failed(error) => DaemonStartError::Store(error),
     })?;
-    let entries = repair::mend(&store, machine.as_ref()).map_err(StartError::Store)?;
-    store.checkpoint().map_err(StartError::Store)?;
+    let entries = repair::mend(&store, machine.as_ref()).map_err(DaemonStartError::Store)?;
+    store.checkpoint().map_err(DaemonStartError::Store)?;
     drop(store);
     let finish = || {
         files::sync(staged)?;
@@ -92,19 +92,21 @@ fn salvaged(home: &Home, staged: &Path) -> Result<Value, StartError> {
 
 /// Whether the store needs no repair: every page is intact, and the data needed at startup is
 /// readable.
-fn is_sound(home: &Home) -> Result<bool, StartError> {
+fn is_sound(home: &DaemonHome) -> Result<bool, DaemonStartError> {
     match SqlStore::is_sound(&home.store(), &LAYOUT) {
         Ok(false) => return Ok(false),
         Ok(true) => {}
-        Err(StoreOpenError::Refused(refusal)) => return Err(StartError::StoreRefused(refusal)),
+        Err(StoreOpenError::Refused(refusal)) => {
+            return Err(DaemonStartError::StoreRefused(refusal));
+        }
         Err(StoreOpenError::Failed(messaging_store::StoreError::Corrupt)) => return Ok(false),
-        Err(StoreOpenError::Failed(error)) => return Err(StartError::Store(error)),
+        Err(StoreOpenError::Failed(error)) => return Err(DaemonStartError::Store(error)),
     }
     Ok(SqlStore::open(&home.store(), &LAYOUT, &[]).is_ok_and(|store| repair::is_whole(&store)))
 }
 
 /// Moves the old store aside and the new one into its place. Returns the old store's new name.
-fn swap(home: &Home) -> io::Result<String> {
+fn swap(home: &DaemonHome) -> io::Result<String> {
     let name = format!("messaging.db.damaged-{}", clock::wall());
     let aside = home.root().join(&name);
     // Move the write-ahead log first. It must never be beside the new store, and has to follow the
@@ -130,7 +132,7 @@ fn remove(path: &Path) -> io::Result<()> {
     }
 }
 
-fn beside(home: &Home, suffix: &str) -> PathBuf {
+fn beside(home: &DaemonHome, suffix: &str) -> PathBuf {
     with(&home.store(), suffix)
 }
 
@@ -140,8 +142,8 @@ fn with(path: &Path, suffix: &str) -> PathBuf {
     PathBuf::from(name)
 }
 
-fn system(error: io::Error) -> StartError {
-    StartError::System { what: "messaging.db", error }
+fn system(error: io::Error) -> DaemonStartError {
+    DaemonStartError::System { what: "messaging.db", error }
 }
 
 const BEGUN: &str = ".repairing";

@@ -21,31 +21,36 @@ use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use tokio::runtime::Handle;
 
-use crate::exit::StartError;
-use crate::home::Home;
-use crate::owner::WeakInbox;
+use crate::exit::DaemonStartError;
+use crate::home::DaemonHome;
+use crate::owner::WeakEngineInbox;
 use crate::private_file;
 
 /// Creates and deletes snapshots, one operation at a time.
-pub(crate) struct Snapshots {
-    home: Home,
+pub(crate) struct SnapshotRunner {
+    home: DaemonHome,
     runtime: Handle,
-    door: WeakInbox,
+    door: WeakEngineInbox,
     /// The group that may read a snapshot.
     readers: Option<u32>,
     /// The latest operation. Each operation waits for the previous one.
-    last: Option<Act>,
+    last: Option<SnapshotThread>,
 }
 
-struct Act {
+struct SnapshotThread {
     thread: JoinHandle<()>,
     gives_up: Arc<AtomicBool>,
 }
 
-impl Snapshots {
+impl SnapshotRunner {
     /// Creates the manager for a home, which reports outcomes to `door`. A snapshot is the whole
     /// store in plaintext, so a group may read it only if the host allows that. Spec: §8.2
-    pub(crate) fn new(home: Home, runtime: Handle, door: WeakInbox, readers: Option<u32>) -> Self {
+    pub(crate) fn new(
+        home: DaemonHome,
+        runtime: Handle,
+        door: WeakEngineInbox,
+        readers: Option<u32>,
+    ) -> Self {
         Self { home, runtime, door, readers, last: None }
     }
 
@@ -111,7 +116,7 @@ impl Snapshots {
             tell(&runtime, &door, outcome);
         });
         match thread {
-            Ok(thread) => self.last = Some(Act { thread, gives_up }),
+            Ok(thread) => self.last = Some(SnapshotThread { thread, gives_up }),
             Err(_) => {
                 // No thread could be spawned. Report from a task, because this thread reads the
                 // inbox and must not block on it.
@@ -126,7 +131,7 @@ impl Snapshots {
     }
 }
 
-fn tell(runtime: &Handle, door: &WeakInbox, outcome: DaemonInput) {
+fn tell(runtime: &Handle, door: &WeakEngineInbox, outcome: DaemonInput) {
     if let Some(door) = door.upgrade() {
         // Ignore the error if the owner has already ended.
         let _ = runtime.block_on(door.put(outcome));
@@ -135,13 +140,13 @@ fn tell(runtime: &Handle, door: &WeakInbox, outcome: DaemonInput) {
 
 /// Deletes snapshots left by an earlier process.
 ///
-/// Errors: [`StartError::System`].
-pub(crate) fn clear_leftovers(home: &Home) -> Result<(), StartError> {
-    clear(home).map_err(|error| StartError::System { what: "run/snapshot", error })
+/// Errors: [`DaemonStartError::System`].
+pub(crate) fn clear_leftovers(home: &DaemonHome) -> Result<(), DaemonStartError> {
+    clear(home).map_err(|error| DaemonStartError::System { what: "run/snapshot", error })
 }
 
 fn copy(
-    home: &Home,
+    home: &DaemonHome,
     at: Ms,
     readers: Option<u32>,
     gives_up: &Arc<AtomicBool>,
@@ -199,7 +204,7 @@ fn listed(name: &str, path: &Path, gives_up: &AtomicBool) -> io::Result<Snapshot
     Ok(SnapshotFile { name: name.to_owned(), bytes, sha256 })
 }
 
-fn clear(home: &Home) -> io::Result<()> {
+fn clear(home: &DaemonHome) -> io::Result<()> {
     let (staged, folder) = places(home);
     for path in [staged, folder] {
         match access::stat(&path)? {
@@ -225,7 +230,7 @@ fn remove_copy(folder: &Path) -> io::Result<()> {
     }
 }
 
-fn places(home: &Home) -> (PathBuf, PathBuf) {
+fn places(home: &DaemonHome) -> (PathBuf, PathBuf) {
     let run = home.run();
     (run.join("snapshot.new"), run.join("snapshot"))
 }
@@ -245,7 +250,7 @@ mod tests {
     #[test]
     fn a_copy_is_its_owners_alone_unless_a_host_names_a_group_for_it() {
         let base = tempfile::tempdir().unwrap();
-        let home = Home::open(&base.path().join("home")).unwrap();
+        let home = DaemonHome::open(&base.path().join("home")).unwrap();
         drop(SqlStore::open(&home.store(), &LAYOUT, &[]).unwrap());
         private_file::write_private(&home.config(), b"{}").unwrap();
         let own = rustix::process::getegid().as_raw();

@@ -21,35 +21,35 @@ use messaging_daemon_engine::wake::{WakeHost, WakeId};
 use messaging_daemon_engine::{DaemonInput, JudgeId};
 use tokio::runtime::Handle;
 
-use crate::environment::Environment;
-use crate::owner::Inbox;
+use crate::environment::DaemonEnvironment;
+use crate::owner::EngineInbox;
 
 /// Runs wake attempts.
-pub(crate) struct Waker {
+pub(crate) struct WakeAttemptRunner {
     runtime: Handle,
-    inbox: Inbox,
-    places: Arc<Places>,
+    inbox: EngineInbox,
+    places: Arc<WakeEnvironment>,
 }
 
 /// The environment and paths that wake attempts need.
-pub(crate) struct Places {
-    pub(crate) environment: Environment,
+pub(crate) struct WakeEnvironment {
+    pub(crate) environment: DaemonEnvironment,
     /// The daemon's home, which commands get as `MESSAGING_HOME`.
     home: PathBuf,
 }
 
-impl Waker {
+impl WakeAttemptRunner {
     pub(crate) fn new(
         runtime: Handle,
-        inbox: Inbox,
-        environment: Environment,
+        inbox: EngineInbox,
+        environment: DaemonEnvironment,
         home: PathBuf,
     ) -> Self {
-        Self { runtime, inbox, places: Arc::new(Places { environment, home }) }
+        Self { runtime, inbox, places: Arc::new(WakeEnvironment { environment, home }) }
     }
 
     /// Returns the environment and paths for running commands.
-    pub(crate) fn places(&self) -> &Arc<Places> {
+    pub(crate) fn places(&self) -> &Arc<WakeEnvironment> {
         &self.places
     }
 

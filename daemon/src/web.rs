@@ -11,18 +11,18 @@ use messaging_directory_client::{IssuerHttpRequest, IssuerHttpResponse, WebReque
 use messaging_egress::{EgressRequest, HttpRequestError, WAIT};
 use tokio::runtime::Handle;
 
-use crate::connector::Connector;
-use crate::owner::Inbox;
+use crate::connector::OutboundConnector;
+use crate::owner::EngineInbox;
 
 /// The runner for the engine's web requests.
-pub(crate) struct Web {
+pub(crate) struct WebRequestRunner {
     runtime: Handle,
-    inbox: Inbox,
-    ways: Connector,
+    inbox: EngineInbox,
+    ways: OutboundConnector,
 }
 
-impl Web {
-    pub(crate) fn new(runtime: Handle, inbox: Inbox, ways: Connector) -> Self {
+impl WebRequestRunner {
+    pub(crate) fn new(runtime: Handle, inbox: EngineInbox, ways: OutboundConnector) -> Self {
         Self { runtime, inbox, ways }
     }
 
@@ -41,14 +41,14 @@ impl Web {
 /// Sends one request. Returns `None` if no response arrives in time.
 pub(crate) async fn answer(
     ask: &IssuerHttpRequest,
-    ways: &Connector,
+    ways: &OutboundConnector,
 ) -> Option<IssuerHttpResponse> {
     carry(ask, ways).await.ok()
 }
 
 async fn carry(
     ask: &IssuerHttpRequest,
-    ways: &Connector,
+    ways: &OutboundConnector,
 ) -> Result<IssuerHttpResponse, HttpRequestError> {
     let request = match &ask.form {
         None => EgressRequest::get(&ask.url)?,

@@ -14,12 +14,12 @@ use tokio_rustls::TlsAcceptor;
 use super::*;
 
 /// A test certificate authority, with its certificate in a file.
-pub(crate) struct Authority {
+pub(crate) struct TestCertAuthority {
     issuer: Issuer<'static, KeyPair>,
     pub(crate) folder: TempDir,
 }
 
-impl Authority {
+impl TestCertAuthority {
     pub(crate) fn new() -> Self {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(Vec::new()).unwrap();
@@ -59,7 +59,7 @@ impl Authority {
 
 /// How a test proxy responds to a request.
 #[derive(Clone, Copy)]
-pub(crate) enum Manner {
+pub(crate) enum MockProxyBehavior {
     /// Tunnels to this port, whatever the request names.
     Leads(u16),
     /// Tunnels to this port if the request contains this password.
@@ -71,13 +71,13 @@ pub(crate) enum Manner {
 }
 
 /// A test proxy that records the headers of its requests.
-pub(crate) struct Double {
+pub(crate) struct MockProxy {
     pub(crate) port: u16,
     asked: Arc<Mutex<Vec<String>>>,
 }
 
-impl Double {
-    pub(crate) async fn new(manner: Manner) -> Self {
+impl MockProxy {
+    pub(crate) async fn new(manner: MockProxyBehavior) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let asked = Arc::new(Mutex::new(Vec::new()));
@@ -93,18 +93,18 @@ impl Double {
                 let head = String::from_utf8(head).unwrap();
                 seen.lock().unwrap().push(head.clone());
                 let to = match manner {
-                    Manner::Leads(port) => port,
-                    Manner::LeadsThe(port, password) if head.contains(password) => port,
-                    Manner::LeadsThe(..) => {
+                    MockProxyBehavior::Leads(port) => port,
+                    MockProxyBehavior::LeadsThe(port, password) if head.contains(password) => port,
+                    MockProxyBehavior::LeadsThe(..) => {
                         let no = b"HTTP/1.1 407 Who are you\r\ncontent-length: 0\r\n\r\n";
                         client.write_all(no).await.unwrap();
                         continue;
                     }
-                    Manner::Says(words) => {
+                    MockProxyBehavior::Says(words) => {
                         client.write_all(words.as_bytes()).await.unwrap();
                         continue;
                     }
-                    Manner::IsSilent => {
+                    MockProxyBehavior::IsSilent => {
                         tokio::spawn(async move {
                             std::future::pending::<()>().await;
                             drop(client);
@@ -126,9 +126,13 @@ impl Double {
 }
 
 /// Returns a connector for an environment with this proxy and these certificates.
-pub(crate) fn ways(proxy: Option<&str>, certificates: &Path) -> Connector {
+pub(crate) fn ways(proxy: Option<&str>, certificates: &Path) -> OutboundConnector {
     let variable =
         |name: &str| if name == "HTTPS_PROXY" { proxy.map(ToOwned::to_owned) } else { None };
     let proxies = ProxySettings::read(variable);
-    Connector { proxies, trust: TlsTrustStore::of(Some(certificates.to_owned()), None), home: None }
+    OutboundConnector {
+        proxies,
+        trust: TlsTrustStore::of(Some(certificates.to_owned()), None),
+        home: None,
+    }
 }

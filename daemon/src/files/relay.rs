@@ -15,7 +15,7 @@ use messaging_runtime::clock;
 use serde_json::Value;
 use tokio::sync::{Semaphore, watch};
 
-use crate::connector::Connector;
+use crate::connector::OutboundConnector;
 
 /// The limit on concurrent segment transfers, in each direction.
 pub(super) const IN_FLIGHT: usize = 4;
@@ -24,7 +24,7 @@ const SEGMENT_TIME: Duration = Duration::from_secs(300);
 
 /// The relay address and credentials that the engine provides for requests.
 #[derive(Clone, Debug)]
-pub(crate) struct Access {
+pub(crate) struct RelayFileCredentials {
     pub(crate) url: RelayUrl,
     pub(crate) relay_key: Option<Hash>,
     pub(crate) realm: Hash,
@@ -34,9 +34,9 @@ pub(crate) struct Access {
 }
 
 /// The client for the relay's file routes.
-pub(crate) struct Relay {
-    connector: Connector,
-    pub(super) access: watch::Receiver<Option<Access>>,
+pub(crate) struct RelayFileClient {
+    connector: OutboundConnector,
+    pub(super) access: watch::Receiver<Option<RelayFileCredentials>>,
     /// Shared by all uploads, so that they take turns.
     pub(super) uploads: Semaphore,
     downloads: Semaphore,
@@ -44,7 +44,7 @@ pub(crate) struct Relay {
 
 /// Why a request did not succeed.
 #[derive(Clone, Debug)]
-pub(super) enum Setback {
+pub(super) enum RelayFileError {
     /// A retry may succeed.
     Later(&'static str),
     /// The relay does not know the file.
@@ -53,8 +53,11 @@ pub(super) enum Setback {
     Final(Error),
 }
 
-impl Relay {
-    pub(crate) fn new(connector: Connector, access: watch::Receiver<Option<Access>>) -> Self {
+impl RelayFileClient {
+    pub(crate) fn new(
+        connector: OutboundConnector,
+        access: watch::Receiver<Option<RelayFileCredentials>>,
+    ) -> Self {
         Self {
             connector,
             access,
@@ -64,7 +67,7 @@ impl Relay {
     }
 
     /// Reserves room for a file, unless that was done before. Returns the first segment that the relay lacks.
-    pub(super) async fn reserve(&self, id: FileId, size: u64) -> Result<u32, Setback> {
+    pub(super) async fn reserve(&self, id: FileId, size: u64) -> Result<u32, RelayFileError> {
         let reply =
             self.ask("PUT", &format!("{id}?size={size}"), size, WAIT, |request| request).await?;
         let next = serde_json::from_slice::<Value>(&reply.body)
@@ -78,7 +81,7 @@ impl Relay {
         id: FileId,
         segment: u32,
         bytes: Vec<u8>,
-    ) -> Result<(), Setback> {
+    ) -> Result<(), RelayFileError> {
         self.ask("PUT", &format!("{id}/{segment}"), 0, SEGMENT_TIME, |request| request.bytes(bytes))
             .await
             .map(drop)
@@ -89,7 +92,7 @@ impl Relay {
         id: FileId,
         layout: Layout,
         segment: u32,
-    ) -> Result<Vec<u8>, Setback> {
+    ) -> Result<Vec<u8>, RelayFileError> {
         let _turn = self.downloads.acquire().await;
         let limit = layout.sealed_length(segment).max(65_536);
         Ok(self
@@ -109,8 +112,8 @@ impl Relay {
         size: u64,
         wait: Duration,
         finish: impl FnOnce(EgressRequest) -> EgressRequest,
-    ) -> Result<EgressResponse, Setback> {
-        let access = self.access.borrow().clone().ok_or(Setback::Unknown)?;
+    ) -> Result<EgressResponse, RelayFileError> {
+        let access = self.access.borrow().clone().ok_or(RelayFileError::Unknown)?;
         let request = finish(signed(&access, method, target).ok_or_else(unsupported)?);
         let connecting = tokio::time::timeout(
             WAIT,
@@ -122,15 +125,15 @@ impl Relay {
         match request.ask(stream, &self.connector.trust.or_pinned(access.relay_key), wait).await {
             Ok(reply) if (200..300).contains(&reply.status) => Ok(reply),
             Ok(reply) => Err(setback(&reply, size)),
-            Err(HttpRequestError::TooLarge) => Err(Setback::Final(altered())),
-            Err(_) => Err(Setback::Later("the relay cannot be reached")),
+            Err(HttpRequestError::TooLarge) => Err(RelayFileError::Final(altered())),
+            Err(_) => Err(RelayFileError::Later("the relay cannot be reached")),
         }
     }
 }
 
 /// Builds a signed request. The file routes are beside the relay's `connect` route, so a shard's
 /// path prefix is kept.
-fn signed(access: &Access, method: &str, target: &str) -> Option<EgressRequest> {
+fn signed(access: &RelayFileCredentials, method: &str, target: &str) -> Option<EgressRequest> {
     let connect = access.url.as_str().split('?').next()?;
     let relay = url::origin(access.url.as_str())?;
     let base = connect.strip_suffix("/v1/connect").unwrap_or(&relay).strip_prefix("ws")?;
@@ -147,13 +150,13 @@ fn signed(access: &Access, method: &str, target: &str) -> Option<EgressRequest> 
     request.bearer(&token.sign(&access.key).ok()?).ok()
 }
 
-/// Turns an error response into a `Setback`. Only numbers from the response are shown, never its
+/// Turns an error response into a `RelayFileError`. Only numbers from the response are shown, never its
 /// text.
-fn setback(reply: &EgressResponse, size: u64) -> Setback {
+fn setback(reply: &EgressResponse, size: u64) -> RelayFileError {
     let body: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
     let [limit, used] = ["limit", "used"].map(|name| body[name].as_u64().unwrap_or(0));
     let refused =
-        |code, message: String, next: &str| Setback::Final(Error::new(code, message, next));
+        |code, message: String, next: &str| RelayFileError::Final(Error::new(code, message, next));
     let over = |what: &str| {
         format!(
             "it has {}, and {what} {} of a quota of {}",
@@ -165,18 +168,20 @@ fn setback(reply: &EgressResponse, size: u64) -> Setback {
     let until_expiry = "wait until older files expire, or ask the relay's operator.";
 
     match (reply.status, body["error"].as_str().unwrap_or_default()) {
-        (_, "not_found") => Setback::Unknown,
-        (_, "incomplete") => Setback::Later("the sender has not finished the upload"),
-        (_, "expired") => Setback::Later("this device's clock differs from the relay's"),
+        (_, "not_found") => RelayFileError::Unknown,
+        (_, "incomplete") => RelayFileError::Later("the sender has not finished the upload"),
+        (_, "expired") => RelayFileError::Later("this device's clock differs from the relay's"),
         (_, "busy") if body["cause"] == "paused" => {
-            Setback::Later("this device is suspended, or its sign-in has lapsed")
+            RelayFileError::Later("this device is suspended, or its sign-in has lapsed")
         }
         (_, "busy") if body["cause"] == "uploads" => {
-            Setback::Later("this device has too many unfinished uploads")
+            RelayFileError::Later("this device has too many unfinished uploads")
         }
-        (_, "storage") if body["cause"] == "full" => Setback::Later("the relay's storage is full"),
-        (_, "storage") => Setback::Later("the relay's storage is failing or full"),
-        (_, "too_large") => Setback::Final(too_large(
+        (_, "storage") if body["cause"] == "full" => {
+            RelayFileError::Later("the relay's storage is full")
+        }
+        (_, "storage") => RelayFileError::Later("the relay's storage is failing or full"),
+        (_, "too_large") => RelayFileError::Final(too_large(
             size,
             limit,
             "the relay's",
@@ -217,15 +222,15 @@ fn setback(reply: &EgressResponse, size: u64) -> Setback {
             "the relay's proxy refuses requests of 2 MiB".to_owned(),
             "ask its operator to raise the proxy's limit.",
         ),
-        (408 | 429 | 500.., _) => Setback::Later("the relay is busy or unavailable"),
+        (408 | 429 | 500.., _) => RelayFileError::Later("the relay is busy or unavailable"),
         _ => unsupported(),
     }
 }
 
-fn unsupported() -> Setback {
+fn unsupported() -> RelayFileError {
     let message =
         "the relay does not store files: it is too old, or its proxy does not forward /v1/files/";
-    Setback::Final(Error::new(
+    RelayFileError::Final(Error::new(
         Code::Refused,
         message,
         "ask its operator to upgrade it. Files of up to 383 KiB still reach agents.",

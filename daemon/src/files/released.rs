@@ -5,7 +5,7 @@ mod recording;
 
 use messaging_core::file::Layout;
 
-use super::spool::{Spool, read_segment};
+use super::spool::{FileSpool, read_segment};
 use recording::{ReleasedDataFixture, decrypt};
 
 #[test]
@@ -20,7 +20,7 @@ fn a_spool_of_f5648666_opens_whole() {
 
 fn check_spool(name: &str) {
     let old = ReleasedDataFixture::of(name);
-    let spool = Spool { folder: old.copy("spool"), limit: 0 };
+    let spool = FileSpool { folder: old.copy("spool"), limit: 0 };
     assert_eq!(spool.leftovers(), [(old.file("waiting.txt").id, true)]);
     for name in ["local.txt", "waiting.txt"] {
         let file = old.file(name);

@@ -17,8 +17,8 @@ use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::local::BlockingLocalStream;
 use tokio::runtime::Handle;
 
-use super::Files;
-use super::relay::{self, IN_FLIGHT, Setback};
+use super::FileTransferState;
+use super::relay::{self, IN_FLIGHT, RelayFileError};
 use super::spool::{self, unwritable};
 
 /// How long a client may leave the socket idle.
@@ -32,19 +32,19 @@ const UNKNOWN_FILE_TIMEOUT: Duration = Duration::from_secs(1);
 /// found.
 const OVERLAP: usize = 16 * 1_024;
 
-struct Client<'a> {
-    files: &'a Arc<Files>,
+struct FileSocketConnection<'a> {
+    files: &'a Arc<FileTransferState>,
     socket: BufReader<BlockingLocalStream>,
 }
 
-pub(super) fn client(files: &Arc<Files>, stream: BlockingLocalStream) {
+pub(super) fn client(files: &Arc<FileTransferState>, stream: BlockingLocalStream) {
     let _ = stream.set_read_timeout(Some(IDLE)).and(stream.set_write_timeout(Some(IDLE)));
-    let mut client = Client { files, socket: BufReader::new(stream) };
+    let mut client = FileSocketConnection { files, socket: BufReader::new(stream) };
     let last = client.answer().unwrap_or_else(Reply::Error);
     let _ = client.say(&last);
 }
 
-impl Client<'_> {
+impl FileSocketConnection<'_> {
     /// Handles the client's request and returns the final reply.
     fn answer(&mut self) -> Result<Reply, Error> {
         let mut line = Vec::new();
@@ -84,7 +84,7 @@ impl Client<'_> {
             // Only a permanent error fails here. If the relay is unreachable, the upload retries
             // later.
             if upload
-                && let Err(Setback::Final(error)) =
+                && let Err(RelayFileError::Final(error)) =
                     wait(async move { reserving.relay.reserve(id, layout.0).await })?
             {
                 return Err(error);
@@ -114,7 +114,7 @@ impl Client<'_> {
     ) -> Result<(), Error> {
         let mut bytes = Vec::with_capacity(layout.sealed_length(0));
         let own_keys = self.files.own_keys.borrow().clone();
-        let mut scanner = Scanner::new(own_keys, self.files.refuses_secrets);
+        let mut scanner = FileSecretScanner::new(own_keys, self.files.refuses_secrets);
         for segment in 0..layout.segments() {
             bytes.resize(layout.length(segment), 0);
             self.socket.read_exact(&mut bytes).map_err(|_| gone())?;
@@ -192,7 +192,7 @@ impl Client<'_> {
         id: FileId,
         layout: Layout,
         segment: u32,
-        ahead: &mut VecDeque<Fetch>,
+        ahead: &mut VecDeque<SegmentDownloadTask>,
     ) -> Result<Vec<u8>, Error> {
         let files = self.files;
         let fetch = |segment| {
@@ -218,8 +218,8 @@ impl Client<'_> {
 
             let waited = failing_since.get_or_insert_with(Instant::now).elapsed();
             match setback {
-                Setback::Final(error) => return Err(error),
-                Setback::Unknown if waited >= UNKNOWN_FILE_TIMEOUT => {
+                RelayFileError::Final(error) => return Err(error),
+                RelayFileError::Unknown if waited >= UNKNOWN_FILE_TIMEOUT => {
                     let message = "the file is not available: it is not uploaded yet, has expired after 7 days, or the relay has lost it";
                     return Err(Error::new(
                         Code::NotFound,
@@ -227,15 +227,15 @@ impl Client<'_> {
                         "try again later, or ask the sender to send it again.",
                     ));
                 }
-                Setback::Unknown => {}
-                Setback::Later(why) if waited >= STALL_TIMEOUT => {
+                RelayFileError::Unknown => {}
+                RelayFileError::Later(why) if waited >= STALL_TIMEOUT => {
                     return Err(Error::new(
                         Code::RelayUnavailable,
                         why,
                         "try again later; the download continues where it stopped.",
                     ));
                 }
-                Setback::Later(why) => self.say(&Reply::Waiting { why: why.to_owned() })?,
+                RelayFileError::Later(why) => self.say(&Reply::Waiting { why: why.to_owned() })?,
             }
             std::thread::sleep(waited.clamp(Duration::from_millis(20), Duration::from_secs(1)));
         }
@@ -249,7 +249,7 @@ impl Client<'_> {
     }
 }
 
-type Fetch = tokio::task::JoinHandle<Result<Vec<u8>, Setback>>;
+type SegmentDownloadTask = tokio::task::JoinHandle<Result<Vec<u8>, RelayFileError>>;
 
 /// Runs a future as a task, so that a runtime which shuts down gives an error and not a panic.
 fn wait<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> Result<T, Error> {
@@ -262,7 +262,7 @@ fn gone() -> Error {
 
 /// Finds this device's keys in any file, and other credentials in a text file, segment by segment.
 /// As in git, a file is text if its first 8,000 bytes contain no NUL.
-struct Scanner {
+struct FileSecretScanner {
     own_keys: PrivateKeyScanner,
     /// Whether other credentials count. The first segment decides that.
     finds_others: Option<bool>,
@@ -270,7 +270,7 @@ struct Scanner {
     tail: Vec<u8>,
 }
 
-impl Scanner {
+impl FileSecretScanner {
     fn new(own_keys: PrivateKeyScanner, refuses_secrets: bool) -> Self {
         Self { own_keys, finds_others: (!refuses_secrets).then_some(false), tail: Vec::new() }
     }
@@ -299,7 +299,7 @@ mod tests {
         let text =
             format!("{} AKIA{} {}", "x".repeat(OVERLAP), "Q7".repeat(8), "y".repeat(OVERLAP));
         let finds = |text: &str, at| {
-            let mut scanner = Scanner::new(PrivateKeyScanner::default(), true);
+            let mut scanner = FileSecretScanner::new(PrivateKeyScanner::default(), true);
             let (first, second) = text.as_bytes().split_at(at);
             scanner.scan(first).or_else(|| scanner.scan(second)).is_some()
         };

@@ -27,13 +27,13 @@ pub(super) const KEPT: Duration = Duration::from_millis(TTL_MS);
 static CREATING: Mutex<()> = Mutex::new(());
 
 /// The ciphertext that this device keeps.
-pub(crate) struct Spool {
+pub(crate) struct FileSpool {
     pub(crate) folder: PathBuf,
     /// `files.localBytes`.
     pub(crate) limit: u64,
 }
 
-impl Spool {
+impl FileSpool {
     /// Creates the file for `size` bytes of plaintext. Errors: `too_large` if there is not enough
     /// space.
     pub(super) fn create(&self, id: FileId, size: u64) -> Result<File, Error> {
@@ -155,7 +155,7 @@ mod tests {
     #[test]
     fn files_that_are_written_at_the_same_time_share_the_quota() {
         let home = tempfile::tempdir().unwrap();
-        let spool = &Spool { folder: home.path().join("files"), limit: 100 };
+        let spool = &FileSpool { folder: home.path().join("files"), limit: 100 };
         let created = std::thread::scope(|scope| {
             let writers = Vec::from_iter(
                 (0..16).map(|id| scope.spawn(move || spool.create(Hex([id; 16]), 40))),
@@ -168,7 +168,7 @@ mod tests {
     #[test]
     fn a_local_file_counts_for_a_week_and_then_goes() {
         let home = tempfile::tempdir().unwrap();
-        let spool = Spool { folder: home.path().join("files"), limit: 100 };
+        let spool = FileSpool { folder: home.path().join("files"), limit: 100 };
         for (id, upload) in [(1, false), (2, true)] {
             let mut file = spool.create(Hex([id; 16]), 40).unwrap();
             file.write_all(&[0; 40]).unwrap();

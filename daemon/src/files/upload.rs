@@ -13,13 +13,13 @@ use messaging_daemon_engine::DaemonInput;
 use messaging_ipc::files::{Error, Reply};
 use tokio::sync::watch;
 
-use super::Files;
-use super::relay::{IN_FLIGHT, Setback};
+use super::FileTransferState;
+use super::relay::{IN_FLIGHT, RelayFileError};
 use super::spool::{self, KEPT};
 
 const RETRY: Backoff = Backoff::new(100, 10_000);
 
-impl Files {
+impl FileTransferState {
     /// Starts uploading a complete file. The file is removed from the spool when the upload
     /// succeeds or fails.
     pub(super) fn start_upload(self: &Arc<Self>, id: FileId) {
@@ -76,9 +76,9 @@ impl Files {
             };
             let why = match self.try_upload(id, Layout::of_sealed(found.len()), moved).await {
                 Ok(()) => return Ok(()),
-                Err(Setback::Final(error)) => return Err(error),
-                Err(Setback::Later(why)) => why,
-                Err(Setback::Unknown) => "the relay has not accepted the upload",
+                Err(RelayFileError::Final(error)) => return Err(error),
+                Err(RelayFileError::Later(why)) => why,
+                Err(RelayFileError::Unknown) => "the relay has not accepted the upload",
             };
             state.send_replace(Reply::Waiting { why: why.to_owned() });
             tokio::select! {
@@ -94,7 +94,7 @@ impl Files {
         id: FileId,
         layout: Layout,
         mut moved: impl FnMut(u64),
-    ) -> Result<(), Setback> {
+    ) -> Result<(), RelayFileError> {
         let next = self.relay.reserve(id, layout.0).await?;
         let put = |segment| async move {
             let _turn = self.relay.uploads.acquire().await;
@@ -104,7 +104,7 @@ impl Files {
                 .await
                 .ok()
                 .flatten()
-                .ok_or(Setback::Later("the file cannot be read from the home"))?;
+                .ok_or(RelayFileError::Later("the file cannot be read from the home"))?;
             self.relay.put(id, segment, bytes).await.map(|()| segment)
         };
         let mut sent = stream::iter(next..layout.segments()).map(put).buffered(IN_FLIGHT);

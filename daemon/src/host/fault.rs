@@ -10,7 +10,7 @@ use crate::exit::status;
 
 /// A problem between a home and its host.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum HostFault {
+pub enum HostSetupError {
     /// A host variable is missing or invalid.
     Variable {
         /// The variable's name.
@@ -46,7 +46,7 @@ pub enum HostFault {
     NoRealm(Failure),
 }
 
-impl HostFault {
+impl HostSetupError {
     pub(crate) fn exit_status(&self) -> u8 {
         match self {
             Self::Variable { .. } | Self::Mixed(_) | Self::RunTooLong { .. } => status::USAGE,
@@ -92,7 +92,7 @@ impl HostFault {
     }
 }
 
-impl fmt::Display for HostFault {
+impl fmt::Display for HostSetupError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Variable { name, wants } => write!(f, "{name} must be {wants}"),

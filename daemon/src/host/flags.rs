@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use clap::Args;
 use messaging_core::ids::Label;
 
-use super::Supervision;
+use super::SupervisingHostConfig;
 
 /// Each of them means something to a host only, and `--deployment` needs the first three beside it.
 #[derive(Debug, Args)]
@@ -50,9 +50,9 @@ pub(crate) struct HostFlags {
 
 impl HostFlags {
     /// Returns the host's settings, or `None` without `--deployment`.
-    pub(crate) fn supervision(&self) -> Option<Supervision> {
+    pub(crate) fn supervision(&self) -> Option<SupervisingHostConfig> {
         self.deployment.as_ref()?;
-        Some(Supervision {
+        Some(SupervisingHostConfig {
             action_key: self.act_key.clone()?,
             label: self.label.clone()?,
             run: self.run.clone(),

@@ -9,27 +9,27 @@ use std::path::Path;
 use messaging_core::code::{Code, Failure};
 use messaging_core::host_grant::ActionKey;
 
-use super::HostFault;
-use crate::exit::{PrivacyRule, StartError};
+use super::HostSetupError;
+use crate::exit::{DaemonStartError, PrivacyRule};
 use crate::private_file;
 
 /// Reads the key file. It is read only once, so changing the key needs a restart.
 ///
-/// Errors: [`StartError::NotPrivate`] unless it is a regular file, owned by this user or root, that
-/// no other user can write; [`HostFault::ActionKey`] if the file is missing or is not a public
+/// Errors: [`DaemonStartError::NotPrivate`] unless it is a regular file, owned by this user or root, that
+/// no other user can write; [`HostSetupError::ActionKey`] if the file is missing or is not a public
 /// Ed25519 key.
-pub(crate) fn read(path: &Path) -> Result<ActionKey, StartError> {
-    let not_private = |rule| StartError::NotPrivate { what: WHAT, rule };
+pub(crate) fn read(path: &Path) -> Result<ActionKey, DaemonStartError> {
+    let not_private = |rule| DaemonStartError::NotPrivate { what: WHAT, rule };
     let (bytes, owner) = match private_file::read_private(path, KEY_BYTES) {
         Ok(Some(found)) => found,
         Ok(None) => {
             let missing = Failure::new(Code::NotFound, "the file does not exist");
-            return Err(HostFault::ActionKey(missing).into());
+            return Err(HostSetupError::ActionKey(missing).into());
         }
         Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
             return Err(not_private(PrivacyRule::NotRegular));
         }
-        Err(error) => return Err(StartError::System { what: WHAT, error }),
+        Err(error) => return Err(DaemonStartError::System { what: WHAT, error }),
     };
     if owner.uid != 0 && !owner.is_mine() {
         return Err(not_private(PrivacyRule::ForeignOwner));
@@ -37,7 +37,7 @@ pub(crate) fn read(path: &Path) -> Result<ActionKey, StartError> {
     if owner.writable_by_others() {
         return Err(not_private(PrivacyRule::WritableByOthers));
     }
-    ActionKey::read(&bytes).map_err(|failure| HostFault::ActionKey(failure).into())
+    ActionKey::read(&bytes).map_err(|failure| HostSetupError::ActionKey(failure).into())
 }
 
 const WHAT: &str = "the action key";

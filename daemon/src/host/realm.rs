@@ -10,10 +10,10 @@ use messaging_directory_client::{
     DirectoryPins, IssuerHttpRequest, IssuerHttpResponse, PinMismatch,
 };
 
-use super::{HostFault, Supervision};
+use super::{HostSetupError, SupervisingHostConfig};
 use crate::config;
-use crate::exit::StartError;
-use crate::home::Home;
+use crate::exit::DaemonStartError;
+use crate::home::DaemonHome;
 
 /// Checks that this start may serve the home, and returns the home's settings.
 ///
@@ -21,20 +21,24 @@ use crate::home::Home;
 /// check that the realm is unchanged. A managed home is never served without a host. `ask` queries
 /// the directory for its realm, only on a first start whose host specifies the realm.
 ///
-/// Errors: [`HostFault::NoRealm`] if the directory does not answer or serves another realm,
-/// [`HostFault::OtherRealm`] if the home is in another realm, [`HostFault::Unnamed`] if a managed
-/// home is started without its host, [`StartError::Config`] if a host cannot run this home. Nothing
+/// Errors: [`HostSetupError::NoRealm`] if the directory does not answer or serves another realm,
+/// [`HostSetupError::OtherRealm`] if the home is in another realm, [`HostSetupError::Unnamed`] if a managed
+/// home is started without its host, [`DaemonStartError::Config`] if a host cannot run this home. Nothing
 /// was written.
 pub(crate) async fn settle(
-    home: &Home,
-    host: Option<&Supervision>,
+    home: &DaemonHome,
+    host: Option<&SupervisingHostConfig>,
     ask: impl AsyncFnOnce(IssuerHttpRequest) -> Option<IssuerHttpResponse>,
-) -> Result<(DaemonConfig, Vec<ConfigKey>), StartError> {
-    let wrong = |words| Err(StartError::Config(Failure::invalid(words)));
+) -> Result<(DaemonConfig, Vec<ConfigKey>), DaemonStartError> {
+    let wrong = |words| Err(DaemonStartError::Config(Failure::invalid(words)));
     let (config, unknown_keys) = config::load(home)?;
     let Some(host) = host else {
         let is_hosts = config.deployment.is_some();
-        return if is_hosts { Err(HostFault::Unnamed.into()) } else { Ok((config, unknown_keys)) };
+        return if is_hosts {
+            Err(HostSetupError::Unnamed.into())
+        } else {
+            Ok((config, unknown_keys))
+        };
     };
     if config.relay.is_some() || config.person.is_some() {
         return wrong("relay: a host can run only a home in a key directory");
@@ -47,12 +51,12 @@ pub(crate) async fn settle(
             if let Some(PinMismatch { member, here, there }) = held.difference(named) {
                 let home = here.to_owned();
                 let host = there.to_owned();
-                return Err(HostFault::OtherRealm { member, home, host }.into());
+                return Err(HostSetupError::OtherRealm { member, home, host }.into());
             }
             None
         }
         (Some(_), None) => None,
-        (None, Some(named)) => Some(served(named, ask).await.map_err(HostFault::NoRealm)?),
+        (None, Some(named)) => Some(served(named, ask).await.map_err(HostSetupError::NoRealm)?),
         (None, None) => {
             return wrong("realm: a host that uses flags must write this setting first");
         }
@@ -109,8 +113,8 @@ mod tests {
         .unwrap()
     }
 
-    fn host(realm: Option<DirectoryPins>) -> Supervision {
-        Supervision {
+    fn host(realm: Option<DirectoryPins>) -> SupervisingHostConfig {
+        SupervisingHostConfig {
             action_key: PathBuf::from("/act.jwk"),
             label: Label::parse("desk").unwrap(),
             run: None,
@@ -127,9 +131,9 @@ mod tests {
         IssuerHttpResponse { status: 200, retry_after_ms: None, body: document.to_string().into() }
     }
 
-    fn home(config: Option<&Value>) -> (tempfile::TempDir, Home) {
+    fn home(config: Option<&Value>) -> (tempfile::TempDir, DaemonHome) {
         let base = tempfile::tempdir().unwrap();
-        let home = Home::open(&base.path().join("home")).unwrap();
+        let home = DaemonHome::open(&base.path().join("home")).unwrap();
         if let Some(config) = config {
             std::fs::write(home.config(), config.to_string()).unwrap();
         }
@@ -137,10 +141,10 @@ mod tests {
     }
 
     fn start(
-        home: &Home,
-        host: &Supervision,
+        home: &DaemonHome,
+        host: &SupervisingHostConfig,
         answer: Option<IssuerHttpResponse>,
-    ) -> Result<(DaemonConfig, Vec<ConfigKey>), StartError> {
+    ) -> Result<(DaemonConfig, Vec<ConfigKey>), DaemonStartError> {
         settle(home, Some(host), async |ask: IssuerHttpRequest| {
             assert_eq!(ask.url, "https://relay.example/.well-known/messaging.json");
             answer
@@ -151,15 +155,15 @@ mod tests {
 
     /// Runs a later start, which must not query the directory.
     fn later<'a>(
-        home: &Home,
-        host: impl Into<Option<&'a Supervision>>,
-    ) -> Result<DaemonConfig, StartError> {
+        home: &DaemonHome,
+        host: impl Into<Option<&'a SupervisingHostConfig>>,
+    ) -> Result<DaemonConfig, DaemonStartError> {
         let host = host.into();
         let asked = async |_: IssuerHttpRequest| panic!("the directory was asked");
         settle(home, host, asked).now_or_never().unwrap().map(|(config, _)| config)
     }
 
-    fn written(home: &Home) -> Option<Value> {
+    fn written(home: &DaemonHome) -> Option<Value> {
         let text = std::fs::read(home.config()).ok()?;
         Some(serde_json::from_slice(&text).unwrap())
     }

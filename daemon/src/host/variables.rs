@@ -11,7 +11,7 @@ use messaging_core::{input, json};
 use messaging_directory_client::DirectoryPins;
 use serde_json::Value;
 
-use super::{HostFault, Supervision};
+use super::{HostSetupError, SupervisingHostConfig};
 
 /// The variable that selects configuration by environment.
 pub(crate) const ACTION_KEY: &str = "JELLY_ACTION_KEY";
@@ -31,13 +31,13 @@ pub(crate) const MEANT_FOR_A_HOST: [&str; 7] =
 
 /// Reads the home and the host's settings from the environment. An empty variable counts as unset.
 ///
-/// Errors: [`HostFault::Variable`] for the first variable that is missing or invalid.
+/// Errors: [`HostSetupError::Variable`] for the first variable that is missing or invalid.
 pub(crate) fn read(
     variable: &dyn Fn(&str) -> Option<OsString>,
-) -> Result<(PathBuf, Supervision), HostFault> {
+) -> Result<(PathBuf, SupervisingHostConfig), HostSetupError> {
     let set = |name: &'static str| variable(name).filter(|value| !value.is_empty());
     let text = |name| set(name).and_then(|value| value.into_string().ok());
-    let wrong = |name, wants| HostFault::Variable { name, wants };
+    let wrong = |name, wants| HostSetupError::Variable { name, wants };
     let folder = |name| path(set(name)).ok_or(wrong(name, ONE_PATH));
     let maybe = |name| set(name).map(|_| folder(name)).transpose();
 
@@ -70,8 +70,14 @@ pub(crate) fn read(
         "key" => wrong(ANCHOR, ED25519),
         _ => wrong(RESOURCES, ONE_SERVICE),
     })?;
-    let supervision =
-        Supervision { action_key, label, run, socket_group, shares_snapshots, realm: Some(realm) };
+    let supervision = SupervisingHostConfig {
+        action_key,
+        label,
+        run,
+        socket_group,
+        shares_snapshots,
+        realm: Some(realm),
+    };
     Ok((home, supervision))
 }
 
@@ -122,7 +128,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::exit::StartError;
+    use crate::exit::DaemonStartError;
 
     fn variables() -> BTreeMap<&'static str, String> {
         let services = json!([
@@ -139,7 +145,9 @@ mod tests {
         ])
     }
 
-    fn read(variables: &BTreeMap<&str, String>) -> Result<(PathBuf, Supervision), HostFault> {
+    fn read(
+        variables: &BTreeMap<&str, String>,
+    ) -> Result<(PathBuf, SupervisingHostConfig), HostSetupError> {
         super::read(&|name| variables.get(name).map(OsString::from))
     }
 
@@ -148,7 +156,7 @@ mod tests {
         let mut variables = variables();
         variables.insert(name, value.to_owned());
         match read(&variables).unwrap_err() {
-            HostFault::Variable { name, .. } => name,
+            HostSetupError::Variable { name, .. } => name,
             other => panic!("{other}"),
         }
     }
@@ -183,7 +191,7 @@ mod tests {
             assert_eq!(fault(name, ""), name);
             let mut fewer = variables();
             fewer.remove(name);
-            let error = StartError::from(read(&fewer).unwrap_err());
+            let error = DaemonStartError::from(read(&fewer).unwrap_err());
             assert_eq!(error.exit_status(), 64);
             assert!(error.to_string().starts_with(&format!("invalid_request: {name} ")), "{error}");
         }
@@ -212,7 +220,7 @@ mod tests {
         }
         let mut variables = variables();
         variables.insert(ISSUER, "hunter2".to_owned());
-        let error = StartError::from(read(&variables).unwrap_err());
+        let error = DaemonStartError::from(read(&variables).unwrap_err());
         assert!(!format!("{error} {}", error.remedy()).contains("hunter2"));
     }
 

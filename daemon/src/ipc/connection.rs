@@ -21,18 +21,18 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::queue::{Outlet, Writer, queue};
-use crate::children::Services;
-use crate::owner::{Gone, Inbox};
+use super::queue::{IpcOutputSender, IpcWriterTask, queue};
+use crate::children::RunningServices;
+use crate::owner::{ChannelClosedError, EngineInbox};
 
 /// The engine as a connection sees it.
-pub(super) struct Engine {
+pub(super) struct EngineHandle {
     /// The engine's inbox.
-    pub(super) inbox: Inbox,
+    pub(super) inbox: EngineInbox,
     /// The engine's health after its last turn. `daemon.health` is answered from here, so that a
     /// slow disk or a long turn does not delay a supervisor.
     pub(super) health: watch::Receiver<DaemonHealth>,
-    pub(super) services: Services,
+    pub(super) services: RunningServices,
 }
 
 /// Serves one connection until it ends. The owner thread, which runs the engine, is notified of it
@@ -42,7 +42,7 @@ pub(super) async fn serve(
     conn: ConnId,
     tier: SocketTier,
     hello: &[u8],
-    engine: &Engine,
+    engine: &EngineHandle,
 ) {
     // Look up the client's process ancestry before the hello, because the client may exit right
     // after it.
@@ -66,7 +66,7 @@ pub(super) async fn serve(
     let _ = engine.inbox.put(DaemonInput::IpcClosed { conn }).await;
 }
 
-async fn talk(mut read: ReadHalf, writer: Writer, conn: ConnId, engine: &Engine) {
+async fn talk(mut read: ReadHalf, writer: IpcWriterTask, conn: ConnId, engine: &EngineHandle) {
     let outlet = Arc::clone(&writer.outlet);
     let mut speak = pin!(writer.run());
     let ended = tokio::select! {
@@ -74,7 +74,7 @@ async fn talk(mut read: ReadHalf, writer: Writer, conn: ConnId, engine: &Engine)
         ended = listen(&mut read, &outlet, conn, engine) => ended,
     };
     match ended {
-        Ok(Ended::Closed) => {
+        Ok(IpcCloseReason::Closed) => {
             // The client closed its write side. Requests in flight are still answered.
             let answered = async {
                 let _ = outlet.slots.acquire_many(ALL_SLOTS).await;
@@ -87,7 +87,7 @@ async fn talk(mut read: ReadHalf, writer: Writer, conn: ConnId, engine: &Engine)
             })
             .await;
         }
-        Ok(Ended::TooLong) => {
+        Ok(IpcCloseReason::TooLong) => {
             outlet.answer(error_line(None, Refusal::LineTooLong.into()));
             outlet.end();
             // Keep draining, so that a client that is still writing can finish and read the error.
@@ -97,21 +97,21 @@ async fn talk(mut read: ReadHalf, writer: Writer, conn: ConnId, engine: &Engine)
             })
             .await;
         }
-        Err(Gone) => {
+        Err(ChannelClosedError) => {
             // The owner is stopping, and closes the connection through the queue.
             let _ = timeout(LINGER, speak).await;
         }
     }
 }
 
-enum Ended {
+enum IpcCloseReason {
     Closed,
     TooLong,
 }
 
 /// Returns the client's process ancestry, starting from the pid that the kernel reports. A pid that
 /// was reused meanwhile gives another process's ancestry.
-fn lineage(stream: &LocalStream, services: &Services) -> ClientProcessAncestry {
+fn lineage(stream: &LocalStream, services: &RunningServices) -> ClientProcessAncestry {
     let pid = local::peer(stream);
     let service = pid.and_then(|pid| services.of_process(pid));
     let family = if service.is_none() { pid.and_then(ProcessAncestry::of) } else { None };
@@ -135,22 +135,22 @@ fn lineage(stream: &LocalStream, services: &Services) -> ClientProcessAncestry {
 /// Malformed requests and health checks are answered here.
 async fn listen(
     read: &mut ReadHalf,
-    outlet: &Outlet,
+    outlet: &IpcOutputSender,
     conn: ConnId,
-    engine: &Engine,
-) -> Result<Ended, Gone> {
+    engine: &EngineHandle,
+) -> Result<IpcCloseReason, ChannelClosedError> {
     let mut lines = Lines::new(LINE_BYTES);
     let mut chunk = vec![0; CHUNK];
     loop {
-        let Ok(slot) = outlet.slots.acquire().await else { return Ok(Ended::Closed) };
+        let Ok(slot) = outlet.slots.acquire().await else { return Ok(IpcCloseReason::Closed) };
         let line = loop {
             match lines.next_line() {
                 Ok(Some(line)) => break line,
                 Ok(None) => {}
-                Err(_) => return Ok(Ended::TooLong),
+                Err(_) => return Ok(IpcCloseReason::TooLong),
             }
             match read.read(&mut chunk).await {
-                Ok(0) | Err(_) => return Ok(Ended::Closed),
+                Ok(0) | Err(_) => return Ok(IpcCloseReason::Closed),
                 Ok(bytes) => lines.push(chunk.get(..bytes).unwrap_or_default()),
             }
         };
@@ -213,9 +213,9 @@ mod tests {
     #[tokio::test]
     async fn health_is_answered_while_the_engine_is_in_a_turn() {
         // Nothing reads this inbox, which simulates a turn that is blocked on the disk.
-        let (inbox, mut arrivals) = Inbox::new();
+        let (inbox, mut arrivals) = EngineInbox::new();
         let (told, seen) = watch::channel(health(false));
-        let engine = Engine { inbox, health: seen, services: Services::default() };
+        let engine = EngineHandle { inbox, health: seen, services: RunningServices::default() };
         let (ours, theirs) = LocalStream::pair().unwrap();
         let serving = tokio::spawn(async move {
             serve(theirs, ConnId(1), SocketTier::Agent, b"hello\n", &engine).await;
@@ -242,7 +242,7 @@ mod tests {
         serving.await.unwrap();
         let mut methods = Vec::new();
         while let Ok(arrival) = arrivals.try_recv() {
-            if let crate::owner::Arrival::Input {
+            if let crate::owner::EngineInboxItem::Input {
                 input: DaemonInput::IpcRequest { request, .. },
                 ..
             } = arrival

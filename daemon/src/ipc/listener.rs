@@ -15,22 +15,22 @@ use messaging_runtime::local::{LocalListener, LocalStream};
 use messaging_runtime::log::JsonLogger;
 use tokio::sync::{Semaphore, watch};
 
-use super::connection::{self, Engine};
-use crate::children::Services;
+use super::connection::{self, EngineHandle};
+use crate::children::RunningServices;
 use crate::daemon::raised;
 use crate::log;
-use crate::owner::Inbox;
+use crate::owner::EngineInbox;
 
 /// An IPC socket that is not served yet.
-pub(crate) struct Door {
+pub(crate) struct IpcListener {
     pub(crate) listener: LocalListener,
     pub(crate) tier: SocketTier,
 }
 
 /// What every connection of the daemon shares.
 #[derive(Clone)]
-pub(crate) struct Shared {
-    pub(crate) inbox: Inbox,
+pub(crate) struct IpcServerState {
+    pub(crate) inbox: EngineInbox,
     /// The hello line, including its line feed.
     pub(crate) hello: Arc<[u8]>,
     /// The counter for connection ids, shared by both sockets.
@@ -39,12 +39,12 @@ pub(crate) struct Shared {
     pub(crate) stopping: watch::Receiver<bool>,
     /// The engine's health after its last turn.
     pub(crate) health: watch::Receiver<DaemonHealth>,
-    pub(crate) services: Services,
+    pub(crate) services: RunningServices,
 }
 
-impl Door {
+impl IpcListener {
     /// Accepts until the daemon stops, then removes the socket.
-    pub(crate) async fn serve(self, mut shared: Shared) {
+    pub(crate) async fn serve(self, mut shared: IpcServerState) {
         let room = Arc::new(Semaphore::new(CONNECTIONS));
         let mut stopping = shared.stopping.clone();
         loop {
@@ -64,7 +64,7 @@ impl Door {
         }
     }
 
-    fn admit(&self, stream: LocalStream, room: &Arc<Semaphore>, shared: &mut Shared) {
+    fn admit(&self, stream: LocalStream, room: &Arc<Semaphore>, shared: &mut IpcServerState) {
         let Ok(place) = Arc::clone(room).try_acquire_owned() else {
             // Closed without a hello: the client reads it as `daemon_unavailable`.
             log::write(&shared.log, &LogEvent::IpcRefused { reason: "full" });
@@ -73,7 +73,7 @@ impl Door {
         let conn = ConnId(shared.ids.fetch_add(1, Ordering::Relaxed));
         let hello = Arc::clone(&shared.hello);
         let tier = self.tier;
-        let engine = Engine {
+        let engine = EngineHandle {
             inbox: shared.inbox.clone(),
             health: shared.health.clone(),
             services: shared.services.clone(),

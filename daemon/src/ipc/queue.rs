@@ -11,25 +11,25 @@ use messaging_runtime::local::WriteHalf;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
 /// The sending side, shared by the owner and the connection's task. It never waits for the client.
-pub(super) struct Outlet {
+pub(super) struct IpcOutputSender {
     /// Permits for requests in flight. A slot is released when its answer has been written.
     pub(super) slots: Semaphore,
-    /// The socket, which the [`Writer`] owns and closes.
+    /// The socket, which the [`IpcWriterTask`] owns and closes.
     socket: Weak<WriteHalf>,
-    queued: mpsc::UnboundedSender<Outgoing>,
+    queued: mpsc::UnboundedSender<IpcOutputItem>,
     /// Held during a write, so that two lines never mix.
-    backlog: Mutex<Backlog>,
+    backlog: Mutex<IpcOutputBacklog>,
 }
 
 #[derive(Default)]
-struct Backlog {
+struct IpcOutputBacklog {
     /// The bytes queued and not yet written. While this is nonzero, only the writer uses the
     /// socket.
     bytes: usize,
     ended: bool,
 }
 
-enum Outgoing {
+enum IpcOutputItem {
     /// The unwritten rest of a line. `answers` is set if the line answers a request.
     Line { rest: Vec<u8>, answers: bool },
     /// Write what came before, then close.
@@ -38,35 +38,35 @@ enum Outgoing {
 
 /// The owner's end. Dropping it closes the connection at once, and discards queued lines.
 pub(crate) struct LineQueue {
-    outlet: Arc<Outlet>,
+    outlet: Arc<IpcOutputSender>,
     _cut: oneshot::Sender<()>,
 }
 
 /// The task that writes the queued lines.
-pub(super) struct Writer {
-    pub(super) outlet: Arc<Outlet>,
+pub(super) struct IpcWriterTask {
+    pub(super) outlet: Arc<IpcOutputSender>,
     socket: Arc<WriteHalf>,
-    queued: mpsc::UnboundedReceiver<Outgoing>,
+    queued: mpsc::UnboundedReceiver<IpcOutputItem>,
 }
 
 /// Resolves when the owner has dropped its end.
-pub(super) type Cut = oneshot::Receiver<()>;
+pub(super) type IpcCloseSignal = oneshot::Receiver<()>;
 
-pub(super) fn queue(socket: WriteHalf) -> (LineQueue, Writer, Cut) {
+pub(super) fn queue(socket: WriteHalf) -> (LineQueue, IpcWriterTask, IpcCloseSignal) {
     let (sender, queued) = mpsc::unbounded_channel();
     let (cut, cut_off) = oneshot::channel();
     let socket = Arc::new(socket);
-    let outlet = Arc::new(Outlet {
+    let outlet = Arc::new(IpcOutputSender {
         slots: Semaphore::new(IN_FLIGHT),
         socket: Arc::downgrade(&socket),
         queued: sender,
         backlog: Mutex::default(),
     });
-    let writer = Writer { outlet: Arc::clone(&outlet), socket, queued };
+    let writer = IpcWriterTask { outlet: Arc::clone(&outlet), socket, queued };
     (LineQueue { outlet, _cut: cut }, writer, cut_off)
 }
 
-impl Outlet {
+impl IpcOutputSender {
     /// Answers a request without involving the owner. At most one such answer per slot can be
     /// queued.
     pub(super) fn answer(&self, line: Vec<u8>) {
@@ -76,7 +76,7 @@ impl Outlet {
     /// Closes the connection after what is queued. Later lines are dropped.
     pub(super) fn end(&self) {
         self.backlog().ended = true;
-        let _ = self.queued.send(Outgoing::End);
+        let _ = self.queued.send(IpcOutputItem::End);
     }
 
     /// Sends a line that includes its line feed. Returns the number of bytes now queued.
@@ -95,14 +95,14 @@ impl Outlet {
         } else {
             backlog.bytes += line.len();
             // This fails only if the task has ended, which the task reports to the owner itself.
-            let _ = self.queued.send(Outgoing::Line { rest: line, answers });
+            let _ = self.queued.send(IpcOutputItem::Line { rest: line, answers });
         }
         backlog.bytes
     }
 
     /// Ignores poisoning: the backlog changes in single steps, so a panic cannot leave it
     /// inconsistent.
-    fn backlog(&self) -> MutexGuard<'_, Backlog> {
+    fn backlog(&self) -> MutexGuard<'_, IpcOutputBacklog> {
         self.backlog.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -125,10 +125,10 @@ impl LineQueue {
     }
 }
 
-impl Writer {
+impl IpcWriterTask {
     /// Writes until the end is queued or the client is gone, then closes its side of the socket.
     pub(super) async fn run(mut self) {
-        while let Some(Outgoing::Line { rest, answers }) = self.queued.recv().await
+        while let Some(IpcOutputItem::Line { rest, answers }) = self.queued.recv().await
             && self.write_all(&rest).await.is_ok()
         {
             self.outlet.backlog().bytes -= rest.len();
@@ -157,14 +157,14 @@ mod tests {
 
     use super::*;
 
-    async fn connected() -> (LineQueue, Writer, Cut, UnixStream) {
+    async fn connected() -> (LineQueue, IpcWriterTask, IpcCloseSignal, UnixStream) {
         let (ours, client) = UnixStream::pair().unwrap();
         ours.writable().await.unwrap();
         let (queue, writer, cut) = queue(ours.into_split().1);
         (queue, writer, cut, client)
     }
 
-    async fn all_that_comes(writer: Writer, mut client: UnixStream) -> Vec<u8> {
+    async fn all_that_comes(writer: IpcWriterTask, mut client: UnixStream) -> Vec<u8> {
         let mut read = Vec::new();
         tokio::join!(writer.run(), client.read_to_end(&mut read)).1.unwrap();
         read

@@ -12,43 +12,45 @@ use messaging_daemon_engine::pairing::PairingFile;
 use serde_json::Value;
 use zeroize::{Zeroize, Zeroizing};
 
-use super::pointer::Pointer;
-use crate::exit::{PrivacyRule, StartError};
-use crate::home::Home;
+use super::pointer::KeychainItemPointer;
+use crate::exit::{DaemonStartError, PrivacyRule};
+use crate::home::DaemonHome;
 use crate::private_file;
 
 /// The contents of `identity.json`.
 #[derive(Debug)]
-pub(super) enum Stored {
+pub(super) enum IdentityFileContents {
     Keys(Box<IdentityFile>),
-    Pointer(Box<Pointer>),
+    Pointer(Box<KeychainItemPointer>),
 }
 
 /// Reads `identity.json`, or returns `None` when the home has none yet.
 ///
-/// Errors: [`StartError::NotPrivate`] unless it is a regular file of this user that others cannot
-/// access; [`StartError::Identity`] for invalid contents or mismatched keys.
-pub(super) fn load(home: &Home) -> Result<Option<Stored>, StartError> {
+/// Errors: [`DaemonStartError::NotPrivate`] unless it is a regular file of this user that others cannot
+/// access; [`DaemonStartError::Identity`] for invalid contents or mismatched keys.
+pub(super) fn load(home: &DaemonHome) -> Result<Option<IdentityFileContents>, DaemonStartError> {
     let Some(bytes) = read(&home.identity(), IDENTITY)? else { return Ok(None) };
     let stored = |value: &Value| match value.get("store") {
-        Some(_) => Pointer::read(value).map(|pointer| Stored::Pointer(pointer.into())),
-        None => IdentityFile::read(value).map(|keys| Stored::Keys(keys.into())),
+        Some(_) => KeychainItemPointer::read(value)
+            .map(|pointer| IdentityFileContents::Pointer(pointer.into())),
+        None => IdentityFile::read(value).map(|keys| IdentityFileContents::Keys(keys.into())),
     };
-    parse(&bytes, stored).map(Some).map_err(StartError::Identity)
+    parse(&bytes, stored).map(Some).map_err(DaemonStartError::Identity)
 }
 
 /// Reads the keys that are waiting to be added to a team, or returns `None` if there are none.
 ///
-/// Errors: as [`load`], with [`StartError::Pairing`] for the contents.
-pub(crate) fn load_pairing(home: &Home) -> Result<Option<PairingFile>, StartError> {
+/// Errors: as [`load`], with [`DaemonStartError::Pairing`] for the contents.
+pub(crate) fn load_pairing(home: &DaemonHome) -> Result<Option<PairingFile>, DaemonStartError> {
     let Some(bytes) = read(&home.pairing(), PAIRING)? else { return Ok(None) };
-    parse(&bytes, PairingFile::read).map(Some).map_err(StartError::Pairing)
+    parse(&bytes, PairingFile::read).map(Some).map_err(DaemonStartError::Pairing)
 }
 
 /// Replaces `identity.json` atomically. Once this returns, `value` is on disk and the replaced keys
 /// are erased.
-pub(super) fn save(home: &Home, value: Value) -> Result<(), StartError> {
-    write(&home.identity(), value).map_err(|error| StartError::System { what: IDENTITY, error })
+pub(super) fn save(home: &DaemonHome, value: Value) -> Result<(), DaemonStartError> {
+    write(&home.identity(), value)
+        .map_err(|error| DaemonStartError::System { what: IDENTITY, error })
 }
 
 /// Returns the keys as one line of JSON, the secret of a keychain item.
@@ -65,33 +67,34 @@ pub(super) fn same(one: &IdentityFile, other: &IdentityFile) -> bool {
 }
 
 /// Replaces the pending keys in `pairing.json`, as [`save`] does.
-pub(crate) fn save_pairing(home: &Home, pairing: &PairingFile) -> io::Result<()> {
+pub(crate) fn save_pairing(home: &DaemonHome, pairing: &PairingFile) -> io::Result<()> {
     write(&home.pairing(), pairing.to_value())
 }
 
 /// Erases the pending keys in `pairing.json` from the disk.
-pub(crate) fn erase_pairing(home: &Home) -> io::Result<()> {
+pub(crate) fn erase_pairing(home: &DaemonHome) -> io::Result<()> {
     private_file::erase_private(&home.pairing())
 }
 
 /// Erases the temporary files of a write that a crash interrupted. They may contain keys that this
 /// home must no longer have.
-pub(crate) fn clear_leftovers(home: &Home) -> Result<(), StartError> {
+pub(crate) fn clear_leftovers(home: &DaemonHome) -> Result<(), DaemonStartError> {
     for (what, path) in [(IDENTITY, home.identity()), (PAIRING, home.pairing())] {
-        private_file::erase_staged(&path).map_err(|error| StartError::System { what, error })?;
+        private_file::erase_staged(&path)
+            .map_err(|error| DaemonStartError::System { what, error })?;
     }
     Ok(())
 }
 
-fn read(path: &Path, what: &'static str) -> Result<Option<Zeroizing<Vec<u8>>>, StartError> {
-    let not_private = |rule| StartError::NotPrivate { what, rule };
+fn read(path: &Path, what: &'static str) -> Result<Option<Zeroizing<Vec<u8>>>, DaemonStartError> {
+    let not_private = |rule| DaemonStartError::NotPrivate { what, rule };
     let (bytes, owner) = match private_file::read_private(path, IDENTITY_BYTES) {
         Ok(Some((bytes, owner))) => (Zeroizing::new(bytes), owner),
         Ok(None) => return Ok(None),
         Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
             return Err(not_private(PrivacyRule::NotRegular));
         }
-        Err(error) => return Err(StartError::System { what, error }),
+        Err(error) => return Err(DaemonStartError::System { what, error }),
     };
     if !owner.is_mine() {
         return Err(not_private(PrivacyRule::ForeignOwner));
@@ -139,9 +142,9 @@ mod tests {
 
     use messaging_core::testing::SeededRandom;
 
-    fn home() -> (tempfile::TempDir, Home) {
+    fn home() -> (tempfile::TempDir, DaemonHome) {
         let base = tempfile::tempdir().unwrap();
-        let home = Home::open(&base.path().join("home")).unwrap();
+        let home = DaemonHome::open(&base.path().join("home")).unwrap();
         (base, home)
     }
 
@@ -150,7 +153,7 @@ mod tests {
     }
 
     #[cfg(unix)]
-    fn chmod(home: &Home, mode: u32) {
+    fn chmod(home: &DaemonHome, mode: u32) {
         std::fs::set_permissions(home.identity(), std::fs::Permissions::from_mode(mode)).unwrap();
     }
 
@@ -161,7 +164,9 @@ mod tests {
         let saved = identity();
         save(&home, saved.to_value()).unwrap();
         assert!(access::of_path(&home.identity()).unwrap().is_private());
-        assert!(matches!(load(&home), Ok(Some(Stored::Keys(loaded))) if same(&loaded, &saved)));
+        assert!(
+            matches!(load(&home), Ok(Some(IdentityFileContents::Keys(loaded))) if same(&loaded, &saved))
+        );
     }
 
     #[test]

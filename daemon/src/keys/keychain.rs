@@ -12,29 +12,29 @@ use messaging_core::code::Code;
 use messaging_daemon_engine::identity::IDENTITY_BYTES;
 use zeroize::Zeroizing;
 
-use super::pointer::Pointer;
+use super::pointer::KeychainItemPointer;
 use crate::exit::status;
 
 /// A keychain that can add, read and delete the item that a pointer names.
-pub(crate) trait Keychain {
+pub(crate) trait KeychainBackend {
     /// Adds an item that does not exist yet. The secret is printable ASCII.
-    fn add(&self, item: &Pointer, secret: &str) -> Result<(), KeychainError>;
+    fn add(&self, item: &KeychainItemPointer, secret: &str) -> Result<(), KeychainError>;
     /// Reads an item's secret.
-    fn read(&self, item: &Pointer) -> Result<Zeroizing<Vec<u8>>, KeychainError>;
+    fn read(&self, item: &KeychainItemPointer) -> Result<Zeroizing<Vec<u8>>, KeychainError>;
     /// Deletes an item. Succeeds if there is none.
-    fn delete(&self, item: &Pointer) -> Result<(), KeychainError>;
+    fn delete(&self, item: &KeychainItemPointer) -> Result<(), KeychainError>;
 }
 
-impl Keychain for Box<dyn Keychain + Send> {
-    fn add(&self, item: &Pointer, secret: &str) -> Result<(), KeychainError> {
+impl KeychainBackend for Box<dyn KeychainBackend + Send> {
+    fn add(&self, item: &KeychainItemPointer, secret: &str) -> Result<(), KeychainError> {
         self.as_ref().add(item, secret)
     }
 
-    fn read(&self, item: &Pointer) -> Result<Zeroizing<Vec<u8>>, KeychainError> {
+    fn read(&self, item: &KeychainItemPointer) -> Result<Zeroizing<Vec<u8>>, KeychainError> {
         self.as_ref().read(item)
     }
 
-    fn delete(&self, item: &Pointer) -> Result<(), KeychainError> {
+    fn delete(&self, item: &KeychainItemPointer) -> Result<(), KeychainError> {
         self.as_ref().delete(item)
     }
 }

@@ -14,7 +14,7 @@ use sha2::{Digest as _, Sha256};
 
 /// Names the keychain item that holds a device's private keys.
 #[derive(Clone, Debug)]
-pub(crate) struct Pointer {
+pub(crate) struct KeychainItemPointer {
     pub(super) machine: MachineId,
     enc: EncKey,
     pub(super) service: String,
@@ -23,7 +23,7 @@ pub(crate) struct Pointer {
     pub(super) choice: KeychainChoice,
 }
 
-impl Pointer {
+impl KeychainItemPointer {
     /// Names the first item of an identity. The home's path is part of the name, so that two copies of a home that each move
     /// their keys do not overwrite each other.
     pub(super) fn first(home: &Path, identity: &IdentityFile, choice: KeychainChoice) -> Self {

@@ -10,8 +10,8 @@ use std::time::Duration;
 use messaging_runtime::secret_service::{DefaultCollection, SECRET_TOOL, bus_address};
 use zeroize::Zeroizing;
 
-use super::keychain::{Keychain, KeychainError, run_program};
-use super::pointer::Pointer;
+use super::keychain::{KeychainBackend, KeychainError, run_program};
+use super::pointer::KeychainItemPointer;
 
 pub(super) struct SecretService {
     /// How long one command may wait for a dialog.
@@ -22,7 +22,7 @@ impl SecretService {
     fn run(
         &self,
         verb: &[&str],
-        item: &Pointer,
+        item: &KeychainItemPointer,
         input: &str,
     ) -> Result<Zeroizing<Vec<u8>>, KeychainError> {
         if item.choice.prompts() || item.choice.file().is_some() {
@@ -51,16 +51,16 @@ fn check_collection() -> Result<DefaultCollection, KeychainError> {
     }
 }
 
-impl Keychain for SecretService {
-    fn add(&self, item: &Pointer, secret: &str) -> Result<(), KeychainError> {
+impl KeychainBackend for SecretService {
+    fn add(&self, item: &KeychainItemPointer, secret: &str) -> Result<(), KeychainError> {
         self.run(&["store", "--label=messaging device keys"], item, secret).map(drop)
     }
 
-    fn read(&self, item: &Pointer) -> Result<Zeroizing<Vec<u8>>, KeychainError> {
+    fn read(&self, item: &KeychainItemPointer) -> Result<Zeroizing<Vec<u8>>, KeychainError> {
         self.run(&["lookup"], item, "")
     }
 
-    fn delete(&self, item: &Pointer) -> Result<(), KeychainError> {
+    fn delete(&self, item: &KeychainItemPointer) -> Result<(), KeychainError> {
         match self.run(&["clear"], item, "") {
             Ok(_) | Err(KeychainError::NotFound) => Ok(()),
             Err(error) => Err(error),

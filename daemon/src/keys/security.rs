@@ -11,18 +11,18 @@ use std::time::Duration;
 use messaging_daemon_engine::identity::IdentityFile;
 use zeroize::Zeroizing;
 
-use super::keychain::{Keychain, KeychainError, run_program};
-use super::pointer::Pointer;
+use super::keychain::{KeychainBackend, KeychainError, run_program};
+use super::pointer::KeychainItemPointer;
 
 /// A keychain that is accessed by running `security`.
-pub(crate) struct Security {
+pub(crate) struct MacosKeychain {
     /// `None` on a system without a keychain.
     program: Option<PathBuf>,
     /// How long one command may wait for a dialog.
     patience: Duration,
 }
 
-impl Security {
+impl MacosKeychain {
     pub(super) fn new(patience: Duration) -> Self {
         Self { program: program(), patience }
     }
@@ -50,18 +50,18 @@ impl Security {
     }
 }
 
-impl Keychain for Security {
+impl KeychainBackend for MacosKeychain {
     /// Passes the command on standard input, so that `ps` does not show the secret.
-    fn add(&self, item: &Pointer, secret: &str) -> Result<(), KeychainError> {
+    fn add(&self, item: &KeychainItemPointer, secret: &str) -> Result<(), KeychainError> {
         self.run(&["-i"], &add_line(item, secret)?).map(drop)
     }
 
     /// `security` prints a secret of printable ASCII as it is, followed by a line feed.
-    fn read(&self, item: &Pointer) -> Result<Zeroizing<Vec<u8>>, KeychainError> {
+    fn read(&self, item: &KeychainItemPointer) -> Result<Zeroizing<Vec<u8>>, KeychainError> {
         self.run(&words("find-generic-password", item, &["-w"]), "")
     }
 
-    fn delete(&self, item: &Pointer) -> Result<(), KeychainError> {
+    fn delete(&self, item: &KeychainItemPointer) -> Result<(), KeychainError> {
         match self.run(&words("delete-generic-password", item, &[]), "") {
             Ok(_) | Err(KeychainError::NotFound) => Ok(()),
             Err(error) => Err(error),
@@ -78,7 +78,7 @@ fn program() -> Option<PathBuf> {
     cfg!(target_os = "macos").then(|| "/usr/bin/security".into())
 }
 
-fn words<'a>(command: &'a str, item: &'a Pointer, options: &[&'a str]) -> Vec<&'a str> {
+fn words<'a>(command: &'a str, item: &'a KeychainItemPointer, options: &[&'a str]) -> Vec<&'a str> {
     let mut words = vec![command, "-s", &item.service, "-a", &item.account];
     words.extend(options);
     words.extend(item.choice.file());
@@ -86,7 +86,7 @@ fn words<'a>(command: &'a str, item: &'a Pointer, options: &[&'a str]) -> Vec<&'
 }
 
 /// Builds the line for `security -i` that adds an item.
-fn add_line(item: &Pointer, secret: &str) -> Result<Zeroizing<String>, KeychainError> {
+fn add_line(item: &KeychainItemPointer, secret: &str) -> Result<Zeroizing<String>, KeychainError> {
     // An empty `-T` trusts no program. Without `-T` the item trusts `security`.
     let trust: &[&str] = if item.choice.prompts() { &["-T", ""] } else { &[] };
     let mut line = Zeroizing::new(String::with_capacity(2 * LINE_BYTES));
@@ -103,7 +103,10 @@ fn add_line(item: &Pointer, secret: &str) -> Result<Zeroizing<String>, KeychainE
 }
 
 /// Refuses a rotation whose last step would not fit the line, before its key is published.
-pub(super) fn check_room(item: &Pointer, identity: &IdentityFile) -> Result<(), KeychainError> {
+pub(super) fn check_room(
+    item: &KeychainItemPointer,
+    identity: &IdentityFile,
+) -> Result<(), KeychainError> {
     let growth = if identity.pending.is_some() { ROTATION_BYTES } else { 0 };
     let line = add_line(item, &super::file::secret(identity))?;
     if line.len() + growth > LINE_BYTES { Err(KeychainError::TooLong) } else { Ok(()) }
@@ -127,9 +130,9 @@ mod tests {
     use crate::keys::file;
     use crate::keys::tests::identity;
 
-    fn item(keychain: &str, prompt: bool) -> Pointer {
+    fn item(keychain: &str, prompt: bool) -> KeychainItemPointer {
         let choice = KeychainChoice::new(Some(keychain.to_owned()), prompt).unwrap();
-        Pointer::first("/home".as_ref(), &identity(1), choice)
+        KeychainItemPointer::first("/home".as_ref(), &identity(1), choice)
     }
 
     #[test]
@@ -172,7 +175,7 @@ mod tests {
 
     #[test]
     fn statuses_are_told_apart_and_a_dialog_is_not_awaited_for_ever() {
-        let shell = |patience| Security { program: Some("/bin/sh".into()), patience };
+        let shell = |patience| MacosKeychain { program: Some("/bin/sh".into()), patience };
         let run = |script| shell(Duration::from_secs(60)).run(&["-c", script], "line\n");
         assert_eq!(**run("cat").unwrap(), *b"line\n");
         for (script, error) in [
@@ -193,7 +196,7 @@ mod tests {
     fn the_real_program_stores_reads_and_deletes_an_item() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a \"test\".keychain-db");
-        let security = Security::new(crate::keys::PATIENT);
+        let security = MacosKeychain::new(crate::keys::PATIENT);
         let path = path.to_str().unwrap();
         security.run(&["create-keychain", "-p", "password", path], "").unwrap();
         let item = item(path, false);

@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 use super::*;
 
 #[derive(Default)]
-struct Double {
+struct MockKeychain {
     /// Secrets by keychain file and account.
     items: RefCell<BTreeMap<(Option<String>, String), String>>,
     /// After this many changes and reads, everything fails, as if the process had ended.
@@ -21,7 +21,7 @@ struct Double {
     reads: Cell<usize>,
 }
 
-impl Double {
+impl MockKeychain {
     fn step<T>(&self, act: impl FnOnce() -> Result<T, KeychainError>) -> Result<T, KeychainError> {
         if self.steps.get() == Some(0) {
             if self.applies.take() {
@@ -38,12 +38,12 @@ impl Double {
     }
 }
 
-fn key(item: &Pointer) -> (Option<String>, String) {
+fn key(item: &KeychainItemPointer) -> (Option<String>, String) {
     (item.choice.file().map(str::to_owned), item.account.clone())
 }
 
-impl Keychain for &Double {
-    fn add(&self, item: &Pointer, secret: &str) -> Result<(), KeychainError> {
+impl KeychainBackend for &MockKeychain {
+    fn add(&self, item: &KeychainItemPointer, secret: &str) -> Result<(), KeychainError> {
         self.step(|| {
             let secret = self.garbles.borrow().clone().unwrap_or_else(|| secret.to_owned());
             assert!(self.items.borrow_mut().insert(key(item), secret).is_none(), "a duplicate");
@@ -51,7 +51,7 @@ impl Keychain for &Double {
         })
     }
 
-    fn read(&self, item: &Pointer) -> Result<Zeroizing<Vec<u8>>, KeychainError> {
+    fn read(&self, item: &KeychainItemPointer) -> Result<Zeroizing<Vec<u8>>, KeychainError> {
         self.reads.set(self.reads.get() + 1);
         self.step(|| {
             let secret = self.items.borrow().get(&key(item)).map(|secret| format!("{secret}\n"));
@@ -59,7 +59,7 @@ impl Keychain for &Double {
         })
     }
 
-    fn delete(&self, item: &Pointer) -> Result<(), KeychainError> {
+    fn delete(&self, item: &KeychainItemPointer) -> Result<(), KeychainError> {
         self.step(|| {
             self.items.borrow_mut().remove(&key(item));
             Ok(())
@@ -87,27 +87,27 @@ fn own_keychain() -> Option<KeychainChoice> {
 }
 
 /// A home and its keychain.
-struct Rig {
+struct IdentityStoreFixture {
     _base: tempfile::TempDir,
-    home: Home,
-    keychain: Double,
+    home: DaemonHome,
+    keychain: MockKeychain,
 }
 
-impl Rig {
+impl IdentityStoreFixture {
     /// Saves identity 1 as a new identity.
     fn new(choice: Option<KeychainChoice>) -> Self {
         let base = tempfile::tempdir().unwrap();
-        let home = Home::open(&base.path().join("home")).unwrap();
-        let rig = Self { _base: base, home, keychain: Double::default() };
+        let home = DaemonHome::open(&base.path().join("home")).unwrap();
+        let rig = Self { _base: base, home, keychain: MockKeychain::default() };
         rig.store(choice).save(&identity(1)).unwrap();
         rig
     }
 
-    fn store(&self, for_new: Option<KeychainChoice>) -> IdentityStore<&Double> {
+    fn store(&self, for_new: Option<KeychainChoice>) -> IdentityStore<&MockKeychain> {
         IdentityStore::open(&self.home, &self.keychain, for_new).unwrap().0
     }
 
-    fn load(&self) -> Result<Value, StartError> {
+    fn load(&self) -> Result<Value, DaemonStartError> {
         Ok(IdentityStore::open(&self.home, &self.keychain, None)?.1.unwrap().to_value())
     }
 
@@ -115,14 +115,14 @@ impl Rig {
         serde_json::from_slice(&std::fs::read(self.home.identity()).unwrap()).unwrap()
     }
 
-    fn migrate(&self, to: Option<KeychainChoice>) -> Result<Value, StartError> {
+    fn migrate(&self, to: Option<KeychainChoice>) -> Result<Value, DaemonStartError> {
         migrate_with(&self.home, &self.keychain, to)
     }
 }
 
 #[test]
 fn a_keychain_pointer_holds_no_private_member() {
-    let rig = Rig::new(own_keychain());
+    let rig = IdentityStoreFixture::new(own_keychain());
     let file = rig.file();
     let keys = identity(1).to_value();
     let expected = json!({
@@ -143,13 +143,13 @@ fn a_keychain_pointer_holds_no_private_member() {
         let mut bad = file.clone();
         bad[member] = value;
         file::save(&rig.home, bad).unwrap();
-        assert!(matches!(rig.load(), Err(StartError::Identity(_))), "{member}");
+        assert!(matches!(rig.load(), Err(DaemonStartError::Identity(_))), "{member}");
     }
 }
 
 #[test]
 fn the_settings_choose_only_for_a_new_identity() {
-    let rig = Rig::new(None);
+    let rig = IdentityStoreFixture::new(None);
     let mut store = rig.store(default_keychain());
     store.save(&rotated()).unwrap();
     assert_eq!((rig.file(), rig.keychain.count()), (rotated().to_value(), 0));
@@ -162,7 +162,7 @@ fn the_settings_choose_only_for_a_new_identity() {
 
 #[test]
 fn a_rotation_erases_the_old_item_and_shows_no_dialog() {
-    let rig = Rig::new(own_keychain());
+    let rig = IdentityStoreFixture::new(own_keychain());
     let backup = rig.file();
     let mut store = rig.store(None);
     rig.keychain.reads.set(0);
@@ -178,10 +178,10 @@ fn a_rotation_erases_the_old_item_and_shows_no_dialog() {
 
 #[test]
 fn an_unreadable_keychain_never_looks_like_a_home_without_keys() {
-    let rig = Rig::new(default_keychain());
+    let rig = IdentityStoreFixture::new(default_keychain());
     let pointer = rig.file();
     let check = |expected| {
-        assert!(matches!(rig.load(), Err(StartError::Keychain(error)) if error == expected));
+        assert!(matches!(rig.load(), Err(DaemonStartError::Keychain(error)) if error == expected));
         assert!(rig.migrate(None).is_err());
         assert_eq!(rig.file(), pointer);
     };
@@ -199,16 +199,16 @@ fn an_unreadable_keychain_never_looks_like_a_home_without_keys() {
 
 #[test]
 fn keys_that_do_not_read_back_stay_where_they_were() {
-    let rig = Rig::new(None);
+    let rig = IdentityStoreFixture::new(None);
     rig.keychain.garbles.replace(Some(file::secret(&rotated()).to_string()));
     let refused = rig.migrate(own_keychain());
-    assert!(matches!(refused, Err(StartError::Keychain(KeychainError::Damaged))));
+    assert!(matches!(refused, Err(DaemonStartError::Keychain(KeychainError::Damaged))));
     assert_eq!((rig.file(), rig.keychain.count()), (identity(1).to_value(), 0));
 }
 
 #[test]
 fn a_pointer_that_cannot_be_written_leaves_the_old_keys() {
-    let rig = Rig::new(default_keychain());
+    let rig = IdentityStoreFixture::new(default_keychain());
     let mut store = rig.store(None);
     let staged = rig.home.root().join("identity.json.new");
     std::fs::create_dir(&staged).unwrap();
@@ -219,7 +219,7 @@ fn a_pointer_that_cannot_be_written_leaves_the_old_keys() {
 #[test]
 fn a_save_that_is_interrupted_at_any_step_loses_no_key() {
     for (steps, applies) in (0..=4).flat_map(|steps| [(steps, false), (steps, true)]) {
-        let rig = Rig::new(default_keychain());
+        let rig = IdentityStoreFixture::new(default_keychain());
         let mut store = rig.store(None);
         rig.keychain.steps.set(Some(steps));
         rig.keychain.applies.set(applies);
@@ -238,7 +238,7 @@ fn a_migration_that_is_interrupted_at_any_step_loses_no_key_and_can_be_repeated(
     let places = [None, default_keychain(), own_keychain()];
     for (from, to) in places.iter().flat_map(|from| places.iter().map(move |to| (from, to))) {
         for (steps, applies) in (0..=6).flat_map(|steps| [(steps, false), (steps, true)]) {
-            let rig = Rig::new(from.clone());
+            let rig = IdentityStoreFixture::new(from.clone());
             rig.keychain.steps.set(Some(steps));
             rig.keychain.applies.set(applies);
             let report = rig.migrate(to.clone());

@@ -12,8 +12,8 @@ use tokio_tungstenite::tungstenite::handshake::client::Request;
 use tokio_tungstenite::tungstenite::http::HeaderValue;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 
-use super::{Socket, fault_of};
-use crate::connector::Connector;
+use super::{RelayLinkSocket, fault_of};
+use crate::connector::OutboundConnector;
 use crate::tls;
 
 /// Opens a WebSocket. The caller must apply a timeout.
@@ -21,8 +21,8 @@ pub(super) async fn dial(
     url: &str,
     relay_key: Option<Hash>,
     max_frame: usize,
-    ways: &Connector,
-) -> Result<Socket, RelayLinkError> {
+    ways: &OutboundConnector,
+) -> Result<RelayLinkSocket, RelayLinkError> {
     let request = request(url)?;
     let secure = request.uri().scheme_str() == Some("wss");
     if relay_key.is_some() && !secure {

@@ -8,11 +8,11 @@ use tokio::net::TcpListener;
 use tokio_tungstenite::tungstenite::handshake::server::{Request as Upgrade, Response};
 
 use super::dial::SUB_PROTOCOL;
-use super::tests::{MAX_FRAME, Rig};
+use super::tests::{MAX_FRAME, RelayLinkFixture};
 use super::*;
-use crate::connector::doubles::{Authority, Double, Manner, ways};
+use crate::connector::doubles::{MockProxy, MockProxyBehavior, TestCertAuthority, ways};
 
-impl Authority {
+impl TestCertAuthority {
     /// Starts a mock relay with a certificate for these names, and returns its port.
     async fn relay(&self, names: &[&str], change: impl FnOnce(&mut CertificateParams)) -> u16 {
         let acceptor = self.acceptor(names, change);
@@ -39,8 +39,12 @@ impl Authority {
 }
 
 /// Connects, and returns the link or the fault.
-async fn outcome(ways: Connector, host: &str, port: u16) -> Result<Rig, RelayLinkError> {
-    let mut rig = Rig::with(ways).await;
+async fn outcome(
+    ways: OutboundConnector,
+    host: &str,
+    port: u16,
+) -> Result<RelayLinkFixture, RelayLinkError> {
+    let mut rig = RelayLinkFixture::with(ways).await;
     let url = format!("wss://{host}:{port}/v1/connect");
     rig.commands
         .send(LinkCommand::Dial { relay_key: None, link: LinkId(1), url, max_frame: MAX_FRAME })
@@ -54,9 +58,9 @@ async fn outcome(ways: Connector, host: &str, port: u16) -> Result<Rig, RelayLin
 
 #[tokio::test]
 async fn a_proxy_is_asked_for_the_relay_by_name_and_leads_to_it() {
-    let authority = Authority::new();
+    let authority = TestCertAuthority::new();
     let relay = authority.relay(&["relay.test"], |_| {}).await;
-    let proxy = Double::new(Manner::Leads(relay)).await;
+    let proxy = MockProxy::new(MockProxyBehavior::Leads(relay)).await;
     let out = ways(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
     let mut rig = outcome(out, "relay.test", 4_443).await.expect("a link");
     assert!(
@@ -73,10 +77,10 @@ async fn a_proxy_is_asked_for_the_relay_by_name_and_leads_to_it() {
 
 #[tokio::test]
 async fn a_proxys_password_is_told_to_it_and_asked_for_by_name() {
-    let authority = Authority::new();
+    let authority = TestCertAuthority::new();
     let relay = authority.relay(&["relay.test"], |_| {}).await;
     // base64("alice:s3cret")
-    let proxy = Double::new(Manner::LeadsThe(relay, "Basic YWxpY2U6czNjcmV0")).await;
+    let proxy = MockProxy::new(MockProxyBehavior::LeadsThe(relay, "Basic YWxpY2U6czNjcmV0")).await;
     let at = |user: &str| format!("http://{user}127.0.0.1:{}", proxy.port);
     let out = ways(Some(&at("alice:s3cret@")), &authority.file());
     outcome(out, "relay.test", 443).await.expect("a link");
@@ -91,7 +95,7 @@ async fn a_proxys_password_is_told_to_it_and_asked_for_by_name() {
 
 #[tokio::test]
 async fn a_proxy_that_leads_nowhere_is_told_apart() {
-    let authority = Authority::new();
+    let authority = TestCertAuthority::new();
     for (words, why) in [
         ("HTTP/1.1 403 No\r\ncontent-length: 0\r\n\r\n", RelayLinkError::ProxyRefused),
         ("HTTP/1.1 302 There\r\nlocation: http://elsewhere\r\n\r\n", RelayLinkError::ProxyRefused),
@@ -99,7 +103,7 @@ async fn a_proxy_that_leads_nowhere_is_told_apart() {
         ("SSH-2.0-not-a-proxy\r\n", RelayLinkError::ProxyRefused),
         ("", RelayLinkError::ProxyRefused),
     ] {
-        let proxy = Double::new(Manner::Says(words)).await;
+        let proxy = MockProxy::new(MockProxyBehavior::Says(words)).await;
         let out = ways(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
         let end = outcome(out, "relay.test", 443).await.err().expect("no link");
         // Bytes that arrive after the proxy's response show up as a failed TLS handshake.
@@ -113,7 +117,7 @@ async fn a_proxy_that_leads_nowhere_is_told_apart() {
     assert_eq!(outcome(out, "relay.test", 443).await.err(), Some(RelayLinkError::ProxySilent));
     let out = ways(Some("socks5://127.0.0.1:1"), &authority.file());
     assert_eq!(outcome(out, "relay.test", 443).await.err(), Some(RelayLinkError::ProxyUnknown));
-    let proxy = Double::new(Manner::IsSilent).await;
+    let proxy = MockProxy::new(MockProxyBehavior::IsSilent).await;
     let out = ways(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
     tokio::time::pause();
     assert_eq!(outcome(out, "relay.test", 443).await.err(), Some(RelayLinkError::TimedOut));
@@ -121,9 +125,9 @@ async fn a_proxy_that_leads_nowhere_is_told_apart() {
 
 #[tokio::test]
 async fn this_machine_is_reached_without_the_proxy() {
-    let authority = Authority::new();
+    let authority = TestCertAuthority::new();
     let relay = authority.relay(&["localhost"], |_| {}).await;
-    let proxy = Double::new(Manner::Says("")).await;
+    let proxy = MockProxy::new(MockProxyBehavior::Says("")).await;
     let out = ways(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
     outcome(out, "localhost", relay).await.expect("a link");
     assert!(proxy.asked().is_empty());
@@ -131,7 +135,7 @@ async fn this_machine_is_reached_without_the_proxy() {
 
 #[tokio::test]
 async fn what_is_wrong_with_a_certificate_is_told_apart() {
-    let authority = Authority::new();
+    let authority = TestCertAuthority::new();
     let expired = |params: &mut CertificateParams| {
         params.not_before = date_time_ymd(2019, 1, 1);
         params.not_after = date_time_ymd(2020, 1, 1);
@@ -146,7 +150,7 @@ async fn what_is_wrong_with_a_certificate_is_told_apart() {
     let trusts = |file: &Path| ways(None, file);
 
     let good = authority.relay(&["localhost"], |_| {}).await;
-    let other = Authority::new();
+    let other = TestCertAuthority::new();
     let end = outcome(trusts(&other.file()), "localhost", good).await.err();
     assert_eq!(end, Some(RelayLinkError::UnknownIssuer));
 
@@ -173,7 +177,7 @@ async fn what_is_wrong_with_a_certificate_is_told_apart() {
 
 #[tokio::test]
 async fn certificates_that_come_to_be_are_read_without_a_restart() {
-    let authority = Authority::new();
+    let authority = TestCertAuthority::new();
     let relay = authority.relay(&["localhost"], |_| {}).await;
     let file = authority.folder.path().join("later.pem");
     let out = ways(None, &file);

@@ -9,29 +9,29 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 
 use super::dial::SUB_PROTOCOL;
 use super::*;
-use crate::owner::Arrival;
+use crate::owner::EngineInboxItem;
 
 pub(super) const MAX_FRAME: usize = 1_000;
 
 /// The relay's side of one connection, and the link's command and report channels.
-pub(super) struct Rig {
+pub(super) struct RelayLinkFixture {
     listener: TcpListener,
     pub(super) commands: mpsc::UnboundedSender<LinkCommand>,
-    reports: mpsc::Receiver<Arrival>,
-    task: JoinHandle<Result<(), Gone>>,
+    reports: mpsc::Receiver<EngineInboxItem>,
+    task: JoinHandle<Result<(), ChannelClosedError>>,
 }
 
-impl Rig {
-    async fn new() -> Rig {
-        Rig::with(Connector::default()).await
+impl RelayLinkFixture {
+    async fn new() -> RelayLinkFixture {
+        RelayLinkFixture::with(OutboundConnector::default()).await
     }
 
-    pub(super) async fn with(ways: Connector) -> Rig {
+    pub(super) async fn with(ways: OutboundConnector) -> RelayLinkFixture {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (inbox, reports) = Inbox::new();
+        let (inbox, reports) = EngineInbox::new();
         let (commands, receiver) = mpsc::unbounded_channel();
         let task = tokio::spawn(serve(receiver, inbox, ways));
-        Rig { listener, commands, reports, task }
+        RelayLinkFixture { listener, commands, reports, task }
     }
 
     fn url(&self) -> String {
@@ -62,8 +62,8 @@ impl Rig {
 
     pub(super) async fn report(&mut self) -> DaemonInput {
         match self.reports.recv().await.unwrap() {
-            Arrival::Input { input, .. } => input,
-            Arrival::Opened { .. } => panic!("a link opens no connection"),
+            EngineInboxItem::Input { input, .. } => input,
+            EngineInboxItem::Opened { .. } => panic!("a link opens no connection"),
         }
     }
 
@@ -88,7 +88,7 @@ impl Rig {
 
 #[tokio::test]
 async fn frames_go_both_ways_and_a_close_tells_its_code() {
-    let mut rig = Rig::new().await;
+    let mut rig = RelayLinkFixture::new().await;
     let mut server = rig.up(1).await;
     server.send(Message::text("challenge")).await.unwrap();
     match rig.report().await {
@@ -105,7 +105,7 @@ async fn frames_go_both_ways_and_a_close_tells_its_code() {
 
 #[tokio::test]
 async fn nobody_listening_and_a_plain_answer_are_told_apart() {
-    let mut rig = Rig::new().await;
+    let mut rig = RelayLinkFixture::new().await;
     let gone = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     let url = format!("ws://{gone}/v1/connect");
     rig.commands
@@ -131,7 +131,7 @@ async fn nobody_listening_and_a_plain_answer_are_told_apart() {
 
 #[tokio::test]
 async fn plain_text_never_leaves_the_machine() {
-    let ways = Connector::default();
+    let ways = OutboundConnector::default();
     assert_eq!(
         dial("ws://192.0.2.1:1/v1/connect", None, 10, &ways).await.err(),
         Some(RelayLinkError::NotLoopback)
@@ -141,7 +141,7 @@ async fn plain_text_never_leaves_the_machine() {
 #[tokio::test]
 async fn the_frame_limit_is_exact() {
     for (bytes, passes) in [(MAX_FRAME, true), (MAX_FRAME + 1, false)] {
-        let mut rig = Rig::new().await;
+        let mut rig = RelayLinkFixture::new().await;
         let mut server = rig.up(1).await;
         server.send(Message::text("x".repeat(bytes))).await.unwrap();
         match rig.report().await {
@@ -156,7 +156,7 @@ async fn the_frame_limit_is_exact() {
 
 #[tokio::test]
 async fn a_binary_message_ends_the_link() {
-    let mut rig = Rig::new().await;
+    let mut rig = RelayLinkFixture::new().await;
     let mut server = rig.up(1).await;
     server.send(Message::binary(vec![1])).await.unwrap();
     rig.expect_down(1, None, RelayLinkError::Protocol).await;
@@ -164,14 +164,14 @@ async fn a_binary_message_ends_the_link() {
 
 #[tokio::test]
 async fn a_relay_that_was_killed_broke_no_protocol() {
-    let mut rig = Rig::new().await;
+    let mut rig = RelayLinkFixture::new().await;
     drop(rig.up(1).await);
     rig.expect_down(1, None, RelayLinkError::Closed).await;
 }
 
 #[tokio::test]
 async fn a_new_dial_takes_the_place_of_the_old_link_without_a_word_about_it() {
-    let mut rig = Rig::new().await;
+    let mut rig = RelayLinkFixture::new().await;
     let mut first = rig.up(1).await;
     let mut second = rig.up(2).await;
     assert!(!matches!(first.next().await, Some(Ok(Message::Text(_)))));
@@ -185,7 +185,7 @@ async fn a_new_dial_takes_the_place_of_the_old_link_without_a_word_about_it() {
 
 #[tokio::test]
 async fn a_close_is_polite_and_ends_a_dial_as_well() {
-    let mut rig = Rig::new().await;
+    let mut rig = RelayLinkFixture::new().await;
     let mut server = rig.up(1).await;
     rig.commands.send(LinkCommand::Close { link: LinkId(1) }).unwrap();
     assert!(matches!(server.next().await, Some(Ok(Message::Close(_)))));
@@ -199,7 +199,7 @@ async fn a_close_is_polite_and_ends_a_dial_as_well() {
 
 #[tokio::test]
 async fn a_quiet_relay_that_answers_pings_keeps_its_link_and_a_dead_one_is_found_within_a_minute() {
-    let mut rig = Rig::new().await;
+    let mut rig = RelayLinkFixture::new().await;
     let mut server = rig.up(1).await;
     tokio::time::pause();
     let began = Instant::now();
@@ -223,14 +223,14 @@ async fn a_quiet_relay_that_answers_pings_keeps_its_link_and_a_dead_one_is_found
 
 #[tokio::test]
 async fn a_relay_that_falls_silent_is_given_up() {
-    let mut rig = Rig::new().await;
+    let mut rig = RelayLinkFixture::new().await;
     let _server = rig.up(1).await;
     tokio::time::pause();
     rig.expect_down(1, None, RelayLinkError::Silent).await;
 }
 
 /// Makes the link write to a relay that never reads, until the socket is full.
-async fn clog(rig: &mut Rig) -> WebSocketStream<TcpStream> {
+async fn clog(rig: &mut RelayLinkFixture) -> WebSocketStream<TcpStream> {
     let server = rig.up(1).await;
     for _ in 0..64 {
         let send = LinkCommand::Send { link: LinkId(1), text: "x".repeat(1 << 20) };
@@ -241,7 +241,7 @@ async fn clog(rig: &mut Rig) -> WebSocketStream<TcpStream> {
 
 #[tokio::test]
 async fn a_relay_that_reads_nothing_holds_neither_its_link_nor_the_next() {
-    let mut rig = Rig::new().await;
+    let mut rig = RelayLinkFixture::new().await;
     let mut clogged = clog(&mut rig).await;
     // Frames from the relay still arrive.
     clogged.send(Message::text("still here")).await.unwrap();
@@ -259,7 +259,7 @@ async fn a_relay_that_reads_nothing_holds_neither_its_link_nor_the_next() {
 
 #[tokio::test]
 async fn a_relay_that_reads_nothing_is_given_up_in_the_end() {
-    let mut rig = Rig::new().await;
+    let mut rig = RelayLinkFixture::new().await;
     let mut clogged = clog(&mut rig).await;
     tokio::time::pause();
     tokio::spawn(async move {
@@ -274,7 +274,7 @@ async fn a_relay_that_reads_nothing_is_given_up_in_the_end() {
 
 #[tokio::test]
 async fn what_a_relay_that_reads_nothing_says_is_not_taken_without_end() {
-    let backlog = Backlog::default();
+    let backlog = LinkWriteBacklog::default();
     backlog.add(BACKLOG - TEXT_COST);
     assert!(backlog.room().now_or_never().is_some());
     backlog.add(1);
@@ -289,7 +289,7 @@ async fn what_a_relay_that_reads_nothing_says_is_not_taken_without_end() {
 
 #[tokio::test]
 async fn what_was_said_before_a_close_is_written_before_it() {
-    let mut rig = Rig::new().await;
+    let mut rig = RelayLinkFixture::new().await;
     let mut server = rig.up(1).await;
     for n in 0..50 {
         rig.commands.send(LinkCommand::Send { link: LinkId(1), text: n.to_string() }).unwrap();
@@ -303,7 +303,7 @@ async fn what_was_said_before_a_close_is_written_before_it() {
 
 #[tokio::test]
 async fn a_relay_that_never_upgrades_is_given_up() {
-    let mut rig = Rig::new().await;
+    let mut rig = RelayLinkFixture::new().await;
     rig.dial(1);
     let (_mute, _) = rig.listener.accept().await.unwrap();
     tokio::time::pause();
@@ -312,7 +312,7 @@ async fn a_relay_that_never_upgrades_is_given_up() {
 
 #[tokio::test]
 async fn the_task_ends_with_its_commands() {
-    let Rig { commands, task, .. } = Rig::new().await;
+    let RelayLinkFixture { commands, task, .. } = RelayLinkFixture::new().await;
     drop(commands);
     assert!(task.await.unwrap().is_err());
 }

@@ -13,14 +13,14 @@ use messaging_runtime::family::{self, ProcessIdentity};
 use messaging_runtime::{files, process};
 use serde::{Deserialize, Serialize};
 
-use crate::exit::StartError;
+use crate::exit::DaemonStartError;
 
 /// The file `run/messagingd.owner`, which is removed when this is dropped.
 #[derive(Debug)]
-pub(super) struct Claim(PathBuf);
+pub(super) struct HomeClaimFile(PathBuf);
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Owner {
+struct HomeClaimOwner {
     host: String,
     /// The scope in which the process id is valid: the boot id, a space, and the container.
     world: String,
@@ -29,31 +29,31 @@ struct Owner {
     shared: bool,
 }
 
-impl Claim {
+impl HomeClaimFile {
     /// Claims the home whose locks this process holds.
-    pub(super) fn take(home: &Path) -> Result<Self, StartError> {
+    pub(super) fn take(home: &Path) -> Result<Self, DaemonStartError> {
         let path = home.join("run/messagingd.owner");
-        let me = Owner {
+        let me = HomeClaimOwner {
             host: process::host_name(),
             world: family::world().unwrap_or_default(),
             process: ProcessIdentity::own(),
             shared: files::shared_kind(home).is_some(),
         };
         if let Ok(bytes) = std::fs::read(&path) {
-            match serde_json::from_slice::<Owner>(&bytes) {
+            match serde_json::from_slice::<HomeClaimOwner>(&bytes) {
                 Ok(other) if other.may_run(&me) => {
-                    return Err(StartError::Claimed { host: one_line(&other.host, 64) });
+                    return Err(DaemonStartError::Claimed { host: one_line(&other.host, 64) });
                 }
                 // Another daemon may be writing the file right now.
                 Err(_) if me.shared => {
-                    return Err(StartError::Claimed { host: "another computer".to_owned() });
+                    return Err(DaemonStartError::Claimed { host: "another computer".to_owned() });
                 }
                 _ => std::fs::remove_file(&path).map_err(super::system)?,
             }
         }
         match files::write_new(&path, &serde_json::to_vec(&me).unwrap_or_default()) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
-                Err(StartError::Owned { pid: None })
+                Err(DaemonStartError::Owned { pid: None })
             }
             Err(error) if me.shared => Err(super::system(error)),
             // A full local disk must not keep the daemon from starting.
@@ -62,13 +62,13 @@ impl Claim {
     }
 }
 
-impl Drop for Claim {
+impl Drop for HomeClaimFile {
     fn drop(&mut self) {
         let _ = std::fs::remove_file(&self.0);
     }
 }
 
-impl Owner {
+impl HomeClaimOwner {
     /// Whether the daemon that wrote this claim may still be running, although `me` holds the
     /// locks.
     fn may_run(&self, me: &Self) -> bool {
@@ -88,14 +88,14 @@ mod tests {
 
     #[test]
     fn a_claim_holds_where_either_side_is_shared_until_its_process_is_known_to_be_gone() {
-        let me = Owner {
+        let me = HomeClaimOwner {
             host: "desk".into(),
             world: "boot ns".into(),
             process: ProcessIdentity::own(),
             shared: true,
         };
-        let local = Owner { shared: false, ..me.clone() };
-        let dead = Owner {
+        let local = HomeClaimOwner { shared: false, ..me.clone() };
+        let dead = HomeClaimOwner {
             process: me
                 .process
                 .map(|process| ProcessIdentity { start: process.start + 1, ..process }),
@@ -105,9 +105,9 @@ mod tests {
             (me.clone(), true),
             (local.clone(), true),
             (dead.clone(), false),
-            (Owner { host: "laptop".into(), ..dead.clone() }, true),
-            (Owner { world: "boot container".into(), ..dead }, true),
-            (Owner { world: "earlier ns".into(), ..me.clone() }, false),
+            (HomeClaimOwner { host: "laptop".into(), ..dead.clone() }, true),
+            (HomeClaimOwner { world: "boot container".into(), ..dead }, true),
+            (HomeClaimOwner { world: "earlier ns".into(), ..me.clone() }, false),
         ] {
             assert_eq!(other.may_run(&me), may_run, "{other:?}");
             assert_eq!(other.may_run(&local), may_run && other.shared, "{other:?}");

@@ -8,10 +8,14 @@
 use messaging_runtime::program::on_path;
 use serde_json::json;
 
-use crate::environment::Environment;
+use crate::environment::DaemonEnvironment;
 
 /// Returns the program and its arguments, or none if no suitable program is on the `PATH`.
-pub(super) fn command(environment: &Environment, title: &str, text: &str) -> Option<Vec<String>> {
+pub(super) fn command(
+    environment: &DaemonEnvironment,
+    title: &str,
+    text: &str,
+) -> Option<Vec<String>> {
     let (_, path) = environment.for_commands.iter().find(|(name, _)| name == "PATH")?;
     let with = |program: &str, options: &str, arguments: &[&str]| {
         let found = on_path(path, program)?;

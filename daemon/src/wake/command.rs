@@ -10,7 +10,7 @@ use messaging_daemon_engine::wake::{WakeAttemptOutcome, WakeCommand};
 use messaging_runtime::command::{CommandInvocation, CommandRunError};
 use serde_json::json;
 
-use super::{LIMIT, Places};
+use super::{LIMIT, WakeEnvironment};
 
 /// Runs the command, with `{"session", "envelopeIds"}` as one line on its standard input. Its
 /// output is discarded.
@@ -18,17 +18,17 @@ pub(super) async fn run(
     command: &WakeCommand,
     session: &SessionName,
     ids: &[Ulid],
-    places: &Places,
+    places: &WakeEnvironment,
 ) -> WakeAttemptOutcome {
     let ids: Vec<&str> = ids.iter().map(Ulid::as_str).collect();
     let line = json!({"session": session.as_str(), "envelopeIds": ids}).to_string();
-    let limits = Limits { time: LIMIT, output_bytes: 0 };
+    let limits = CommandLimits { time: LIMIT, output_bytes: 0 };
     call(command, line, limits, places).await.err().unwrap_or(WakeAttemptOutcome::Done)
 }
 
 /// The resource limits of a command.
 #[derive(Clone, Copy)]
-pub(crate) struct Limits {
+pub(crate) struct CommandLimits {
     /// The time after which the command's process group is killed.
     pub(crate) time: Duration,
     /// The number of bytes after which standard output is closed. With 0, output is discarded.
@@ -39,8 +39,8 @@ pub(crate) struct Limits {
 pub(crate) async fn call(
     command: &WakeCommand,
     line: String,
-    limits: Limits,
-    places: &Places,
+    limits: CommandLimits,
+    places: &WakeEnvironment,
 ) -> Result<Vec<u8>, WakeAttemptOutcome> {
     let environment = &places.environment;
     let folder = match (&command.folder, &environment.user_home) {
@@ -50,7 +50,7 @@ pub(crate) async fn call(
     };
     let mut variables = environment.for_commands.clone();
     variables.push(("MESSAGING_HOME".into(), places.home.clone().into()));
-    let Limits { time, output_bytes } = limits;
+    let CommandLimits { time, output_bytes } = limits;
     let argv = &command.argv;
     let input = &(line + "\n");
     let invocation = CommandInvocation {

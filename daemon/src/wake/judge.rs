@@ -8,18 +8,18 @@ use messaging_core::peer_text::PeerText;
 use messaging_daemon_engine::JUDGE_OUTPUT_BYTES;
 use messaging_daemon_engine::wake::{WakeAttemptOutcome, WakeCommand};
 
-use super::Places;
-use super::command::{self, Limits};
+use super::WakeEnvironment;
+use super::command::{self, CommandLimits};
 
 /// Returns what the command printed, if it exited with 0 in time.
 pub(super) async fn ask(
     argv: Vec<String>,
     timeout_seconds: u16,
     question: PeerText,
-    places: &Places,
+    places: &WakeEnvironment,
 ) -> Result<PeerText, WakeAttemptOutcome> {
     let time = Duration::from_secs(timeout_seconds.into());
-    let limits = Limits { time, output_bytes: JUDGE_OUTPUT_BYTES as u64 };
+    let limits = CommandLimits { time, output_bytes: JUDGE_OUTPUT_BYTES as u64 };
     let command = WakeCommand { argv, folder: None };
     let output = command::call(&command, question.into_untrusted(), limits, places).await?;
     Ok(PeerText::new(String::from_utf8_lossy(&output)))

@@ -14,12 +14,12 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
-use super::{Places, command, opencode};
-use crate::environment::Environment;
+use super::{WakeEnvironment, command, opencode};
+use crate::environment::DaemonEnvironment;
 
 /// How a mock service responds to a request.
 #[derive(Clone, Copy)]
-enum Manner {
+enum MockWakeBehavior {
     Says(&'static str),
     /// Sends this and keeps the connection open.
     Holds(&'static str),
@@ -28,14 +28,14 @@ enum Manner {
 }
 
 /// A mock local service, with its recorded requests and the folder of its registration.
-struct Double {
+struct MockWakeService {
     port: u16,
     asked: Arc<Mutex<Vec<String>>>,
     folder: TempDir,
 }
 
-impl Double {
-    async fn new(manner: Manner) -> Self {
+impl MockWakeService {
+    async fn new(manner: MockWakeBehavior) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let asked = Arc::new(Mutex::new(Vec::new()));
@@ -49,15 +49,17 @@ impl Double {
                 }
                 seen.lock().unwrap().push(String::from_utf8(request).unwrap());
                 match manner {
-                    Manner::Says(words) => client.write_all(words.as_bytes()).await.unwrap(),
-                    Manner::Holds(words) => {
+                    MockWakeBehavior::Says(words) => {
+                        client.write_all(words.as_bytes()).await.unwrap()
+                    }
+                    MockWakeBehavior::Holds(words) => {
                         client.write_all(words.as_bytes()).await.unwrap();
                         tokio::spawn(async move {
                             std::future::pending::<()>().await;
                             drop(client);
                         });
                     }
-                    Manner::Floods(words) => {
+                    MockWakeBehavior::Floods(words) => {
                         while client.write_all(words.as_bytes()).await.is_ok() {}
                     }
                 }
@@ -100,7 +102,10 @@ async fn call(file: Option<&Path>, pid: u32) -> WakeAttemptOutcome {
 
 #[tokio::test]
 async fn the_call_is_the_one_of_the_text() {
-    let double = Double::new(Manner::Says("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}")).await;
+    let double = MockWakeService::new(MockWakeBehavior::Says(
+        "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}",
+    ))
+    .await;
     assert_eq!(double.called().await, WakeAttemptOutcome::Done);
     let asked = double.asked();
     let (head, body) = asked[0].split_once("\r\n\r\n").unwrap();
@@ -135,7 +140,7 @@ async fn an_answer_counts_by_its_status_and_nothing_else() {
         ("", WakeAttemptOutcome::Unreachable),
         ("SSH-2.0-x\r\n\r\n", WakeAttemptOutcome::Refused),
     ] {
-        let double = Double::new(Manner::Says(words)).await;
+        let double = MockWakeService::new(MockWakeBehavior::Says(words)).await;
         assert_eq!(double.called().await, end, "{words}");
         assert_eq!(double.asked().len(), 1);
     }
@@ -143,10 +148,10 @@ async fn an_answer_counts_by_its_status_and_nothing_else() {
 
 #[tokio::test]
 async fn a_redirect_is_not_followed() {
-    let elsewhere = Double::new(Manner::Says("HTTP/1.1 200 OK\r\n\r\n")).await;
+    let elsewhere = MockWakeService::new(MockWakeBehavior::Says("HTTP/1.1 200 OK\r\n\r\n")).await;
     for status in ["301 Moved", "302 Found", "307 There", "308 There"] {
         let words = format!("HTTP/1.1 {status}\r\nlocation: {}/\r\n\r\n", elsewhere.url());
-        let double = Double::new(Manner::Says(words.leak())).await;
+        let double = MockWakeService::new(MockWakeBehavior::Says(words.leak())).await;
         assert_eq!(double.called().await, WakeAttemptOutcome::Refused, "{status}");
     }
     assert!(elsewhere.asked().is_empty());
@@ -154,10 +159,15 @@ async fn a_redirect_is_not_followed() {
 
 #[tokio::test]
 async fn a_huge_answer_is_not_read_and_a_huge_head_is_no_answer() {
-    let body =
-        Double::new(Manner::Floods("HTTP/1.1 200 OK\r\ncontent-length: 9000000000\r\n\r\n")).await;
+    let body = MockWakeService::new(MockWakeBehavior::Floods(
+        "HTTP/1.1 200 OK\r\ncontent-length: 9000000000\r\n\r\n",
+    ))
+    .await;
     assert_eq!(body.called().await, WakeAttemptOutcome::Done);
-    let head = Double::new(Manner::Floods("HTTP/1.1 200 OK\r\nx: y\r\nx: y\r\nx: y\r\n")).await;
+    let head = MockWakeService::new(MockWakeBehavior::Floods(
+        "HTTP/1.1 200 OK\r\nx: y\r\nx: y\r\nx: y\r\n",
+    ))
+    .await;
     let end = head.called().await;
     assert!(
         matches!(end, WakeAttemptOutcome::Refused | WakeAttemptOutcome::Unreachable),
@@ -168,7 +178,7 @@ async fn a_huge_answer_is_not_read_and_a_huge_head_is_no_answer() {
 #[tokio::test]
 async fn a_service_that_is_slow_is_left_after_10_s() {
     for words in ["", "HTTP/1.1 200 OK\r\n", "HTTP/1.1 103 Early\r\n\r\n"] {
-        let double = Double::new(Manner::Holds(words)).await;
+        let double = MockWakeService::new(MockWakeBehavior::Holds(words)).await;
         tokio::time::pause();
         let began = tokio::time::Instant::now();
         assert_eq!(double.called().await, WakeAttemptOutcome::TimedOut, "{words}");
@@ -179,7 +189,7 @@ async fn a_service_that_is_slow_is_left_after_10_s() {
 
 #[tokio::test]
 async fn nobody_there_is_a_connection_that_failed() {
-    let double = Double::new(Manner::Says("")).await;
+    let double = MockWakeService::new(MockWakeBehavior::Says("")).await;
     let nobody = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     double.registers(&json!({"pid": std::process::id(), "url": format!("http://{nobody}")}));
     assert_eq!(double.called().await, WakeAttemptOutcome::Unreachable);
@@ -187,7 +197,7 @@ async fn nobody_there_is_a_connection_that_failed() {
 
 #[tokio::test]
 async fn a_registration_counts_only_as_its_live_owner_wrote_it() {
-    let double = Double::new(Manner::Says("HTTP/1.1 200 OK\r\n\r\n")).await;
+    let double = MockWakeService::new(MockWakeBehavior::Says("HTTP/1.1 200 OK\r\n\r\n")).await;
     let own = std::process::id();
     assert_eq!(call(None, own).await, WakeAttemptOutcome::NoRegistration);
     assert_eq!(
@@ -228,26 +238,26 @@ async fn a_registration_counts_only_as_its_live_owner_wrote_it() {
 }
 
 /// A script, run as the command of a session.
-struct Script {
+struct WakeScriptFixture {
     folder: TempDir,
-    places: Places,
+    places: WakeEnvironment,
 }
 
-impl Script {
+impl WakeScriptFixture {
     fn new(text: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("wake");
         std::fs::write(&path, format!("#!/bin/sh\n{text}\n")).unwrap();
         std::fs::set_permissions(&path, Permissions::from_mode(0o700)).unwrap();
         let at = folder.path().to_str().unwrap().to_owned();
-        let environment = Environment::read(|name| match name {
+        let environment = DaemonEnvironment::read(|name| match name {
             "HOME" => Some(at.clone().into()),
             "PATH" => Some("/usr/bin:/bin".into()),
             "API_TOKEN" => Some("secret".into()),
             _ => None,
         });
         let home = folder.path().join("home");
-        Self { folder, places: Places { environment, home } }
+        Self { folder, places: WakeEnvironment { environment, home } }
     }
 
     fn path(&self) -> PathBuf {
@@ -268,7 +278,7 @@ impl Script {
 
 #[tokio::test]
 async fn a_command_is_told_what_waits_and_given_little_else() {
-    let script = Script::new(
+    let script = WakeScriptFixture::new(
         "cat > told; env > given; printf '%s|' \"$@\" > words; pwd > where; echo noise; echo noise >&2",
     );
     assert_eq!(
@@ -302,13 +312,13 @@ async fn a_commands_status_says_how_it_went() {
         // A command that ignores its input and leaves a background process running.
         ("exec <&-; sleep 600 >/dev/null 2>&1 & exit 0", WakeAttemptOutcome::Done),
     ] {
-        assert_eq!(Script::new(text).run(&[]).await, end, "{text}");
+        assert_eq!(WakeScriptFixture::new(text).run(&[]).await, end, "{text}");
     }
 }
 
 #[tokio::test]
 async fn a_command_that_does_not_end_is_ended_with_what_it_started() {
-    let script = Script::new("sleep 600 & echo $! > child; wait");
+    let script = WakeScriptFixture::new("sleep 600 & echo $! > child; wait");
     let child = script.folder.path().join("child");
     let began = Instant::now();
     let running = script.run(&[]);
@@ -338,7 +348,7 @@ async fn a_command_that_does_not_end_is_ended_with_what_it_started() {
 
 #[tokio::test]
 async fn a_command_that_others_may_write_is_not_run() {
-    let script = Script::new("touch ran");
+    let script = WakeScriptFixture::new("touch ran");
     for mode in [0o720, 0o702] {
         std::fs::set_permissions(script.path(), Permissions::from_mode(mode)).unwrap();
         assert_eq!(script.run(&[]).await, WakeAttemptOutcome::UnsafeCommand, "{mode:o}");

@@ -7,18 +7,18 @@ use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 
 use super::*;
-use crate::connector::doubles::{Authority, Double, Manner, ways};
-use crate::owner::Arrival;
+use crate::connector::doubles::{MockProxy, MockProxyBehavior, TestCertAuthority, ways};
+use crate::owner::EngineInboxItem;
 
 const TOKEN: &str = "HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\ntoken";
 
 /// A mock account service that gives a fixed response and records its requests.
-struct Service {
+struct MockAccountService {
     port: u16,
     asked: Arc<Mutex<Vec<String>>>,
 }
 
-impl Service {
+impl MockAccountService {
     async fn new(says: &str, tls: Option<TlsAcceptor>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
@@ -69,22 +69,27 @@ fn get(url: String) -> IssuerHttpRequest {
 }
 
 /// Sends one request as the owner does.
-async fn carried_out(ask: IssuerHttpRequest, ways: Connector) -> Option<IssuerHttpResponse> {
-    let (inbox, mut arrivals) = Inbox::new();
-    Web::new(Handle::current(), inbox, ways).begin(WebRequestId(7), ask);
+async fn carried_out(
+    ask: IssuerHttpRequest,
+    ways: OutboundConnector,
+) -> Option<IssuerHttpResponse> {
+    let (inbox, mut arrivals) = EngineInbox::new();
+    WebRequestRunner::new(Handle::current(), inbox, ways).begin(WebRequestId(7), ask);
     match arrivals.recv().await.unwrap() {
-        Arrival::Input { input: DaemonInput::Answered { id: WebRequestId(7), answer }, .. } => {
-            answer
-        }
+        EngineInboxItem::Input {
+            input: DaemonInput::Answered { id: WebRequestId(7), answer },
+            ..
+        } => answer,
         _ => panic!("something else arrived"),
     }
 }
 
 #[tokio::test]
 async fn a_form_goes_to_the_account_service_and_its_answer_to_the_engine() {
-    let authority = Authority::new();
+    let authority = TestCertAuthority::new();
     let says = "HTTP/1.1 429 Wait\r\nretry-after: 7\r\ncontent-length: 2\r\n\r\n{}";
-    let service = Service::new(says, Some(authority.acceptor(&["localhost"], |_| {}))).await;
+    let service =
+        MockAccountService::new(says, Some(authority.acceptor(&["localhost"], |_| {}))).await;
     let url = format!("https://localhost:{}/device/token", service.port);
     let form = vec![("device_code", "a+b&c".to_owned()), ("client_id", "m".to_owned())];
     let answer =
@@ -100,9 +105,10 @@ async fn a_form_goes_to_the_account_service_and_its_answer_to_the_engine() {
 
 #[tokio::test]
 async fn an_account_service_is_reached_past_the_relay_links_proxy() {
-    let authority = Authority::new();
-    let service = Service::new(TOKEN, Some(authority.acceptor(&["id.test"], |_| {}))).await;
-    let proxy = Double::new(Manner::Leads(service.port)).await;
+    let authority = TestCertAuthority::new();
+    let service =
+        MockAccountService::new(TOKEN, Some(authority.acceptor(&["id.test"], |_| {}))).await;
+    let proxy = MockProxy::new(MockProxyBehavior::Leads(service.port)).await;
     let out = ways(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
     let answer = carried_out(get("https://id.test/keys".to_owned()), out).await;
     assert_eq!(answer.map(|answer| answer.body), Some(b"token".to_vec()));
@@ -113,9 +119,9 @@ async fn an_account_service_is_reached_past_the_relay_links_proxy() {
 
 #[tokio::test]
 async fn one_on_this_machine_is_asked_in_plain_text_and_without_the_proxy() {
-    let authority = Authority::new();
-    let service = Service::new(TOKEN, None).await;
-    let proxy = Double::new(Manner::Says("")).await;
+    let authority = TestCertAuthority::new();
+    let service = MockAccountService::new(TOKEN, None).await;
+    let proxy = MockProxy::new(MockProxyBehavior::Says("")).await;
     let out = ways(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
     let answer = carried_out(get(format!("http://127.0.0.1:{}", service.port)), out).await;
     assert_eq!(answer.map(|answer| answer.status), Some(200));
@@ -124,13 +130,13 @@ async fn one_on_this_machine_is_asked_in_plain_text_and_without_the_proxy() {
 
 #[tokio::test]
 async fn a_redirect_is_an_answer_and_is_not_followed() {
-    let authority = Authority::new();
-    let elsewhere = Service::new(TOKEN, None).await;
+    let authority = TestCertAuthority::new();
+    let elsewhere = MockAccountService::new(TOKEN, None).await;
     let says = format!(
         "HTTP/1.1 302 There\r\nlocation: http://127.0.0.1:{}/\r\ncontent-length: 0\r\n\r\n",
         elsewhere.port
     );
-    let service = Service::new(&says, None).await;
+    let service = MockAccountService::new(&says, None).await;
     let url = format!("http://127.0.0.1:{}", service.port);
     let answer = carried_out(get(url), ways(None, &authority.file())).await;
     assert_eq!(answer.map(|answer| answer.status), Some(302));
@@ -139,9 +145,10 @@ async fn a_redirect_is_an_answer_and_is_not_followed() {
 
 #[tokio::test]
 async fn whoever_is_not_known_or_may_not_be_asked_gets_no_request() {
-    let authority = Authority::new();
-    let other = Authority::new();
-    let service = Service::new(TOKEN, Some(authority.acceptor(&["localhost"], |_| {}))).await;
+    let authority = TestCertAuthority::new();
+    let other = TestCertAuthority::new();
+    let service =
+        MockAccountService::new(TOKEN, Some(authority.acceptor(&["localhost"], |_| {}))).await;
     let url = format!("https://localhost:{}", service.port);
     assert_eq!(carried_out(get(url.clone()), ways(None, &other.file())).await, None);
     let out = || ways(None, &authority.file());
@@ -155,10 +162,10 @@ async fn whoever_is_not_known_or_may_not_be_asked_gets_no_request() {
 
 #[tokio::test]
 async fn more_than_the_largest_body_is_no_answer() {
-    let authority = Authority::new();
+    let authority = TestCertAuthority::new();
     for (bytes, comes) in [(262_144, true), (262_145, false)] {
         let head = format!("HTTP/1.1 200 OK\r\ncontent-length: {bytes}\r\n\r\n");
-        let service = Service::new(&(head + &"x".repeat(bytes)), None).await;
+        let service = MockAccountService::new(&(head + &"x".repeat(bytes)), None).await;
         let url = format!("http://127.0.0.1:{}", service.port);
         let answer = carried_out(get(url), ways(None, &authority.file())).await;
         assert_eq!(answer.is_some(), comes, "{bytes}");
@@ -167,7 +174,7 @@ async fn more_than_the_largest_body_is_no_answer() {
 
 #[tokio::test(start_paused = true)]
 async fn an_answer_that_never_comes_is_none_after_ten_seconds() {
-    let authority = Authority::new();
+    let authority = TestCertAuthority::new();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let began = tokio::time::Instant::now();

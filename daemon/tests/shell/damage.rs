@@ -9,14 +9,14 @@ use messaging_store::SqlStore;
 use serde_json::{Value, json};
 
 use super::process::messagingd;
-use super::rig::{Rig, fresh_home, refusal};
+use super::rig::{InProcessDaemonFixture, fresh_home, refusal};
 
 const PAGE: usize = 4_096;
 
 /// Returns a home with a hundred notifications and fifty sessions, whose daemon is stopped.
-fn filled() -> (Rig, PathBuf) {
+fn filled() -> (InProcessDaemonFixture, PathBuf) {
     let (folder, home) = fresh_home();
-    let mut rig = Rig::start_in(folder);
+    let mut rig = InProcessDaemonFixture::start_in(folder);
     rig.stop();
     let store = SqlStore::open(&home.join("messaging.db"), &LAYOUT, &[]).unwrap();
     store

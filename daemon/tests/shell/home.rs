@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use super::rig::{Rig, fresh_home, mode, refusal};
+use super::rig::{InProcessDaemonFixture, fresh_home, mode, refusal};
 
 /// Lists every file below a folder, with its mode, size and change time.
 fn tree(folder: &Path) -> BTreeMap<PathBuf, (u32, u64, i64, i64)> {
@@ -27,7 +27,7 @@ fn tree(folder: &Path) -> BTreeMap<PathBuf, (u32, u64, i64, i64)> {
 
 #[test]
 fn everything_in_a_home_is_private() {
-    let rig = Rig::start();
+    let rig = InProcessDaemonFixture::start();
     for (path, (mode, ..)) in tree(&rig.home()) {
         let allowed = if mode & 0o170_000 == 0o040_000 { 0o700 } else { 0o600 };
         assert_eq!(mode & 0o777, allowed, "{}", path.display());
@@ -37,7 +37,7 @@ fn everything_in_a_home_is_private() {
 
 #[test]
 fn a_second_daemon_does_not_start_and_writes_nothing() {
-    let rig = Rig::start();
+    let rig = InProcessDaemonFixture::start();
     // Let the first daemon finish its startup work before the files are listed.
     assert!(rig.admin().call("daemon.status", &json!({})).is_ok());
     let before = tree(&rig.home().join("run"));
@@ -54,7 +54,7 @@ fn no_pid_file_decides_who_owns_a_home() {
         let (folder, home) = fresh_home();
         std::fs::create_dir_all(home.join("run")).unwrap();
         std::fs::write(home.join("run/messagingd.lock"), text).unwrap();
-        let mut rig = Rig::start_in(folder);
+        let mut rig = InProcessDaemonFixture::start_in(folder);
         let now = std::fs::read_to_string(home.join("run/messagingd.lock")).unwrap();
         assert_eq!(now, format!("{}\n", std::process::id()));
         rig.stop();
@@ -66,7 +66,7 @@ fn a_stale_socket_is_removed_and_anything_else_in_its_place_is_not() {
     let (folder, home) = fresh_home();
     std::fs::create_dir_all(home.join("run")).unwrap();
     drop(std::os::unix::net::UnixListener::bind(home.join("run/agent.sock")).unwrap());
-    let mut rig = Rig::start_in(folder);
+    let mut rig = InProcessDaemonFixture::start_in(folder);
     assert!(rig.agent().call("daemon.health", &json!({})).is_ok());
     rig.stop();
 
@@ -103,7 +103,7 @@ fn an_unknown_key_of_the_configuration_is_logged_and_kept() {
     let (folder, home) = fresh_home();
     std::fs::create_dir_all(&home).unwrap();
     std::fs::write(home.join("config.json"), "{\"later\":{\"a\":1}}").unwrap();
-    let mut rig = Rig::start_in(folder);
+    let mut rig = InProcessDaemonFixture::start_in(folder);
     rig.stop();
     let log = std::fs::read_to_string(home.join("logs/messagingd.log")).unwrap();
     assert!(log.contains("\"event\":\"config.unknown_key\",\"key\":\"later\""), "{log}");
@@ -162,7 +162,7 @@ fn an_agent_group_reaches_the_agent_socket_and_nothing_else() {
     let own = rustix::process::getegid().as_raw();
     let config = json!({"ipc": {"agentGroup": own}}).to_string();
     std::fs::write(home.join("config.json"), config).unwrap();
-    let mut rig = Rig::start_in(folder);
+    let mut rig = InProcessDaemonFixture::start_in(folder);
     let run = home.join("run");
     let modes = [
         (home.clone(), 0o710),

@@ -29,13 +29,13 @@ use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
 
 use super::process::{answering, messagingd};
-use super::rig::{Client, poll};
+use super::rig::{LineIpcTestClient, poll};
 
 const AUDIENCE: &str = "@joe-broadhead/opencode-messaging#service";
 const RESOURCE: &str = "https://messaging.example";
 
 /// A local key directory and its account service.
-struct Realm {
+struct LocalDirectoryFixture {
     runtime: Runtime,
     /// Stops the relay, which then closes its store.
     relay: Option<(oneshot::Sender<()>, JoinHandle<()>)>,
@@ -45,7 +45,7 @@ struct Realm {
     folder: TempDir,
 }
 
-impl Realm {
+impl LocalDirectoryFixture {
     fn start() -> Self {
         let runtime = Runtime::new().unwrap();
         let folder = tempfile::tempdir().unwrap();
@@ -99,7 +99,7 @@ impl Realm {
     }
 }
 
-impl Drop for Realm {
+impl Drop for LocalDirectoryFixture {
     fn drop(&mut self) {
         if let Some((stop, served)) = self.relay.take() {
             drop(stop);
@@ -127,8 +127,8 @@ fn certified(folder: &TempDir) -> TlsAcceptor {
 }
 
 /// A host and its daemon.
-struct Host {
-    realm: Realm,
+struct TestSupervisingHost {
+    realm: LocalDirectoryFixture,
     /// The host's action key.
     signer: Issuer,
     folder: TempDir,
@@ -136,15 +136,16 @@ struct Host {
     grants: u64,
 }
 
-impl Host {
+impl TestSupervisingHost {
     /// Starts a host and its daemon on a new home.
-    fn start() -> (Self, Client) {
+    fn start() -> (Self, LineIpcTestClient) {
         let folder = tempfile::tempdir().unwrap();
         let signer = Issuer::new([31; 32], "host-key");
         let public =
             json!({"kty": "OKP", "crv": "Ed25519", "x": signer.public(), "kid": signer.kid()});
         std::fs::write(folder.path().join("act.jwk"), public.to_string()).unwrap();
-        let mut host = Self { realm: Realm::start(), signer, folder, child: None, grants: 0 };
+        let mut host =
+            Self { realm: LocalDirectoryFixture::start(), signer, folder, child: None, grants: 0 };
         let client = host.launch();
         (host, client)
     }
@@ -171,7 +172,7 @@ impl Host {
         command
     }
 
-    fn launch(&mut self) -> Client {
+    fn launch(&mut self) -> LineIpcTestClient {
         let (child, client) = answering(self.command(), &self.home());
         self.child = Some(child);
         client
@@ -184,7 +185,7 @@ impl Host {
     }
 
     /// Binds the device, and waits until its key is published.
-    fn bind(&self, client: &mut Client) -> MachineId {
+    fn bind(&self, client: &mut LineIpcTestClient) -> MachineId {
         let status = client.call("device.status", &json!({})).unwrap();
         assert_eq!(status["binding"], "none");
         let device: MachineId = status["device"].as_str().unwrap().parse().unwrap();
@@ -219,7 +220,7 @@ impl Host {
     }
 
     /// Stops the daemon as the host does, and waits for it to exit.
-    fn stop(&mut self, client: &mut Client) {
+    fn stop(&mut self, client: &mut LineIpcTestClient) {
         let grant = self.own_grant();
         assert_eq!(client.call_with("daemon.stop", &json!({}), Some(&grant)).unwrap()["ok"], true);
         assert_eq!(self.child.take().unwrap().wait().unwrap().code(), Some(0));
@@ -230,7 +231,7 @@ impl Host {
     }
 }
 
-impl Drop for Host {
+impl Drop for TestSupervisingHost {
     fn drop(&mut self) {
         if let Some(mut child) = self.child.take() {
             let _ = child.kill();
@@ -245,7 +246,7 @@ fn now_s() -> u64 {
 
 /// Binds a device to Alice's account, and waits until it can send and receive. A host's label and
 /// kind override those in the call.
-fn bind(realm: &Realm, client: &mut Client, device: &MachineId) {
+fn bind(realm: &LocalDirectoryFixture, client: &mut LineIpcTestClient, device: &MachineId) {
     let token = realm.issuer.host_token("alice", device).unwrap();
     let params = json!({"token": token, "label": "laptop", "kind": "laptop"});
     client.call("device.bind", &params).unwrap();
@@ -264,7 +265,7 @@ fn until(what: &str, mut is_so: impl FnMut() -> bool) {
 #[test]
 fn a_host_starts_its_daemon_on_an_empty_home_binds_it_and_admits_what_it_granted_and_nothing_else()
 {
-    let (mut host, mut client) = Host::start();
+    let (mut host, mut client) = TestSupervisingHost::start();
     assert_eq!(client.hello["params"]["deployment"], "jelly");
     let config: Value =
         serde_json::from_slice(&std::fs::read(host.home().join("config.json")).unwrap()).unwrap();
@@ -279,7 +280,7 @@ fn a_host_starts_its_daemon_on_an_empty_home_binds_it_and_admits_what_it_granted
     assert_eq!((&status["label"], &status["kind"]), (&json!("joe-s-mac-2"), &json!("directory")));
 
     // An agent's runtime registers a session for the agent that the host's ticket names.
-    let mut engine = Client::connect(&host.home().join("run/agent.sock")).unwrap();
+    let mut engine = LineIpcTestClient::connect(&host.home().join("run/agent.sock")).unwrap();
     let mut session = json!({"key": "a-session-key-of-this-test", "agent": "codex"});
     assert_eq!(engine.call("session.register", &session).unwrap_err(), "ticket_required");
     let ticket = host.ticket("agt_1", "builder");
@@ -322,7 +323,7 @@ fn a_host_starts_its_daemon_on_an_empty_home_binds_it_and_admits_what_it_granted
 
 #[test]
 fn a_daemon_that_dies_in_a_granted_call_has_done_it_with_its_grant_or_neither() {
-    let (mut host, mut client) = Host::start();
+    let (mut host, mut client) = TestSupervisingHost::start();
     host.bind(&mut client);
     let status = client.call("device.status", &json!({})).unwrap();
     let conversation = format!("dm:{}", status["person"].as_str().unwrap());
@@ -345,7 +346,7 @@ fn a_daemon_that_dies_in_a_granted_call_has_done_it_with_its_grant_or_neither() 
 
 #[test]
 fn a_host_that_sleeps_is_woken_by_its_persons_mail_to_an_agent_that_it_named() {
-    let (mut host, mut client) = Host::start();
+    let (mut host, mut client) = TestSupervisingHost::start();
     let device = host.bind(&mut client);
     let ticket = host.ticket("agt_1", "builder");
     let session = json!({"key": "a-session-key-of-this-test", "agent": "codex", "ticket": ticket});

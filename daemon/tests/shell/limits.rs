@@ -7,20 +7,20 @@ use std::time::Duration;
 use messaging_ipc::line::{CONNECTIONS, LINE_BYTES};
 use serde_json::json;
 
-use super::rig::{Client, Rig};
+use super::rig::{InProcessDaemonFixture, LineIpcTestClient};
 
 #[test]
 fn one_connection_too_many_is_closed_without_a_hello() {
-    let rig = Rig::start();
+    let rig = InProcessDaemonFixture::start();
     let socket = rig.home().join("run/agent.sock");
-    let mut clients: Vec<Client> =
-        (0..CONNECTIONS).map(|_| Client::connect(&socket).unwrap()).collect();
-    assert!(Client::connect(&socket).is_none());
+    let mut clients: Vec<LineIpcTestClient> =
+        (0..CONNECTIONS).map(|_| LineIpcTestClient::connect(&socket).unwrap()).collect();
+    assert!(LineIpcTestClient::connect(&socket).is_none());
     // The other socket has its own limit.
     assert!(rig.admin().call("daemon.health", &json!({})).is_ok());
     // A released slot can be reused.
     drop(clients.pop());
-    let place = (0..10_000).find_map(|_| Client::connect(&socket));
+    let place = (0..10_000).find_map(|_| LineIpcTestClient::connect(&socket));
     assert!(place.is_some());
     for client in &mut clients {
         assert!(client.call("daemon.health", &json!({})).is_ok());
@@ -29,10 +29,10 @@ fn one_connection_too_many_is_closed_without_a_hello() {
 
 #[test]
 fn a_thousand_clients_that_ask_for_much_and_die_leave_no_trace() {
-    let rig = Rig::start();
+    let rig = InProcessDaemonFixture::start();
     let socket = rig.home().join("run/agent.sock");
     for round in 0..1_000u32 {
-        let Some(mut client) = Client::connect(&socket) else { continue };
+        let Some(mut client) = LineIpcTestClient::connect(&socket) else { continue };
         let key = format!("key-of-the-client-number-{round}");
         client.ask("session.register", &json!({"key": key, "agent": "cli", "name": "mortal"}));
         for _ in 0..40 {
@@ -54,7 +54,7 @@ fn a_thousand_clients_that_ask_for_much_and_die_leave_no_trace() {
 
 #[test]
 fn a_client_that_reads_nothing_is_read_no_further_and_holds_up_nobody() {
-    let rig = Rig::start();
+    let rig = InProcessDaemonFixture::start();
     let mut deaf = rig.agent();
     let stream = deaf.lines.get_mut();
     stream.set_write_timeout(Some(Duration::from_millis(300))).unwrap();
@@ -69,10 +69,10 @@ fn a_client_that_reads_nothing_is_read_no_further_and_holds_up_nobody() {
 
 #[test]
 fn lines_that_grow_a_hundredfold_in_memory_are_answered_one_after_another() {
-    let rig = Rig::start();
+    let rig = InProcessDaemonFixture::start();
     let head = "{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"session.register\",\"params\":{\"x\":[";
     let line = format!("{head}{}0]}}}}\n", "{\"\":0},".repeat((LINE_BYTES - 200) / 7));
-    let mut clients: Vec<Client> = (0..4).map(|_| rig.agent()).collect();
+    let mut clients: Vec<LineIpcTestClient> = (0..4).map(|_| rig.agent()).collect();
     for client in &mut clients {
         client.write(line.as_bytes());
     }

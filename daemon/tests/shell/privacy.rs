@@ -9,7 +9,7 @@ use std::process::Stdio;
 use serde_json::json;
 
 use super::process::messagingd;
-use super::rig::{Client, Rig, fresh_home, mode, poll, refusal};
+use super::rig::{InProcessDaemonFixture, LineIpcTestClient, fresh_home, mode, poll, refusal};
 
 fn set_mode(path: &Path, mode: u32) {
     std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode)).unwrap();
@@ -41,7 +41,7 @@ fn a_careless_umask_opens_nothing() {
         }
         let mut child =
             shell.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-        let mut admin = poll(|| Client::connect(&home.join("run/admin.sock"))).unwrap();
+        let mut admin = poll(|| LineIpcTestClient::connect(&home.join("run/admin.sock"))).unwrap();
         let register = json!({"key": "the-key-of-some-session", "agent": "codex", "name": "api"});
         admin.call("session.register", &register).unwrap();
         admin.call("daemon.snapshot", &json!({})).unwrap();
@@ -61,7 +61,7 @@ fn a_careless_umask_opens_nothing() {
 fn a_home_below_a_folder_that_others_write_is_told_and_one_that_they_write_is_refused() {
     let (folder, home) = fresh_home();
     set_mode(folder.path(), 0o770);
-    let mut rig = Rig::start_in(folder);
+    let mut rig = InProcessDaemonFixture::start_in(folder);
     rig.stop();
     let log = std::fs::read_to_string(home.join("logs/messagingd.log")).unwrap();
     assert!(log.contains("home.parent_writable"), "{log}");
@@ -83,7 +83,7 @@ fn a_home_below_a_folder_that_others_write_is_told_and_one_that_they_write_is_re
 fn a_link_in_the_place_of_any_file_of_a_home_is_never_written_through() {
     let (folder, home) = fresh_home();
     let elsewhere = folder.path().join("elsewhere");
-    let mut rig = Rig::start_in(folder);
+    let mut rig = InProcessDaemonFixture::start_in(folder);
     rig.stop();
 
     for (name, status) in [
@@ -125,7 +125,7 @@ fn a_lock_that_a_dead_daemon_left_is_no_lock() {
             .stderr(Stdio::null())
             .spawn()
             .unwrap();
-        poll(|| Client::connect(&home.join("run/admin.sock"))).unwrap();
+        poll(|| LineIpcTestClient::connect(&home.join("run/admin.sock"))).unwrap();
         let lock = home.join("run/messagingd.lock");
         assert_eq!(std::fs::read_to_string(&lock).unwrap(), format!("{}\n", child.id()));
         child.kill().unwrap();

@@ -9,7 +9,7 @@ use std::process::{Child, Command, ExitCode, Output, Stdio};
 
 use serde_json::{Value, json};
 
-use super::rig::{Client, fresh_home, poll};
+use super::rig::{LineIpcTestClient, fresh_home, poll};
 
 /// The variable that passes the child its arguments, separated by line feeds.
 const WORDS: &str = "MESSAGING_TEST_WORDS";
@@ -47,15 +47,15 @@ pub(crate) fn run(command: &mut Command) -> (Option<i32>, String, String) {
 }
 
 /// Starts a daemon and waits until it answers.
-fn serving(home: &Path) -> (Child, Client) {
+fn serving(home: &Path) -> (Child, LineIpcTestClient) {
     answering(messagingd(&["--home", home.to_str().unwrap()]), home)
 }
 
 /// Runs a daemon until it answers in `home`.
-pub(crate) fn answering(mut command: Command, home: &Path) -> (Child, Client) {
+pub(crate) fn answering(mut command: Command, home: &Path) -> (Child, LineIpcTestClient) {
     let mut child = command.spawn().unwrap();
     let socket = home.join("run/admin.sock");
-    if let Some(client) = poll(|| Client::connect(&socket)) {
+    if let Some(client) = poll(|| LineIpcTestClient::connect(&socket)) {
         return (child, client);
     }
     let _ = child.kill();

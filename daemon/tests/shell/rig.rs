@@ -6,8 +6,8 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use messaging_daemon::exit::StartError;
-use messaging_daemon::{Daemon, Environment, Options};
+use messaging_daemon::exit::DaemonStartError;
+use messaging_daemon::{DaemonEnvironment, DaemonInstance, DaemonStartOptions};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
@@ -34,7 +34,7 @@ pub(crate) fn mode(path: &Path) -> u32 {
 }
 
 /// A running daemon.
-pub(crate) struct Rig {
+pub(crate) struct InProcessDaemonFixture {
     runtime: Runtime,
     folder: TempDir,
     stop: Option<oneshot::Sender<()>>,
@@ -48,34 +48,34 @@ pub(crate) fn fresh_home() -> (TempDir, PathBuf) {
     (folder, home)
 }
 
-pub(crate) fn options(home: &Path) -> Options {
-    let environment = Environment::default();
-    Options { home: home.to_path_buf(), host: None, log_level: None, environment }
+pub(crate) fn options(home: &Path) -> DaemonStartOptions {
+    let environment = DaemonEnvironment::default();
+    DaemonStartOptions { home: home.to_path_buf(), host: None, log_level: None, environment }
 }
 
 /// Starts a daemon that must fail, and returns its error.
-pub(crate) fn refusal(home: &Path) -> StartError {
+pub(crate) fn refusal(home: &Path) -> DaemonStartError {
     let runtime = Runtime::new().unwrap();
-    runtime.block_on(Daemon::start(&options(home))).err().expect("the start must fail")
+    runtime.block_on(DaemonInstance::start(&options(home))).err().expect("the start must fail")
 }
 
-impl Rig {
-    pub(crate) fn start() -> Rig {
+impl InProcessDaemonFixture {
+    pub(crate) fn start() -> InProcessDaemonFixture {
         let (folder, _) = fresh_home();
-        Rig::start_in(folder)
+        InProcessDaemonFixture::start_in(folder)
     }
 
     /// Starts a daemon on the home in `folder`.
-    pub(crate) fn start_in(folder: TempDir) -> Rig {
+    pub(crate) fn start_in(folder: TempDir) -> InProcessDaemonFixture {
         let runtime = Runtime::new().unwrap();
-        let mut rig = Rig { runtime, folder, stop: None, running: None };
+        let mut rig = InProcessDaemonFixture { runtime, folder, stop: None, running: None };
         rig.launch();
         rig
     }
 
     /// Starts the daemon again on the same home.
     pub(crate) fn launch(&mut self) {
-        let daemon = self.runtime.block_on(Daemon::start(&options(&self.home()))).unwrap();
+        let daemon = self.runtime.block_on(DaemonInstance::start(&options(&self.home()))).unwrap();
         let (stop, stopped) = oneshot::channel();
         self.stop = Some(stop);
         self.running = Some(self.runtime.spawn(daemon.run(async move {
@@ -88,12 +88,12 @@ impl Rig {
         self.folder.path().join("home")
     }
 
-    pub(crate) fn admin(&self) -> Client {
-        Client::connect(&self.home().join("run/admin.sock")).expect("a hello")
+    pub(crate) fn admin(&self) -> LineIpcTestClient {
+        LineIpcTestClient::connect(&self.home().join("run/admin.sock")).expect("a hello")
     }
 
-    pub(crate) fn agent(&self) -> Client {
-        Client::connect(&self.home().join("run/agent.sock")).expect("a hello")
+    pub(crate) fn agent(&self) -> LineIpcTestClient {
+        LineIpcTestClient::connect(&self.home().join("run/agent.sock")).expect("a hello")
     }
 
     /// Asks the daemon to stop, as a signal would, and waits for it to end.
@@ -113,18 +113,19 @@ impl Rig {
 }
 
 /// A client.
-pub(crate) struct Client {
+pub(crate) struct LineIpcTestClient {
     pub(crate) lines: BufReader<UnixStream>,
     pub(crate) hello: Value,
     calls: u64,
 }
 
-impl Client {
+impl LineIpcTestClient {
     /// Connects and reads the hello. Returns `None` if the daemon disconnects first.
-    pub(crate) fn connect(socket: &Path) -> Option<Client> {
+    pub(crate) fn connect(socket: &Path) -> Option<LineIpcTestClient> {
         let stream = UnixStream::connect(socket).ok()?;
         stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
-        let mut client = Client { lines: BufReader::new(stream), hello: Value::Null, calls: 0 };
+        let mut client =
+            LineIpcTestClient { lines: BufReader::new(stream), hello: Value::Null, calls: 0 };
         client.hello = client.read()?;
         Some(client)
     }

@@ -9,12 +9,12 @@ use messaging_daemon_engine::LAYOUT;
 use messaging_store::SqlStore;
 use serde_json::{Value, json};
 
-use super::rig::{Rig, fresh_home, mode};
+use super::rig::{InProcessDaemonFixture, fresh_home, mode};
 
 /// Returns a home with a store of tens of megabytes.
-fn heavy() -> Rig {
+fn heavy() -> InProcessDaemonFixture {
     let (folder, home) = fresh_home();
-    let mut rig = Rig::start_in(folder);
+    let mut rig = InProcessDaemonFixture::start_in(folder);
     rig.stop();
     let store = SqlStore::open(&home.join("messaging.db"), &LAYOUT, &[]).unwrap();
     store
@@ -108,7 +108,7 @@ fn what_stands_in_the_place_of_a_copy_is_removed_and_not_followed() {
     let elsewhere = folder.path().join("elsewhere");
     std::fs::create_dir(&elsewhere).unwrap();
     std::fs::write(elsewhere.join("precious"), b"x").unwrap();
-    let mut rig = Rig::start_in(folder);
+    let mut rig = InProcessDaemonFixture::start_in(folder);
     rig.stop();
     std::os::unix::fs::symlink(&elsewhere, home.join("run/snapshot")).unwrap();
     std::fs::write(home.join("run/snapshot.new"), b"not a folder").unwrap();

@@ -6,11 +6,11 @@ use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use messaging_ipc::line::LINE_BYTES;
 use serde_json::{Value, json};
 
-use super::rig::{Client, Rig};
+use super::rig::{InProcessDaemonFixture, LineIpcTestClient};
 
 #[test]
 fn the_hello_is_the_first_line_on_both_sockets() {
-    let rig = Rig::start();
+    let rig = InProcessDaemonFixture::start();
     for client in [rig.admin(), rig.agent()] {
         assert_eq!(
             client.hello,
@@ -24,7 +24,7 @@ fn the_hello_is_the_first_line_on_both_sockets() {
 
 #[test]
 fn both_sockets_are_this_users_alone() {
-    let rig = Rig::start();
+    let rig = InProcessDaemonFixture::start();
     for name in ["agent.sock", "admin.sock"] {
         let meta = std::fs::symlink_metadata(rig.home().join("run").join(name)).unwrap();
         assert!(meta.file_type().is_socket());
@@ -34,7 +34,7 @@ fn both_sockets_are_this_users_alone() {
 
 #[test]
 fn each_socket_serves_its_tiers() {
-    let rig = Rig::start();
+    let rig = InProcessDaemonFixture::start();
     let mut admin = rig.admin();
     let mut agent = rig.agent();
     assert!(admin.call("daemon.health", &json!({})).is_ok());
@@ -49,7 +49,7 @@ fn each_socket_serves_its_tiers() {
 
 #[test]
 fn a_line_that_is_no_request_is_answered_and_the_connection_goes_on() {
-    let rig = Rig::start();
+    let rig = InProcessDaemonFixture::start();
     let mut client = rig.admin();
 
     let cases = [
@@ -86,7 +86,7 @@ fn a_line_that_is_no_request_is_answered_and_the_connection_goes_on() {
 
 #[test]
 fn the_line_cap_is_exact_and_a_longer_line_ends_the_connection() {
-    let rig = Rig::start();
+    let rig = InProcessDaemonFixture::start();
     let request = "{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"daemon.health\"}";
     let padded = |bytes: usize| format!("{request}{}\n", " ".repeat(bytes - request.len()));
 
@@ -106,7 +106,7 @@ fn the_line_cap_is_exact_and_a_longer_line_ends_the_connection() {
 
 #[test]
 fn many_requests_at_once_are_all_answered() {
-    let rig = Rig::start();
+    let rig = InProcessDaemonFixture::start();
     let mut client = rig.admin();
     let asked: Vec<u64> = (0..500).map(|_| client.ask("daemon.status", &json!({}))).collect();
     let mut answered: Vec<u64> =
@@ -117,7 +117,7 @@ fn many_requests_at_once_are_all_answered() {
 
 #[test]
 fn a_client_that_closes_its_side_still_gets_its_answers() {
-    let rig = Rig::start();
+    let rig = InProcessDaemonFixture::start();
     let mut client = rig.admin();
     for _ in 0..20 {
         client.ask("daemon.health", &json!({}));
@@ -129,7 +129,7 @@ fn a_client_that_closes_its_side_still_gets_its_answers() {
 
 #[test]
 fn a_key_works_only_where_it_was_registered() {
-    let rig = Rig::start();
+    let rig = InProcessDaemonFixture::start();
     let mut first = rig.agent();
     let mut second = rig.agent();
     let key = json!({"key": "a-session-key-of-this-test"});
@@ -144,7 +144,7 @@ fn a_key_works_only_where_it_was_registered() {
 
 #[test]
 fn after_a_stop_nothing_is_left_and_the_home_starts_again() {
-    let mut rig = Rig::start();
+    let mut rig = InProcessDaemonFixture::start();
     let pid_file = rig.home().join("run/messagingd.lock");
     assert_eq!(std::fs::read_to_string(&pid_file).unwrap(), format!("{}\n", std::process::id()));
     let mut client = rig.admin();
@@ -158,5 +158,5 @@ fn after_a_stop_nothing_is_left_and_the_home_starts_again() {
     rig.launch();
     assert!(rig.admin().call("daemon.health", &json!({})).is_ok());
     rig.stop();
-    assert!(Client::connect(&rig.home().join("run/admin.sock")).is_none());
+    assert!(LineIpcTestClient::connect(&rig.home().join("run/admin.sock")).is_none());
 }

@@ -8,7 +8,7 @@ use messaging_daemon_engine::LAYOUT;
 use messaging_store::{MigrationStep, SchemaMigration, SqlStore, StoreLayout};
 use serde_json::json;
 
-use super::rig::{Rig, fresh_home, refusal};
+use super::rig::{InProcessDaemonFixture, fresh_home, refusal};
 
 /// The next version's layout, with an extra table, column and index.
 const LATER: StoreLayout = StoreLayout {
@@ -37,7 +37,7 @@ fn later(path: &Path) -> SqlStore {
 #[test]
 fn a_store_of_schema_1_opens_with_its_session_and_mail() {
     let (folder, home) = fresh_home();
-    let mut rig = Rig::start_in(folder);
+    let mut rig = InProcessDaemonFixture::start_in(folder);
     rig.stop();
     let path = home.join("messaging.db");
     for end in ["", "-wal", "-shm"] {
@@ -75,7 +75,7 @@ fn a_store_of_schema_1_opens_with_its_session_and_mail() {
 #[test]
 fn a_release_that_was_rolled_back_works_on_a_later_store_and_harms_nothing_in_it() {
     let (folder, home) = fresh_home();
-    let mut rig = Rig::start_in(folder);
+    let mut rig = InProcessDaemonFixture::start_in(folder);
     let register =
         json!({"key": "the-key-of-the-first-session", "agent": "codex", "name": "first"});
     rig.admin().call("session.register", &register).unwrap();
@@ -123,7 +123,7 @@ fn a_release_that_was_rolled_back_works_on_a_later_store_and_harms_nothing_in_it
 #[test]
 fn a_store_that_only_a_later_release_reads_is_refused_and_unchanged() {
     let (folder, home) = fresh_home();
-    let mut rig = Rig::start_in(folder);
+    let mut rig = InProcessDaemonFixture::start_in(folder);
     rig.stop();
     let path = home.join("messaging.db");
     let store = later(&path);

@@ -24,7 +24,7 @@ use messaging_tools::{ANSWER_BYTES, LEAST_ANSWER_BYTES};
 /// name. MESSAGING_SESSION_TICKET is the path of a host's session ticket.
 #[derive(Debug, Parser)]
 #[command(name = "messaging-mcp", version, verbatim_doc_comment)]
-pub(crate) struct Args {
+pub(crate) struct McpServerArgs {
     /// Use this home folder [default: ~/.messaging]
     #[arg(long, value_name = "DIR")]
     home: Option<PathBuf>,
@@ -81,7 +81,7 @@ pub(crate) struct Args {
 
 /// The settings from the environment. Empty variables count as unset.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Environment {
+pub(crate) struct McpEnvironment {
     home: Option<OsString>,
     run: Option<OsString>,
     daemon_uid: Option<OsString>,
@@ -91,7 +91,7 @@ pub(crate) struct Environment {
     pub(crate) folder: Option<PathBuf>,
 }
 
-impl Environment {
+impl McpEnvironment {
     /// Reads the process's environment.
     pub(crate) fn read() -> Self {
         Self {
@@ -106,11 +106,11 @@ impl Environment {
     }
 }
 
-impl Args {
+impl McpServerArgs {
     /// Returns the location of the daemon's sockets.
     ///
     /// Errors: a message about the invalid option or variable.
-    pub(crate) fn place(&self, environment: &Environment) -> Result<Place, &'static str> {
+    pub(crate) fn place(&self, environment: &McpEnvironment) -> Result<Place, &'static str> {
         let uid = match &environment.daemon_uid {
             None => None,
             Some(text) => Some(
@@ -139,7 +139,7 @@ impl Args {
 
     /// Returns the home of a daemon that this user can start, or `None` if a host's socket folder
     /// is used.
-    pub(crate) fn own_home(&self, environment: &Environment) -> Option<PathBuf> {
+    pub(crate) fn own_home(&self, environment: &McpEnvironment) -> Option<PathBuf> {
         let home = match (&self.home, &environment.run, &environment.home) {
             (Some(home), _, _) => home.clone(),
             (None, Some(_), _) => return None,
@@ -150,7 +150,11 @@ impl Args {
     }
 
     /// The files that the agent may attach by path: those below this process's working folder.
-    pub(crate) fn attachable(&self, environment: &Environment, place: &Place) -> AttachmentPolicy {
+    pub(crate) fn attachable(
+        &self,
+        environment: &McpEnvironment,
+        place: &Place,
+    ) -> AttachmentPolicy {
         let home = self.home.clone().or_else(|| environment.home.clone().map(PathBuf::from));
         AttachmentPolicy::new(environment.folder.as_deref(), environment.user.as_deref(), place)
             .without(home)
@@ -159,7 +163,7 @@ impl Args {
     /// Returns the requested session name.
     ///
     /// Errors: the variable is not a valid session name.
-    pub(crate) fn name(&self, environment: &Environment) -> Result<SessionName, &'static str> {
+    pub(crate) fn name(&self, environment: &McpEnvironment) -> Result<SessionName, &'static str> {
         if let Some(name) = &self.name {
             return Ok(name.clone());
         }
@@ -175,12 +179,12 @@ impl Args {
     }
 
     /// Whether an option or a variable gives the name.
-    pub(crate) fn is_named(&self, environment: &Environment) -> bool {
+    pub(crate) fn is_named(&self, environment: &McpEnvironment) -> bool {
         self.name.is_some() || environment.name.is_some()
     }
 
     /// The file of the session's ticket.
-    pub(crate) fn ticket_file(&self, environment: &Environment) -> Option<PathBuf> {
+    pub(crate) fn ticket_file(&self, environment: &McpEnvironment) -> Option<PathBuf> {
         self.ticket_file.clone().or_else(|| environment.ticket.clone().map(PathBuf::from))
     }
 }
@@ -219,8 +223,8 @@ fn answer_bytes(text: &str) -> Result<usize, String> {
 mod tests {
     use super::*;
 
-    fn args(words: &[&str]) -> Result<Args, clap::Error> {
-        Args::try_parse_from(std::iter::once("messaging-mcp").chain(words.iter().copied()))
+    fn args(words: &[&str]) -> Result<McpServerArgs, clap::Error> {
+        McpServerArgs::try_parse_from(std::iter::once("messaging-mcp").chain(words.iter().copied()))
     }
 
     #[test]
@@ -241,11 +245,11 @@ mod tests {
 
     #[test]
     fn an_option_is_nearer_than_a_variable() {
-        let environment = Environment {
+        let environment = McpEnvironment {
             home: Some("/e/home".into()),
             run: Some("/e/run".into()),
             name: Some("helper".into()),
-            ..Environment::default()
+            ..McpEnvironment::default()
         };
         let folder =
             |words: &[&str]| args(words).unwrap().place(&environment).unwrap().folder().to_owned();
@@ -255,8 +259,8 @@ mod tests {
         let name = |words: &[&str]| args(words).unwrap().name(&environment).unwrap().to_string();
         assert_eq!(name(&[]), "helper");
         assert_eq!(name(&["--name", "mine"]), "mine");
-        let bad = Environment { name: Some("a/b".into()), ..Environment::default() };
+        let bad = McpEnvironment { name: Some("a/b".into()), ..McpEnvironment::default() };
         assert!(args(&[]).unwrap().name(&bad).is_err());
-        assert_eq!(args(&[]).unwrap().name(&Environment::default()).unwrap().as_str(), "mcp");
+        assert_eq!(args(&[]).unwrap().name(&McpEnvironment::default()).unwrap().as_str(), "mcp");
     }
 }

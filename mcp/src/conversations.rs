@@ -11,22 +11,22 @@ use messaging_tools::link::AgentLink as _;
 use messaging_tools::{AgentTools, AgentToolsOptions};
 use tokio::sync::mpsc;
 
-use crate::link::{DaemonLink, Heard};
+use crate::link::{McpDaemonLink, McpLinkEvent};
 
 /// The tools of one session.
-pub(crate) type SessionTools = AgentTools<DaemonLink, SystemRandom>;
+pub(crate) type SessionTools = AgentTools<McpDaemonLink, SystemRandom>;
 
 /// The capacity of the queue that carries events to the tools.
 pub(crate) const HEARD: usize = 256;
 
 /// The server's own session, and the sessions of additional conversations that have made a call.
-pub(crate) struct Conversations {
+pub(crate) struct McpConversationSessions {
     pub(crate) first: Arc<SessionTools>,
     options: AgentToolsOptions,
     further: Mutex<Vec<(SessionKey, Arc<SessionTools>)>>,
 }
 
-impl Conversations {
+impl McpConversationSessions {
     pub(crate) fn new(first: Arc<SessionTools>, options: AgentToolsOptions) -> Self {
         Self { first, options, further: Mutex::default() }
     }
@@ -66,13 +66,13 @@ impl Conversations {
 /// Forwards a link's events to its tools and to `also`, for as long as the tools exist.
 pub(crate) async fn listen(
     tools: Weak<SessionTools>,
-    mut heard: mpsc::Receiver<Heard>,
+    mut heard: mpsc::Receiver<McpLinkEvent>,
     also: impl Fn(&Event),
 ) {
     while let (Some(what), Some(tools)) = (heard.recv().await, tools.upgrade()) {
         match what {
-            Heard::Connected => tools.reconnected(),
-            Heard::Event(event) => {
+            McpLinkEvent::Connected => tools.reconnected(),
+            McpLinkEvent::Event(event) => {
                 tools.heard(&event);
                 also(&event);
             }

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 /// The part of the conversation with a host that a successor process needs.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Journal {
+pub(crate) struct McpReplayJournal {
     /// The host's `initialize` request and its `initialized` notification.
     pub(crate) opening: Vec<String>,
     /// The unanswered requests, in order.
@@ -20,19 +20,19 @@ pub(crate) struct Journal {
 }
 
 #[derive(Deserialize)]
-struct Head {
+struct JsonRpcMessageHeader {
     id: Option<Value>,
     method: Option<String>,
-    params: Option<Params>,
+    params: Option<McpCancelParams>,
 }
 
 #[derive(Deserialize)]
-struct Params {
+struct McpCancelParams {
     #[serde(rename = "requestId")]
     request_id: Option<Value>,
 }
 
-impl Journal {
+impl McpReplayJournal {
     /// Records a line from the host.
     pub(crate) fn heard(&mut self, line: &[u8]) {
         let Some((head, text)) = read(line) else { return };
@@ -67,7 +67,7 @@ impl Journal {
 
     /// Records that a line was sent to the host, which closes the request that it answers.
     pub(crate) fn told(&mut self, line: &[u8]) {
-        if let Some((Head { id: Some(id), method: None, .. }, _)) = read(line) {
+        if let Some((JsonRpcMessageHeader { id: Some(id), method: None, .. }, _)) = read(line) {
             self.open.retain(|(open, _)| *open != id);
         }
     }
@@ -89,7 +89,7 @@ impl Journal {
     }
 }
 
-fn read(line: &[u8]) -> Option<(Head, String)> {
+fn read(line: &[u8]) -> Option<(JsonRpcMessageHeader, String)> {
     let text = std::str::from_utf8(line).ok()?.trim();
     Some((serde_json::from_str(text).ok()?, text.to_owned()))
 }
@@ -103,8 +103,8 @@ mod tests {
         format!("{value}\n").into_bytes()
     }
 
-    fn opened() -> Journal {
-        let mut journal = Journal::default();
+    fn opened() -> McpReplayJournal {
+        let mut journal = McpReplayJournal::default();
         journal.heard(&line(json!({"id": 0, "method": "initialize", "params": {}})));
         journal.told(&line(json!({"id": 0, "result": {}})));
         journal.heard(&line(json!({"method": "notifications/initialized"})));
@@ -127,14 +127,15 @@ mod tests {
 
     #[test]
     fn the_openings_answer_reaches_the_host_once() {
-        let mut successor = Journal { answered: Some(json!(0)), ..Journal::default() };
+        let mut successor =
+            McpReplayJournal { answered: Some(json!(0)), ..McpReplayJournal::default() };
         successor.heard(&line(json!({"id": 0, "method": "initialize"})));
         assert!(successor.is_for_host(&line(json!({"id": 1, "result": {}}))));
         assert!(!successor.is_for_host(&line(json!({"id": 0, "result": {}}))));
         assert!(successor.is_for_host(&line(json!({"id": 0, "result": {}}))), "an id used again");
         assert_eq!(successor.open, []);
         // An unanswered `initialize` is answered by the successor.
-        let mut journal = Journal::default();
+        let mut journal = McpReplayJournal::default();
         journal.heard(&line(json!({"id": 0, "method": "initialize"})));
         assert_eq!(journal.opening_answered(), None);
         assert_eq!(journal.again().len(), 1);

@@ -43,13 +43,13 @@ use rmcp::ServiceExt as _;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use args::{Args, Environment};
-use conversations::{Conversations, HEARD};
-use link::{DaemonLink, Heard, Wish};
-use parent::Met;
-use pipes::{Paused, Pipes};
-use replace::{Ask, Handover, Waiting};
-use server::Server;
+use args::{McpEnvironment, McpServerArgs};
+use conversations::{HEARD, McpConversationSessions};
+use link::{McpDaemonLink, McpLinkEvent, McpSessionOptions};
+use parent::McpHostProcess;
+use pipes::{McpStdioBridge, PausedMcpInput};
+use replace::{CallsAwaitingUpgrade, McpUpgradeHandover, McpUpgradeRequest};
+use server::McpServer;
 
 /// The exit status for an invalid command line (`EX_USAGE`).
 const USAGE: u8 = 64;
@@ -71,7 +71,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     if let Some(status) = messaging_worker::run_if_keeper(&args) {
         return status;
     }
-    let mut args = match Args::try_parse_from(args) {
+    let mut args = match McpServerArgs::try_parse_from(args) {
         Ok(args) => args,
         Err(error) => {
             let _ = error.print();
@@ -81,7 +81,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let log = JsonLogger::stderr(if args.verbose { LogSeverity::Info } else { LogSeverity::Warn });
     log.install();
     fatal::exit_on_panic(log.clone(), "mcp.fatal");
-    let environment = Environment::read();
+    let environment = McpEnvironment::read();
     if args.start_daemon
         && let Some(home) = args.own_home(&environment)
     {
@@ -92,7 +92,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         args.channels.retain(|name| !given.contains(name));
         args.channels.extend(given);
     }
-    let prepared = match Prepared::new(&args, &environment, log) {
+    let prepared = match PreparedMcpServer::new(&args, &environment, log) {
         Ok(prepared) => prepared,
         Err(why) => return complain(USAGE, &format!("invalid_request: {why}")),
     };
@@ -108,7 +108,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
 
 /// Returns the command-line definition, for generating the manual page.
 pub fn command() -> clap::Command {
-    Args::command()
+    McpServerArgs::command()
 }
 
 fn complain(status: u8, what: &str) -> ExitCode {
@@ -118,24 +118,28 @@ fn complain(status: u8, what: &str) -> ExitCode {
 }
 
 /// The server's state before the first message.
-struct Prepared {
-    tools: Arc<AgentTools<DaemonLink, SystemRandom>>,
-    server: Server,
-    met: Met,
-    heard: mpsc::Receiver<Heard>,
-    asks: mpsc::Receiver<Ask>,
+struct PreparedMcpServer {
+    tools: Arc<AgentTools<McpDaemonLink, SystemRandom>>,
+    server: McpServer,
+    met: McpHostProcess,
+    heard: mpsc::Receiver<McpLinkEvent>,
+    asks: mpsc::Receiver<McpUpgradeRequest>,
     instance: String,
-    handover: Handover,
+    handover: McpUpgradeHandover,
 }
 
-impl Prepared {
-    fn new(args: &Args, environment: &Environment, log: JsonLogger) -> Result<Self, &'static str> {
+impl PreparedMcpServer {
+    fn new(
+        args: &McpServerArgs,
+        environment: &McpEnvironment,
+        log: JsonLogger,
+    ) -> Result<Self, &'static str> {
         let (told, heard) = mpsc::channel(HEARD);
         let (ask, asks) = mpsc::channel(HEARD);
-        let handover = Handover::read().unwrap_or_default();
+        let handover = McpUpgradeHandover::read().unwrap_or_default();
 
         let place = args.place(environment)?;
-        let wish = Wish {
+        let wish = McpSessionOptions {
             name: args.name(environment)?,
             is_named: args.is_named(environment),
             agent: args.agent.clone(),
@@ -148,8 +152,8 @@ impl Prepared {
         };
         let fresh = handover.key.clone().or_else(|| seat::fresh_key(&mut SystemRandom));
         let fresh = fresh.ok_or("cannot generate a session key")?;
-        let waiting = Waiting::new(ask);
-        let link = DaemonLink::new(place, wish, fresh, waiting, told, log);
+        let waiting = CallsAwaitingUpgrade::new(ask);
+        let link = McpDaemonLink::new(place, wish, fresh, waiting, told, log);
         if let Some(kind) = &handover.borrower {
             link.borrower.get_or_init(|| kind.clone());
         }
@@ -167,9 +171,12 @@ impl Prepared {
         );
         tools.recall(&handover.memory);
 
-        let met = Met::known(handover.host);
-        let server =
-            Server::new(Conversations::new(Arc::clone(&tools), options), args, met.clone());
+        let met = McpHostProcess::known(handover.host);
+        let server = McpServer::new(
+            McpConversationSessions::new(Arc::clone(&tools), options),
+            args,
+            met.clone(),
+        );
         Ok(Self { tools, server, met, heard, asks, instance, handover })
     }
 
@@ -197,9 +204,9 @@ impl Prepared {
         });
 
         let (reader, whole) = stdio::input();
-        let pipes = Pipes::new(handover.answered.clone(), stdio::output());
+        let pipes = McpStdioBridge::new(handover.answered.clone(), stdio::output());
         let (inside, running) = pipes.run(reader, handover.said());
-        let replacing = Replacing {
+        let replacing = McpSelfUpgradeContext {
             asks,
             pipes: Arc::clone(&pipes),
             tools: Arc::clone(&tools),
@@ -235,20 +242,20 @@ impl Prepared {
 }
 
 /// The state that this process needs to replace itself.
-struct Replacing {
-    asks: mpsc::Receiver<Ask>,
-    pipes: Arc<Pipes>,
-    tools: Arc<AgentTools<DaemonLink, SystemRandom>>,
-    met: Met,
+struct McpSelfUpgradeContext {
+    asks: mpsc::Receiver<McpUpgradeRequest>,
+    pipes: Arc<McpStdioBridge>,
+    tools: Arc<AgentTools<McpDaemonLink, SystemRandom>>,
+    met: McpHostProcess,
     instance: String,
     /// Whether a read of standard input can be cancelled without losing data.
     whole: bool,
 }
 
-impl Replacing {
+impl McpSelfUpgradeContext {
     /// Replaces this process whenever a call asks for it, using the program that the call found.
     /// The call is notified if the replacement fails.
-    async fn run(mut self, mut listening: JoinHandle<Paused>) {
+    async fn run(mut self, mut listening: JoinHandle<PausedMcpInput>) {
         while let Some((path, failed)) = self.asks.recv().await {
             if self.whole {
                 self.pipes.pause();
@@ -275,9 +282,9 @@ impl Replacing {
         false
     }
 
-    fn handover(&self, paused: &Paused) -> Handover {
+    fn handover(&self, paused: &PausedMcpInput) -> McpUpgradeHandover {
         let journal = self.pipes.journal();
-        Handover {
+        McpUpgradeHandover {
             key: Some(self.tools.link().key()),
             instance: Some(self.instance.clone()),
             host: self.met.pid(),

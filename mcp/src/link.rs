@@ -31,11 +31,11 @@ use tokio::sync::{Mutex, Notify, mpsc, watch};
 use tokio::time::Instant;
 
 use crate::files;
-use crate::replace::Waiting;
+use crate::replace::CallsAwaitingUpgrade;
 
 /// An event from the link to the tools.
 #[derive(Debug)]
-pub(crate) enum Heard {
+pub(crate) enum McpLinkEvent {
     /// The session is registered, possibly after a disconnection.
     Connected,
     /// An event from the daemon.
@@ -44,7 +44,7 @@ pub(crate) enum Heard {
 
 /// The requested settings of the session.
 #[derive(Clone, Debug)]
-pub(crate) struct Wish {
+pub(crate) struct McpSessionOptions {
     pub(crate) name: SessionName,
     /// Whether the user gave the name. Otherwise a host's ticket decides it.
     pub(crate) is_named: bool,
@@ -61,9 +61,9 @@ pub(crate) struct Wish {
 
 /// The link to the daemon. Its session key lasts as long as the process, or longer if it is stored
 /// in a seat (the record that ties an agent's process to its session).
-pub(crate) struct DaemonLink {
+pub(crate) struct McpDaemonLink {
     place: Place,
-    wish: Wish,
+    wish: McpSessionOptions,
     /// The harness that runs this server, if it took the command from another harness's settings.
     pub(crate) borrower: OnceLock<ClientKind>,
     /// The session key to use unless a seat has one.
@@ -71,29 +71,29 @@ pub(crate) struct DaemonLink {
     /// Whether the link belongs to an additional conversation of a shared server.
     is_further: bool,
     seat: OnceLock<Option<StdMutex<SessionFile>>>,
-    open: Mutex<Option<Open>>,
+    open: Mutex<Option<McpDaemonConnection>>,
     /// Whether the host accepts pushed notifications.
     push: AtomicBool,
-    waiting: Arc<Waiting>,
+    waiting: Arc<CallsAwaitingUpgrade>,
     /// Wakes the calls that are waiting for an event.
     stirred: Arc<Notify>,
     /// Notified when the session must be registered again: its connection has ended, or its
     /// delivery tier (push or pull) has changed.
     lapsed: Arc<Notify>,
     began: Instant,
-    heard: mpsc::Sender<Heard>,
+    heard: mpsc::Sender<McpLinkEvent>,
     log: JsonLogger,
 }
 
 /// A connection that holds the session.
 #[derive(Clone)]
-struct Open {
+struct McpDaemonConnection {
     client: Client,
     session: ToolSession,
     tier: SessionTier,
 }
 
-impl Open {
+impl McpDaemonConnection {
     fn lives(&self) -> bool {
         !self.client.has_ended()
     }
@@ -106,14 +106,14 @@ const CONNECTED: Duration = Duration::from_secs(30);
 /// The maximum size of a ticket file, in bytes.
 const TICKET_FILE_BYTES: u64 = 16_384;
 
-impl DaemonLink {
+impl McpDaemonLink {
     /// Creates a link without connecting. `fresh` is the key to use if no seat is available.
     pub(crate) fn new(
         place: Place,
-        wish: Wish,
+        wish: McpSessionOptions,
         fresh: SessionKey,
-        waiting: Waiting,
-        heard: mpsc::Sender<Heard>,
+        waiting: CallsAwaitingUpgrade,
+        heard: mpsc::Sender<McpLinkEvent>,
         log: JsonLogger,
     ) -> Self {
         Self {
@@ -135,7 +135,7 @@ impl DaemonLink {
     }
 
     /// Creates a link for the session of an additional conversation, whose seat has this key.
-    pub(crate) fn further(&self, key: SessionKey, heard: mpsc::Sender<Heard>) -> Self {
+    pub(crate) fn further(&self, key: SessionKey, heard: mpsc::Sender<McpLinkEvent>) -> Self {
         Self {
             place: self.place.clone(),
             wish: self.wish.clone(),
@@ -209,7 +209,7 @@ impl DaemonLink {
                 return;
             }
 
-            let works = |open: &Open| open.lives() && open.session.address.is_some();
+            let works = |open: &McpDaemonConnection| open.lives() && open.session.address.is_some();
             let pause = if self.open.lock().await.as_ref().is_some_and(works) {
                 CONNECTED
             } else {
@@ -251,7 +251,7 @@ impl DaemonLink {
 
     /// Returns the calls that are waiting for this process to be replaced by the daemon's version
     /// of the program.
-    pub(crate) fn waiting(&self) -> &Waiting {
+    pub(crate) fn waiting(&self) -> &CallsAwaitingUpgrade {
         &self.waiting
     }
 
@@ -293,16 +293,16 @@ impl DaemonLink {
     }
 
     /// Returns the connection that holds the session, connecting if needed.
-    async fn open(&self) -> Result<Open, ClientError> {
+    async fn open(&self) -> Result<McpDaemonConnection, ClientError> {
         let mut open = self.open.lock().await;
-        let is_current = |open: &&Open| {
+        let is_current = |open: &&McpDaemonConnection| {
             open.lives() && open.session.address.is_some() && open.tier == self.tier()
         };
         if let Some(open) = open.as_ref().filter(is_current) {
             return Ok(open.clone());
         }
         // A session has no address until the device is set up, so register it again.
-        let living = open.take().filter(Open::lives);
+        let living = open.take().filter(McpDaemonConnection::lives);
         let made = match living {
             Some(living) => self.register(living.client).await,
             None => self.connect().await,
@@ -315,7 +315,7 @@ impl DaemonLink {
         Ok(made)
     }
 
-    async fn connect(&self) -> Result<Open, ClientError> {
+    async fn connect(&self) -> Result<McpDaemonConnection, ClientError> {
         let (client, events) = Client::connect(&self.place, Socket::Agent).await?;
         let open = self.register(client).await?;
         let hearing = hear(events, self.heard.clone(), Arc::clone(&self.stirred));
@@ -325,12 +325,12 @@ impl DaemonLink {
             lapsed.notify_one();
         });
         // This fails only if the process is ending.
-        let _ = self.heard.send(Heard::Connected).await;
+        let _ = self.heard.send(McpLinkEvent::Connected).await;
         self.log.write(LogSeverity::Info, "mcp.connected", &[]);
         Ok(open)
     }
 
-    async fn register(&self, client: Client) -> Result<Open, ClientError> {
+    async fn register(&self, client: Client) -> Result<McpDaemonConnection, ClientError> {
         let key = self.key();
         let tier = self.tier();
         let asks_name = self.wish.is_named || self.wish.ticket_file.is_none();
@@ -365,7 +365,7 @@ impl DaemonLink {
             lock(seat).set_tier(tier);
         }
         let session = ToolSession { key, name: registered.name, address: registered.address };
-        Ok(Open { client, session, tier })
+        Ok(McpDaemonConnection { client, session, tier })
     }
 
     /// Reads the current session ticket from the file provided by the host that started this
@@ -386,7 +386,7 @@ impl DaemonLink {
     }
 }
 
-impl AgentLink for DaemonLink {
+impl AgentLink for McpDaemonLink {
     async fn session(&self) -> Result<ToolSession, LinkError> {
         let opened = self.open().await;
         if let Err(ClientError::Mismatch(Mismatch::Release { daemon })) = &opened {
@@ -474,7 +474,7 @@ impl AgentLink for DaemonLink {
     }
 }
 
-impl DaemonLink {
+impl McpDaemonLink {
     /// Returns whose turn it is, if it is guarded.
     pub(crate) async fn guarded_sender(&self) -> Result<Option<GuardedSender>, LinkError> {
         // `session` waits for a successor if the daemon was upgraded.
@@ -518,10 +518,10 @@ fn may_repeat(method: Method) -> bool {
 }
 
 /// Forwards events until the connection ends.
-async fn hear(mut events: Events, heard: mpsc::Sender<Heard>, stirred: Arc<Notify>) {
+async fn hear(mut events: Events, heard: mpsc::Sender<McpLinkEvent>, stirred: Arc<Notify>) {
     while let Some(event) = events.next().await {
         stirred.notify_waiters();
-        if heard.send(Heard::Event(Box::new(event))).await.is_err() {
+        if heard.send(McpLinkEvent::Event(Box::new(event))).await.is_err() {
             break;
         }
     }

@@ -20,19 +20,19 @@ use serde_json::{Value, json as object};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use crate::link::DaemonLink;
-use crate::push::{Gathering, METHOD};
+use crate::link::McpDaemonLink;
+use crate::push::{METHOD, McpPushBatch};
 
 /// The maximum number of inbox items to list.
 const LOOK: u64 = 200;
 
 /// Pushes items as they arrive, until the `items` channel closes.
 pub(crate) async fn tell(
-    tools: Arc<AgentTools<DaemonLink, SystemRandom>>,
+    tools: Arc<AgentTools<McpDaemonLink, SystemRandom>>,
     mut items: mpsc::Receiver<Ulid>,
     host: Peer<RoleServer>,
 ) {
-    let mut gathering = Gathering::default();
+    let mut gathering = McpPushBatch::default();
     loop {
         let due = gathering.due();
         let wait = async {
@@ -60,7 +60,7 @@ pub(crate) async fn tell(
 
 /// Returns the notification text for the items that are still unseen, and their number.
 async fn words(
-    tools: &AgentTools<DaemonLink, SystemRandom>,
+    tools: &AgentTools<McpDaemonLink, SystemRandom>,
     items: &BTreeSet<Ulid>,
 ) -> Option<(String, usize)> {
     let session = tools.link().greet().await?;

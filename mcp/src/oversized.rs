@@ -13,7 +13,7 @@ const INVALID_REQUEST: i32 = -32_600;
 /// A line that is being discarded. It is scanned for the request's id, because a host waits for an answer with that id
 /// and some hosts write it last.
 #[derive(Debug, Default)]
-pub(crate) struct Oversized {
+pub(crate) struct OversizedLineScanner {
     depth: usize,
     in_string: bool,
     escaped: bool,
@@ -22,7 +22,7 @@ pub(crate) struct Oversized {
     refused: bool,
 }
 
-impl Oversized {
+impl OversizedLineScanner {
     /// Discards the next bytes of the line. Returns the error response once: as soon as the id is known, or else when
     /// the line `ends`.
     pub(crate) fn discard(&mut self, bytes: &[u8], ends: bool) -> Option<Vec<u8>> {
@@ -81,7 +81,7 @@ mod tests {
             ("]]}not json", Value::Null),
         ] {
             for size in 1..=line.len() {
-                let mut oversized = Oversized::default();
+                let mut oversized = OversizedLineScanner::default();
                 let chunks = line.as_bytes().chunks(size).map(|chunk| (chunk, false));
                 let answers: Vec<Value> = chunks
                     .chain([(&b"\n"[..], true)])

@@ -20,9 +20,9 @@ const LOOKS: u32 = 20;
 /// The parent process at the time of the first message. Any intermediate launcher has exited by
 /// then.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Met(Arc<OnceLock<Option<i32>>>, Arc<Notify>);
+pub(crate) struct McpHostProcess(Arc<OnceLock<Option<i32>>>, Arc<Notify>);
 
-impl Met {
+impl McpHostProcess {
     /// Records that a message arrived. The current parent becomes the host, unless one is already
     /// recorded.
     pub(crate) fn host(&self) {

@@ -13,33 +13,33 @@ use tokio::io::{
 };
 use tokio::sync::{Mutex as Turn, Notify};
 
-use crate::journal::Journal;
-use crate::oversized::{LINE_BYTES, Oversized};
-use crate::stdio::{Reader, Writer};
+use crate::journal::McpReplayJournal;
+use crate::oversized::{LINE_BYTES, OversizedLineScanner};
+use crate::stdio::{McpInputStream, McpOutputStream};
 
 /// The capacity of the in-process pipe, in bytes.
 const INSIDE: usize = 64 * 1_024;
 
 /// The state shared by both directions.
-pub(crate) struct Pipes {
-    journal: Mutex<Journal>,
+pub(crate) struct McpStdioBridge {
+    journal: Mutex<McpReplayJournal>,
     /// Held while a line is written to the host.
-    writing: Turn<Writer>,
+    writing: Turn<McpOutputStream>,
     pause: Notify,
 }
 
 /// The server's end of the in-process pipe.
-pub(crate) type Inside = (ReadHalf<DuplexStream>, WriteHalf<DuplexStream>);
+pub(crate) type McpServerPipeEnds = (ReadHalf<DuplexStream>, WriteHalf<DuplexStream>);
 
 /// The tasks of both directions. `listening` returns the input that it read and did not pass on.
-pub(crate) struct Running {
-    pub(crate) listening: tokio::task::JoinHandle<Paused>,
+pub(crate) struct McpStdioTasks {
+    pub(crate) listening: tokio::task::JoinHandle<PausedMcpInput>,
     pub(crate) telling: tokio::task::JoinHandle<()>,
 }
 
 /// The input direction, paused at the end of a line.
-pub(crate) struct Paused {
-    reader: Reader,
+pub(crate) struct PausedMcpInput {
+    reader: McpInputStream,
     to: WriteHalf<DuplexStream>,
     /// The bytes of the next line that were already read.
     pub(crate) rest: Vec<u8>,
@@ -47,31 +47,38 @@ pub(crate) struct Paused {
     pub(crate) ended: bool,
 }
 
-impl Pipes {
+impl McpStdioBridge {
     /// Creates the pipes. `answered` is the id of an `initialize` that a predecessor answered, if
     /// any.
-    pub(crate) fn new(answered: Option<serde_json::Value>, writer: Writer) -> Arc<Self> {
-        let journal = Mutex::new(Journal { answered, ..Journal::default() });
+    pub(crate) fn new(answered: Option<serde_json::Value>, writer: McpOutputStream) -> Arc<Self> {
+        let journal = Mutex::new(McpReplayJournal { answered, ..McpReplayJournal::default() });
         Arc::new(Self { journal, writing: Turn::new(writer), pause: Notify::new() })
     }
 
-    pub(crate) fn journal(&self) -> MutexGuard<'_, Journal> {
+    pub(crate) fn journal(&self) -> MutexGuard<'_, McpReplayJournal> {
         // Poisoning can be ignored, because each change completes before the lock is released.
         self.journal.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Starts both directions. The server receives `first` before any other input.
-    pub(crate) fn run(self: &Arc<Self>, reader: Reader, first: Vec<u8>) -> (Inside, Running) {
+    pub(crate) fn run(
+        self: &Arc<Self>,
+        reader: McpInputStream,
+        first: Vec<u8>,
+    ) -> (McpServerPipeEnds, McpStdioTasks) {
         let (server, ours) = tokio::io::duplex(INSIDE);
         let (from, to) = tokio::io::split(ours);
-        let paused = Paused { reader, to, rest: first, ended: false };
+        let paused = PausedMcpInput { reader, to, rest: first, ended: false };
         let listening = self.listen(paused);
         let telling = tokio::spawn(tell(Arc::clone(self), from));
-        (tokio::io::split(server), Running { listening, telling })
+        (tokio::io::split(server), McpStdioTasks { listening, telling })
     }
 
     /// Starts or resumes reading from the host.
-    pub(crate) fn listen(self: &Arc<Self>, paused: Paused) -> tokio::task::JoinHandle<Paused> {
+    pub(crate) fn listen(
+        self: &Arc<Self>,
+        paused: PausedMcpInput,
+    ) -> tokio::task::JoinHandle<PausedMcpInput> {
         tokio::spawn(listen(Arc::clone(self), paused))
     }
 
@@ -81,7 +88,7 @@ impl Pipes {
     }
 
     /// Waits until no line is partly written. No new line starts while the returned guard is held.
-    pub(crate) async fn between_lines(&self) -> tokio::sync::MutexGuard<'_, Writer> {
+    pub(crate) async fn between_lines(&self) -> tokio::sync::MutexGuard<'_, McpOutputStream> {
         self.writing.lock().await
     }
 
@@ -95,7 +102,7 @@ impl Pipes {
     }
 }
 
-async fn listen(pipes: Arc<Pipes>, mut paused: Paused) -> Paused {
+async fn listen(pipes: Arc<McpStdioBridge>, mut paused: PausedMcpInput) -> PausedMcpInput {
     let mut chunk = std::mem::take(&mut paused.rest);
     let mut oversized = None;
     loop {
@@ -125,9 +132,9 @@ async fn listen(pipes: Arc<Pipes>, mut paused: Paused) -> Paused {
 
 /// Adds a piece to the current line, and gives the line to the server if the piece ends it. A line over the limit is refused.
 async fn pass_on(
-    pipes: &Pipes,
-    paused: &mut Paused,
-    oversized: &mut Option<Oversized>,
+    pipes: &McpStdioBridge,
+    paused: &mut PausedMcpInput,
+    oversized: &mut Option<OversizedLineScanner>,
     piece: &[u8],
 ) -> std::io::Result<()> {
     let ends = piece.ends_with(b"\n");
@@ -149,7 +156,7 @@ async fn pass_on(
     Ok(())
 }
 
-async fn tell(pipes: Arc<Pipes>, from: ReadHalf<DuplexStream>) {
+async fn tell(pipes: Arc<McpStdioBridge>, from: ReadHalf<DuplexStream>) {
     let mut lines = BufReader::new(from);
     let mut line = Vec::new();
     loop {

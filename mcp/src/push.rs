@@ -39,13 +39,13 @@ pub(crate) fn is_declared(capabilities: &ClientCapabilities) -> bool {
 
 /// The items waiting to be pushed, and the times of recent wake-ups.
 #[derive(Debug, Default)]
-pub(crate) struct Gathering {
+pub(crate) struct McpPushBatch {
     items: BTreeSet<Ulid>,
     since: Option<Instant>,
     woken: VecDeque<Instant>,
 }
 
-impl Gathering {
+impl McpPushBatch {
     /// Adds a new item.
     pub(crate) fn add(&mut self, item: Ulid, now: Instant) {
         if self.items.len() < MOST {
@@ -94,7 +94,7 @@ mod tests {
     #[test]
     fn items_are_told_together_and_not_at_once() {
         let start = Instant::now();
-        let mut gathering = Gathering::default();
+        let mut gathering = McpPushBatch::default();
         assert_eq!(gathering.due(), None);
         gathering.add(id(1), start);
         gathering.add(id(2), start + GATHER / 2);
@@ -107,7 +107,7 @@ mod tests {
     #[test]
     fn a_host_is_woken_so_often_and_what_comes_later_waits_for_room() {
         let start = Instant::now();
-        let mut gathering = Gathering::default();
+        let mut gathering = McpPushBatch::default();
         for n in 0..10 {
             let now = start + 2 * GATHER * n;
             gathering.add(id(n), now);
@@ -126,7 +126,7 @@ mod tests {
     #[test]
     fn what_was_seen_meanwhile_costs_nothing_and_the_rest_is_bounded() {
         let start = Instant::now();
-        let mut gathering = Gathering::default();
+        let mut gathering = McpPushBatch::default();
         for n in 0..1_000 {
             gathering.add(id(n), start);
         }

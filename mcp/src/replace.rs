@@ -32,7 +32,7 @@ const FILE_BYTES: u64 = 256 * 1_024 * 1_024;
 /// The state that is passed to a successor.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(crate) struct Handover {
+pub(crate) struct McpUpgradeHandover {
     /// The session's key.
     pub(crate) key: Option<SessionKey>,
     /// The id that distinguishes this server from others in the idempotency keys of its sends.
@@ -51,7 +51,7 @@ pub(crate) struct Handover {
     pub(crate) memory: Value,
 }
 
-impl Handover {
+impl McpUpgradeHandover {
     /// Reads a predecessor's handover. Returns `None` for a server that a host started.
     pub(crate) fn read() -> Option<Self> {
         let number: u32 = std::env::var(VARIABLE).ok()?.parse().ok()?;
@@ -134,17 +134,17 @@ async fn release_of(path: &Path) -> Option<String> {
 
 /// The calls that are waiting for a successor.
 #[derive(Debug)]
-pub(crate) struct Waiting {
+pub(crate) struct CallsAwaitingUpgrade {
     count: AtomicUsize,
-    asks: mpsc::Sender<Ask>,
+    asks: mpsc::Sender<McpUpgradeRequest>,
 }
 
 /// A request to replace this process: the successor's path, and a sender that is dropped if the
 /// replacement fails.
-pub(crate) type Ask = (PathBuf, oneshot::Sender<()>);
+pub(crate) type McpUpgradeRequest = (PathBuf, oneshot::Sender<()>);
 
-impl Waiting {
-    pub(crate) fn new(asks: mpsc::Sender<Ask>) -> Self {
+impl CallsAwaitingUpgrade {
+    pub(crate) fn new(asks: mpsc::Sender<McpUpgradeRequest>) -> Self {
         Self { count: AtomicUsize::new(0), asks }
     }
 
@@ -157,7 +157,7 @@ impl Waiting {
     /// there is no such program, or the replacement fails.
     pub(crate) async fn wait(&self, release: &str) {
         self.count.fetch_add(1, Ordering::SeqCst);
-        let _one = One(&self.count);
+        let _one = WaitingCallGuard(&self.count);
         self.replace(release).await;
     }
 
@@ -172,9 +172,9 @@ impl Waiting {
 }
 
 /// A guard that counts one waiting call until it is dropped.
-struct One<'a>(&'a AtomicUsize);
+struct WaitingCallGuard<'a>(&'a AtomicUsize);
 
-impl Drop for One<'_> {
+impl Drop for WaitingCallGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::SeqCst);
     }
@@ -198,10 +198,11 @@ mod tests {
 
     #[test]
     fn a_handover_of_a_later_release_is_read_as_far_as_it_is_known() {
-        let read: Handover = serde_json::from_str(r#"{"lines":["x"],"later":1}"#).unwrap();
+        let read: McpUpgradeHandover =
+            serde_json::from_str(r#"{"lines":["x"],"later":1}"#).unwrap();
         assert_eq!(read.lines, ["x"]);
-        let whole = Handover { instance: Some("i".into()), host: Some(7), ..read };
+        let whole = McpUpgradeHandover { instance: Some("i".into()), host: Some(7), ..read };
         let text = serde_json::to_string(&whole).unwrap();
-        assert_eq!(serde_json::from_str::<Handover>(&text).unwrap(), whole);
+        assert_eq!(serde_json::from_str::<McpUpgradeHandover>(&text).unwrap(), whole);
     }
 }

@@ -22,9 +22,9 @@ use rmcp::model::{
 use rmcp::service::{RequestContext, RoleServer};
 use serde_json::{Map, Value, json as object};
 
-use crate::args::Args;
-use crate::conversations::Conversations;
-use crate::parent::Met;
+use crate::args::McpServerArgs;
+use crate::conversations::McpConversationSessions;
+use crate::parent::McpHostProcess;
 use crate::push::{CHANNEL, is_declared, is_taken_by};
 
 /// The extra instruction for the model about pushed messages.
@@ -44,8 +44,8 @@ const FILES_REMEDY: &str = "attach a file's name and content instead, or read th
 
 /// One process's server.
 #[derive(Clone)]
-pub(crate) struct Server {
-    conversations: Arc<Conversations>,
+pub(crate) struct McpServer {
+    conversations: Arc<McpConversationSessions>,
     /// Whether the person enabled pushing new items to the host.
     push: bool,
     compact: bool,
@@ -53,12 +53,16 @@ pub(crate) struct Server {
     allow_files: bool,
     config: ServerConfig,
     list: Arc<Vec<Tool>>,
-    met: Met,
+    met: McpHostProcess,
 }
 
-impl Server {
-    pub(crate) fn new(conversations: Conversations, args: &Args, met: Met) -> Self {
-        let Args { push, compact, ask_files, allow_files, .. } = *args;
+impl McpServer {
+    pub(crate) fn new(
+        conversations: McpConversationSessions,
+        args: &McpServerArgs,
+        met: McpHostProcess,
+    ) -> Self {
+        let McpServerArgs { push, compact, ask_files, allow_files, .. } = *args;
         let me =
             Implementation::new("messaging-mcp", env!("CARGO_PKG_VERSION")).with_title("Messaging");
         let mut capabilities = ServerCapabilities::builder().enable_tools().build();
@@ -119,7 +123,7 @@ impl Server {
     }
 }
 
-impl ServerHandler for Server {
+impl ServerHandler for McpServer {
     fn get_info(&self) -> ServerConfig {
         self.config.clone()
     }

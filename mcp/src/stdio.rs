@@ -11,16 +11,16 @@ pub(crate) use unix::{exec_with, input, output};
 #[cfg(windows)]
 pub(crate) use windows::{exec_with, input, output};
 
-pub(crate) type Reader = Box<dyn AsyncRead + Send + Unpin>;
-pub(crate) type Writer = Box<dyn AsyncWrite + Send + Unpin>;
+pub(crate) type McpInputStream = Box<dyn AsyncRead + Send + Unpin>;
+pub(crate) type McpOutputStream = Box<dyn AsyncWrite + Send + Unpin>;
 
 #[cfg(windows)]
 mod windows {
-    pub(crate) fn input() -> (super::Reader, bool) {
+    pub(crate) fn input() -> (super::McpInputStream, bool) {
         (Box::new(tokio::io::stdin()), false)
     }
 
-    pub(crate) fn output() -> super::Writer {
+    pub(crate) fn output() -> super::McpOutputStream {
         Box::new(tokio::io::stdout())
     }
 

@@ -109,7 +109,7 @@ fn for_agents(daemon: FakeDaemon) -> FakeDaemon {
 }
 
 /// A tool call and its expected error code, if any.
-type Called = (Value, Option<&'static str>);
+type ToolCallTestCase = (Value, Option<&'static str>);
 
 fn call(tool: &str, arguments: Value) -> Value {
     json!([format!("messaging_{tool}"), arguments])
@@ -156,8 +156,8 @@ fn own_refusals() -> Vec<(&'static str, Value, &'static str)> {
 
 /// Returns calls that cover each tool's success, its own refusals, and every error code from the
 /// daemon.
-fn calls() -> Vec<Called> {
-    let mut calls: Vec<Called> = Vec::new();
+fn calls() -> Vec<ToolCallTestCase> {
+    let mut calls: Vec<ToolCallTestCase> = Vec::new();
     for (tool, arguments, code) in own_refusals() {
         calls.push((call(tool, arguments), Some(code)));
     }
@@ -208,7 +208,7 @@ fn install(command: &mut Command) {
 }
 
 #[track_caller]
-fn check(output: &Output, calls: &[Called]) {
+fn check(output: &Output, calls: &[ToolCallTestCase]) {
     let complaint = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{complaint}");
     let said: Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -234,14 +234,14 @@ fn check(output: &Output, calls: &[Called]) {
 /// Makes a client call every tool against a working daemon, no daemon, and a daemon of another
 /// version.
 fn drive(client: impl Fn(&str) -> Command) {
-    let run = |home: &Path, calls: &[Called]| {
+    let run = |home: &Path, calls: &[ToolCallTestCase]| {
         let texts = Value::from(calls.iter().map(|(call, _)| call.clone()).collect::<Vec<_>>());
         let mut command = client(&texts.to_string());
         command.args([PROGRAM, "--channel", "ops", "--home"]).arg(home);
         check(&command.output().unwrap(), calls);
     };
     run(daemon().home(), &calls());
-    let all = |code| -> Vec<Called> {
+    let all = |code| -> Vec<ToolCallTestCase> {
         tools().map(|(tool, arguments, _)| (call(tool, arguments), Some(code))).into()
     };
     run(private_home().path(), &all("daemon_unavailable"));

@@ -13,10 +13,10 @@ use rustix::io::{FdFlags, fcntl_setfd};
 use tokio::net::UnixStream;
 use tokio::net::unix::pipe;
 
-use super::{Reader, Writer};
+use super::{McpInputStream, McpOutputStream};
 
 /// Returns standard input, and whether a read of it can be cancelled without losing data.
-pub(crate) fn input() -> (Reader, bool) {
+pub(crate) fn input() -> (McpInputStream, bool) {
     let stdin = std::io::stdin();
     let file = stdin.as_fd().try_clone_to_owned().map(File::from);
     let kind =
@@ -38,7 +38,7 @@ pub(crate) fn input() -> (Reader, bool) {
 }
 
 /// Returns standard output.
-pub(crate) fn output() -> Writer {
+pub(crate) fn output() -> McpOutputStream {
     let stdout = std::io::stdout();
     let file = stdout.as_fd().try_clone_to_owned().map(File::from);
     let kind =

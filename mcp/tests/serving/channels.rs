@@ -24,7 +24,7 @@ fn tier(daemon: &FakeDaemon) -> Value {
 }
 
 /// Initializes the connection as a host with this name.
-fn open_as(host: &mut Host, name: &str) -> Value {
+fn open_as(host: &mut TestMcpHost, name: &str) -> Value {
     let client = json!({"name": name, "version": "1"});
     let params = json!({"protocolVersion": "2025-11-25", "capabilities": {}, "clientInfo": client});
     let hello = host.ask("initialize", params)["result"].clone();

@@ -72,7 +72,7 @@ fn no_server_outlives_its_parent_however_that_ends() {
 
         // The server's end of the pipe closes when the server is gone.
         let (gone, told) = std::sync::mpsc::channel();
-        let Host { from, .. } = &mut host;
+        let TestMcpHost { from, .. } = &mut host;
         let mut from = std::mem::replace(from, BufReader::new(spare()));
         std::thread::spawn(move || {
             let mut rest = String::new();

@@ -26,14 +26,14 @@ use serde_json::{Value, json};
 const PROGRAM: &str = env!("CARGO_BIN_EXE_messaging-mcp");
 
 /// A server and its two pipes.
-struct Host {
+struct TestMcpHost {
     child: Child,
     to: Option<ChildStdin>,
     from: BufReader<ChildStdout>,
     last: i64,
 }
 
-impl Drop for Host {
+impl Drop for TestMcpHost {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
@@ -51,15 +51,15 @@ fn program(home: &Path) -> Command {
     command
 }
 
-fn spawn(command: &mut Command) -> Host {
+fn spawn(command: &mut Command) -> TestMcpHost {
     let mut child =
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     let to = child.stdin.take();
     let from = BufReader::new(child.stdout.take().unwrap());
-    Host { child, to, from, last: 0 }
+    TestMcpHost { child, to, from, last: 0 }
 }
 
-impl Host {
+impl TestMcpHost {
     /// Reads the next line, which must be a protocol message.
     fn line(&mut self) -> Value {
         let mut line = String::new();
@@ -444,8 +444,9 @@ fn a_line_over_the_limit_is_refused_and_the_next_line_is_served() {
     let home = private_home();
     let mut host = spawn(&mut program(home.path()));
     host.initialize("2025-11-25");
-    let write =
-        |host: &mut Host, text: &str| host.to.as_mut().unwrap().write_all(text.as_bytes()).unwrap();
+    let write = |host: &mut TestMcpHost, text: &str| {
+        host.to.as_mut().unwrap().write_all(text.as_bytes()).unwrap()
+    };
     let ping = r#"{"jsonrpc":"2.0","method":"ping","id":"edge"}"#;
     for (length, member) in [(LIMIT, "result"), (LIMIT + 1, "error"), (5 * LIMIT, "error")] {
         write(&mut host, &format!("{}{ping}\n", " ".repeat(length - ping.len())));
